@@ -11,6 +11,7 @@ import { TestHost } from "../runtime/testing/host.ts";
 import { ended, logOf, runPod, startContainer } from "../runtime/testing/pods.ts";
 import { executable } from "../testing/executable.ts";
 import { containers, lacks } from "../testing/needs.ts";
+import { freePort } from "../testing/ports.ts";
 import { until } from "../testing/until.ts";
 
 const kubun = (...args: string[]) => run([executable, "image", ...args]);
@@ -133,7 +134,12 @@ describe.skipIf(lacks(...containers))("kubun image", () => {
   /** Runs a shell script in which `kubun` is the command. Its PATH begins with `dir/bin`, and builds keep their cache in `dir`. */
   function script(text: string, env: Record<string, string> = {}) {
     const data = dataDir(join(dir, "data"), host, "embedded");
-    const own = { KUBUN_CLUSTER: data, XDG_CACHE_HOME: join(dir, "cache"), PATH: `${join(dir, "bin")}:${process.env.PATH}` };
+    const own = {
+      KUBUN_CLUSTER: data,
+      XDG_CACHE_HOME: join(dir, "cache"),
+      PATH: `${join(dir, "bin")}:${process.env.PATH}`,
+      DOCKER_HOST: `unix://${dir}/absent.sock`,
+    };
     const prelude = `kubun() { "${executable}" "$@"; }`;
     return run(["bash", "-ec", `${prelude}\n${text}`], { cwd: dir, env: { ...process.env, ...own, ...env } });
   }
@@ -207,15 +213,53 @@ kubun image build . -t tree:1 -o ../tree.tar --builder buildah --build-context m
     300_000,
   );
 
+  test.skipIf(lacks("buildah", "docker-registry", "skopeo"))(
+    "Buildah takes Docker's flags and --link, and finds a base image in the cluster before a registry on localhost",
+    async () => {
+      const { stderr, code } = await script(`mkdir -p sources/root; cd sources; cp ${Bun.which("busybox")} root
+address=127.0.0.1:${freePort()}; base=$address/base:1
+echo "{version: 0.1, storage: {inmemory: {}}, http: {addr: '$address'}}" >registry.yaml
+docker-registry serve registry.yaml >/dev/null 2>&1 & trap "kill $!" EXIT
+echo from the registry >root/origin; kubun image build root -t $base -o base.tar
+until skopeo --insecure-policy copy -q --dest-tls-verify=false oci-archive:base.tar docker://$base 2>/dev/null; do kill -0 $!; sleep 0.1; done
+build() {
+  printf '%s\\n' "FROM $base" 'COPY --link origin /copy' 'RUN ["/busybox", "cat", "/origin"]' |
+    kubun image build root -f - -t app:2 -o app.tar --builder buildah --no-cache "$@"
+}
+build --network default --cache-from app:1 --add-host a=192.0.2.1
+echo from the cluster >root/origin; kubun image build root -t $base
+build
+build --pull`);
+      expect(code, stderr).toBe(0);
+      expect(stderr.match(/^from the .*/gm)).toEqual(["from the registry", "from the cluster", "from the registry"]);
+    },
+    300_000,
+  );
+
+  test.skipIf(lacks("buildah"))(
+    "what the builder lacks is named with its line before the build starts",
+    async () => {
+      const { stderr } = await script(`mkdir lacking; printf 'FROM scratch\\nCOPY . /a\\nADD --unpack=false . /b' >lacking/Dockerfile
+kubun image build lacking -t lacking:1 --builder buildah || kubun image prune --build-cache`);
+      expect(stderr).toMatch(/^kubun: Dockerfile line 3: Buildah 1\.\S+ does not support ADD --unpack: use Docker\n$/);
+    },
+    300_000,
+  );
+
   test("under sudo, Docker builds and saves as the calling user, with the cluster's base images", async () => {
     mkdirSync(join(dir, "bin"));
     const calls = join(dir, "calls");
     writeFileSync(calls, "");
     const docker = `#!/bin/sh
 echo "$(id -u) $*" >>${calls}
-for word; do case $word in *oci-layout://*) layout=\${word##*://}; test -r "\${layout%@*}/index.json" || exit 1 ;; esac; done
+for word; do case $word in *oci-layout://*) layout=\${word##*://}; test -r "\${layout%:latest@*}/index.json" || exit 1 ;; esac; done
 for word; do case $word in */Dockerfile) grep -qx deep/.kubun "$word.dockerignore" || exit 1 ;; esac; done
-case $1 in save) cat ${dir}/from-docker.tar ;; image) test "$3" != absent ;; esac`;
+case "$1 $2" in
+  version*) echo 28.0.0 28.0.0 ;;
+  "buildx inspect") echo Driver: docker-container ;;
+  "image inspect") test "$3" != absent && echo '[{"Id": "sha256:${"0".repeat(64)}"}]' ;;
+  save*) cat ${dir}/from-docker.tar ;;
+esac`;
     writeFileSync(join(dir, "bin/docker"), docker, { mode: 0o755 });
     chmodSync(calls, 0o666);
     chmodSync(dir, 0o755);
@@ -232,7 +276,7 @@ ${sudo("image load absent --from docker")}`);
     expect(stderr).toContain("cannot load absent");
     const made = readFileSync(calls, "utf8").trim().split("\n");
     expect(made[2]).toMatch(
-      /^65534 buildx build --load .* --build-context=kubun.dev\/bun=oci-layout:.*@sha256:\w{64} --label=a=b,c \S+app$/,
+      /^65534 buildx build --load .* --build-context=localhost\/kubun-base:\w+=oci-layout:.*:latest@sha256:\w{64} --label=a=b,c .*app$/,
     );
     expect(made.slice(5)).toEqual([
       "65534 image inspect loaded",
@@ -259,6 +303,11 @@ ${sudo("image load absent --from docker")}`);
     [["build"], "expected the directory to build"],
     [["build", "."], "needs a name for the image: -t NAME"],
     [["build", ".", "-t", "Bad Name"], 'invalid value "Bad Name" for flag --tag'],
+    [["build", ".", "-t", `a@sha256:${"0".repeat(64)}`], "use a tag"],
+    [["build", ".", "-t", "a", "-o", "type=local,dest=out"], "the only output is an image archive"],
+    [["build", ".", "-t", "a", "--platform", "linux/amd64,linux/arm64"], "must be one platform"],
+    [["build", "-", "-t", "a"], "the context must be a directory"],
+    [["load", `a@sha256:${"0".repeat(64)}`], "load it by a tag"],
     [["import", "/no/such/file"], "/no/such/file: no such file"],
     [["load"], "expected the names of the images to load"],
     [["fly"], 'unknown command "image fly"'],

@@ -1,4 +1,5 @@
 // The flags of `docker build` that only Docker, Podman and Buildah implement, and that are passed on to them.
+import type { BuildFlag } from "../../cluster/images/builders/builder.ts";
 import { bool, type Flag, type FlagValues, list, text } from "../model/flags.ts";
 
 /** A flag that may be repeated, and whose values may contain commas. */
@@ -7,15 +8,29 @@ export const repeated = (placeholder: string, help: string): Flag<readonly strin
   parse: (value) => [value],
 });
 
+const platform: Flag<string> = {
+  ...text("OS/ARCH", "", "platform to build for (default: this machine's)"),
+  parse: (value) => {
+    if (value.includes(",")) throw new Error("must be one platform, because a node runs only one");
+    return value;
+  },
+};
+
+const addHost: Flag<readonly string[]> = {
+  ...repeated("HOST:IP", "entry in /etc/hosts during the build"),
+  // Docker also takes lists, HOST=IP and brackets, but only this form suits every builder.
+  parse: (value) => value.split(",").map((entry) => entry.replace(/^([^:=]*)[:=]\[?(.*?)\]?$/, "$1:$2")),
+};
+
 export const builderFlags = {
   target: text("STAGE", "", "build stage that becomes the image"),
-  platform: text("OS/ARCH", "", "platform to build for (default: this machine's)"),
+  platform,
   network: text("MODE", "", "network of RUN instructions, such as host or none"),
   label: repeated("NAME=VALUE", "label of the image"),
   secret: repeated("id=ID,src=FILE", "secret for RUN --mount=type=secret"),
   ssh: repeated("default|ID=SOCKET", "SSH agent or key for RUN --mount=type=ssh"),
   "build-context": repeated("NAME=VALUE", "additional build context"),
-  "add-host": repeated("HOST:IP", "entry in /etc/hosts during the build"),
+  "add-host": addHost,
   "cache-from": repeated("SOURCE", "external source of cached layers"),
   "cache-to": repeated("DESTINATION", "external destination of cached layers"),
   "shm-size": text("BYTES", "", "size of /dev/shm during the build"),
@@ -23,9 +38,9 @@ export const builderFlags = {
   pull: bool(false, "pull base images, instead of using those that the cluster has"),
 };
 
-/** Those that are set, as arguments. */
-export function builderArguments(values: FlagValues<typeof builderFlags>): string[] {
+/** Those that are set. */
+export function givenBuilderFlags(values: FlagValues<typeof builderFlags>): BuildFlag[] {
   return (Object.keys(builderFlags) as (keyof typeof builderFlags)[]).flatMap((name) =>
-    [values[name]].flat().flatMap((value) => (value === true ? [`--${name}`] : value ? [`--${name}=${value}`] : [])),
+    [values[name]].flat().flatMap((value): BuildFlag[] => (value === true ? [[name]] : value ? [[name, value]] : [])),
   );
 }

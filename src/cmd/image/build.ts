@@ -1,43 +1,58 @@
 // `kubun image build`
 
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { normalise } from "../../api/rules/image-reference.ts";
-import { buildWith, chooseBuilder } from "../../cluster/images/builders/external.ts";
+import { type BaseSources, openBase } from "../../cluster/images/builders/bases.ts";
+import type { BuildFlag } from "../../cluster/images/builders/builder.ts";
+import { buildWith } from "../../cluster/images/builders/external.ts";
 import type { Nodes } from "../../cluster/images/nodes.ts";
 import { giveToSudoUser } from "../../cluster/model/owner.ts";
 import { realPath } from "../../platform/real-path.ts";
-import type { Base } from "../../runtime/build/archive.ts";
-import { saveArchive } from "../../runtime/build/archive.ts";
+import { standardInput } from "../../platform/runtime/stdin.ts";
+import type { BuildArgs } from "../../runtime/build/arguments.ts";
+import { buildImage, findDockerfile, isUnsupported, saveArchive } from "../../runtime/build/build.ts";
+import { BuildContext } from "../../runtime/build/context.ts";
+import { nameAndValue } from "../../runtime/build/dockerfile.ts";
+import { readBuildFile } from "../../runtime/build/patterns.ts";
 import { renamedArchive } from "../../runtime/build/rewrite-archive.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { bool, choice, command, type Flag, type FlagValues, text, UsageError } from "../model/flags.ts";
-import { builderArguments, builderFlags, repeated } from "./build-flags.ts";
-import { checkedName } from "./names.ts";
-import { importAndPrint, withProgress, withTransfers } from "./progress.ts";
+import { builderFlags, givenBuilderFlags, repeated } from "./build-flags.ts";
+import { checkedTag } from "./names.ts";
+import { importAndPrint, spool, withProgress, withTransfers } from "./progress.ts";
 import { scratchDirectory } from "./scratch.ts";
 import { openTarget } from "./targets.ts";
 
 const buildArg: Flag<readonly string[]> = {
   ...repeated("NAME[=VALUE]", "value of an ARG instruction, by default from the environment"),
   parse: (s) => {
-    if (!/^[A-Za-z_]\w*(=|$)/.test(s)) throw new Error("must be NAME=VALUE, or the NAME of an environment variable");
+    if (!/^[^\s=]+(=|$)/.test(s)) throw new Error("must be NAME=VALUE, or the NAME of an environment variable");
     return s.includes("=") || process.env[s] !== undefined ? [s] : [];
   },
 };
 
-function nameAndValue(given: string): [name: string, value: string] {
-  const at = given.indexOf("=");
-  return at < 0 ? [given, process.env[given]!] : [given.slice(0, at), given.slice(at + 1)];
-}
+const output: Flag<string> = {
+  ...text("FILE", "", "write an archive to this file instead of importing the image"),
+  short: "o",
+  parse: (s) => {
+    // For Docker, these mean other kinds of output.
+    if (s === "-" || /(^|,)(type|dest)=/.test(s) || s.endsWith("/") || statSync(s, { throwIfNoEntry: false })?.isDirectory())
+      throw new Error("must be the name of a file, such as app.tar: the only output is an image archive");
+    return s;
+  },
+};
 
 const flags = {
   ...clusterFlags,
   tag: { ...repeated("NAME", "name and tag of the image (required)"), short: "t" },
-  file: { ...text("FILE", "", "path of the Dockerfile (default: DIR/Dockerfile or DIR/Containerfile)"), short: "f" },
+  file: {
+    ...text("FILE", "", "path of the Dockerfile, or - for standard input (default: DIR/Dockerfile or DIR/Containerfile)"),
+    short: "f",
+  },
   "build-arg": buildArg,
-  output: { ...text("FILE", "", "write an archive to this file instead of importing the image"), short: "o" },
+  output,
   builder: choice(
     ["auto", "builtin", "docker", "podman", "buildah"],
     "auto",
@@ -53,37 +68,23 @@ type Values = FlagValues<typeof flags>;
 
 interface Build {
   values: Values;
-  dir: string;
+  context: BuildContext;
   dockerfile: string | undefined;
-  ignore: readonly string[];
-  buildArgs: Record<string, string>;
-  scratch: string;
-  /** Opens the cluster's nodes, once. */
-  nodes(): Promise<Nodes>;
+  buildArgs: BuildArgs;
+  sources: BaseSources;
   /** Imports or saves the result. */
   deliver(archive: string): Promise<void>;
 }
 
-/** What FROM needs. Where every node has the base image, the result need not contain its layers. */
-async function baseOf(name: string, { values, scratch, nodes }: Build): Promise<Base> {
-  const target = await nodes();
-  const isEverywhere = await withTransfers(`pulling ${name}`, target, target.pullBase(name));
-  const base = await target.base(name, scratch);
-  if (base.layers !== undefined || (isEverywhere && values.output === "")) return base;
-  const { configBytes, layers } = await target.export(name, { dir: scratch });
-  return { ...base, config: JSON.parse(Buffer.from(configBytes).toString()), layers };
-}
-
 /** Resolves to the reason if the built-in builder does not support the build. */
-async function buildBuiltIn(build: Build): Promise<Error | undefined> {
-  const { values, dir, dockerfile, ignore, buildArgs, deliver } = build;
-  const { buildImage, isUnsupported } = await import("../../runtime/build/build.ts");
-  const [flag] = builderArguments(values);
-  if (flag !== undefined)
-    return new UsageError(`${flag.replace(/=.*/s, "")} needs a Dockerfile, and Docker, Podman or Buildah to build it`);
+async function buildBuiltIn({ values, context, dockerfile, buildArgs, sources, deliver }: Build): Promise<Error | undefined> {
+  const [flag] = givenBuilderFlags(values);
+  if (flag !== undefined) return new UsageError(`--${flag[0]} needs a Dockerfile, and Docker, Podman or Buildah to build it`);
   try {
-    const options = { dir, name: values.tag[0]!, file: dockerfile, ignore, buildArgs, base: (name: string) => baseOf(name, build) };
-    await buildImage(options, ({ archive }) => deliver(archive));
+    const base = (name: string) => openBase(name, sources, values.output !== "");
+    await buildImage({ dir: context.dir, name: values.tag[0]!, file: dockerfile, context, buildArgs, base }, ({ archive }) =>
+      deliver(archive),
+    );
     return undefined;
   } catch (error) {
     if (isUnsupported(error)) return error;
@@ -91,28 +92,21 @@ async function buildBuiltIn(build: Build): Promise<Error | undefined> {
   }
 }
 
-async function buildExternally(build: Build, dockerfile: string, name: Exclude<Values["builder"], "builtin">): Promise<void> {
-  const { values, dir, ignore, buildArgs, scratch } = build;
-  const builder = await chooseBuilder(name);
-  // An archive can be built without a cluster.
-  const nodes = values.output === "" ? await build.nodes() : await build.nodes().catch(() => undefined);
-  const archive = await buildWith(builder, {
-    context: dir,
-    dockerfile,
-    buildArgs,
-    flags: [
-      // A value from the environment stays there: every user can read a command line.
-      ...values["build-arg"].map((given) => `--build-arg=${given}`),
-      ...builderArguments(values),
-      ...(values["no-cache"] ? ["--no-cache"] : []),
-      ...(values.quiet ? ["--quiet"] : []),
-    ],
-    progress: values.quiet ? "quiet" : values.progress,
-    images: values.pull ? undefined : nodes,
-    ignore,
-    scratch,
-  });
-  await build.deliver(archive);
+/** The flags for Docker, Podman or Buildah. */
+function passedOn(values: Values): BuildFlag[] {
+  // A value from the environment stays there: every user can read a command line.
+  const passed = [...values["build-arg"].map((given): BuildFlag => ["build-arg", given]), ...givenBuilderFlags(values)];
+  if (values["no-cache"]) passed.push(["no-cache"]);
+  passed.push(values.quiet || values.progress === "quiet" ? ["quiet"] : ["progress", values.progress]);
+  return passed;
+}
+
+/** The file that -f names. */
+async function givenDockerfile(file: string, scratch: string): Promise<string | undefined> {
+  if (file !== "-") return file === "" ? undefined : resolve(file);
+  const copy = join(scratch, "Dockerfile");
+  await spool("reading", standardInput(), copy);
+  return copy;
 }
 
 /** Writes the image under all of its names. */
@@ -129,7 +123,8 @@ export default command({
   name: "image build",
   summary: "Builds an image from a directory and imports it into every node",
   description: `A Dockerfile that only copies files and sets metadata needs no other program. Any other is built by
-Docker (buildx), Podman or Buildah; if none is installed, Buildah is. Base images that the cluster has are not pulled.
+the first of Docker, Podman and Buildah that can; if none is installed, Buildah is.
+Base images that the cluster has are not pulled.
 Without a Dockerfile, DIR becomes the image's root file system.`,
   usage: "DIR -t NAME",
   examples: [
@@ -142,26 +137,29 @@ Without a Dockerfile, DIR becomes the image's root file system.`,
   async run(values, [directory]) {
     if (directory === undefined) throw new UsageError("expected the directory to build");
     if (values.tag.length === 0) throw new UsageError("image build needs a name for the image: -t NAME");
-    const names = [...new Set(values.tag.map((name) => normalise(checkedName(name, "flag --tag"))))];
-    const { findDockerfile } = await import("../../runtime/build/build.ts");
-    const dir = resolve(directory);
-    const dockerfile = findDockerfile(dir, values.file === "" ? undefined : resolve(values.file));
-    const { patterns, withheld } = (await import("../../runtime/build/exclusions.ts")).exclusionsOf(dir, dockerfile);
-    if (!values.quiet)
-      for (const path of withheld) process.stderr.write(`Leaving out ${JSON.stringify(path)}, which has a cluster's keys.\n`);
+    if (!existsSync(directory) && /^-$|^[a-z]+:\/\/|^git@/.test(directory))
+      throw new UsageError(`the context must be a directory: unpack or clone ${directory === "-" ? "it" : directory} first`);
+    const names = [...new Set(values.tag.map((name) => normalise(checkedTag(name, "flag --tag"))))];
     await using opened = new AsyncDisposableStack();
     const scratch = opened.use(scratchDirectory()).path;
-    let target: Nodes | undefined;
-    const nodes = async () => (target ??= opened.use(await openTarget(values)));
+    const dockerfile = findDockerfile(resolve(directory), await givenDockerfile(values.file, scratch));
+    const context = new BuildContext(resolve(directory), dockerfile);
+    if (!values.quiet)
+      for (const path of context.withheld) process.stderr.write(`Leaving out ${JSON.stringify(path)}, which has a cluster's keys.\n`);
+    let opening: Promise<Nodes> | undefined;
+    const nodes = () => (opening ??= openTarget(values).then((target) => opened.use(target)));
     if (values.output === "") await nodes();
     const build: Build = {
       values,
-      dir,
+      context,
       dockerfile,
-      ignore: patterns,
-      buildArgs: Object.fromEntries(values["build-arg"].map(nameAndValue)),
-      scratch,
-      nodes,
+      buildArgs: new Map(values["build-arg"].map(nameAndValue).map(([name, value]) => [name, value ?? process.env[name]!])),
+      sources: {
+        // An archive can be built without a cluster.
+        cluster: () => nodes().catch(() => undefined),
+        watch: (name, target, pull) => withTransfers(`pulling ${name}`, target, pull),
+        scratch,
+      },
       deliver: async (archive) =>
         values.output === "" ? importAndPrint(await nodes(), archive, names) : save(archive, names, values.output, scratch),
     };
@@ -171,7 +169,7 @@ Without a Dockerfile, DIR becomes the image's root file system.`,
       if (refusal === undefined) return;
       if (builder === "builtin" || dockerfile === undefined) throw refusal;
     }
-    if (dockerfile === undefined) throw new UsageError(`--builder ${builder} needs a Dockerfile, and ${dir} has none`);
-    await buildExternally(build, dockerfile, builder);
+    if (dockerfile === undefined) throw new UsageError(`--builder ${builder} needs a Dockerfile, and ${context.dir} has none`);
+    await build.deliver(await buildWith(builder, { ...build, dockerfile: readBuildFile(dockerfile), flags: passedOn(values), scratch }));
   },
 });

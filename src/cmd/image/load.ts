@@ -1,7 +1,9 @@
 // `kubun image load`
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { type Program, waysToRun } from "../../cluster/images/builders/program.ts";
+import { withDefaultTag } from "../../api/rules/image-reference.ts";
+import { type EngineImage, enginePrograms, engines, inspectImage } from "../../cluster/images/builders/engines.ts";
+import { hex } from "../../runtime/images/oci.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { choice, command, UsageError } from "../model/flags.ts";
 import { checkedName } from "./names.ts";
@@ -9,26 +11,22 @@ import { importAndPrint, spool } from "./progress.ts";
 import { scratchDirectory } from "./scratch.ts";
 import { openTarget } from "./targets.ts";
 
-const engines = ["docker", "podman"] as const;
+const IMAGE_ID = /^(sha256:)?[0-9a-f]+$/;
 
-async function holderOf(name: string, programs: readonly Program[]): Promise<Program> {
-  const problems = new Set<string>();
-  for (const program of programs) {
-    try {
-      await program.output("image", "inspect", name);
-      return program;
-    } catch (error) {
-      problems.add(`  ${program.name}: ${(error as Error).message.replace(/^.*? failed: /, "")}`);
-    }
-  }
-  const hint = existsSync(name) ? `\nTo import the file ${name}, use 'kubun image import'.` : "";
-  throw new Error(`cannot load ${name}:\n${[...problems].join("\n")}${hint}`);
+/** The names that an image gets on the nodes. */
+function namesFor(asked: string, { id, tags, program }: EngineImage): string[] {
+  const isId = IMAGE_ID.test(asked) && hex(id).startsWith(asked.replace(/^sha256:/, ""));
+  // By the name that was asked for: Podman calls app:1 localhost/app:1, which a pod would not.
+  if (!isId || tags.includes(`${asked}:latest`)) return [withDefaultTag(asked)];
+  if (tags.length > 0) return tags;
+  throw new Error(`the image ${asked} has no name; give it one with '${program.name} tag ${asked} NAME'`);
 }
 
 export default command({
   name: "image load",
   summary: "Copies images from Docker or Podman into every node",
-  description: "Under sudo, it looks in the calling user's images first, and then in root's.",
+  description:
+    "An image that is named by its ID is loaded with all its tags.\nUnder sudo, it looks in the calling user's images first, and then in root's.",
   usage: "NAME...",
   examples: [["kubun image load app:1", "Load the image that 'docker build -t app:1' or 'podman build -t app:1' built"]],
   maxArguments: Number.POSITIVE_INFINITY,
@@ -38,22 +36,25 @@ export default command({
   },
   async run(values, names) {
     if (names.length === 0) throw new UsageError("expected the names of the images to load");
-    for (const name of names) checkedName(name, "NAME");
+    for (const name of names.filter((name) => !IMAGE_ID.test(name)))
+      if (checkedName(name, "NAME").includes("@"))
+        throw new UsageError(`a saved image loses its digest, so pods would not find ${name}: load it by a tag, or use 'kubun image pull'`);
     const wanted = values.from === "auto" ? engines : [values.from];
-    // The calling user's Podman comes before root's Docker.
-    const programs = wanted.flatMap(waysToRun).sort((a, b) => Number(a.user === undefined) - Number(b.user === undefined));
+    const programs = enginePrograms(wanted);
     if (programs.length === 0)
       throw new UsageError(`${wanted.join(" or ")} must be installed; to load an archive, use 'kubun image import'`);
     await using target = await openTarget(values);
     using scratch = scratchDirectory();
     const archive = join(scratch.path, "image.tar");
     for (const name of names) {
-      const program = await holderOf(name, programs);
-      // Without a tag, `docker save` writes every tag of the repository.
-      const tagged = /:[^/]*$/.test(name) ? name : `${name}:latest`;
-      await spool(`reading from ${program.name}`, program.stream("save", tagged), archive);
-      // By the name that was asked for: Podman calls app:1 localhost/app:1, which a pod would not.
-      await importAndPrint(target, archive, [tagged]);
+      const image = await inspectImage(name, programs);
+      if ("problems" in image) {
+        const hint = existsSync(name) ? `\nTo import the file ${name}, use 'kubun image import'.` : "";
+        throw new Error(`cannot load ${name}:\n  ${image.problems.join("\n  ")}${hint}`);
+      }
+      const tags = namesFor(name, image);
+      await spool(`reading from ${image.program.name}`, image.program.stream("save", tags[0]!), archive);
+      await importAndPrint(target, archive, tags);
     }
   },
 });

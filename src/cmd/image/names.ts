@@ -10,3 +10,9 @@ export function checkedName(name: string, what: string): string {
     throw new UsageError(`invalid value ${JSON.stringify(name)} for ${what}: ${(error as Error).message}`);
   }
 }
+
+/** A name that an image can be given. */
+export function checkedTag(name: string, what: string): string {
+  if (!checkedName(name, what).includes("@")) return name;
+  throw new UsageError(`invalid value ${JSON.stringify(name)} for ${what}: a digest comes from an image's content; use a tag`);
+}

@@ -1,21 +1,25 @@
 // ADD extracts archives, which are detected by content rather than by name (Dockerfile reference, "Adding local tar archives").
-import { closeSync, createReadStream, ftruncateSync, linkSync, mkdirSync, openSync, writeSync } from "node:fs";
+import { closeSync, createReadStream, ftruncateSync, linkSync, openSync, writeSync } from "node:fs";
 import { join, posix } from "node:path";
 import { binary, bytesOf, quoted } from "../images/bytes.ts";
-import { decompressed } from "../images/compression.ts";
-import { type TarEntry, TarError, tarEntries } from "../images/tar-reader.ts";
-import type { ImageRoot, MadeFile, Owner } from "./image-root.ts";
+import { compressionOfFile, decompressed } from "../images/compression.ts";
+import { type TarEntry, tarEntries } from "../images/tar-reader.ts";
+import { Unsupported } from "./dockerfile.ts";
+import { type ImageRoot, type MadeFile, rootOwner } from "./image-root.ts";
 
 const open = async (file: string) => tarEntries(await decompressed(createReadStream("", { fd: openSync(bytesOf(file), "r") })));
 
-/** Whether a file is a plain or compressed tar. @throws Error for an unsupported compression. */
+/** Whether a file is a plain or compressed tar. @throws Unsupported for a compression that only Docker can undo. */
 export async function isArchive(file: string): Promise<boolean> {
+  const compression = compressionOfFile(bytesOf(file));
+  if (compression === "xz" || compression === "bzip2")
+    throw new Unsupported(`ADD of a file with ${compression} compression is not supported`);
   try {
     for await (const _ of await open(file)) return true;
     return false;
-  } catch (error) {
-    if (error instanceof TarError || !/\.(tar\.\w+|t[bglx]z\w?)$/.test(file)) return false;
-    throw error;
+  } catch {
+    // Docker copies whatever does not begin like an archive.
+    return false;
   }
 }
 
@@ -31,20 +35,23 @@ async function spool(entry: TarEntry, file: string): Promise<void> {
 }
 
 /**
- * Extracts an archive into the image. `scratch` is a new directory that holds the content until the layer is written.
+ * Extracts an archive into the image. `scratch` is an empty directory that holds the content until the layer is written.
  * @throws Error if the archive is corrupt or conflicts with existing files.
  */
-export async function addArchive(root: ImageRoot, archive: string, target: string, scratch: string, owner?: Owner): Promise<void> {
-  mkdirSync(scratch);
-  const place = root.makeFolders(target, owner ?? { uid: 0, gid: 0 });
+export async function addArchive(root: ImageRoot, archive: string, target: string, scratch: string): Promise<void> {
+  const place = root.makeFolders(target, rootOwner);
   let count = 0;
   for await (const entry of await open(archive)) {
     const { name, type, mode, mtime, linkname, xattrs, devmajor, devminor } = entry;
     const inside = posix.normalize(`./${name}`).replace(/\/$/, "");
     if (inside === ".") continue;
     if (inside === ".." || inside.startsWith("../")) throw new Error(`${quoted(name)} in the archive is outside the destination directory`);
-    const folder = root.makeFolders(posix.dirname(`${place}/${inside}`), owner ?? { uid: 0, gid: 0 });
-    const path = `${folder === "/" ? "" : folder}/${posix.basename(inside)}`;
+    const path = `${place}/${inside}`;
+    const [parent, before] = [path.slice(0, path.lastIndexOf("/")), root.find(path)];
+    // Docker follows links as if the destination were the root, and lets directories and other files replace each other.
+    if (root.resolve(parent) !== parent || (before !== undefined && (before.type === "directory") !== (type === "directory")))
+      throw new Unsupported(`${quoted(name)} in the archive meets a symbolic link or a file of another type, which is not supported`);
+    root.makeFolders(parent, rootOwner);
     if (type === "link") {
       const first = root.find(`${place}${posix.normalize(`/${linkname}`)}`);
       if (first?.source === undefined)
@@ -55,13 +62,13 @@ export async function addArchive(root: ImageRoot, archive: string, target: strin
       root.put(path, { ...first, source: binary(source) });
       continue;
     }
-    const file: MadeFile = { type, mode, mtime, xattrs, devmajor, devminor, ...(owner ?? { uid: entry.uid, gid: entry.gid }) };
+    const file: MadeFile = { type, mode, mtime, xattrs, devmajor, devminor, uid: entry.uid, gid: entry.gid };
     if (type === "symlink") file.linkname = linkname;
     if (type === "file") {
       const source = join(scratch, String(count++));
       await spool(entry, source);
       file.source = binary(source);
     }
-    root.put(path, file, true);
+    root.put(path, file);
   }
 }

@@ -1,10 +1,27 @@
-// The images that a Dockerfile names. This reads any Dockerfile, also one that the built-in builder refuses, and never throws: the
-// builder reports what is wrong.
+// The stages that a build needs, and the images that they name. This reads any Dockerfile and never throws: the builder reports
+// what is wrong.
 import { parseReference } from "../../api/rules/image-reference.ts";
-import { expand, words } from "./dockerfile.ts";
+import { type BuildArgs, declareArguments, fullPlatform, ownPlatform, predefinedArguments } from "./arguments.ts";
+import { BLANKS, type Dockerfile, type Instruction } from "./dockerfile.ts";
+import { expand } from "./words.ts";
 
-const FROM = /^FROM\s+(?:--\S+\s+)*(\S+)(?:\s+AS\s+(\S+))?$/i;
-const FROM_FLAG = /\s--(?:from=|mount=(?:\S+,)?from=)([^\s,]+)/g;
+/** One place that names an image. */
+export interface ImageUse {
+  instruction: Instruction;
+  /** As the instruction has it. */
+  written: string;
+  /** With variables replaced. */
+  name: string;
+  /** Such as "linux/arm64". */
+  platform: string;
+}
+
+interface Stage {
+  name: string | undefined;
+  instructions: Instruction[];
+}
+
+const MOUNT_FROM = /(?<=^|,)from=([^,]+)/;
 
 function attempt<T>(work: () => T): T | undefined {
   try {
@@ -15,28 +32,61 @@ function attempt<T>(work: () => T): T | undefined {
   }
 }
 
-/** As they are written, with variables replaced. */
-export function baseImages(dockerfile: string, buildArgs: Readonly<Record<string, string>>): string[] {
-  const lines = dockerfile
-    .replace(/^[ \t]*#.*\n/gm, "")
-    .replace(/\\[ \t]*\r?\n/g, "")
-    .split("\n")
-    .map((line) => line.trim());
-  const globals = new Map<string, string>();
-  const stages = new Set(["scratch"]);
-  const named: string[] = [];
-  for (const line of lines) {
-    const [, image, stage] = FROM.exec(line) ?? [];
-    const used = image ? [image] : /^(COPY|RUN)\s/i.test(line) ? [...line.matchAll(FROM_FLAG)].map(([, name]) => name!) : [];
-    if (named.length === 0 && /^ARG\s/i.test(line))
-      for (const word of attempt(() => words(line.slice(4), globals)) ?? []) {
-        const [, name = "", value] = /^([^=]*)(?:=(.*))?$/s.exec(word)!;
-        globals.set(name, buildArgs[name] ?? value ?? "");
-      }
-    for (const name of used.map((word) => attempt(() => expand(word, globals)) ?? ""))
-      named.push(stages.has(name.toLowerCase()) ? "" : name);
-    if (stage) stages.add(stage.toLowerCase());
+/** The stages or images that an instruction names, as written. */
+function namedBy({ name, flags, rest }: Instruction): string[] {
+  if (name === "FROM") return rest.split(BLANKS, 1);
+  return flags.flatMap(({ name, value = "" }) => (name === "from" ? value : name === "mount" ? (MOUNT_FROM.exec(value)?.[1] ?? []) : []));
+}
+
+/** The instruction with another image in place of the one that is `written`. */
+export function withImage(instruction: Instruction, written: string, image: string): Instruction {
+  if (instruction.name === "FROM") return { ...instruction, rest: image + instruction.rest.slice(written.length) };
+  const flags = instruction.flags.map((flag) => {
+    if (!namedBy({ ...instruction, flags: [flag] }).includes(written)) return flag;
+    const value = flag.name === "from" ? image : flag.value!.replace(MOUNT_FROM, `from=${image}`);
+    return { ...flag, value, text: `--${flag.name}=${value.replace(/[\s"'\\]/g, "\\$&")}` };
+  });
+  return { ...instruction, flags };
+}
+
+export interface Goal {
+  buildArgs: BuildArgs;
+  /** From --target and --platform. */
+  target?: string;
+  platform?: string;
+}
+
+/** The instructions of the stages that the target depends on, and the images that those name. */
+export function neededBy({ instructions }: Dockerfile, goal: Goal): { instructions: Instruction[]; images: ImageUse[] } {
+  const platform = fullPlatform(goal.platform || ownPlatform);
+  const globals = predefinedArguments(goal.buildArgs, platform);
+  // After an ARG that only the builder can evaluate, any variable may have another value there.
+  let areKnown = true;
+  const declare = (i: Instruction): boolean => {
+    declareArguments(i, globals, goal.buildArgs, globals);
+    return true;
+  };
+  const evaluate = (word: string): string => (areKnown || !word.includes("$") ? (attempt(() => expand(word, globals)) ?? "") : "");
+  const stages: Stage[] = [];
+  for (const i of instructions) {
+    if (i.name === "FROM") stages.push({ name: i.rest.split(BLANKS)[2]?.toLowerCase(), instructions: [] });
+    if (stages.length > 0) stages.at(-1)!.instructions.push(i);
+    else if (i.name === "ARG") areKnown &&= attempt(() => declare(i)) ?? false;
   }
-  // A number is the index of a stage.
-  return [...new Set(named)].filter((name) => !/^\d*$/.test(name) && attempt(() => parseReference(name)));
+  // The loop also visits the stages that it adds.
+  const needed = new Set(goal.target ? stages.filter(({ name }) => name === goal.target!.toLowerCase()) : stages.slice(-1));
+  const images: ImageUse[] = [];
+  for (const stage of needed)
+    for (const instruction of stage.instructions)
+      for (const written of namedBy(instruction)) {
+        const isFrom = instruction.name === "FROM";
+        const name = isFrom ? evaluate(written) : written;
+        const visible = isFrom ? stages.slice(0, stages.indexOf(stage)) : stages;
+        const other = visible.find((s, index) => s.name === name.toLowerCase() || (!isFrom && String(index) === name));
+        const ownFlag = evaluate(instruction.flags.find((flag) => flag.name === "platform")?.value ?? "");
+        if (other !== undefined) needed.add(other);
+        else if (name !== "scratch" && attempt(() => parseReference(name)))
+          images.push({ instruction, written, name, platform: fullPlatform(ownFlag || platform) });
+      }
+  return { instructions: stages.flatMap((stage) => (needed.has(stage) ? stage.instructions : [])), images };
 }

@@ -18,13 +18,15 @@ import { lacks } from "../../testing/needs.ts";
 import { importArchive } from "../images/archive.ts";
 import { architecture, type ProcessDefaults } from "../images/oci.ts";
 import { ImageStore } from "../images/store.ts";
-import { type Base, buildImage, saveArchive } from "./build.ts";
-import { expand, parseDockerfile, words } from "./dockerfile.ts";
-import { ignoring } from "./patterns.ts";
+import { type Base, buildImage, isUnsupported, saveArchive } from "./build.ts";
+import { parseDockerfile } from "./dockerfile.ts";
+import { Ignore } from "./patterns.ts";
+import { expand, quotedWords } from "./words.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-build-test-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 let n = 0;
+const PATH = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 function folder(files: Record<string, string>): string {
   const at = join(dir, `ctx-${n++}`);
@@ -41,7 +43,10 @@ const nothing = async (name: string): Promise<Base> => {
 
 async function built(files: Record<string, string>, base = nothing, buildArgs = {}) {
   const store = new ImageStore(join(dir, `store-${n++}`));
-  const [image] = await buildImage({ dir: folder(files), name: "t:1", base, buildArgs }, ({ archive }) => importArchive(store, archive));
+  const [image] = await buildImage(
+    { dir: folder(files), name: "t:1", base, buildArgs: new Map<string, string>(Object.entries(buildArgs)) },
+    ({ archive }) => importArchive(store, archive),
+  );
   const config = store.config(image!);
   const tree = (layer: string) => (readdirSync(layer, { recursive: true }) as string[]).sort();
   return { store, image: image!, config: config.config!, layers: store.lowerDirs(image!).reverse(), tree };
@@ -121,7 +126,7 @@ CMD ["app.ts", "$A"]
   );
   expect(image.tags).toEqual(["docker.io/library/t:1"]);
   expect(config).toMatchObject({
-    Env: ["A=2", "B=two words", "C=1-opt"],
+    Env: [PATH, "A=2", "B=two words", "C=1-opt"],
     WorkingDir: "/opt",
     ExposedPorts: { "80/tcp": {}, "53/udp": {} },
     Labels: { "org.test": "x y" },
@@ -144,7 +149,7 @@ test.skipIf(lacks("root"))("FROM takes over the base's configuration and layers"
   const base = async (name: string): Promise<Base> => ({ config: store.config(store.find(name)!) });
   const [image] = await buildImage({ dir: above, name: "above:1", base }, ({ archive }) => importArchive(store, archive));
   const { config } = store.config(image!);
-  expect([config?.Env, config?.Entrypoint, config?.Cmd]).toEqual([["X=1", "Y=1"], ["c"], undefined]);
+  expect([config?.Env, config?.Entrypoint, config?.Cmd]).toEqual([[PATH, "X=1", "Y=1"], ["c"], undefined]);
   expect(store.lowerDirs(image!).map((l) => readdirSync(l))).toEqual([["g"], ["f"]]);
 });
 
@@ -152,11 +157,14 @@ test.skipIf(lacks("root")).each<[string, ProcessDefaults]>([
   ['CMD ["a"]\nENTRYPOINT b $X', { Entrypoint: ["/bin/sh", "-c", "b $X"], Cmd: ["a"] }],
   ['SHELL ["/bin/bash", "-c"]\nCMD a "b"', { Cmd: ["/bin/bash", "-c", 'a "b"'] }],
   ['ENTRYPOINT []\nCMD [ "a", "b c" ]', { Entrypoint: [], Cmd: ["a", "b c"] }],
-  ['ENV A="x y"\nENV B=$A C=\'$A\' D="$A\\"" E=a\\ b', { Env: ["A=x y", "B=x y", "C=$A", 'D=x y"', "E=a b"] }],
-  ["ENV A some  words B=1", { Env: ["A=some  words B=1"] }],
-  ["ENV A=ab\\\ncd \\  \n  # why\n\n    B=\\\\", { Env: ["A=abcd", "B=\\"] }],
+  ['ENV A="x y"\nENV B=$A C=\'$A\' D="$A\\"" E=a\\ b', { Env: [PATH, "A=x y", "B=x y", "C=$A", 'D=x y"', "E=a b"] }],
+  ["ENV A some  words B=1", { Env: [PATH, "A=some  words B=1"] }],
+  ["ENV A=ab\\\ncd \\  \n  # why\n\n    B=\\\\", { Env: [PATH, "A=abcd", "B=\\"] }],
   // biome-ignore lint/suspicious/noTemplateCurlyInString: it is the syntax under test
-  ["ENV A=${GLOBAL:-none}\nARG GLOBAL\nENV B=${GLOBAL}\nARG OWN=3\nENV C=$OWN", { Env: ["A=none", "B=1", "C=3"] }],
+  ["ENV A=${GLOBAL:-none}\nARG GLOBAL\nENV B=${GLOBAL}\nARG OWN=3\nENV C=$OWN", { Env: [PATH, "A=none", "B=1", "C=3"] }],
+  ["ENV PATH=/app:$PATH", { Env: [PATH.replace("=", "=/app:")], WorkingDir: "/" }],
+  ["ENV A=env\nARG A=arg\nENV B=$A C=$1x$@$$", { Env: [PATH, "A=env", "B=arg", "C=x"] }],
+  ['ARG PORTS="1 2"\nEXPOSE $PORTS\nWORKDIR /a/', { ExposedPorts: { "1/tcp": {}, "2/tcp": {} }, WorkingDir: "/a/" }],
   ["ARG TARGETARCH\nLABEL a=$TARGETARCH 'b c'=\"d\"", { Labels: { a: architecture, "b c": "d" } }],
   ["EXPOSE 80-82 53/UDP", { ExposedPorts: { "80/tcp": {}, "81/tcp": {}, "82/tcp": {}, "53/udp": {} } }],
   ['VOLUME ["/a b", "/c"]\nVOLUME /d /e', { Volumes: { "/a b": {}, "/c": {}, "/d": {}, "/e": {} } }],
@@ -209,21 +217,45 @@ test.each([
   ["FROM other", "more than one FROM"],
   ["HEALTHCHECK CMD x", "line 2: HEALTHCHECK is not supported"],
   ["COPY <<EOF /x", "line 2: here-documents are not supported"],
-  ["ENV A='x", "line 2: unexpected end of statement while looking for matching '"],
+  ["ENV A='x", "line 2: unexpected end of statement while looking for matching single-quote"],
+  ['COPY "a b" /', "line 2: unexpected end of statement while looking for matching double-quote"],
+  ["CMD [1]", "line 2: a JSON list must contain only strings"],
+  ["ARG A=1 B=$A", "line 2: this ARG is not supported"],
   ["ENV A=1 B", 'line 2: can\'t find = in "B"'],
   ["CMD", "line 2: CMD requires at least one argument"],
   ["CMD --x=1 a", "line 2: CMD --x is not supported"],
   ["STOPSIGNAL SIGNONE", "line 2: invalid signal: SIGNONE"],
   // biome-ignore lint/suspicious/noTemplateCurlyInString: it is the syntax under test
-  ["ENV A=${B?no B}", "line 2: B: no B"],
+  ['ENV A="${B?no B}"', "line 2: B: no B"],
   ["SHELL bash", "line 2: SHELL requires the arguments to be in JSON form"],
 ])("%s is refused with its line", async (line, message) => {
   const dir = folder({ Dockerfile: `FROM scratch\n${line}\n` });
   await expect(buildImage({ dir, name: "x", base: nothing }, async () => {})).rejects.toThrow(message);
 });
 
+test("a Dockerfile in another language is left to Docker", async () => {
+  const dir = folder({ Dockerfile: "# syntax=example.com/frontend\nFROM scratch\n" });
+  expect(await buildImage({ dir, name: "x", base: nothing }, async () => {}).catch(isUnsupported)).toBe(true);
+});
+
+test.skipIf(lacks("root"))("the history has an entry for each layer, and MAINTAINER is the author", async () => {
+  const { store, image } = await built({ Dockerfile: "FROM scratch\nMAINTAINER me\nCOPY . /a\nWORKDIR /a\nWORKDIR /b" });
+  const { history, author } = store.config(image);
+  expect([author, history?.flatMap((step) => (step.empty_layer ? [] : step.created_by))]).toEqual(["me", ["COPY . /a", "WORKDIR /b"]]);
+});
+
+test.each<[string[], string, boolean]>([
+  [["**.go"], "a/b.go", true],
+  [["a/**_test.go"], "a/b_test.go", false],
+  [["../a"], "a", false],
+  [["**/*.md", "!docs"], "docs/a.md", true],
+  [["*", "!src/**/*.go"], "src/a/b.go", false],
+])("with the rules %j, Docker ignores %s: %p", (lines, path, isIgnored) => {
+  expect(path.split("/").reduce((at, name) => at.child(name), Ignore.of(lines)).isIgnored).toBe(isIgnored);
+});
+
 test("instructions go over several lines, with comments between", () => {
-  const [first, second] = parseDockerfile("FROM a\nENV A=1 \\\n  # why\n\n  B=2\n");
+  const [first, second] = parseDockerfile("FROM a\nENV A=1 \\\n  # why\n\n  B=2\n").instructions;
   expect([first?.name, second?.rest.replace(/\s+/g, " "), second?.line]).toEqual(["FROM", "A=1 B=2", 2]);
 });
 
@@ -234,11 +266,11 @@ test("variables and words follow the language", () => {
   ]);
   // biome-ignore lint/suspicious/noTemplateCurlyInString: it is the syntax under test
   expect(expand("$A ${A} ${B:-x} ${E:-y} ${A:+z} ${B:+z} \\$A", variables)).toBe("1 1 x y z  $A");
-  expect(words('a \'b c\' "d \\"e" f\\ g')).toEqual(["a", "b c", 'd "e', "f g"]);
+  expect(quotedWords('a \'b c\' "d \\"e" f\\ g').map((word) => expand(word, variables))).toEqual(["a", "b c", 'd "e', "f g"]);
 });
 
 test("patterns leave files out as Docker's do, and the last one that fits decides", () => {
-  const ignored = ignoring([
+  const rules = Ignore.of([
     "# comment",
     " /a/ ",
     "*.md",
@@ -252,6 +284,6 @@ test("patterns leave files out as Docker's do, and the last one that fits decide
   ]);
   const out = ["a", "a/b", "x.md", "cache", "q/cache/f", "dir/f", "x1y", "lit*", "deep/end", "deep/1/2/end"];
   const kept = ["b/a", "README.md", "q/x.md", "dir", "dir/kept", "dir/kept/f", "xay", "lit", "deep", "c"];
-  expect([...out, ...kept].filter((path) => ignored(path))).toEqual(out);
-  expect(() => ignoring(["["])).toThrow("syntax error in pattern");
+  expect([...out, ...kept].filter((path) => path.split("/").reduce((at, name) => at.child(name), rules).isIgnored)).toEqual(out);
+  expect(() => Ignore.of(["["])).toThrow("syntax error in pattern");
 });

@@ -1,21 +1,24 @@
-// Builds an image from a Dockerfile without RUN, or else uses the directory as the root file system.
+// The built-in builder: one stage that copies files and sets metadata, or a directory as the root file system. It takes only what it
+// builds as Docker's BuildKit does, which test/differential/images checks, and throws `Unsupported` for the rest.
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, posix, resolve } from "node:path";
+import { join, posix } from "node:path";
 import { normalise } from "../../api/rules/image-reference.ts";
 import { binary, bytesOf } from "../images/bytes.ts";
-import { architecture, type ImageConfig, type ProcessDefaults } from "../images/oci.ts";
+import { architecture, areStrings, historyOf, type ImageConfig, type ProcessDefaults } from "../images/oci.ts";
 import { message } from "../model/errors.ts";
 import { signalNumber } from "../model/signals.ts";
-import { addArchive, isArchive } from "./add-archive.ts";
 import { type Base, type BuiltImage, writeImage } from "./archive.ts";
-import { Context, copyTo, type Source, type Target } from "./copy.ts";
-import { DockerfileError, expand, type Instruction, pairs, parseDockerfile, Unsupported, unsupportedAt, words } from "./dockerfile.ts";
-import { exclusionsOf } from "./exclusions.ts";
-import { ImageRoot, noFiles, type Owner } from "./image-root.ts";
+import { type BuildArgs, declareArguments, ownPlatform, predefinedArguments } from "./arguments.ts";
+import { BuildContext } from "./context.ts";
+import { type Copy, copySource, type Source, sourcesOf } from "./copy.ts";
+import { BLANKS, type Dockerfile, DockerfileError, type Instruction, nameAndValue, parseDockerfile, Unsupported } from "./dockerfile.ts";
+import { ImageRoot, noFiles, type Owner, rootOwner } from "./image-root.ts";
 import { type BuiltLayer, writeLayer } from "./layer.ts";
 import { ownerOf } from "./owner.ts";
-import { readBuildFile } from "./patterns.ts";
+import { Ignore, readBuildFile } from "./patterns.ts";
+import { checkSupported } from "./supported.ts";
+import { expand, pairs, type Variables } from "./words.ts";
 
 export { type Base, type BuiltImage, saveArchive } from "./archive.ts";
 
@@ -24,51 +27,16 @@ export interface BuildOptions {
   name: string;
   /** Dockerfile; looked for in the directory if absent. */
   file?: string;
-  /** The patterns of `exclusionsOf`, if the caller has them already. */
-  ignore?: readonly string[];
-  buildArgs?: Record<string, string>;
+  /** The files of `dir`, if the caller has them already. */
+  context?: BuildContext;
+  buildArgs?: BuildArgs;
   /** Resolves the image of a FROM instruction, or throws. */
   base: (name: string) => Promise<Base>;
 }
 
 const usualFiles = ["Dockerfile", "dockerfile", "Containerfile"];
 const OTHER_DOCKERFILE = /^(docker|container)file([._-]|$)|\.(docker|container)file$/i;
-
-/** Instructions that are known, and why they are refused. */
-const refusedInstructions: Readonly<Record<string, string>> = {
-  RUN: "RUN is not supported by the built-in builder, which only copies files and sets metadata",
-  ONBUILD: "ONBUILD is not supported",
-  HEALTHCHECK: "HEALTHCHECK is not supported: Kubernetes has probes for it",
-};
-
-/** Supported instruction flags. Cache flags have no effect, because there is no build cache. */
-const flags: Readonly<Record<string, readonly string[]>> = {
-  FROM: ["platform"],
-  COPY: ["chown", "chmod", "link", "exclude"],
-  ADD: ["chown", "chmod", "link", "exclude"],
-};
-
-const root: Owner = { uid: 0, gid: 0 };
-const ownPlatform = `linux/${architecture}`;
-/** Arguments that every Dockerfile may declare. */
-const platformArguments = ["TARGET", "BUILD"].flatMap((side) => [
-  [`${side}PLATFORM`, ownPlatform] as const,
-  [`${side}OS`, "linux"] as const,
-  [`${side}ARCH`, architecture] as const,
-  [`${side}VARIANT`, ""] as const,
-]);
-
-function checkSupported(instructions: readonly Instruction[]): void {
-  const from = instructions.find(({ name }) => name === "FROM");
-  for (const i of instructions) {
-    const refused = refusedInstructions[i.name];
-    if (refused !== undefined) throw unsupportedAt(i.line, refused);
-    if (i.name === "FROM" && i !== from) throw unsupportedAt(i.line, "more than one FROM is not supported");
-    if (i.flags.from !== undefined) throw unsupportedAt(i.line, `${i.name} --from is not supported: there is only one stage`);
-    const flag = Object.keys(i.flags).find((name) => !flags[i.name]?.includes(name));
-    if (flag !== undefined) throw unsupportedAt(i.line, `${i.name} --${flag} is not supported`);
-  }
-}
+const DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /** Whether `buildImage` failed for something that another builder may support. */
 export const isUnsupported = (error: unknown): error is DockerfileError =>
@@ -77,63 +45,73 @@ export const isUnsupported = (error: unknown): error is DockerfileError =>
 class Build {
   readonly #options: BuildOptions;
   readonly #work: string;
-  readonly #ignoreLines: readonly string[];
+  readonly #context: BuildContext;
+  readonly #buildArgs: BuildArgs;
   #base: Base = { config: { architecture, os: "linux", rootfs: { type: "layers", diff_ids: [] } }, layers: [] };
   #root = new ImageRoot(noFiles);
   readonly #layers: BuiltLayer[] = [];
+  readonly #history: NonNullable<ImageConfig["history"]> = [];
   #config: ProcessDefaults = {};
-  /** ARG and ENV variables. ENV takes precedence and persists in the image. */
-  #arguments = new Map<string, string>(platformArguments);
-  /** ARGs declared before FROM. They apply to FROM, and later only if redeclared. */
-  #globals: ReadonlyMap<string, string> = new Map();
+  #author: string | undefined;
+  /** What instructions can refer to: for each name, the value from the latest ARG or ENV. */
+  #variables: Map<string, string>;
+  /** The variables from before FROM; undefined until then. */
+  #globals: Variables | undefined;
+  /** The variables that stay in the image. */
   readonly #environment = new Map<string, string>();
-  #started = false;
   #hasCmd = false;
-  #archives = 0;
 
   constructor(options: BuildOptions, work: string, dockerfile: string | undefined) {
     this.#options = options;
     this.#work = work;
-    this.#ignoreLines = options.ignore ?? exclusionsOf(resolve(options.dir), dockerfile).patterns;
+    this.#context = options.context ?? new BuildContext(options.dir, dockerfile);
+    this.#buildArgs = options.buildArgs ?? new Map();
+    this.#variables = predefinedArguments(this.#buildArgs);
   }
 
-  plainFolder(): BuiltImage {
-    const { dir } = this.#options;
-    this.#layers.push(writeLayer(join(this.#work, "0.tar"), new Context(resolve(dir), this.#ignoreLines).files()));
-    if (existsSync(join(dir, "bin/sh"))) this.#config.Cmd = ["/bin/sh"];
+  plainDirectory(): BuiltImage {
+    this.#layers.push(writeLayer(join(this.#work, "0.tar"), this.#context.files()));
+    this.#record("ADD . /", true);
+    if (existsSync(join(this.#options.dir, "bin/sh"))) this.#config.Cmd = ["/bin/sh"];
     return this.#write();
   }
 
-  async dockerfile(file: string): Promise<BuiltImage> {
-    const instructions = parseDockerfile(readBuildFile(file));
+  async dockerfile(dockerfile: Dockerfile): Promise<BuiltImage> {
     // Before anything is pulled or copied.
-    checkSupported(instructions);
-    for (const i of instructions) {
+    checkSupported(dockerfile, this.#buildArgs);
+    for (const i of dockerfile.instructions) {
       try {
         await this.#apply(i);
       } catch (error) {
-        throw error instanceof DockerfileError ? error : new DockerfileError(i.line, message(error), { cause: error });
+        throw new DockerfileError(i.line, message(error), { cause: error });
       }
+      const files = this.#root.takeLayer();
+      if (files.length > 0) this.#layers.push(writeLayer(join(this.#work, `${this.#layers.length}.tar`), files));
+      if (this.#globals !== undefined && i.name !== "FROM") this.#record(`${i.name} ${i.rest}`, files.length > 0);
     }
-    if (!this.#started) throw new Error(`${file}: no FROM instruction`);
+    if (this.#globals === undefined) throw new Error("the Dockerfile has no FROM instruction");
     return this.#write();
+  }
+
+  /** The time is fixed, so that the same input gives the same image. */
+  #record(step: string, hasLayer: boolean): void {
+    this.#history.push({ created: new Date(0).toISOString(), created_by: step, ...(hasLayer ? {} : { empty_layer: true }) });
   }
 
   async #apply(i: Instruction): Promise<void> {
     if (i.name === "FROM") return await this.#from(i);
-    if (i.name === "ARG") return this.#arg(i);
-    if (!this.#started) throw new Error("no build stage in current context: the first instruction has to be FROM");
-    if (i.rest === "") throw new Error(`${i.name} requires at least one argument`);
+    if (i.name === "ARG") return declareArguments(i, this.#variables, this.#buildArgs, this.#globals ?? this.#variables);
+    if (this.#globals === undefined) throw new Error("no build stage in current context: the first instruction has to be FROM");
     switch (i.name) {
       case "COPY":
       case "ADD":
         return await this.#copy(i);
       case "ENV":
         // Values are those from before the instruction.
-        for (const [name, value] of pairs(i.name, i.rest, this.#variables())) this.#environment.set(name, value);
+        for (const [name, value] of pairs(i.name, i.rest, this.#variables)) this.#setEnvironment(name, value);
         return;
       case "LABEL":
-        this.#config.Labels = { ...this.#config.Labels, ...Object.fromEntries(pairs(i.name, i.rest, this.#variables())) };
+        this.#config.Labels = { ...this.#config.Labels, ...Object.fromEntries(pairs(i.name, i.rest, this.#variables)) };
         return;
       case "ENTRYPOINT":
         this.#config.Entrypoint = this.#command(i);
@@ -145,8 +123,8 @@ class Build {
         this.#hasCmd = true;
         return;
       case "SHELL":
-        if (i.json === undefined || i.json.length === 0) throw new Error("SHELL requires the arguments to be in JSON form");
-        this.#config.Shell = i.json;
+        if (!i.json?.length) throw new Error("SHELL requires the arguments to be in JSON form");
+        this.#config.Shell = jsonWords(i);
         return;
       case "WORKDIR":
         return this.#workdir(this.#expand(i.rest));
@@ -154,89 +132,83 @@ class Build {
         this.#config.User = this.#expand(i.rest);
         return;
       case "EXPOSE":
-        for (const port of this.#words(i)) this.#expose(port);
+        // Here alone, a variable may hold several words.
+        this.#config.ExposedPorts = withKeys(this.#config.ExposedPorts, this.#expand(i.rest).match(/\S+/g)?.flatMap(portsOf) ?? []);
         return;
       case "VOLUME":
-        for (const volume of this.#words(i)) this.#config.Volumes = { ...this.#config.Volumes, [volume]: {} };
+        if (this.#words(i).includes("")) throw new Error("VOLUME specified can not be an empty string");
+        this.#config.Volumes = withKeys(this.#config.Volumes, this.#words(i));
         return;
       case "STOPSIGNAL":
         this.#config.StopSignal = this.#expand(i.rest);
         if (signalNumber(this.#config.StopSignal) === undefined) throw new Error(`invalid signal: ${this.#config.StopSignal}`);
         return;
       case "MAINTAINER":
-        this.#config.Labels = { ...this.#config.Labels, maintainer: this.#expand(i.rest) };
+        this.#author = i.rest;
         return;
       default:
         throw new Error(`unknown instruction: ${i.name}`);
     }
   }
 
-  #variables(): ReadonlyMap<string, string> {
-    return new Map([...this.#arguments, ...this.#environment]);
+  #setEnvironment(name: string, value: string): void {
+    this.#environment.set(name, value);
+    this.#variables.set(name, value);
   }
 
   #expand(text: string): string {
-    return expand(text, this.#variables());
+    return expand(text, this.#variables);
   }
 
+  /** Quotes do not join these words; only the JSON form can have spaces. */
   #words(i: Instruction): string[] {
-    return i.json?.map((word) => this.#expand(word)) ?? words(i.rest, this.#variables());
+    return (jsonWords(i) ?? i.rest.split(BLANKS)).map((word) => this.#expand(word));
+  }
+
+  #flag(i: Instruction, name: string): string[] {
+    return i.flags.flatMap((flag) => (flag.name === name && flag.value ? [flag.value] : []));
   }
 
   #command(i: Instruction): string[] {
-    return i.json ?? [...(this.#config.Shell ?? ["/bin/sh", "-c"]), i.rest];
+    return jsonWords(i) ?? [...(this.#config.Shell ?? ["/bin/sh", "-c"]), i.rest];
   }
 
   async #from(i: Instruction): Promise<void> {
-    this.#started = true;
-    const [name = "", as, stage, ...more] = this.#words(i);
-    if (name === "" || more.length > 0 || (as !== undefined && (as.toLowerCase() !== "as" || stage === undefined)))
-      throw new Error("FROM requires either one or three arguments");
-    const platform = this.#expand(i.flags.platform ?? ownPlatform);
+    const [, written] = /^(\S+)(?:\s+as\s+[a-z][\w.-]*)?$/i.exec(i.rest) ?? [];
+    if (written === undefined) throw new Error("FROM requires an image, and optionally AS and a stage name that begins with a letter");
+    const name = this.#expand(written);
+    if (name === "") throw new Error(`base name (${written}) should not be blank`);
+    const platform = this.#expand(this.#flag(i, "platform")[0] ?? ownPlatform);
     if (platform !== ownPlatform) throw new Unsupported(`--platform=${platform} is not supported: this machine is ${ownPlatform}`);
-    this.#globals = this.#arguments;
-    this.#arguments = new Map();
-    if (name === "scratch") return;
-    this.#base = await this.#options.base(name);
+    this.#globals = this.#variables;
+    this.#variables = new Map();
+    if (name !== "scratch") this.#base = await this.#options.base(name);
     if (this.#base.config.config?.OnBuild?.length) throw new Unsupported(`the ONBUILD instructions of ${name} are not supported`);
     this.#root = new ImageRoot(this.#base.files ?? noFiles);
-    this.#config = { ...this.#base.config.config };
-    for (const pair of this.#config.Env ?? []) this.#environment.set(pair.slice(0, pair.indexOf("=")), pair.slice(pair.indexOf("=") + 1));
-  }
-
-  #arg(i: Instruction): void {
-    for (const word of words(i.rest, this.#variables())) {
-      const [, name = "", written] = /^([^=]*)(?:=(.*))?$/s.exec(word)!;
-      if (name === "") throw new Error("ARG names can not be blank");
-      const value = this.#options.buildArgs?.[name] ?? written ?? this.#globals.get(name);
-      if (value !== undefined) this.#arguments.set(name, value);
-    }
-  }
-
-  #expose(port: string): void {
-    const [, first, last = first, protocol = "tcp"] = /^(\d+)(?:-(\d+))?(?:\/(tcp|udp|sctp))?$/i.exec(port) ?? [];
-    if (first === undefined || Number(last) < Number(first) || Number(last) > 65_535) throw new Error(`invalid containerPort: ${port}`);
-    for (let number = Number(first); number <= Number(last); number++)
-      this.#config.ExposedPorts = { ...this.#config.ExposedPorts, [`${number}/${protocol.toLowerCase()}`]: {} };
+    this.#config = name === "scratch" ? { WorkingDir: "/" } : { ...this.#base.config.config };
+    for (const [variable, value = ""] of (this.#config.Env ?? []).map(nameAndValue)) this.#setEnvironment(variable, value);
+    if (!this.#environment.has("PATH")) this.#setEnvironment("PATH", DEFAULT_PATH);
   }
 
   #inImage(path: string): string {
     return posix.resolve("/", this.#config.WorkingDir ?? "/", path);
   }
 
-  #workdir(path: string): void {
-    this.#config.WorkingDir = this.#inImage(path);
-    this.#root.makeFolders(binary(this.#config.WorkingDir), this.#user());
-    this.#layer();
+  #workdir(written: string): void {
+    const path = this.#inImage(written);
+    this.#config.WorkingDir = written.startsWith("/") ? written : path;
+    const exists = this.#root.isFolder(this.#root.resolve(binary(path)));
+    if (!exists) this.#root.makeFolders(binary(path), this.#user());
   }
 
-  /** Returns the owner of directories that WORKDIR creates: USER, or root if the image lacks that user. */
+  /** The owner of the directories that WORKDIR creates. */
   #user(): Owner {
     try {
-      return this.#config.User ? this.#owner(this.#config.User) : root;
-    } catch {
-      // The name may be one that comes with a volume; BuildKit takes root too.
-      return root;
+      return this.#config.User ? this.#owner(this.#config.User) : rootOwner;
+    } catch (error) {
+      // The name may be one that comes with a volume. BuildKit then takes root.
+      if (error instanceof Unsupported && !this.#config.User!.includes(":")) return rootOwner;
+      throw error;
     }
   }
 
@@ -245,58 +217,66 @@ class Build {
     return ownerOf(text, read("/etc/passwd"), read("/etc/group"));
   }
 
-  /** Writes what has changed in the image's files, if anything has. */
-  #layer(): void {
-    const files = this.#root.takeLayer();
-    if (files.length > 0) this.#layers.push(writeLayer(join(this.#work, `${this.#layers.length}.tar`), files));
-  }
-
   async #copy(i: Instruction): Promise<void> {
     const list = this.#words(i);
     if (list.length < 2) throw new Error(`${i.name} requires at least two arguments`);
     const written = list.pop()!;
-    if (i.name === "ADD" && list.some((source) => /^(https?|git):|^git@/.test(source)))
-      throw new Unsupported(`ADD of ${list.join(" ")} is not supported: only files in the build context are`);
-    const excluded = i.excludes.map((pattern) => this.#expand(pattern));
-    const context = new Context(resolve(this.#options.dir), this.#ignoreLines, excluded);
-    const sources = list.flatMap((pattern) => this.#sources(i, context, pattern));
-    const mode = i.flags.chmod === undefined ? undefined : this.#expand(i.flags.chmod);
-    if (mode !== undefined && !/^[0-7]{3,4}$/.test(mode))
-      throw new Unsupported(`--chmod=${mode}: only octal modes are supported, such as 755`);
-    const owner = i.flags.chown === undefined ? undefined : this.#owner(this.#expand(i.flags.chown));
-    const target: Target = {
-      path: binary(this.#inImage(written)),
-      // Several files can only go into a directory.
-      isFolder: /(^|\/)\.{0,2}$/.test(written) || sources.length > 1,
-      owner: owner ?? root,
-      mode: mode === undefined ? undefined : Number.parseInt(mode, 8),
+    if (list.some((source) => /^[a-z]+:\/\/|^[\w-]+@[\w.-]+:/.test(source)))
+      throw new Unsupported(`${i.name} of ${list.join(" ")} is not supported: only files in the build context are`);
+    const [owner, mode] = ["chown", "chmod"].map((name) => this.#expand(this.#flag(i, name)[0] ?? ""));
+    if (mode && !/^[0-7]{3,4}$/.test(mode)) throw new Unsupported(`--chmod=${mode}: only octal modes are supported, such as 755`);
+    const copy: Copy = {
+      destination: binary(this.#inImage(written)),
+      isDirectory: /(^|\/)\.?$/.test(written),
+      owner: owner ? this.#owner(owner) : undefined,
+      mode: mode ? Number.parseInt(mode, 8) : undefined,
+      excluded: Ignore.of(this.#flag(i, "exclude")),
+      scratch: i.name === "ADD" ? () => mkdtempSync(join(this.#work, "add-")) : undefined,
     };
-    const archives = new Set<Source>();
-    if (i.name === "ADD") for (const source of sources) if (await isArchive(source.path)) archives.add(source);
-    const plain = sources.filter((s) => !archives.has(s));
-    if (plain.length > 0) copyTo(this.#root, context, plain, target);
-    for (const { path } of archives) await addArchive(this.#root, path, target.path, join(this.#work, `add-${this.#archives++}`), owner);
-    this.#layer();
+    for (const source of list.flatMap((pattern) => this.#sources(i, pattern))) await copySource(this.#root, this.#context, source, copy);
   }
 
-  #sources(i: Instruction, context: Context, pattern: string): Source[] {
+  #sources(i: Instruction, pattern: string): Source[] {
     try {
-      return context.sources(pattern);
+      return sourcesOf(this.#context, pattern);
     } catch (error) {
-      throw new Error(`${i.name} failed: ${message(error)}`, { cause: error });
+      throw error instanceof Unsupported ? error : new Error(`${i.name} failed: ${message(error)}`, { cause: error });
     }
   }
 
   #write(): BuiltImage {
+    const base = this.#base.config;
     const env = [...this.#environment].map(([k, v]) => `${k}=${v}`);
     const config: ImageConfig = {
-      architecture: this.#base.config.architecture,
+      architecture: base.architecture,
+      variant: base.variant,
       os: "linux",
+      author: this.#author ?? base.author,
       config: { ...this.#config, ...(env.length > 0 ? { Env: env } : {}) },
-      rootfs: { type: "layers", diff_ids: [...this.#base.config.rootfs.diff_ids, ...this.#layers.map((l) => l.digest)] },
+      rootfs: { type: "layers", diff_ids: [...base.rootfs.diff_ids, ...this.#layers.map((l) => l.digest)] },
+      history: [...historyOf(base), ...this.#history],
     };
     return writeImage(join(this.#work, "image.tar"), this.#options.name, config, this.#base, this.#layers);
   }
+}
+
+function jsonWords({ json }: Instruction): string[] | undefined {
+  if (json === undefined || areStrings(json)) return json;
+  throw new Error("a JSON list must contain only strings");
+}
+
+const withKeys = (set: Record<string, object> | null | undefined, keys: readonly string[]): Record<string, object> => ({
+  ...set,
+  ...Object.fromEntries(keys.map((key) => [key, {}])),
+});
+
+/** Turns "80-81" into "80/tcp" and "81/tcp". */
+function portsOf(word: string): string[] {
+  const [, first, last = first, protocol = "tcp"] = /^(\d+)(?:-(\d+))?(?:\/(tcp|udp|sctp))?$/i.exec(word) ?? [];
+  if (first === undefined && /[:/]/.test(word))
+    throw new Unsupported(`EXPOSE ${word} is not supported: only ports such as 80 or 53/udp are`);
+  if (first === undefined || Number(last) < Number(first) || Number(last) > 65_535) throw new Error(`invalid containerPort: ${word}`);
+  return Array.from({ length: Number(last) - Number(first) + 1 }, (_, i) => `${Number(first) + i}/${protocol.toLowerCase()}`);
 }
 
 /**
@@ -324,7 +304,7 @@ export async function buildImage<T>(options: BuildOptions, use: (image: BuiltIma
   const work = mkdtempSync(join(tmpdir(), "kubun-build-"));
   try {
     const build = new Build(options, work, file);
-    return await use(await (file === undefined ? build.plainFolder() : build.dockerfile(file)));
+    return await use(await (file === undefined ? build.plainDirectory() : build.dockerfile(parseDockerfile(readBuildFile(file)))));
   } finally {
     rmSync(work, { recursive: true, force: true });
   }

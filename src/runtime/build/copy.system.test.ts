@@ -125,7 +125,6 @@ describe.skipIf(lacks("root"))("an image with files", () => {
     ["COPY --exclude=deep sub /s", { "/s/one.txt": "file 644 0:0", "/s/deep": "nothing" }],
     ["COPY --exclude=*.txt sub/ /s/", { "/s/one.txt": "nothing", "/s/deep/two.txt": "file 644 0:0" }],
     ["COPY --exclude=*.sh --exclude=.hid* . /s/", { "/s/hello.sh": "nothing", "/s/.hidden": "nothing", "/s/a b": "file 644 0:0" }],
-    ["COPY --exclude=*.sh hel* .hid* /s/", { "/s/hello.sh": "nothing", "/s/.hidden": "file 644 0:0" }],
     ["COPY --exclude=* --exclude=!*.t* sub /s", { "/s/one.txt": "file 644 0:0", "/s/deep": "nothing", "/s/a.tmp": "nothing" }],
     [
       "COPY --chown=app --chmod=0750 sub /s",
@@ -143,7 +142,8 @@ describe.skipIf(lacks("root"))("an image with files", () => {
       "ADD archive /tmp",
       { "/tmp": "folder 1777 0:0", "/tmp/in": "folder 750 7:7", "/tmp/in/it": "file 644 5:6", "/tmp/in/again": "file 644 5:6" },
     ],
-    ["ADD --chown=9 archive /a", { "/a": "folder 755 9:9", "/a/in/it": "file 644 9:9" }],
+    ["COPY --chown=9 rootfs/tmp /new/tmp/\nCOPY rootfs /new", { "/new": "folder 755 9:9", "/new/tmp": "folder 755 0:0" }],
+    ["COPY hello.sh .hidden /new", { "/new": "file 644 0:0" }],
     ["COPY archive /a", { "/a": "file 644 0:0" }],
   ])("%j", async (lines, expected) => {
     const { at } = await built(lines);
@@ -161,6 +161,11 @@ describe.skipIf(lacks("root"))("an image with files", () => {
     ["COPY --chown=nobody hello.sh /", 'line 2: the image\'s /etc/passwd has no user "nobody"'],
     // biome-ignore lint/suspicious/noTemplateCurlyInString: it is the syntax under test
     ["COPY hello.sh /${D#x}", "line 2: unsupported modifier (#) in substitution of D"],
+    [
+      "COPY --exclude=*.sh hel* .hid* /s/",
+      'line 2: --exclude is supported for the content of directories, but it matches the source "hello.sh"',
+    ],
+    ["ADD --chown=9 archive /a", "line 2: ADD --chown of an archive is not supported"],
     ["COPY --parents sub /", "line 2: COPY --parents is not supported"],
     ["COPY sub/a.tmp /", 'line 2: COPY failed: "sub/a.tmp": not found'],
   ])("%s is refused", async (line, words) => {

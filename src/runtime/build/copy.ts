@@ -1,120 +1,73 @@
-// Resolves the sources and destinations of COPY and ADD. Conflicts are handled as in BuildKit (tonistiigi/fsutil).
+// COPY and ADD, as BuildKit's file operations do them (solver/llbsolver/file, tonistiigi/fsutil).
 import { posix } from "node:path";
-import { binary, bytesOf, follow } from "../images/bytes.ts";
-import { linkTarget, statOf } from "../images/layer-folders.ts";
-import type { ImageRoot, MadeFile, Owner } from "./image-root.ts";
-import { fileAt, namesIn } from "./layer.ts";
-import { hasWildcard, type Ignore, ignoring, matcher } from "./patterns.ts";
+import { binary, bytesOf, follow, quoted } from "../images/bytes.ts";
+import { addArchive, isArchive } from "./add-archive.ts";
+import type { BuildContext } from "./context.ts";
+import { Unsupported } from "./dockerfile.ts";
+import { type ImageRoot, type MadeFile, type Owner, rootOwner } from "./image-root.ts";
+import { hasWildcard, type Ignore, matcher } from "./patterns.ts";
 
 /** A file or directory that is copied. */
 export interface Source {
-  /** The name before resolving symbolic links; "" for the whole context. */
+  /** Its name before symbolic links are followed. */
   name: string;
-  /** The host path. */
+  /** Its path in the context after that. */
   path: string;
-  /** The path relative to the build context. */
-  inside: string;
+  file: MadeFile;
 }
 
-const text = (name: string) => bytesOf(name).toString();
-
-/** The build context. Paths use the same encoding as image paths. */
-export class Context {
-  readonly #folder: string;
-  readonly #ignored: Ignore;
-  readonly #excluded: Ignore;
-
-  /**
-   * @param ignored patterns that are relative to the directory
-   * @param excluded those of COPY --exclude, which are relative to each source
-   */
-  constructor(folder: string, ignored: readonly string[], excluded: readonly string[] = []) {
-    this.#folder = binary(folder);
-    this.#ignored = ignoring(ignored);
-    this.#excluded = ignoring(excluded);
-  }
-
-  /** Everything that is not left out, each directory before its content. */
-  files(): Generator<[path: string, file: MadeFile]> {
-    return this.content({ name: "", path: this.#folder, inside: "" });
-  }
-
-  /** Expands a pattern. @throws Error if a name without wildcards does not exist. */
-  sources(pattern: string): Source[] {
-    const relative = posix.normalize(pattern).replace(/^\/+|\/$/g, "");
-    if (relative === ".." || relative.startsWith("../")) throw new Error(`${pattern} is outside the build context`);
-    const paths = hasWildcard(relative) ? this.#matching(relative.split("/")) : [`/${binary(relative.replace(/^\.$/, ""))}`];
-    const found = paths.map((path) => this.#source(path)).filter((s) => s !== undefined);
-    if (found.length === 0 && !hasWildcard(relative)) throw new Error(`${JSON.stringify(pattern)}: not found`);
-    return found.filter(({ name, path }) => name === "" || statOf(path)?.isDirectory() || !this.#excluded(text(name)));
-  }
-
-  /** Yields a directory's included files with their relative paths. */
-  *content(folder: Source, under = ""): Generator<[path: string, file: MadeFile]> {
-    for (const name of namesIn(folder.path + under)) {
-      const path = `${under}/${name}`;
-      const [inContext, inSource] = [text((folder.inside + path).replace(/^\//, "")), text(path.slice(1))];
-      const [isIgnored, isExcluded] = [this.#ignored(inContext), this.#excluded(inSource)];
-      if ((isIgnored && !this.#ignored.mayKeepBelow(inContext)) || (isExcluded && !this.#excluded.mayKeepBelow(inSource))) continue;
-      const file = fileAt(folder.path + path);
-      if (file === undefined) continue;
-      const below = file.type === "directory" ? [...this.content(folder, path)] : [];
-      // An excluded directory is copied only if some of its content is included.
-      if (!(isIgnored || isExcluded) || below.length > 0) yield [path, file];
-      yield* below;
-    }
-  }
-
-  #matching(parts: readonly string[]): string[] {
-    let found = [""];
-    for (const part of parts) {
-      const pattern = matcher(part);
-      const isFolder = (at: string) => statOf(this.#folder + at)?.isDirectory() ?? false;
-      found = found.filter(isFolder).flatMap((at) =>
-        namesIn(this.#folder + at)
-          .filter((name) => pattern.test(text(name)))
-          .map((name) => `${at}/${name}`),
-      );
-    }
-    return found;
-  }
-
-  #source(path: string): Source | undefined {
-    // Links are followed as if the directory were the root, so none leads out of it.
-    const real = follow(path, (at) => linkTarget(this.#folder + at));
-    const stats = statOf(this.#folder + real);
-    const inside = real.slice(1);
-    const isFolder = stats?.isDirectory() ?? false;
-    if (stats === undefined || (inside !== "" && this.#ignored(text(inside)) && !(isFolder && this.#ignored.mayKeepBelow(text(inside)))))
-      return undefined;
-    return { name: posix.basename(path), path: this.#folder + real, inside };
-  }
+/** The files that an argument names. @throws Error if a name without wildcards does not exist. */
+export function sourcesOf(context: BuildContext, pattern: string): Source[] {
+  const relative = posix.normalize(pattern);
+  if (relative === ".." || relative.startsWith("../")) throw new Unsupported(`${pattern} is outside the build context`);
+  // Links are followed as if the context were the root, so none leads out of it.
+  const resolve = (path: string): string => follow(path, (at) => context.find(at)?.linkname);
+  const parts = relative.split("/").filter((part) => part !== "" && part !== ".");
+  const wildcards = parts.some(hasWildcard) ? parts.splice(parts.findIndex(hasWildcard)) : [];
+  let paths = [binary(`/${parts.join("/")}`)];
+  if (wildcards.length > 0) paths = [resolve(paths[0]!)];
+  if (wildcards.length > 0 && context.find(paths[0]!)?.type !== "directory")
+    throw new Unsupported(`the directory of ${JSON.stringify(pattern)} is not in the build context`);
+  for (const name of wildcards.map((part) => matcher(part)))
+    paths = paths
+      .filter((path) => context.find(path)?.type === "directory")
+      .flatMap((path) => context.names(path).flatMap((found) => (name.test(bytesOf(found).toString()) ? [`${path}/${found}`] : [])));
+  return paths.map((written) => {
+    const path = resolve(written);
+    const file = context.find(path);
+    if (file === undefined) throw new Error(`${wildcards.length > 0 ? quoted(written.slice(1)) : JSON.stringify(pattern)}: not found`);
+    return { name: posix.basename(written), path, file };
+  });
 }
 
-export interface Target {
+export interface Copy {
   /** The absolute path in the image. */
-  path: string;
+  destination: string;
   /** Whether it is written as a directory. */
-  isFolder: boolean;
-  owner: Owner;
-  /** Overrides the mode of all copied files. */
-  mode?: number;
+  isDirectory: boolean;
+  /** From --chown, --chmod and --exclude. */
+  owner: Owner | undefined;
+  mode: number | undefined;
+  excluded: Ignore;
+  /** For ADD: creates a directory for the content of an archive. */
+  scratch: (() => string) | undefined;
 }
 
 /** Copies a directory's content, or a file into a directory or to a name. @throws Error where something else is in the way. */
-export function copyTo(root: ImageRoot, context: Context, sources: readonly Source[], target: Target): void {
-  const { owner, mode } = target;
-  const adapted = (file: MadeFile): MadeFile => ({ ...file, ...owner, mode: mode ?? file.mode });
-  root.makeFolders(target.isFolder ? target.path : posix.dirname(target.path), owner);
-  const place = root.resolve(target.path);
-  for (const source of sources) {
-    const file = fileAt(source.path);
-    if (file === undefined) throw new Error(`${JSON.stringify(text(source.name))} is a socket`);
-    if (file.type !== "directory") {
-      root.put(root.isFolder(place) ? `${place}/${source.name}` : place, adapted(file));
-      continue;
-    }
-    root.makeFolders(place, owner);
-    for (const [path, inside] of context.content(source)) root.put(place + path, adapted(inside));
+export async function copySource(root: ImageRoot, context: BuildContext, { name, path, file }: Source, copy: Copy): Promise<void> {
+  const { destination, owner = rootOwner, mode, excluded, scratch } = copy;
+  if (file.type !== "directory" && excluded.child(bytesOf(name).toString()).isIgnored)
+    throw new Unsupported(`--exclude is supported for the content of directories, but it matches the source ${quoted(name)}`);
+  if (scratch !== undefined && file.type === "file" && (await isArchive(file.source!))) {
+    if (copy.owner !== undefined)
+      throw new Unsupported("ADD --chown of an archive is not supported: its meaning depends on Docker's version");
+    return await addArchive(root, file.source!, destination, scratch());
   }
+  const adapted = (made: MadeFile): MadeFile => ({ ...made, ...owner, mode: made.type === "symlink" ? made.mode : (mode ?? made.mode) });
+  root.makeFolders(copy.isDirectory ? destination : posix.dirname(destination), owner);
+  // The destination may be a link to a path whose parents are missing.
+  const place = root.resolve(destination);
+  root.makeFolders(file.type === "directory" ? place : posix.dirname(place || "/"), owner);
+  if (file.type !== "directory") return root.put(root.isFolder(place) ? `${place}/${name}` : place, adapted(file));
+  for (const [inside, made] of context.files(path, excluded)) root.put(place + inside, adapted(made));
 }

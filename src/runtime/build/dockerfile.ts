@@ -1,20 +1,34 @@
-// Parses the part of the Dockerfile language that needs no program to run
-// (docs.docker.com/reference/dockerfile): instructions, continuation lines,
-// comments, the JSON form, quotes and variables.
+// Splits any Dockerfile into instructions, as BuildKit's frontend/dockerfile/parser does. Whether they are valid is for the builder to say.
+
+export interface InstructionFlag {
+  name: string;
+  /** Without its quotes. Undefined if the flag has no "=". */
+  value: string | undefined;
+  /** The whole flag, as written. */
+  text: string;
+}
 
 export interface Instruction {
   /** In capitals. */
   name: string;
-  /** Line of its beginning, from 1. */
+  /** Its first line, from 1. */
   line: number;
+  /** Its last line, not counting here-documents. */
+  lastLine: number;
   /** Options such as --chown, before the arguments. */
-  flags: Record<string, string>;
-  /** Every value of --exclude, which may be repeated. */
-  excludes: string[];
-  /** The rest of it, as written. */
+  flags: InstructionFlag[];
+  /** The arguments, as written. */
   rest: string;
   /** The arguments, if they are written as a JSON list. */
-  json?: string[];
+  json: unknown[] | undefined;
+  hasHeredoc: boolean;
+}
+
+export interface Dockerfile {
+  lines: readonly string[];
+  /** The parser directives at the top, such as `# syntax=…`. */
+  directives: Readonly<Partial<Record<"syntax" | "escape" | "check", { line: number; value: string }>>>;
+  instructions: readonly Instruction[];
 }
 
 /** A Dockerfile that can't be built; the message says the line. */
@@ -25,185 +39,106 @@ export class DockerfileError extends Error {
   }
 }
 
-/** Valid in a Dockerfile, but left to Docker, Podman or Buildah. */
+/** Something that Docker may build, and that the built-in builder leaves to another one. */
 export class Unsupported extends Error {
   override name = "Unsupported";
 }
 
-/** A DockerfileError for something valid that the built-in builder does not do. */
-export const unsupportedAt = (line: number, message: string): DockerfileError =>
-  new DockerfileError(line, message, { cause: new Unsupported(message) });
+/** What separates arguments. Other Unicode spaces do not. */
+export const BLANKS = /[\t\v\f\r ]+/;
+const DIRECTIVE = /^\s*#\s*(syntax|escape|check)\s*=\s*(.*\S)/i;
+const FLAG = /^--((?:\\.|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|[^\s"'\\])+)\s*/;
+/** A word of a shell command, together with a "<<" before it. */
+const SHELL_WORD = /(?:\d*<<-?[ \t]*)?(?:\\.|"(?:\\.|[^"\\])*"|'[^']*'|[^\s"'\\])+/g;
 
-/** A backslash at a line's end joins it with the next; two of them are one. */
-const CONTINUED = /(^|[^\\])\\[ \t]*$/;
+function directivesOf(lines: readonly string[]): Dockerfile["directives"] {
+  const end = lines.findIndex((line) => !DIRECTIVE.test(line));
+  const matches = lines.slice(0, end < 0 ? undefined : end).map((line) => DIRECTIVE.exec(line)!);
+  return Object.fromEntries(matches.map(([, name, value], i) => [name!.toLowerCase(), { line: i + 1, value }]));
+}
 
-/** Splits a Dockerfile into instructions. @throws DockerfileError. */
-export function parseDockerfile(text: string): Instruction[] {
+/** @param text with "\n" as the line ending */
+export function parseDockerfile(text: string): Dockerfile {
+  const lines = text.split("\n");
+  const directives = directivesOf(lines);
+  // The escape character at the end of a line joins it with the next, unless it follows another one.
+  const continued = directives.escape?.value === "`" ? /(?<!`)`[ \t]*$/ : /(?<!\\)\\[ \t]*$/;
+  const isBlank = (line: string): boolean => /^\s*(#|$)/.test(line);
   const instructions: Instruction[] = [];
-  const lines = text.replace(/^\ufeff/, "").split(/\r?\n/);
-  let isHead = true;
-  for (let i = 0; i < lines.length; i++) {
-    const begin = i + 1;
-    let line = lines[i]!.trim();
-    // Parser directives must precede everything else, including comments.
-    const directive: RegExpExecArray | null = isHead ? /^#\s*([a-z]+)\s*=\s*(.*)$/i.exec(line) : null;
-    isHead = directive !== null;
-    if (directive?.[1]?.toLowerCase() === "escape" && directive[2] !== "\\")
-      throw unsupportedAt(begin, "another escape character is not supported");
-    if (line === "" || line.startsWith("#")) continue;
-    while (CONTINUED.test(line) && i + 1 < lines.length) {
-      const next = lines[++i]!;
-      // Comments and empty lines may stand between continued ones.
-      if (!/^\s*(#|$)/.test(next)) line = line.replace(CONTINUED, "$1") + next.trimEnd();
+  for (let at = 0; at < lines.length; at++) {
+    if (isBlank(lines[at]!)) continue;
+    const line = at + 1;
+    let joined = lines[at]!.replace(continued, "");
+    for (let goesOn = continued.test(lines[at]!); goesOn && at + 1 < lines.length; ) {
+      const next = lines[++at]!;
+      if (isBlank(next)) continue;
+      joined += next.replace(continued, "");
+      goesOn = continued.test(next);
     }
-    instructions.push(instruction(line.replace(CONTINUED, "$1").trim(), begin));
+    const parts = split(joined.trim());
+    const { hasHeredoc, end } = skipHeredocs(parts, lines, at);
+    instructions.push({ ...parts, line, lastLine: at + 1, hasHeredoc });
+    at = end;
   }
-  return instructions;
+  return { lines, directives, instructions };
 }
 
-function instruction(line: string, at: number): Instruction {
-  const [, word, afterWord] = /^(\S+)\s*(.*)$/s.exec(line)!;
-  if (!/^[A-Za-z]+$/.test(word!)) throw new DockerfileError(at, `unknown instruction: ${word}`);
-  const name = word!.toUpperCase();
-  const flags: Record<string, string> = {};
-  const excludes: string[] = [];
-  let rest = afterWord!;
-  for (let m = /^--([a-z-]+)(?:=(\S*))?(?:\s+|$)/.exec(rest); m !== null; m = /^--([a-z-]+)(?:=(\S*))?(?:\s+|$)/.exec(rest)) {
-    flags[m[1]!] = m[2] ?? "true";
-    if (m[1] === "exclude") excludes.push(m[2] ?? "");
-    rest = rest.slice(m[0].length);
+type Parts = Pick<Instruction, "name" | "flags" | "rest" | "json">;
+
+function split(line: string): Parts {
+  const name = line.split(BLANKS, 1)[0]!;
+  const flags: InstructionFlag[] = [];
+  let rest = line.slice(name.length).trimStart();
+  for (let match = FLAG.exec(rest); match !== null; match = FLAG.exec(rest)) {
+    const unquoted = match[1]!.replace(/"((?:\\.|[^"\\])*)"|'((?:\\.|[^'\\])*)'|(\\.)/g, "$1$2$3").replace(/\\(.)/g, "$1");
+    const [flag, value] = nameAndValue(unquoted);
+    flags.push({ name: flag, value, text: `--${match[1]}` });
+    rest = rest.slice(match[0].length);
   }
-  if (/^(COPY|ADD|RUN)$/.test(name) && /<<-?["']?\w+/.test(rest)) throw unsupportedAt(at, "here-documents are not supported");
-  return { name, line: at, flags, excludes, rest, json: jsonList(rest) };
+  return { name: name.toUpperCase(), flags, rest, json: jsonList(rest) };
 }
 
-function jsonList(text: string): string[] | undefined {
-  if (!text.startsWith("[")) return undefined;
+/** Splits at the first "=". */
+export const nameAndValue = (text: string): [name: string, value?: string] => text.split(/=(.*)/s, 2) as [string, string?];
+
+function jsonList(text: string): unknown[] | undefined {
   try {
-    const value = JSON.parse(text) as unknown;
-    return Array.isArray(value) && value.every((v) => typeof v === "string") ? value : undefined;
+    return text.startsWith("[") ? (JSON.parse(text) as unknown[]) : undefined;
   } catch {
-    // Invalid JSON is treated as the shell form.
+    // Invalid JSON is the shell form.
     return undefined;
   }
 }
 
-export type Variables = ReadonlyMap<string, string>;
-
-const NAME = /^(?:[A-Za-z_]\w*|\d)/;
-
-/** Words as they are written, with their quotes. @throws Error for a quote without an end. */
-function rawWords(text: string): string[] {
-  const found: string[] = [];
-  let word = "";
-  /** The quote or brace that has to come before a space ends the word. */
-  let open: string | undefined;
-  for (let i = 0; i < text.length; i++) {
-    const c = text[i]!;
-    if (c === "\\" && open !== "'") word += c + (text[++i] ?? "");
-    else if (open === undefined && /\s/.test(c)) {
-      if (word !== "") found.push(word);
-      word = "";
-    } else {
-      if (c === open) open = undefined;
-      else if (open === undefined && (c === "'" || c === '"')) open = c;
-      else if (open === undefined && c === "{" && word.endsWith("$")) open = "}";
-      word += c;
-    }
+/** `end` is the index of the last line of the here-documents that follow the line at `at`. */
+function skipHeredocs({ name, rest, json }: Parts, lines: readonly string[], at: number): { hasHeredoc: boolean; end: number } {
+  const found = { hasHeredoc: false, end: at };
+  if (!/^(ADD|COPY|RUN|ONBUILD)$/.test(name) || json !== undefined) return found;
+  for (const word of rest.match(SHELL_WORD) ?? []) {
+    const [, stripsTabs, space, quoted] = /^\d*<<(-?)(\s*)([^<]+)$/.exec(word) ?? [];
+    if (quoted === undefined) continue;
+    const delimiter = quoted.replace(/["'\\]/g, "");
+    const end = lines.findIndex((line, i) => i > found.end && (stripsTabs ? line.replace(/^\t+/, "") : line) === delimiter);
+    // Without an end, "1 << 2" is arithmetic.
+    found.hasHeredoc ||= end >= 0 || space === "";
+    found.end = Math.max(found.end, end);
   }
-  if (open !== undefined) throw new Error(`unexpected end of statement while looking for matching ${open}`);
-  if (word !== "") found.push(word);
   return found;
 }
 
-class Expansion {
-  readonly #text: string;
-  readonly #variables: Variables | undefined;
-  #at = 0;
+/** Whether `# syntax=` names a frontend for another language than Dockerfiles. */
+export const hasOtherSyntax = ({ directives: { syntax } }: Dockerfile): boolean =>
+  syntax !== undefined && !/(^|\/)docker\/dockerfile(-upstream)?([:@ ]|$)/.test(syntax.value);
 
-  constructor(text: string, variables: Variables | undefined) {
-    this.#text = text;
-    this.#variables = variables;
+/** The Dockerfile's text with some instructions changed. Every other line keeps its number. */
+export function rewrite({ lines, instructions }: Dockerfile, change: (instruction: Instruction) => Instruction): string {
+  const textOf = ({ name, flags, rest }: Instruction): string => [name, ...flags.map(({ text }) => text), rest].join(" ");
+  const result = [...lines];
+  for (const instruction of instructions) {
+    const changed = textOf(change(instruction));
+    if (changed === textOf(instruction)) continue;
+    result.fill("", instruction.line - 1, instruction.lastLine);
+    result[instruction.lastLine - 1] = changed;
   }
-
-  /** Expands to the end of the text, or up to and including an unquoted `end`. */
-  run(end?: string): string {
-    let out = "";
-    while (this.#at < this.#text.length) {
-      const c = this.#text[this.#at++]!;
-      if (c === end) return out;
-      if (c === "'") out += this.#single();
-      else if (c === '"') out += this.#double();
-      else if (c === "\\") out += this.#text[this.#at++] ?? "";
-      else if (c === "$" && this.#variables !== undefined) out += this.#variable(this.#variables);
-      else out += c;
-    }
-    if (end !== undefined) throw new Error(`syntax error: missing ${JSON.stringify(end)} in ${JSON.stringify(this.#text)}`);
-    return out;
-  }
-
-  #single(): string {
-    const end = this.#text.indexOf("'", this.#at);
-    if (end < 0) throw new Error("unexpected end of statement while looking for matching single-quote");
-    const inside = this.#text.slice(this.#at, end);
-    this.#at = end + 1;
-    return inside;
-  }
-
-  #double(): string {
-    let out = "";
-    while (this.#at < this.#text.length) {
-      const c = this.#text[this.#at++]!;
-      if (c === '"') return out;
-      // Other backslashes stay.
-      if (c === "\\" && /["$\\]/.test(this.#text[this.#at] ?? "")) out += this.#text[this.#at++]!;
-      else if (c === "$" && this.#variables !== undefined) out += this.#variable(this.#variables);
-      else out += c;
-    }
-    throw new Error("unexpected end of statement while looking for matching double-quote");
-  }
-
-  #variable(variables: Variables): string {
-    const braced = this.#text[this.#at] === "{";
-    if (braced) this.#at++;
-    const [name] = NAME.exec(this.#text.slice(this.#at)) ?? [];
-    if (name === undefined && !braced) return "$";
-    if (name === undefined) throw new Error(`bad substitution in ${JSON.stringify(this.#text)}`);
-    this.#at += name.length;
-    const value = variables.get(name);
-    if (!braced) return value ?? "";
-    const [operator] = /^(?:\}|:?[-+?])/.exec(this.#text.slice(this.#at)) ?? [];
-    if (operator === undefined) throw new Unsupported(`unsupported modifier (${this.#text[this.#at] ?? ""}) in substitution of ${name}`);
-    this.#at += operator.length;
-    if (operator === "}") return value ?? "";
-    const word = this.run("}");
-    const isSet = operator.startsWith(":") ? (value ?? "") !== "" : value !== undefined;
-    if (operator.endsWith("+")) return isSet ? word : "";
-    if (isSet) return value!;
-    if (operator.endsWith("?")) throw new Error(`${name}: ${word || "parameter not set"}`);
-    return word;
-  }
-}
-
-/** Removes quotes from a word and substitutes `variables`, if given. @throws Error for invalid syntax. */
-export const expand = (word: string, variables?: Variables): string => new Expansion(word, variables).run();
-
-/** The values of a line's words; quotes and backslashes join what has spaces. */
-export const words = (text: string, variables?: Variables): string[] => rawWords(text).map((word) => expand(word, variables));
-
-/** NAME=value pairs, or the old form of one name and a value to the end of the line. */
-export function pairs(instruction: string, text: string, variables: Variables): [string, string][] {
-  const list = rawWords(text);
-  if (list.length > 0 && !list[0]!.includes("=")) {
-    const [, name, value] = /^(\S+)\s+(.*)$/s.exec(text) ?? [];
-    if (name === undefined) throw new Error(`${instruction} must have two arguments`);
-    return [[expand(name, variables), expand(value!, variables)]];
-  }
-  return list.map((word) => {
-    const at = word.indexOf("=");
-    if (at < 0) throw new Error(`can't find = in ${JSON.stringify(word)}: must be of the form name=value`);
-    const name = expand(word.slice(0, at), variables);
-    if (name === "") throw new Error(`${instruction} names can not be blank`);
-    return [name, expand(word.slice(at + 1), variables)];
-  });
+  return result.join("\n");
 }

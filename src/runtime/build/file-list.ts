@@ -9,7 +9,7 @@ import { namesIn } from "./layer.ts";
 type ListedFile = Omit<ImageFile, "$typeName">;
 
 /** Bytes of a user or group database that are sent at most. */
-const MAX_CONTENT = 1 << 20;
+const MAX_CONTENT = 4 << 20;
 
 /** Every file that containers of these unpacked layers see; the topmost layer comes first. */
 export function* listFiles(layers: readonly string[], directory = ""): Generator<ListedFile> {

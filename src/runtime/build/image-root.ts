@@ -26,6 +26,8 @@ export interface Owner {
   gid: number;
 }
 
+export const rootOwner: Owner = { uid: 0, gid: 0 };
+
 export class ImageRoot {
   readonly #base: ImageFiles;
   readonly #made = new Map<string, MadeFile>();
@@ -72,10 +74,10 @@ export class ImageRoot {
   }
 
   /**
-   * Adds a file to an existing directory. An existing directory entry is replaced only with `over`.
+   * Adds a file to an existing directory. A directory that is there already takes the new owner and mode.
    * @throws Error if a directory and a non-directory conflict.
    */
-  put(path: string, file: MadeFile, over = false): void {
+  put(path: string, file: MadeFile): void {
     const before = this.find(path);
     if (before !== undefined && (before.type === "directory") !== (file.type === "directory")) {
       throw new Error(
@@ -84,7 +86,6 @@ export class ImageRoot {
           : `cannot replace to directory ${quoted(path)} with file`,
       );
     }
-    if (before?.type === "directory" && !over) return;
     this.#made.set(path, file);
     this.#changed.add(path);
   }

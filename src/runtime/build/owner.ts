@@ -1,4 +1,5 @@
 // Who files belong to, by number or by name (Dockerfile reference, "COPY --chown").
+import { Unsupported } from "./dockerfile.ts";
 import type { Owner } from "./image-root.ts";
 
 /** The fields of the line of /etc/passwd or /etc/group that begins with a name. */
@@ -11,16 +12,16 @@ const entryOf = (file: string, name: string): string[] | undefined =>
 /**
  * Resolves "user", "user:group" or numbers by the image's own files. Without a
  * group it is the user's, or the one with the user's number.
- * @throws Error for a name that isn't in them.
+ * @throws Unsupported for a name that is not in them, which Docker takes for root.
  */
 export function ownerOf(text: string, passwd: string, group: string): Owner {
-  const [user = "", team] = text.split(":", 2);
-  const number = (name: string) => (/^\d+$/.test(name) ? Number(name) : undefined);
+  const [user = "", groupName] = text.split(/:(.*)/s, 2);
+  const number = (name: string) => (name === "root" ? 0 : /^\d{1,9}$/.test(name) ? Number(name) : undefined);
   const found = number(user) === undefined ? entryOf(passwd, user) : undefined;
   const uid = number(user) ?? (found && Number(found[2]));
-  if (uid === undefined) throw new Error(`the image's /etc/passwd has no user ${JSON.stringify(user)}`);
-  if (team === undefined) return { uid, gid: found ? Number(found[3]) : uid };
-  const gid = number(team) ?? Number(entryOf(group, team)?.[2] ?? Number.NaN);
-  if (Number.isNaN(gid)) throw new Error(`the image's /etc/group has no group ${JSON.stringify(team)}`);
+  if (uid === undefined) throw new Unsupported(`the image's /etc/passwd has no user ${JSON.stringify(user)}`);
+  if (groupName === undefined) return { uid, gid: found ? Number(found[3]) : uid };
+  const gid = number(groupName) ?? Number(entryOf(group, groupName)?.[2] ?? Number.NaN);
+  if (Number.isNaN(gid)) throw new Unsupported(`the image's /etc/group has no group ${JSON.stringify(groupName)}`);
   return { uid, gid };
 }

@@ -1,71 +1,87 @@
-// Patterns of file names as Dockerfiles have them (Go's path/filepath.Match), and
-// .dockerignore with "**" besides (docs.docker.com/build/concepts/context).
+// Patterns of file names: those of COPY (Go's path/filepath.Match), and those of .dockerignore (github.com/moby/patternmatcher).
 import { existsSync } from "node:fs";
 import { posix } from "node:path";
 import { readTextFile } from "../../platform/text-file.ts";
 
-const quote = (text: string) => text.replace(/[\\^$.*+?()[\]{}|/-]/g, "\\$&");
+const quote = (text: string): string => text.replace(/[\\^$.*+?()[\]{}|/]/g, "\\$&");
 
-/** Compiles a pattern to an anchored RegExp; `deep` enables "**". @throws Error for an unterminated character class. */
+/** Compiles a pattern to an anchored RegExp; `deep` enables "**". @throws Error for a character class that is not valid. */
 export function matcher(pattern: string, deep = false): RegExp {
-  let source = "";
-  for (let i = 0; i < pattern.length; i++) {
-    const rest = pattern.slice(i);
-    const [doubled] = deep ? (/^\*\*+\/?/.exec(rest) ?? []) : [];
-    if (doubled !== undefined) {
-      source += doubled.endsWith("/") ? "(?:.*/)?" : ".*";
-      i += doubled.length - 1;
-    } else if (rest[0] === "*") source += "[^/]*";
-    else if (rest[0] === "?") source += "[^/]";
-    else if (rest[0] === "\\" && rest.length > 1) source += quote(pattern[++i]!);
-    else if (rest[0] === "[") {
-      const [whole, not, members] = /^\[(\^?)((?:\\.|[^\]\\])+)\]/.exec(rest) ?? [];
-      if (whole === undefined) throw new Error(`${JSON.stringify(pattern)}: syntax error in pattern`);
-      source += `[${not}${not ? "/" : ""}${members!.replace(/[[^]/g, "\\$&")}]`;
-      i += whole.length - 1;
-    } else source += quote(rest[0]!);
+  const invalid = () => new Error(`${JSON.stringify(pattern)}: syntax error in pattern`);
+  const source = pattern.replace(/\*\*\/?|\\.|\[\^?(?:\\.|[^\]\\])+\]|./gsu, (token, at: number) => {
+    if (token.startsWith("**") && !deep) return `[^/]*${token.slice(2)}`;
+    // "**" stands for whole directories, except at the end and before a plain suffix, as in "**.go".
+    if (token.startsWith("**"))
+      return at + token.length === pattern.length || /^\*\*[^/*?[\]\\][^*?[\]\\]*$/.test(pattern) ? ".*" : "(?:.*/)?";
+    if (token === "*" || token === "?") return token === "*" ? "[^/]*" : "[^/]";
+    if (token === "[" || token === "\\") throw invalid();
+    if (token[0] === "[") return token.replace(/\\(.)/gsu, (_, escaped: string) => `\\u{${escaped.codePointAt(0)!.toString(16)}}`);
+    return quote(token.replace(/^\\/, ""));
+  });
+  try {
+    return new RegExp(`^${source}$`, "su");
+  } catch {
+    throw invalid();
   }
-  return new RegExp(`^${source}$`, "su");
 }
 
 export const hasWildcard = (pattern: string): boolean => /[*?[]/.test(pattern.replace(/\\./g, ""));
 
-/** The pattern for a path. "?" stands for the characters that a line cannot hold, or that Docker does not escape. */
-export const literal = (path: string): string => path.replace(/[\\*?[\]!#]/g, "\\$&").replace(/^\s|\s$|[\p{Cc}\ufffd^]/gu, "?");
+/** The line of a .dockerignore file that matches only this path. Undefined if not every version of Docker has one. */
+export const literal = (path: string): string | undefined =>
+  /^\s|\s$|[\p{Cc}\ufffd\ufeff\\^+(){}|$]/u.test(path) ? undefined : path.replace(/[*?[\]!#]/g, "\\$&");
 
-export interface Ignore {
-  /** Whether a path of the directory is left out. */
-  (path: string): boolean;
-  /** Whether something in a directory that is left out may be kept. */
-  mayKeepBelow(directory: string): boolean;
+interface Rule {
+  /** Whether it is an exception, which begins with "!". */
+  keeps: boolean;
+  pattern: RegExp;
+  /** The text before its first wildcard. */
+  start: string;
 }
 
-/** Compiles ignore rules. The last rule that matches a path or one of its parents wins. */
-export function ignoring(lines: readonly string[]): Ignore {
-  const rules = lines
-    .filter((line) => !line.startsWith("#") && line.trim() !== "")
-    .map((line) => {
-      const keeps = line.trim().startsWith("!");
-      const pattern = posix
-        .normalize(
-          `/${line
-            .trim()
-            .slice(keeps ? 1 : 0)
-            .trim()}`,
-        )
-        .replace(/^\/|\/$/g, "");
-      return { keeps, pattern: matcher(pattern, true), start: pattern.replace(/[\\*?[].*/s, "") };
-    });
-  const ignores = (path: string) => {
-    const prefixes = path.split("/").map((_, i, parts) => parts.slice(0, i + 1).join("/"));
-    const last = rules.findLast(({ pattern }) => prefixes.some((p) => pattern.test(p)));
-    return last !== undefined && !last.keeps;
-  };
-  const mayKeepBelow = (directory: string): boolean =>
-    rules
-      .slice(rules.findLastIndex(({ keeps, pattern }) => !keeps && pattern.test(directory)) + 1)
-      .some(({ keeps, start }) => keeps && (directory.startsWith(start) || start.startsWith(`${directory}/`)));
-  return Object.assign(ignores, { mayKeepBelow });
+/** What ignore rules say about one path. Like Docker, it derives that from what they said about the parent directory. */
+export class Ignore {
+  readonly isIgnored: boolean = false;
+  readonly #rules: readonly Rule[];
+  readonly #path: string;
+  /** For each rule, whether it applied to the path or to a parent. */
+  readonly #applied: boolean[] = [];
+
+  private constructor(rules: readonly Rule[], path: string, parent?: Ignore) {
+    this.#rules = rules;
+    this.#path = path;
+    if (parent === undefined) return;
+    for (const [i, { keeps, pattern }] of rules.entries()) {
+      // Docker does not try a rule that would change nothing, so an exception for a directory that is not ignored has no effect.
+      this.#applied[i] = parent.#applied[i] || (keeps === this.isIgnored && pattern.test(path));
+      if (this.#applied[i]) this.isIgnored = !keeps;
+    }
+  }
+
+  /** The top directory. @throws Error for a line that is not valid */
+  static of(lines: readonly string[]): Ignore {
+    const rules = lines
+      .filter((line) => !line.startsWith("#") && line.trim() !== "")
+      .map((line): Rule => {
+        const [, mark, written] = /^(!?)\s*(.*)$/s.exec(line.trim())!;
+        if (written === "") throw new Error('illegal exclusion pattern: "!"');
+        const pattern = posix.normalize(written!).replace(/^\/|\/$/g, "");
+        return { keeps: mark === "!", pattern: matcher(pattern, true), start: pattern.replace(/[\\*?[].*/s, "") };
+      });
+    return new Ignore(rules, "");
+  }
+
+  child(name: string): Ignore {
+    return new Ignore(this.#rules, this.#path === "" ? name : `${this.#path}/${name}`, this);
+  }
+
+  /** Whether this path and everything below it are certain to be ignored. */
+  get ignoresAll(): boolean {
+    const later = this.#rules.slice(this.#applied.lastIndexOf(true) + 1);
+    return (
+      this.isIgnored && !later.some(({ keeps, start }) => keeps && (this.#path.startsWith(start) || start.startsWith(`${this.#path}/`)))
+    );
+  }
 }
 
 /** The text of a Dockerfile or a .dockerignore. @throws Error that names the file */

@@ -1,8 +1,8 @@
 // A copy of a build context without what is excluded, for a builder that would not leave it all out by itself.
-import { chmodSync, constants, copyFileSync, linkSync, lutimesSync, mkdirSync, symlinkSync } from "node:fs";
+import { chmodSync, constants, copyFileSync, linkSync, lstatSync, lutimesSync, mkdirSync, symlinkSync } from "node:fs";
 import { setXattr } from "../../platform/ffi.ts";
 import { binary, bytesOf } from "../images/bytes.ts";
-import { Context } from "./copy.ts";
+import type { BuildContext } from "./context.ts";
 import { entriesOf } from "./layer.ts";
 
 const CAPABILITY = "security.capability";
@@ -11,10 +11,10 @@ const CAPABILITY = "security.capability";
  * Keeps modes, times, links and file capabilities. Devices and FIFOs are left out.
  * @param to a new directory, below a private one
  */
-export function stageContext(dir: string, patterns: readonly string[], to: string): string {
+export function stageContext(context: BuildContext, to: string): string {
   mkdirSync(to, { recursive: true });
   const inCopy = (name: string): Buffer => bytesOf(`${binary(to)}/${name}`);
-  const entries = [...entriesOf(new Context(dir, patterns).files())].filter(({ header }) => !/device|fifo/.test(header.type));
+  const entries = [...entriesOf(context.files())].filter(({ header }) => !/device|fifo/.test(header.type));
   for (const { header, source } of entries) {
     const path = inCopy(header.name);
     if (header.type === "directory") mkdirSync(path);
@@ -24,13 +24,14 @@ export function stageContext(dir: string, patterns: readonly string[], to: strin
   }
   // Other users than root may set no file capabilities, and could not empty a read-only directory.
   const isRoot = process.getuid?.() === 0;
-  for (const { header } of entries) {
-    const { name, type, mode = 0, mtime = 0n, xattrs } = header;
+  for (const { header, source } of entries) {
+    const { name, type, mode = 0, xattrs } = header;
     const path = inCopy(name);
     if (type !== "symlink") chmodSync(path, type === "directory" && !isRoot ? mode | 0o700 : mode);
     const capability = xattrs?.get(CAPABILITY);
     if (capability && isRoot) setXattr(path, CAPABILITY, capability);
-    const seconds = Number(mtime / 1_000_000_000n);
+    // Docker tells a changed file by its size and time, so the time keeps its fraction.
+    const seconds = lstatSync(bytesOf(source!)).mtimeMs / 1000;
     lutimesSync(path, seconds, seconds);
   }
   return to;

@@ -36,8 +36,8 @@ const MAGIC_LENGTH = 10;
 
 const compressionOf = (first: Buffer) => compressions.find(({ magic }) => magic.test(first.toString("hex", 0, MAGIC_LENGTH)));
 
-/** Whether a file is compressed. */
-export function isPacked(file: string): boolean {
+/** "gzip", "zstd" and so on, or undefined for a file that is not compressed. */
+export function compressionOfFile(file: string | Buffer): string | undefined {
   const first = Buffer.alloc(MAGIC_LENGTH);
   const fd = openSync(file, "r");
   try {
@@ -45,7 +45,7 @@ export function isPacked(file: string): boolean {
   } finally {
     closeSync(fd);
   }
-  return compressionOf(first) !== undefined;
+  return compressionOf(first)?.name;
 }
 
 /** Decompresses a stream if needed. @throws Error for an unsupported format. */

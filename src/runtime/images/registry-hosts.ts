@@ -88,13 +88,21 @@ function byDockersFiles(folder: string): Table {
   return { ca: files.filter((f) => f.endsWith(".crt")), ...(client.length > 0 && { client }) };
 }
 
+const settingsOf = (domain: string, folders: readonly string[]): string | undefined =>
+  folders.flatMap((f) => namesOf(domain).map((name) => join(f, name))).find(existsSync);
+
+export const isLoopback = (domain: string): boolean => LOCAL.test(domain);
+
+/** Whether this machine has mirrors or certificates for a registry. */
+export const isConfigured = (domain: string): boolean => settingsOf(domain, standardFolders) !== undefined;
+
 /**
  * The hosts to ask for a registry's images, one after the other.
  * @param domain as images name it: "docker.io", "example.com:5000"
  * @throws Error for a file that can't be read or says what is not supported
  */
 export function hostsOf(domain: string, folders: readonly string[] = standardFolders): RegistryHost[] {
-  const folder = folders.flatMap((f) => namesOf(domain).map((name) => join(f, name))).find(existsSync);
+  const folder = settingsOf(domain, folders);
   if (folder === undefined) return [hostOf(domain, undefined, {}, "")];
   const file = join(folder, "hosts.toml");
   try {

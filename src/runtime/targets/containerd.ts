@@ -10,7 +10,7 @@ import type { ExportedImage } from "../build/archive.ts";
 import { filesOfTars } from "../build/base-files.ts";
 import { rewriteArchive } from "../build/rewrite-archive.ts";
 import { readArchive, unpackArchive } from "../images/archive.ts";
-import { isPacked } from "../images/compression.ts";
+import { compressionOfFile } from "../images/compression.ts";
 import { notThere } from "../images/errors.ts";
 import { hex, type ImageConfig, type Index, isIndex, isManifest, type Manifest, MediaType } from "../images/oci.ts";
 import { forThisMachine } from "../images/platforms.ts";
@@ -40,7 +40,7 @@ export function containerdImages(socket: string): Pick<ImageTarget, "import" | "
       try {
         const images = await readArchive(file, scratch, names);
         // containerd imports only uncompressed tars, and generates names for unnamed images.
-        const isPlain = names.length === 0 && !statSync(file).isDirectory() && !isPacked(file);
+        const isPlain = names.length === 0 && !statSync(file).isDirectory() && compressionOfFile(file) === undefined;
         const isListed = images.every(({ image }) => image.manifestBytes !== undefined) || !existsSync(join(scratch, "index.json"));
         await ctr("import", isPlain && isListed ? file : rewriteArchive(join(scratch, "plain.tar"), images));
         return images.flatMap(({ image }) => image.names.map(normalise));

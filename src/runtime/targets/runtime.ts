@@ -43,7 +43,7 @@ export async function remoteTarget(socket: string): Promise<ImageTarget> {
     const common = {
       async find(name: string) {
         const image = await inspect(name);
-        return image && { id: image.id, origin: originOf(image.id, image.imageSpec) };
+        return image && { id: image.id, origin: originOf(image.id, image.imageSpec), architecture: image.imageSpec.architecture };
       },
       unused: async () => (await unusedImages()).map(({ id }) => id),
       async list() {
@@ -169,7 +169,7 @@ export async function localTarget(root: string): Promise<ImageTarget> {
     },
     async find(name) {
       const image = store.find(name);
-      return image && { id: image.id, origin: originOf(image.id, store.config(image)) };
+      return image && { id: image.id, origin: originOf(image.id, store.config(image)), architecture: store.config(image).architecture };
     },
     async unused() {
       // Without containers, nothing shows which images the cluster's pods need.

@@ -12,6 +12,8 @@ export interface FoundImage {
   id: string;
   /** The ID of the image that it was exported from, or else its own. */
   origin: string;
+  /** Absent from the response of a node that runs an earlier release. */
+  architecture?: string;
 }
 
 export interface ExportOptions {

@@ -1,14 +1,27 @@
 // Builds with Buildah, or with Podman, which contains it and takes the same commands.
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { normalise } from "../../../api/rules/image-reference.ts";
+import { dirname, join } from "node:path";
+import { normalise, parseReference } from "../../../api/rules/image-reference.ts";
 import { cgroups } from "../../../platform/linux/cgroup.ts";
 import { which } from "../../../platform/runtime/which.ts";
 import { writeArchive } from "../../../runtime/build/archive.ts";
 import { stageContext } from "../../../runtime/build/stage.ts";
-import { hex } from "../../../runtime/images/oci.ts";
+import { hex, historyOf, parseConfig } from "../../../runtime/images/oci.ts";
+import { isLoopback } from "../../../runtime/images/registry-hosts.ts";
 import { invokingHome, isRoot, sudoUser } from "../../model/owner.ts";
-import { type BaseImage, type Builder, type BuildRequest, buildCacheDir, buildFailed, inputsDir } from "./builder.ts";
+import {
+  BASE_REPOSITORY,
+  type BaseImage,
+  type Builder,
+  type BuildFlag,
+  type BuildRequest,
+  buildCacheDir,
+  buildFailed,
+  flagArguments,
+  inputsDir,
+  type LocalImage,
+  writeDockerfile,
+} from "./builder.ts";
 import { Program } from "./program.ts";
 
 const storageDir = (): string => join(buildCacheDir(), "storage");
@@ -21,55 +34,110 @@ function callersAuthFile(): string | undefined {
   return [`/run/user/${user.uid}/containers/auth.json`, ...inHome].find((file) => existsSync(file));
 }
 
+/** crun, the default, refuses the hybrid cgroup layout. */
+const runtimeFlags = (): string[] => (cgroups().version === 1 && which("runc") ? ["--runtime=runc"] : []);
+
+/** Docker's spelling of a flag, as every version of Buildah reads it. */
+function forBuildah(flag: BuildFlag): BuildFlag[] {
+  const [name, value = ""] = flag;
+  switch (name) {
+    // Buildah has one way to show progress, and `provide` has pulled the images.
+    case "progress":
+    case "pull":
+      return [];
+    case "network":
+      return value === "default" ? [] : [flag];
+    case "secret":
+      return [[name, value.replace(/(?<=^|,)source=/, "src=")]];
+    // Buildah cannot read BuildKit's caches, and a missing cache changes no result.
+    case "cache-from":
+      return isRepository(value) ? [flag] : [];
+    default:
+      return [flag];
+  }
+}
+
+/** Buildah keeps a cache only in a repository, which has no tag. */
+const isRepository = (cache: string): boolean => !/[=,@]|:[^/]*$/.test(cache);
+
 export class Buildah implements Builder {
+  readonly kind = "buildah";
   readonly #program: Program;
 
   constructor(name: "buildah" | "podman") {
     const runtimeDir = isRoot() ? "/run" : process.env.XDG_RUNTIME_DIR;
     const runRoot = runtimeDir ? join(runtimeDir, "kubun-build") : join(buildCacheDir(), "run");
     const env = { REGISTRY_AUTH_FILE: process.env.REGISTRY_AUTH_FILE ?? callersAuthFile() };
+    mkdirSync(buildCacheDir(), { recursive: true });
+    mkdirSync(storageDir(), { recursive: true, mode: 0o700 });
     this.#program = new Program(name, ["--root", storageDir(), "--runroot", runRoot], env);
   }
 
-  async build({ context, dockerfile, ignore, flags, bases, scratch }: BuildRequest): Promise<string> {
-    mkdirSync(buildCacheDir(), { recursive: true });
-    mkdirSync(storageDir(), { recursive: true, mode: 0o700 });
-    for (const base of bases) await this.#provide(base, scratch);
+  async title(): Promise<string> {
+    const [version] = /\d+\.\d\S*/.exec(await this.#program.output("--version")) ?? [];
+    return `${this.#program.name === "podman" ? "Podman" : "Buildah"} ${version}`;
+  }
+
+  takes([name, value = ""]: BuildFlag): boolean {
+    return name !== "cache-to" || isRepository(value);
+  }
+
+  async attempt(dockerfile: string, scratch: string): Promise<string | undefined> {
+    const dir = dirname(writeDockerfile(dockerfile, scratch));
+    // With a fixed time, a repeated attempt adds nothing to the cache.
+    const { code, stderr } = await this.#program.result(
+      "build",
+      "--layers",
+      "--force-rm",
+      "--timestamp=0",
+      "--network=none",
+      ...runtimeFlags(),
+      dir,
+    );
+    return code === 0 ? undefined : stderr;
+  }
+
+  async provide({ name, platform, local }: BaseImage, { flags, scratch }: Pick<BuildRequest, "flags" | "scratch">): Promise<string> {
+    if (local !== undefined) return await this.#copy(local, scratch);
+    // Buildah would search other registries than Docker for a short name.
+    const full = normalise(name);
+    // Docker and the nodes speak plain HTTP to a registry on this machine.
+    const insecure = isLoopback(parseReference(name).domain) ? ["--tls-verify=false"] : [];
+    if (insecure.length === 0 && !flags.some(([flag]) => flag === "pull")) return full;
+    const always = this.#program.name === "buildah" ? ["--policy=always"] : [];
+    return await this.#program.output("pull", "--quiet", `--platform=${platform}`, ...always, ...insecure, full);
+  }
+
+  async #copy(image: LocalImage, scratch: string): Promise<string> {
+    const name = `${BASE_REPOSITORY}:${hex(image.id)}`;
+    if (await this.#program.succeeds("tag", name, name)) return name;
+    const archive = join(scratch, "base.tar");
+    const { configBytes, layers } = await image.export();
+    const config = parseConfig(configBytes);
+    writeArchive(archive, name, { configBytes: Buffer.from(JSON.stringify({ ...config, history: historyOf(config) })), layers });
+    await this.#program.output("tag", await this.#program.output("pull", "--quiet", `oci-archive:${archive}`), name);
+    rmSync(archive);
+    return name;
+  }
+
+  async build({ context, dockerfile, flags, scratch }: BuildRequest): Promise<string> {
     const [idFile, ignoreFile, archive] = [join(scratch, "id"), join(scratch, "ignore"), join(scratch, "image.tar")];
     // Buildah applies no patterns to RUN --mount=type=bind, and reads exceptions differently, so it gets a copy and no patterns.
-    const dir = ignore.length === 0 ? context : stageContext(context, ignore, join(inputsDir(scratch), "context"));
+    const dir = context.leftOut.size === 0 ? context.dir : stageContext(context, join(inputsDir(scratch), "context"));
     writeFileSync(ignoreFile, "");
+    const own = flags.flatMap(forBuildah);
     const built = await this.#program.show(
-      ...["build", "--layers", "--format=docker", "--iidfile", idFile, "--file", dockerfile],
+      ...["build", "--layers", "--force-rm", "--format=docker", "--iidfile", idFile, "--file", writeDockerfile(dockerfile, scratch)],
       // A network of its own would add a bridge and firewall rules to the machine.
-      ...(flags.some((flag) => flag.startsWith("--network=")) ? [] : ["--network=host"]),
-      // crun, the default, refuses the hybrid cgroup layout.
-      ...(cgroups().version === 1 && which("runc") ? ["--runtime=runc"] : []),
+      ...(own.some(([name]) => name === "network") ? [] : ["--network=host"]),
+      ...runtimeFlags(),
       `--ignorefile=${ignoreFile}`,
-      ...flags,
+      ...flagArguments(own),
       dir,
     );
     if (!built) throw buildFailed(this.#program.name);
     await this.#program.output("push", "--quiet", readFileSync(idFile, "utf8").trim(), `docker-archive:${archive}`);
     return archive;
-  }
-
-  /** Gives the image the name that Docker would resolve, which Buildah's search list may not. */
-  async #provide({ name, inCluster }: BaseImage, scratch: string): Promise<void> {
-    const full = normalise(name);
-    if (inCluster === undefined) {
-      // A failure is left to the build, whose target may not need the image.
-      if (!name.startsWith(full.slice(0, full.indexOf("/") + 1)) && !(await this.#program.succeeds("tag", full, full)))
-        await this.#program.show("pull", full);
-      return;
-    }
-    const cached = `localhost/kubun-base:${hex(inCluster.id)}`;
-    if (await this.#program.succeeds("tag", cached, full)) return;
-    const archive = join(scratch, "base.tar");
-    writeArchive(archive, cached, await inCluster.export());
-    const id = await this.#program.output("pull", "--quiet", `oci-archive:${archive}`);
-    await this.#program.output("tag", id, cached, full);
-    rmSync(archive);
   }
 
   /** Its files may belong to subordinate user IDs, so it has to delete them itself. */

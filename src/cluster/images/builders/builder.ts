@@ -1,38 +1,67 @@
 // What `kubun image build` needs of a program that builds any Dockerfile.
+import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import type { ExportedImage } from "../../../runtime/build/archive.ts";
+import type { BuildContext } from "../../../runtime/build/context.ts";
 import { isRoot } from "../../model/owner.ts";
+
+/** An image on this machine: in the cluster, or in the user's Docker or Podman. */
+export interface LocalImage {
+  id: string;
+  holder: "cluster" | "docker" | "podman";
+  export(): Promise<ExportedImage>;
+}
 
 /** An image that the Dockerfile names. */
 export interface BaseImage {
-  /** As the Dockerfile has it. */
   name: string;
-  /** Set if the cluster has it. */
-  inCluster?: { id: string; export(): Promise<ExportedImage> };
+  platform: string;
+  /** Undefined if the builder has to pull it. */
+  local: LocalImage | undefined;
 }
 
+/** A flag of `docker build`, without its dashes, and its value if it takes one. */
+export type BuildFlag = readonly [name: string, value?: string];
+
+export const flagArguments = (flags: readonly BuildFlag[]): string[] => flags.map((flag) => `--${flag.join("=")}`);
+
 export interface BuildRequest {
-  context: string;
+  context: BuildContext;
+  /** The text of the Dockerfile. */
   dockerfile: string;
-  /** Patterns to use instead of those of .dockerignore. */
-  ignore: readonly string[];
-  /** Flags that `docker build`, `podman build` and `buildah build` all take. */
-  flags: readonly string[];
-  /** For builders that have `--progress`. */
-  progress: string;
-  bases: readonly BaseImage[];
+  flags: readonly BuildFlag[];
   /** A private directory of this user. */
   scratch: string;
 }
 
 export interface Builder {
+  readonly kind: "docker" | "buildah";
+  /** Such as "Buildah 1.28.2". */
+  title(): Promise<string>;
+  /** Whether it can do what the flag asks for. */
+  takes(flag: BuildFlag): boolean;
+  /** Builds a few lines silently and without a result. Returns its error output if that fails. */
+  attempt(dockerfile: string, scratch: string): Promise<string | undefined>;
+  /** Makes an image available to the next build, and returns the name by which its Dockerfile finds it. */
+  provide(base: BaseImage, request: Pick<BuildRequest, "flags" | "scratch">): Promise<string>;
   /** Shows the build on stderr. Returns a Docker archive in `scratch` that holds the image. */
   build(request: BuildRequest): Promise<string>;
 }
 
+/** The repository under which a builder keeps copies of local images, tagged with their IDs. */
+export const BASE_REPOSITORY = "localhost/kubun-base";
+
 /** For the copies that the builder's program reads, which may run as another user. */
 export const inputsDir = (scratch: string): string => join(scratch, "inputs");
+
+/** Writes a Dockerfile into a new directory among the inputs, and returns its path. */
+export function writeDockerfile(text: string, scratch: string): string {
+  mkdirSync(inputsDir(scratch), { recursive: true });
+  const file = join(mkdtempSync(join(inputsDir(scratch), "dockerfile-")), "Dockerfile");
+  writeFileSync(file, text);
+  return file;
+}
 
 export const buildFailed = (program: string): Error => new Error(`the build with ${program} failed`);
 

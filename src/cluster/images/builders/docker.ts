@@ -1,70 +1,126 @@
-// Builds with Docker's buildx, which keeps its own layer cache.
+// Builds with Docker's BuildKit, which keeps its own layer cache.
 import { randomUUID } from "node:crypto";
-import { chownSync, copyFileSync, createWriteStream, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
-import { basename, join } from "node:path";
+import { chownSync, createWriteStream, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { removeTree } from "../../../platform/remove-tree.ts";
 import { writeArchive } from "../../../runtime/build/archive.ts";
+import type { BuildContext } from "../../../runtime/build/context.ts";
+import { hasOtherSyntax, parseDockerfile } from "../../../runtime/build/dockerfile.ts";
+import { literal } from "../../../runtime/build/patterns.ts";
+import { rewriteArchive } from "../../../runtime/build/rewrite-archive.ts";
+import { stageContext } from "../../../runtime/build/stage.ts";
 import { unpackArchive } from "../../../runtime/images/archive.ts";
-import { hex, type Index } from "../../../runtime/images/oci.ts";
+import { bytesOf } from "../../../runtime/images/bytes.ts";
+import { hex, type Index, parseConfig } from "../../../runtime/images/oci.ts";
 import { giveTree } from "../../model/owner.ts";
-import { type BaseImage, type Builder, type BuildRequest, buildCacheDir, buildFailed, inputsDir } from "./builder.ts";
+import {
+  BASE_REPOSITORY,
+  type BaseImage,
+  type Builder,
+  type BuildFlag,
+  type BuildRequest,
+  buildCacheDir,
+  buildFailed,
+  flagArguments,
+  inputsDir,
+  type LocalImage,
+  writeDockerfile,
+} from "./builder.ts";
 import { type Program, waysToRun } from "./program.ts";
+
+/** Docker tries each line of an ignore file on each file, so past this many a copy of the context is quicker. */
+const MAX_IGNORE_LINES = 1000;
+/** The first version whose client needs buildx to use BuildKit. */
+const NEEDS_BUILDX = 23;
+/** Docker 20 refuses the first two, and ignores the others. */
+const buildxFlags = ["build-context", "cache-to", "shm-size", "ulimit"];
 
 const layoutsDir = (): string => join(buildCacheDir(), "layouts");
 
-/** BuildKit looks a named context up by the short form of the image's name. */
-export const contextName = (image: string): string => image.replace(/^(index\.)?docker\.io\/(library\/)?/, "").replace(/:latest$/, "");
-
-/** Docker has no flag for it, but prefers NAME.dockerignore next to the Dockerfile. Returns the copy of the Dockerfile in `dir`. */
-function withIgnoreFile(dockerfile: string, ignore: readonly string[], dir: string): string {
-  const copy = join(dir, basename(dockerfile));
-  mkdirSync(dir, { recursive: true });
-  copyFileSync(dockerfile, copy);
-  writeFileSync(`${copy}.dockerignore`, ignore.join("\n"));
-  return copy;
+/** An ignore file that lists what is left out path by path, which all versions of Docker read alike. Undefined if there can be none. */
+function ignoreFileOf({ leftOut }: BuildContext): string | undefined {
+  if (leftOut.size > MAX_IGNORE_LINES) return undefined;
+  const lines = [...leftOut].map((path) => literal(bytesOf(path.slice(1)).toString()));
+  return lines.includes(undefined) ? undefined : lines.join("\n");
 }
 
 export class Docker implements Builder {
+  readonly kind = "docker";
   readonly #program: Program;
+  readonly #version: string;
+  /** The driver of the buildx builder that the user has selected; undefined without buildx. */
+  readonly #driver: string | undefined;
+  /** The --build-context flags for the images that were provided as layouts. */
+  readonly #layouts: BuildFlag[] = [];
 
-  private constructor(program: Program) {
+  private constructor(program: Program, version: string, driver: string | undefined) {
     this.#program = program;
+    this.#version = version;
+    this.#driver = driver;
   }
 
-  /** Undefined without buildx, or without a daemon that answers. */
+  /** Undefined without a daemon that answers, or without BuildKit. */
   static async find(): Promise<Docker | undefined> {
-    for (const program of waysToRun("docker"))
-      if ((await program.succeeds("buildx", "version")) && (await program.succeeds("version"))) return new Docker(program);
+    for (const program of waysToRun("docker", { DOCKER_BUILDKIT: "1" })) {
+      const { code, stdout } = await program.ask("version", "--format={{.Client.Version}} {{.Server.Version}}");
+      if (code !== 0) continue;
+      const [client = "", server = ""] = stdout.trim().split(" ");
+      const driver = /^Driver:\s*(\S+)/m.exec((await program.ask("buildx", "inspect")).stdout)?.[1];
+      // BuildKit came with Docker 18. Podman, under the name docker, has a lower version.
+      const major = Number.parseInt(client, 10);
+      if (major >= 18 && (driver !== undefined || major < NEEDS_BUILDX)) return new Docker(program, server, driver);
+    }
     return undefined;
   }
 
-  async build({ context, dockerfile, ignore, flags, progress, bases, scratch }: BuildRequest): Promise<string> {
-    const contexts: string[] = [];
-    for (const { name, inCluster } of bases)
-      if (inCluster) contexts.push(`--build-context=${contextName(name)}=oci-layout://${await this.#layout(inCluster, scratch)}`);
-    const inputs = inputsDir(scratch);
-    const file = ignore.length > 0 ? withIgnoreFile(dockerfile, ignore, join(inputs, "dockerfile")) : dockerfile;
-    const { user } = this.#program;
-    if (user && existsSync(inputs)) {
-      await giveTree(inputs, this.#program.user);
-      chownSync(scratch, user.uid, user.gid);
-    }
-    // The default driver cannot write an archive, so the image passes through the daemon, under a name that is not the user's.
-    const tag = `kubun-build:${randomUUID()}`;
-    const args = ["--load", "--tag", tag, "--file", file, `--progress=${progress}`, ...contexts, ...flags];
-    if (!(await this.#program.show("buildx", "build", ...args, context))) throw buildFailed("Docker");
-    const archive = join(scratch, "image.tar");
-    try {
-      await pipeline(this.#program.stream("save", tag), createWriteStream(archive));
-    } finally {
-      await this.#program.succeeds("image", "rm", tag);
-    }
-    return archive;
+  async title(): Promise<string> {
+    return `Docker ${this.#version}${this.#driver === undefined ? " without buildx" : ""}`;
   }
 
-  /** A base image as an OCI layout, which is kept for later builds: "DIR@DIGEST". */
-  async #layout(image: NonNullable<BaseImage["inCluster"]>, scratch: string): Promise<string> {
+  takes([name]: BuildFlag): boolean {
+    return this.#driver !== undefined || !buildxFlags.includes(name);
+  }
+
+  get #buildCommand(): string[] {
+    return this.#driver === undefined ? ["build"] : ["buildx", "build"];
+  }
+
+  /** Lets the user as whom Docker runs read the inputs. */
+  async #shareInputs(scratch: string): Promise<void> {
+    const { user } = this.#program;
+    await giveTree(inputsDir(scratch), user);
+    if (user) chownSync(scratch, user.uid, user.gid);
+  }
+
+  async attempt(dockerfile: string, scratch: string): Promise<string | undefined> {
+    const dir = dirname(writeDockerfile(dockerfile, scratch));
+    await this.#shareInputs(scratch);
+    const { code, stderr } = await this.#program.result(...this.#buildCommand, "--network=none", "--output=type=tar,dest=/dev/null", dir);
+    return code === 0 ? undefined : stderr;
+  }
+
+  async provide({ name, local }: BaseImage, { scratch }: Pick<BuildRequest, "scratch">): Promise<string> {
+    if (local === undefined) return name;
+    const copy = `${BASE_REPOSITORY}:${hex(local.id)}`;
+    // A builder in a container does not see the daemon's images, and the daemon's own builder may not read layouts.
+    if ((this.#driver ?? "docker") !== "docker") this.#layouts.push(["build-context", `${copy}=${await this.#layout(local, scratch)}`]);
+    else if (local.holder === "docker") return name;
+    else if (!(await this.#program.succeeds("image", "inspect", copy))) await this.#load(local, copy, scratch);
+    return copy;
+  }
+
+  async #load(image: LocalImage, name: string, scratch: string): Promise<void> {
+    const { configBytes, layers } = await image.export();
+    const named = { config: parseConfig(configBytes), configBytes, names: [name] };
+    mkdirSync(inputsDir(scratch), { recursive: true });
+    const archive = rewriteArchive(join(inputsDir(scratch), "base.tar"), [{ image: named, layers: layers.map(({ file }) => file) }]);
+    await this.#shareInputs(scratch);
+    await this.#program.output("load", "--quiet", "--input", archive);
+  }
+
+  /** A base image as an OCI layout, which is kept for later builds. Returns its URL. */
+  async #layout(image: LocalImage, scratch: string): Promise<string> {
     const dir = join(layoutsDir(), `${hex(image.id)}-${this.#program.user?.uid ?? "own"}`);
     if (!existsSync(dir)) {
       const [archive, partial] = [join(scratch, "base.tar"), `${dir}.${randomUUID()}`];
@@ -76,10 +132,37 @@ export class Docker implements Builder {
       if (existsSync(dir)) await removeTree(partial);
       else renameSync(partial, dir);
     }
-    return `${dir}@${(JSON.parse(readFileSync(join(dir, "index.json"), "utf8")) as Index).manifests[0]!.digest}`;
+    // buildx 0.33 refuses a digest without a tag.
+    return `oci-layout://${dir}:latest@${(JSON.parse(readFileSync(join(dir, "index.json"), "utf8")) as Index).manifests[0]!.digest}`;
   }
 
-  static clearCache(): Promise<void> {
-    return removeTree(layoutsDir());
+  async build({ context, dockerfile, flags, scratch }: BuildRequest): Promise<string> {
+    const file = writeDockerfile(dockerfile, scratch);
+    // Docker has no flag for an ignore file, but prefers one next to the Dockerfile. Other frontends may not know that.
+    const ignore = hasOtherSyntax(parseDockerfile(dockerfile)) ? undefined : ignoreFileOf(context);
+    writeFileSync(`${file}.dockerignore`, `${ignore ?? ""}\n`);
+    // Docker tells contexts apart by the name of their directory, to transfer only what has changed.
+    const dir = ignore === undefined ? stageContext(context, join(inputsDir(scratch), "context", basename(context.dir))) : context.dir;
+    await this.#shareInputs(scratch);
+    // The default driver cannot write an archive, so the image passes through the daemon, under a name that is not the user's.
+    const tag = `kubun-build:${randomUUID()}`;
+    const args = [...(this.#driver === undefined ? [] : ["--load"]), "--tag", tag, "--file", file];
+    if (!(await this.#program.show(...this.#buildCommand, ...args, ...flagArguments([...this.#layouts, ...flags]), dir)))
+      throw buildFailed("Docker");
+    const archive = join(scratch, "image.tar");
+    try {
+      await pipeline(this.#program.stream("save", tag), createWriteStream(archive));
+    } finally {
+      await this.#program.succeeds("image", "rm", tag);
+    }
+    return archive;
+  }
+
+  static async clearCache(): Promise<void> {
+    await removeTree(layoutsDir());
+    const docker = await Docker.find();
+    if (docker === undefined) return;
+    const copies = await docker.#program.output("image", "ls", "--format={{.Repository}}:{{.Tag}}", BASE_REPOSITORY);
+    if (copies !== "") await docker.#program.output("image", "rm", ...copies.split("\n"));
   }
 }

@@ -1,67 +1,65 @@
-// Hands a build over to Docker, Podman or Buildah.
-
+// Hands a build over to Docker, Podman or Buildah, with the files and base images that kubun has chosen.
 import { statSync } from "node:fs";
-import { join, resolve } from "node:path";
-import { UsageError } from "../../../api/options/usage-error.ts";
-import { which } from "../../../platform/runtime/which.ts";
-import { baseImages } from "../../../runtime/build/base-images.ts";
-import { exclusionsOf } from "../../../runtime/build/exclusions.ts";
-import { readBuildFile } from "../../../runtime/build/patterns.ts";
+import { basename, join } from "node:path";
+import type { BuildArgs } from "../../../runtime/build/arguments.ts";
+import { type ImageUse, neededBy, withImage } from "../../../runtime/build/base-images.ts";
+import { BuildContext } from "../../../runtime/build/context.ts";
+import { hasOtherSyntax, type Instruction, nameAndValue, parseDockerfile, rewrite } from "../../../runtime/build/dockerfile.ts";
 import { stageContext } from "../../../runtime/build/stage.ts";
-import { parseConfig } from "../../../runtime/images/oci.ts";
-import { historyOf } from "../../../runtime/targets/export.ts";
-import type { ImageTarget } from "../../../runtime/targets/target.ts";
-import { buildah, installPackages } from "../../doctor/packages.ts";
-import { Buildah } from "./buildah.ts";
-import { type BaseImage, type Builder, type BuildRequest, inputsDir } from "./builder.ts";
-import { Docker } from "./docker.ts";
+import { type BaseSources, findBase } from "./bases.ts";
+import { type Builder, type BuildFlag, type BuildRequest, inputsDir } from "./builder.ts";
+import { type BuilderName, chooseBuilder } from "./choose.ts";
 
-export type BuilderName = "auto" | "docker" | "podman" | "buildah";
-
-/** For "auto", the first of Docker, Podman and Buildah that is there. Installs Buildah if it is needed. */
-export async function chooseBuilder(name: BuilderName): Promise<Builder> {
-  const docker = name === "auto" || name === "docker" ? await Docker.find() : undefined;
-  if (docker) return docker;
-  if (name === "docker") throw new UsageError("--builder docker needs Docker with buildx, and a daemon that 'docker version' can reach");
-  if (name !== "buildah" && which("podman")) return new Buildah("podman");
-  if (name === "podman") throw new UsageError("--builder podman: podman is not installed");
-  installPackages([buildah]);
-  return new Buildah("buildah");
+export interface ExternalBuild extends BuildRequest {
+  buildArgs: BuildArgs;
+  sources: BaseSources;
 }
+
+const valuesOf = (flags: readonly BuildFlag[], wanted: string): string[] =>
+  flags.flatMap(([name, value = ""]) => (name === wanted ? [value] : []));
 
 /** No builder takes patterns for the directory of a --build-context flag, so one with exclusions is replaced by a copy. */
-function withStagedContext(flag: string, copy: string): string {
-  const [, start, dir] = /^(--build-context=[^=]+=)(.+)$/s.exec(flag) ?? [];
-  if (dir === undefined || !statSync(dir, { throwIfNoEntry: false })?.isDirectory()) return flag;
-  const { patterns } = exclusionsOf(resolve(dir));
-  return patterns.length === 0 ? flag : start + stageContext(resolve(dir), patterns, copy);
+function withStagedContext(flag: BuildFlag, parent: string): BuildFlag {
+  const [name, dir] = nameAndValue(flag[1] ?? "");
+  if (flag[0] !== "build-context" || !dir || !statSync(dir, { throwIfNoEntry: false })?.isDirectory()) return flag;
+  const context = new BuildContext(dir);
+  return context.leftOut.size === 0 ? flag : [flag[0], `${name}=${stageContext(context, join(parent, basename(context.dir)))}`];
 }
 
-export interface ExternalBuild extends Omit<BuildRequest, "bases"> {
-  buildArgs: Readonly<Record<string, string>>;
-  /** Where base images are looked for first. */
-  images: ImageTarget | undefined;
-}
+/** BuildKit looks a named context up by the short form of an image's name. */
+const shortName = (image: string): string => image.replace(/^(index\.)?docker\.io\/(library\/)?/, "").replace(/:latest$/, "");
 
-async function baseImage(name: string, { images, scratch }: ExternalBuild): Promise<BaseImage> {
-  // A copy of an image has other digests, so the builder has to pull one that is named by its digest.
-  const found = name.includes("@") ? undefined : await images?.find(name);
-  const exportImage = async () => {
-    const { configBytes, layers } = await images!.export(name, { dir: scratch });
-    const config = parseConfig(configBytes);
-    return { configBytes: Buffer.from(JSON.stringify({ ...config, history: historyOf(config) })), layers };
-  };
-  return found ? { name, inCluster: { id: found.id, export: exportImage } } : { name };
+/** The name under which the builder finds an image. */
+async function provide(builder: Builder, { name: written, platform }: ImageUse, build: ExternalBuild): Promise<string> {
+  const contexts = valuesOf(build.flags, "build-context").map(nameAndValue);
+  const [key, context] = contexts.findLast(([key]) => shortName(key) === shortName(written)) ?? [];
+  const name = context === undefined ? written : /^docker-image:\/\/(.+)/.exec(context)?.[1];
+  if (name === undefined) return key!;
+  const local = valuesOf(build.flags, "pull").length > 0 ? undefined : await findBase(name, platform, build.sources);
+  return await builder.provide({ name, platform, local }, build);
 }
 
 /** Returns an archive of the image, which has no name. */
-export async function buildWith(builder: Builder, build: ExternalBuild): Promise<string> {
-  const { dockerfile, buildArgs, scratch } = build;
-  const replaced = build.flags.flatMap((flag) => /^--build-context=([^=]+)=/.exec(flag)?.[1] ?? []);
-  const names = baseImages(readBuildFile(dockerfile), buildArgs).filter((name) => !replaced.includes(name));
-  return builder.build({
+export async function buildWith(name: BuilderName, build: ExternalBuild): Promise<string> {
+  const { flags, buildArgs, scratch } = build;
+  const dockerfile = parseDockerfile(build.dockerfile);
+  const [target, platform] = [valuesOf(flags, "target")[0], valuesOf(flags, "platform")[0]];
+  const { instructions, images } = neededBy(dockerfile, { buildArgs, target, platform });
+  const { builder, dropsLink } = await chooseBuilder(name, { dockerfile, instructions, flags, scratch });
+  if (builder.kind === "buildah" && valuesOf(flags, "quiet").length === 0)
+    process.stderr.write(`Building with ${await builder.title()}. Its images can differ from Docker's: see docs/images.md.\n`);
+  const changed = new Map<Instruction, Instruction>();
+  const provided = new Map<string, string>();
+  for (const use of hasOtherSyntax(dockerfile) ? [] : images) {
+    const { instruction, written } = use;
+    const key = `${use.platform} ${use.name}`;
+    if (!provided.has(key)) provided.set(key, await provide(builder, use, build));
+    changed.set(instruction, withImage(changed.get(instruction) ?? instruction, written, provided.get(key)!));
+  }
+  const withoutLink = (i: Instruction): Instruction => ({ ...i, flags: i.flags.filter((flag) => !dropsLink || flag.name !== "link") });
+  return await builder.build({
     ...build,
-    flags: build.flags.map((flag, i) => withStagedContext(flag, join(inputsDir(scratch), `context-${i}`))),
-    bases: await Promise.all(names.map((name) => baseImage(name, build))),
+    dockerfile: rewrite(dockerfile, (i) => withoutLink(changed.get(i) ?? i)),
+    flags: flags.map((flag, i) => withStagedContext(flag, join(inputsDir(scratch), `context-${i}`))),
   });
 }

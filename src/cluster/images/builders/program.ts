@@ -1,7 +1,7 @@
 // Runs Docker, Podman and Buildah, as this user or as the one who called sudo.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { run } from "../../../platform/process.ts";
+import { type RunResult, run } from "../../../platform/process.ts";
 import { which } from "../../../platform/runtime/which.ts";
 import { type Owner, sudoUser } from "../../model/owner.ts";
 import { becomeUser, loginVariables } from "../../model/sudo-user.ts";
@@ -24,14 +24,23 @@ export class Program {
     this.#env = { ...process.env, ...env };
   }
 
-  /** Whether a command succeeds. Shows nothing. */
+  /** Runs a command that is quick if the program works. Shows nothing. */
+  ask(...args: string[]): Promise<RunResult> {
+    return run([...this.#prefix, ...args], { env: this.#env, timeout: PROBE_TIMEOUT });
+  }
+
+  /** Runs a command for as long as it takes. Shows nothing. */
+  result(...args: string[]): Promise<RunResult> {
+    return run([...this.#prefix, ...args], { env: this.#env });
+  }
+
   async succeeds(...args: string[]): Promise<boolean> {
-    return (await run([...this.#prefix, ...args], { env: this.#env, timeout: PROBE_TIMEOUT })).code === 0;
+    return (await this.ask(...args)).code === 0;
   }
 
   /** Returns what a command prints. Throws with its error message. */
   async output(...args: string[]): Promise<string> {
-    const { code, stdout, stderr } = await run([...this.#prefix, ...args], { env: this.#env });
+    const { code, stdout, stderr } = await this.result(...args);
     if (code !== 0) throw new Error(`${this.name} ${args[0]} failed: ${stderr.trim() || `exit code ${code}`}`);
     return stdout.trim();
   }
@@ -62,9 +71,9 @@ export class Program {
  * The ways to run an installed program, the preferred one first. Under sudo that is as the calling user, whose Docker context,
  * rootless daemon, images and credentials it then has.
  */
-export function waysToRun(name: string): Program[] {
+export function waysToRun(name: string, env: NodeJS.ProcessEnv = {}): Program[] {
   if (which(name) === undefined) return [];
   const user = sudoUser();
-  if (user === undefined || which("setpriv") === undefined) return [new Program(name)];
-  return [new Program(name, [], loginVariables(user), user), new Program(name)];
+  if (user === undefined || which("setpriv") === undefined) return [new Program(name, [], env)];
+  return [new Program(name, [], { ...loginVariables(user), ...env }, user), new Program(name, [], env)];
 }

@@ -1,0 +1,104 @@
+// Where base images come from. The order is the same for every builder: the cluster, the user's Docker or Podman, and then the registry.
+import { createWriteStream, mkdtempSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { pipeline } from "node:stream/promises";
+import { normalise, parseReference } from "../../../api/rules/image-reference.ts";
+import { which } from "../../../platform/runtime/which.ts";
+import type { Base, ExportedImage } from "../../../runtime/build/archive.ts";
+import { ownPlatform } from "../../../runtime/build/arguments.ts";
+import { filesOfTars } from "../../../runtime/build/base-files.ts";
+import { Unsupported } from "../../../runtime/build/dockerfile.ts";
+import { readArchive } from "../../../runtime/images/archive.ts";
+import { compressionOfFile } from "../../../runtime/images/compression.ts";
+import { isManifest, MediaType, parseConfig } from "../../../runtime/images/oci.ts";
+import { isConfigured, isLoopback } from "../../../runtime/images/registry-hosts.ts";
+import { isBuiltIn } from "../../../runtime/targets/runtime.ts";
+import type { Nodes } from "../nodes.ts";
+import type { LocalImage } from "./builder.ts";
+import { type Engine, type EngineImage, enginePrograms, engines, inspectImage } from "./engines.ts";
+
+export interface BaseSources {
+  /** Opens the cluster's nodes. Undefined if the build needs no cluster, and there is none. */
+  cluster(): Promise<Nodes | undefined>;
+  /** Shows how far a pull has come. */
+  watch<T>(name: string, nodes: Nodes, pull: Promise<T>): Promise<T>;
+  scratch: string;
+}
+
+const ACCESS_DENIED = /\b40[13]\b|access denied|authoriz/i;
+
+/** Whether an image suits a platform such as "linux/arm64". One for another CPU serves only if none was asked for, as in Docker. */
+const suits = (architecture: string | undefined, platform: string): boolean =>
+  platform === ownPlatform || architecture === platform.split("/")[1];
+
+async function saved({ program, id }: EngineImage, scratch: string): Promise<ExportedImage> {
+  const dir = mkdtempSync(join(scratch, "saved-"));
+  await pipeline(program.stream("save", id), createWriteStream(`${dir}.tar`));
+  const { image, layers } = (await readArchive(`${dir}.tar`, dir, ["base"]))[0]!;
+  const manifest: unknown = image.manifestBytes && JSON.parse(Buffer.from(image.manifestBytes).toString());
+  const digests = isManifest(manifest) ? manifest.layers.map(({ digest }) => digest) : image.config.rootfs.diff_ids;
+  return {
+    configBytes: image.configBytes!,
+    layers: layers.map((file, i) => {
+      if (file === undefined) throw new Error(`${program.name} lacks a layer of the image ${id}`);
+      const mediaType = [MediaType.layer, compressionOfFile(file) ?? []].flat().join("+");
+      return { digest: digests[i]!, size: statSync(file).size, file, mediaType };
+    }),
+  };
+}
+
+async function inEngine(name: string, platform: string, scratch: string): Promise<LocalImage | undefined> {
+  const image = await inspectImage(name, enginePrograms());
+  if ("problems" in image || !suits(image.architecture, platform)) return undefined;
+  // Engines also match IDs, and Podman the same name in any registry. It calls an image that was built as app:1 localhost/app:1.
+  const isSameName = (tag: string) => [tag, tag.replace(/^localhost\//, "")].map(normalise).includes(normalise(name));
+  if (!name.includes("@") && !image.tags.some(isSameName)) return undefined;
+  return { id: image.id, holder: image.program.name as Engine, export: () => saved(image, scratch) };
+}
+
+async function inCluster(name: string, platform: string, { cluster, scratch }: BaseSources): Promise<LocalImage | undefined> {
+  const nodes = await cluster();
+  const found = await nodes?.find(normalise(name));
+  if (found === undefined || !suits(found.architecture, platform)) return undefined;
+  return { id: found.id, holder: "cluster", export: () => nodes!.export(normalise(name), { dir: scratch }) };
+}
+
+const onMachine = async (name: string, platform: string, sources: BaseSources): Promise<LocalImage | undefined> =>
+  (await inCluster(name, platform, sources)) ?? (await inEngine(name, platform, sources.scratch));
+
+/** For Docker, Podman and Buildah. Undefined if the builder is to pull the image, with the user's logins. */
+export async function findBase(name: string, platform: string, sources: BaseSources): Promise<LocalImage | undefined> {
+  const [found, nodes] = [await onMachine(name, platform, sources), await sources.cluster()];
+  const { domain } = parseReference(name);
+  // The builder knows nothing of the nodes' mirrors, and its localhost may not be the machine's.
+  const isForNode = isBuiltIn(normalise(name)) || isLoopback(domain) || isConfigured(domain);
+  if (found !== undefined || nodes === undefined || !isForNode || platform !== ownPlatform) return found;
+  const pulled = sources.watch(name, nodes, nodes.pullBase(name));
+  // After a failure the builder tries too, and reports it.
+  return pulled.then(
+    () => inCluster(name, platform, sources),
+    () => undefined,
+  );
+}
+
+/**
+ * For the built-in builder, for which the nodes pull.
+ * @param isForArchive whether the result needs the base's layers even if every node has them
+ * @throws Unsupported if only another builder may be able to pull the image
+ */
+export async function openBase(name: string, sources: BaseSources, isForArchive: boolean): Promise<Base> {
+  const [found, nodes] = [await onMachine(name, ownPlatform, sources), await sources.cluster()];
+  if (found !== undefined && found.holder !== "cluster") {
+    const { configBytes, layers } = await found.export();
+    return { config: parseConfig(configBytes), layers, files: await filesOfTars(layers.map(({ file }) => file)) };
+  }
+  if (nodes === undefined) throw new Unsupported(`the built-in builder needs a running cluster to pull ${name}`);
+  const isEverywhere = await sources.watch(name, nodes, nodes.pullBase(name)).catch((error: Error) => {
+    const mayHaveLogin = ACCESS_DENIED.test(error.message) && [...engines, "buildah"].some((program) => which(program));
+    throw mayHaveLogin ? new Unsupported(error.message, { cause: error }) : error;
+  });
+  const base = await nodes.base(name, sources.scratch);
+  if (base.layers !== undefined || (isEverywhere && !isForArchive)) return base;
+  const { configBytes, layers } = await nodes.export(name, { dir: sources.scratch });
+  return { ...base, config: parseConfig(configBytes), layers };
+}

@@ -1,0 +1,88 @@
+// Chooses the builder by what it can do, before the build starts.
+import { UsageError } from "../../../api/options/usage-error.ts";
+import { which } from "../../../platform/runtime/which.ts";
+import { type Dockerfile, hasOtherSyntax, type Instruction } from "../../../runtime/build/dockerfile.ts";
+import { buildah, installPackages } from "../../doctor/packages.ts";
+import { Buildah } from "./buildah.ts";
+import { type Builder, type BuildFlag, flagArguments } from "./builder.ts";
+import { Docker } from "./docker.ts";
+import { type Feature, featuresOf } from "./features.ts";
+
+export type BuilderName = "auto" | "docker" | "podman" | "buildah";
+
+export interface Needs {
+  dockerfile: Dockerfile;
+  /** Those of the stages that are built. */
+  instructions: readonly Instruction[];
+  flags: readonly BuildFlag[];
+  scratch: string;
+}
+
+export interface Choice {
+  builder: Builder;
+  /** Whether the builder lacks --link. The flag only helps the cache, and Docker too ignores it without the containerd image store. */
+  dropsLink: boolean;
+}
+
+/** The builders that are there, the preferred one first. Installs Buildah if there is none. */
+async function* candidates(name: BuilderName): AsyncGenerator<Builder> {
+  const docker = name === "auto" || name === "docker" ? await Docker.find() : undefined;
+  if (docker !== undefined) yield docker;
+  const installed = (["podman", "buildah"] as const).filter((program) => [program, "auto"].includes(name) && which(program));
+  for (const program of installed) yield new Buildah(program);
+  if (docker !== undefined || installed.length > 0) return;
+  if (name === "docker")
+    throw new UsageError("--builder docker needs a daemon that 'docker version' can reach, and from Docker 23 on, buildx");
+  if (name === "podman") throw new UsageError("--builder podman: podman is not installed");
+  installPackages([buildah]);
+  yield new Buildah("buildah");
+}
+
+function remedyFor({ kind }: Builder, { buildah, instead }: Pick<Feature, "buildah" | "instead">): string {
+  const upgrade =
+    kind === "docker"
+      ? "upgrade Docker, or begin the Dockerfile with '# syntax=docker/dockerfile:1'"
+      : `use Docker${buildah ? `, or Buildah ${buildah} or later` : ""}`;
+  return instead ? `${instead}, or ${upgrade}` : upgrade;
+}
+
+async function supports(builder: Builder, { sample, rejection }: Feature, scratch: string): Promise<boolean> {
+  const attempt = (lines: string) => builder.attempt(`FROM scratch\n${lines}\n`, scratch);
+  const error = await attempt(sample);
+  if (error === undefined) return true;
+  // A builder that fails on a plain copy too has another problem, which the build will show.
+  return rejection ? !rejection.test(error) : (await attempt("COPY Dockerfile /")) !== undefined;
+}
+
+/** Returns what the builder lacks and the remedy, if it cannot do the build. */
+async function assess(builder: Builder, { dockerfile, instructions, flags, scratch }: Needs): Promise<Choice | string> {
+  const lacks = async (what: string, remedy: string) => `${await builder.title()} does not support ${what}: ${remedy}`;
+  const flag = flags.find((flag) => !builder.takes(flag));
+  if (flag !== undefined) return await lacks(flagArguments([flag])[0]!, "use Docker with buildx");
+  const { syntax } = dockerfile.directives;
+  // Docker downloads the frontend that the directive names, which then decides.
+  if (syntax !== undefined && builder.kind === "docker") return { builder, dropsLink: false };
+  if (hasOtherSyntax(dockerfile)) return `Dockerfile line ${syntax!.line}: ${await lacks(`the frontend ${syntax!.value}`, "use Docker")}`;
+  const tried = new Set<string>();
+  let dropsLink = false;
+  // A here-document also breaks the parsing of a stage that is not built.
+  for (const i of dockerfile.instructions.filter((i) => i.hasHeredoc || instructions.includes(i)))
+    for (const feature of featuresOf(i).filter(({ name }) => !tried.has(name))) {
+      tried.add(feature.name);
+      if (await supports(builder, feature, scratch)) continue;
+      if (!feature.name.endsWith(" --link")) return `Dockerfile line ${i.line}: ${await lacks(feature.name, remedyFor(builder, feature))}`;
+      dropsLink = true;
+    }
+  return { builder, dropsLink };
+}
+
+/** For "auto", the first of Docker, Podman and Buildah that can do the build. @throws Error that says what each one lacks */
+export async function chooseBuilder(name: BuilderName, needs: Needs): Promise<Choice> {
+  const refusals: string[] = [];
+  for await (const builder of candidates(name)) {
+    const result = await assess(builder, needs);
+    if (typeof result !== "string") return result;
+    refusals.push(result);
+  }
+  throw new Error(refusals.length === 1 ? refusals[0] : ["no builder on this machine can do this build:", ...refusals].join("\n  "));
+}

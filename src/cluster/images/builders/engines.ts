@@ -1,0 +1,33 @@
+// The images in the user's own Docker and Podman.
+import { type Program, waysToRun } from "./program.ts";
+
+export const engines = ["docker", "podman"] as const;
+export type Engine = (typeof engines)[number];
+
+/** The installed ones, in the order in which to ask them. The calling user's Podman comes before root's Docker. */
+export const enginePrograms = (wanted: readonly Engine[] = engines): Program[] =>
+  wanted.flatMap((name) => waysToRun(name)).sort((a, b) => Number(a.user === undefined) - Number(b.user === undefined));
+
+export interface EngineImage {
+  program: Program;
+  /** "sha256:…" */
+  id: string;
+  /** As the engine has them. */
+  tags: string[];
+  architecture: string;
+}
+
+/** Finds an image by any name or ID that the engine accepts. Returns each engine's reason if none has it. */
+export async function inspectImage(name: string, programs: readonly Program[]): Promise<EngineImage | { problems: string[] }> {
+  const problems = new Set<string>();
+  for (const program of programs) {
+    const { code, stdout, stderr } = await program.ask("image", "inspect", name);
+    if (code !== 0) {
+      problems.add(`${program.name}: ${stderr.trim() || `exit code ${code}`}`);
+      continue;
+    }
+    const [{ Id, RepoTags, Architecture }] = JSON.parse(stdout) as [{ Id: string; RepoTags: string[] | null; Architecture: string }];
+    return { program, id: Id.replace(/^(sha256:)?/, "sha256:"), tags: RepoTags ?? [], architecture: Architecture };
+  }
+  return { problems: [...problems] };
+}

@@ -1,0 +1,37 @@
+// Build arguments: those that every Dockerfile has, and those that ARG declares.
+import { architecture } from "../images/oci.ts";
+import { formatPlatform } from "../images/platforms.ts";
+import { type Instruction, nameAndValue } from "./dockerfile.ts";
+import { expand, quotedWords, type Variables } from "./words.ts";
+
+export const ownPlatform = `linux/${architecture}`;
+
+/** Docker also takes "arm64", "linux" and "linux/aarch64". */
+export function fullPlatform(text: string): string {
+  const [os, arch = architecture, variant] = text.includes("/") || text === "linux" ? text.split("/") : ["linux", text];
+  return formatPlatform({ os, architecture: arch, variant });
+}
+
+/** The values of --build-arg. */
+export type BuildArgs = ReadonlyMap<string, string>;
+
+/** What FROM can use without a declaration. */
+export function predefinedArguments(given: BuildArgs, platform: string = ownPlatform): Map<string, string> {
+  const defaults = Object.entries({ BUILD: ownPlatform, TARGET: platform }).flatMap(([side, value]) => {
+    const [OS = "", ARCH = "", VARIANT = ""] = value.split("/");
+    return Object.entries({ PLATFORM: value, OS, ARCH, VARIANT }).map(([part, text]) => [side + part, text] as const);
+  });
+  return new Map(defaults.map(([name, value]) => [name, given.get(name) ?? value]));
+}
+
+/**
+ * Applies an ARG instruction to `variables`.
+ * @param globals the arguments from before the first FROM, which a stage gets only by declaring them again
+ */
+export function declareArguments({ rest }: Instruction, variables: Map<string, string>, given: BuildArgs, globals: Variables): void {
+  for (const [name, written] of quotedWords(rest).map(nameAndValue)) {
+    if (name === "") throw new Error("ARG names can not be blank");
+    const value = given.get(name) ?? (written === undefined ? globals.get(name) : expand(written, variables));
+    if (value !== undefined) variables.set(name, value);
+  }
+}

@@ -1,0 +1,116 @@
+// Decides, once for every builder, which files of a directory a build sees. Ignore files leave some out, and so are data directories
+// and backups, which contain a cluster's keys and are often inside a project. Paths are as in images/bytes.ts, and the root is "".
+import { closeSync, lstatSync, openSync, readFileSync, readSync, realpathSync } from "node:fs";
+import { posix } from "node:path";
+import { backupMagic } from "../../platform/backup-magic.ts";
+import { binary, bytesOf } from "../images/bytes.ts";
+import { statOf } from "../images/layer-folders.ts";
+import type { MadeFile } from "./image-root.ts";
+import { fileAt, namesIn } from "./layer.ts";
+import { Ignore, ignoreLines } from "./patterns.ts";
+
+const text = (name: string): string => bytesOf(name).toString();
+
+/** Returns undefined for an unreadable or missing file, which no builder could copy either. */
+function ifReadable<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (["EACCES", "ENOENT"].includes((error as NodeJS.ErrnoException).code ?? "")) return undefined;
+    throw error;
+  }
+}
+
+function isDataDir(path: string): boolean {
+  if (path.endsWith("/.kubun")) return true;
+  const file = `${path}/cluster.json`;
+  return statOf(file)?.isFile() === true && /"runDir":\s*"[^"]*kubun/.test(readFileSync(bytesOf(file), "utf8"));
+}
+
+function isBackup(path: string): boolean {
+  const head = Buffer.alloc(backupMagic.length);
+  const fd = openSync(bytesOf(path), "r");
+  try {
+    readSync(fd, head);
+  } finally {
+    closeSync(fd);
+  }
+  return head.equals(backupMagic);
+}
+
+export class BuildContext {
+  /** The directory on this machine, without symbolic links. */
+  readonly dir: string;
+  /** The topmost paths that the build does not see. */
+  readonly leftOut: ReadonlySet<string>;
+  /** The data directories and backups that the user's own patterns would have let in, as relative paths. */
+  readonly withheld: string[] = [];
+  readonly #root: string;
+  /** The paths that exceptions name in full. Only these, such as a CA certificate, are meant to be taken from a data directory. */
+  readonly #named: readonly string[];
+
+  /** @throws Error if the directory is itself a data directory, or an ignore file is not valid */
+  constructor(dir: string, dockerfile?: string) {
+    this.dir = realpathSync(dir);
+    this.#root = binary(this.dir);
+    if (isDataDir(this.#root)) throw new Error(`${dir} is a cluster's data directory, which has private keys: build another directory`);
+    const lines = ignoreLines(dir, dockerfile);
+    this.#named = lines.flatMap((line) => /^\s*!\s*(.*\S)/.exec(line)?.[1] ?? []).map((path) => binary(posix.normalize(`/${path}`)));
+    this.leftOut = new Set(this.#scan("", Ignore.of(lines), false).leftOut);
+  }
+
+  /** Returns the topmost paths below a directory that are left out, and whether that is all of its content. */
+  #scan(directory: string, rules: Ignore, hasKeys: boolean): { leftOut: string[]; isAll: boolean } {
+    const leftOut: string[] = [];
+    let isAll = true;
+    for (const name of ifReadable(() => namesIn(this.#root + directory)) ?? []) {
+      const path = `${directory}/${name}`;
+      const below = this.#leftOutBelow(path, rules.child(text(name)), hasKeys);
+      for (const one of below ?? [path]) leftOut.push(one);
+      isAll &&= below === undefined;
+    }
+    return { leftOut, isAll };
+  }
+
+  /** Undefined if the path itself is left out. */
+  #leftOutBelow(path: string, rules: Ignore, isInDataDir: boolean): string[] | undefined {
+    if (rules.ignoresAll) return undefined;
+    const full = this.#root + path;
+    const stats = ifReadable(() => lstatSync(bytesOf(full)));
+    const isDirectory = stats?.isDirectory();
+    if (!isDirectory && rules.isIgnored) return undefined;
+    const hasKeys = isInDataDir || ifReadable(() => (isDirectory ? isDataDir(full) : stats?.isFile() && isBackup(full))) === true;
+    const isWanted = !isDirectory && this.#named.includes(path);
+    if (hasKeys && !isInDataDir && !rules.isIgnored && !isWanted) this.withheld.push(text(path.slice(1)));
+    if (!isDirectory) return hasKeys && !isWanted ? undefined : [];
+    if (hasKeys && !this.#named.some((named) => named.startsWith(`${path}/`))) return undefined;
+    const { leftOut, isAll } = this.#scan(path, rules, hasKeys);
+    // An excluded directory stays only for the sake of its content.
+    return isAll && (hasKeys || rules.isIgnored) ? undefined : leftOut;
+  }
+
+  /** Looks up a path that leads through no symbolic link. */
+  find(path: string): MadeFile | undefined {
+    for (let at = path; at !== ""; at = at.slice(0, at.lastIndexOf("/"))) if (this.leftOut.has(at)) return undefined;
+    return statOf(this.#root + path) && fileAt(this.#root + path);
+  }
+
+  names(directory: string): string[] {
+    return namesIn(this.#root + directory).filter((name) => !this.leftOut.has(`${directory}/${name}`));
+  }
+
+  /**
+   * A directory's files by their paths in it, each directory before its content.
+   * @param excluded the rules of COPY --exclude
+   */
+  *files(directory = "", excluded = Ignore.of([]), under = ""): Generator<[path: string, file: MadeFile]> {
+    for (const name of this.names(directory + under)) {
+      const [path, rules] = [`${under}/${name}`, excluded.child(text(name))];
+      const file = rules.ignoresAll ? undefined : fileAt(this.#root + directory + path);
+      if (file === undefined) continue;
+      const below = file.type === "directory" ? [...this.files(directory, rules, path)] : [];
+      if (!rules.isIgnored || below.length > 0) yield [path, file];
+      yield* below;
+    }
+  }
+}
