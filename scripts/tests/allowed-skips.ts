@@ -29,6 +29,7 @@ export const allowedSkips: readonly AllowedSkip[] = [
   { file: "test/e2e/flannel.test.ts", name: "--ip-masq", reason: FLANNELD },
   { file: "test/e2e/flannel.test.ts", name: "the arguments of the DaemonSet", reason: FLANNELD },
   { file: "test/e2e/flannel.test.ts", name: "flanneld", reason: FLANNELD },
+  { file: "test/differential/images/", reason: "needs Docker and Podman; test:all downloads them" },
   { file: "test/differential/", reason: "needs upstream's components, which are downloaded where micromamba is installed" },
   { file: "test/e2e/calico.test.ts", name: "on containerd", reason: SLOW },
   { file: "test/e2e/grpc-clients.test.ts", name: "grpcurl", reason: "grpcurl is downloaded where micromamba is installed" },

@@ -8,7 +8,18 @@ import { prepareCompiledClients } from "../../test/e2e/support/compiled-clients.
 import { prepareSuites } from "../../test/e2e/support/example-suites.ts";
 import { prepareClients } from "../../test/e2e/support/go-clients.ts";
 import { fetchReleasePackages, releaseInHistory, releases } from "../../test/e2e/support/release.ts";
-import { grpcWeb, helm, kubectl135, onDeno, openRcFiles, pythonClient, root, workerd } from "../../test/e2e/support/tools.ts";
+import {
+  engineNames,
+  fetchEngine,
+  grpcWeb,
+  helm,
+  kubectl135,
+  onDeno,
+  openRcFiles,
+  pythonClient,
+  root,
+  workerd,
+} from "../../test/e2e/support/tools.ts";
 import { downloadDirectory, upstream } from "../../test/e2e/support/upstream.ts";
 import { machinePackages, testPackages } from "../debian.ts";
 import type { Job } from "./plan.ts";
@@ -40,6 +51,7 @@ export async function prepare(jobs: readonly Job[], isExhaustive: boolean): Prom
   if (jobs.some(({ tier }) => tier === "machine")) installPackages(machinePackages);
   if (!Bun.which("kubectl")) process.env.PATH = `${process.env.PATH}:${dirname(kubectl135())}`;
   if (jobs.some(({ files }) => files[0]!.startsWith("test/differential/"))) await fetchUpstream(isExhaustive);
+  if (isExhaustive && jobs.some(({ files }) => files[0]!.startsWith("test/differential/images/"))) engineNames.forEach(fetchEngine);
   const e2e = jobs.flatMap(({ tier, files }) => (tier === "e2e" ? files : []));
   if (e2e.length === 0) return;
   helm();
