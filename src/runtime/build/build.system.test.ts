@@ -248,7 +248,7 @@ test.each<[string[], string, boolean]>([
   [["**.go"], "a/b.go", true],
   [["a/**_test.go"], "a/b_test.go", false],
   [["../a"], "a", false],
-  [["**/*.md", "!docs"], "docs/a.md", true],
+  [["**/*.md", "!src"], "src/a.md", true],
   [["*", "!src/**/*.go"], "src/a/b.go", false],
 ])("with the rules %j, Docker ignores %s: %p", (lines, path, isIgnored) => {
   expect(path.split("/").reduce((at, name) => at.child(name), Ignore.of(lines)).isIgnored).toBe(isIgnored);

@@ -2,7 +2,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: it is the syntax of Dockerfiles
 import { chmodSync, lchownSync, linkSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { gzipSync, zstdCompressSync } from "node:zlib";
+import { gzipSync } from "node:zlib";
 import { type RandomEntry, rawTar } from "../../../src/runtime/testing/random-layers.ts";
 import { seeded } from "../../../src/testing/seed.ts";
 
@@ -15,7 +15,7 @@ export interface BuildCase {
 
 const files = [
   ...["app.js", "a b.txt", "notes.md", ".env", "café.txt", "x[1].txt", "bin/tool", "tmp/cache/x", "etc/motd", "home/app/.profile"],
-  ...["src/main.go", "src/notes.md", "src/util/a.go", "src/util/a_test.go", "src/util/cache/b.log", "src/.env", "docs/a/b/c.md"],
+  ...["src/main.go", "src/notes.md", "src/util/a.go", "src/util/a_test.go", "src/util/cache/b.log", "src/.env", join("docs/a/b", "c.md")],
 ];
 const links = { link: "app.js", "src/up": "../docs", "src/absolute": "/notes.md", "docs/dangling": "nowhere", linked: "src/util" };
 
@@ -30,7 +30,8 @@ const archived = rawTar([
   entry("implied/parent/file"),
   directory("tmp/", 0o755),
 ]);
-const archives = { "pack.tar": archived, "pack.tgz": gzipSync(archived), packed: zstdCompressSync(archived), "text.gz": gzipSync("text") };
+// None has zstd compression: Docker 26 sometimes extracts nothing from such an archive, or crashes.
+const archives = { "pack.tar": archived, "pack.tgz": gzipSync(archived), packed: gzipSync(archived), "text.gz": gzipSync("text") };
 
 const sources = [
   ...[
