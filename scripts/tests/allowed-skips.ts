@@ -54,6 +54,7 @@ export const allowedSkips: readonly AllowedSkip[] = [
   { file: "test/e2e/full-node.test.ts", reason: SLOW },
   { file: "test/e2e/long-requests.test.ts", reason: SLOW },
   { file: "test/e2e/version-upgrade.test.ts", reason: SLOW },
+  { file: "test/e2e/ingress.test.ts", name: "oauth2-proxy", reason: "needs oauth2-proxy; test:all downloads it" },
   { file: "test/e2e/backup-s3.test.ts", reason: "needs MinIO; test:all downloads it" },
   { file: "test/e2e/control-plane-machines.test.ts", name: "in every way", reason: SLOW },
   { file: "test/e2e/generations.test.ts", name: "in every way", reason: SLOW },

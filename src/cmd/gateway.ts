@@ -37,7 +37,7 @@ export default command({
     const transport = new HttpTransport(config, { userAgent: "kubun-gateway" });
     const settings = settingsOf(gatewayOptions, o);
     if (settings.gatewayApi) await installCrds(transport);
-    const classes = new ClassController(transport);
+    const classes = new ClassController(transport, settings.ingressClass);
     const gateway = new Gateway({ ...settings, transport, advertiseAddress, nodeName: o["hostname-override"] || nodeNameOf() });
     const health = serveHealth({
       flag: "metrics-port",

@@ -46,6 +46,7 @@ describe("DnsServer", () => {
       service("far", { type: "ExternalName", externalName: "www.test." }),
       service("near", { type: "ExternalName", externalName: "web.default.svc.cluster.local" }),
       service("kube-dns", { clusterIP: "10.96.0.2", ports: [{ name: "dns", port: 53, protocol: "UDP" }] }, "kube-system"),
+      service("kubun-localhost", { clusterIP: "10.96.0.80", ports: [http] }, "kube-system"),
       service("big", { clusterIP: "None", ports: [http] }),
     );
     const sql = [{ name: "sql", port: 5432, protocol: "TCP" as const }];
@@ -100,6 +101,12 @@ describe("DnsServer", () => {
       "web.default.svc.cluster.local 10.96.0.10",
     ]);
     expect(data(await sendQuery(port, "10.0.96.10.in-addr.arpa", "PTR"))).toEqual(["web.default.svc.cluster.local"]);
+  });
+
+  test("answers for NAME.localhost with the gateway's Service", async () => {
+    expect(data(await sendQuery(port, "a.b.localhost", "A"))).toEqual(["10.96.0.80"]);
+    expect(await sendQuery(port, "a.localhost", "AAAA")).toMatchObject({ rcode: "NOERROR", answers: [] });
+    expect(data(await sendQuery(port, "localhost", "A"))).not.toContain("10.96.0.80");
   });
 
   test("answers for headless services by endpoint, and only for those that are ready", async () => {

@@ -166,6 +166,8 @@ export class Handler {
       if (reply.external === undefined || !wantsMore) return this.#reply(query, reply, limit, zone.generation);
       return this.#chaseCname(query, reply, reply.external, limit, depth);
     }
+    const local = zone.localhost(name, type);
+    if (local) return this.#reply(query, local, limit, zone.generation);
     if (!reverse || !name.endsWith(".arpa")) return undefined;
     const reply = zone.reverse(name, type);
     if (reply) return this.#reply(query, reply, limit, zone.generation);

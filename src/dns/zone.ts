@@ -2,6 +2,7 @@
 
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
+import { localhostService } from "../api/rules/localhost-service.ts";
 import { clusterIPsOf } from "../api/rules/services.ts";
 import { addressBytes, addressOfReverse, reverseKey } from "./addresses.ts";
 import type { KubernetesConfig } from "./model/config.ts";
@@ -156,6 +157,14 @@ export class Zone {
       answers: wanted.map((r) => ({ name, ttl: this.ttl, data: r.data })),
       additionals: [...additionals.values()],
     };
+  }
+
+  /** Answers for NAME.localhost with the gateway's Service. Returns undefined for other names, and without that Service. */
+  localhost(name: string, type: number): Reply | undefined {
+    const service = name.endsWith(".localhost") && this.#services.get(`${localhostService.namespace}/${localhostService.name}`);
+    if (!service) return undefined;
+    const records = service.addresses.map(addressRecord).filter((data) => codeOf(data) === type);
+    return { rcode: Rcode.NOERROR, authoritative: true, answers: records.map((data) => ({ name, ttl: this.ttl, data })) };
   }
 
   /** Looks up a name below in-addr.arpa or ip6.arpa. Returns undefined for an unknown address. */

@@ -13,6 +13,7 @@ import { gatewayClasses, gateways, grpcRoutes, httpRoutes, referenceGrants } fro
 import { OptionalInformer } from "./model/definitions.ts";
 import { hostPortsOf } from "./model/host-ports.ts";
 import { ingressClasses, ingresses, SERVICE_LABEL } from "./model/ownership.ts";
+import { passwordCheck } from "./model/passwords.ts";
 
 export interface CacheEvents {
   /** Something that the plan depends on has changed. */
@@ -24,12 +25,15 @@ const BY_SERVICE = "service";
 const serviceOf = ({ metadata }: KubeObject) => `${metadata.namespace}/${metadata.labels?.[SERVICE_NAME_LABEL]}`;
 const identity = ({ metadata: { namespace, name, uid, resourceVersion } }: KubeObject) => ({ namespace, name, uid, resourceVersion });
 
-/** Drops all other data, so that no other secret stays in the memory of a process that faces the network. */
-const onlyTls = (secret: core.Secret): core.Secret =>
-  ({
-    metadata: identity(secret),
-    data: { "tls.crt": secret.data?.["tls.crt"] ?? "", "tls.key": secret.data?.["tls.key"] ?? "" },
-  }) as core.Secret;
+const MAX_ENCODED_HASH = 256;
+
+const isCredential = ([key, value]: [string, string]): boolean =>
+  ["tls.crt", "tls.key", "auth"].includes(key) ||
+  (value.length <= MAX_ENCODED_HASH && passwordCheck(Buffer.from(value, "base64").toString("latin1").trim()) !== undefined);
+
+/** Keeps certificates and password hashes, so that no other secret stays in the memory of a process that faces the network. */
+const onlyCredentials = (secret: core.Secret): core.Secret =>
+  ({ metadata: identity(secret), data: Object.fromEntries(Object.entries(secret.data ?? {}).filter(isCredential)) }) as core.Secret;
 
 const onlyHostPorts = (pod: core.Pod): core.Pod =>
   hostPortsOf(pod).length > 0 ? pod : ({ metadata: identity(pod), spec: { containers: [] as core.Container[] } } as core.Pod);
@@ -61,7 +65,10 @@ export class Caches {
     this.#ingresses = watch(informers.for(ingresses), changed);
     this.services = watch(informers.for(services), ifReferenced(services));
     this.#namespaces = watch(informers.for(namespaces), ifReferenced(namespaces));
-    this.#secrets = watch(informers.for(secrets, { fieldSelector: "type!=helm.sh/release.v1", keep: onlyTls }), ifReferenced(secrets));
+    this.#secrets = watch(
+      informers.for(secrets, { fieldSelector: "type!=helm.sh/release.v1", keep: onlyCredentials }),
+      ifReferenced(secrets),
+    );
     this.endpointSlices = watch(
       informers.for(endpointSlices).addIndex(BY_SERVICE, (slice) => [serviceOf(slice)]),
       (slice) => {

@@ -1,9 +1,10 @@
-// The part of the controller that always runs: it keeps the IngressClass and the GatewayClass,
-// and notices when something first uses them. It loads none of the routing or the data path.
+// The part of the controller that always runs: it keeps the IngressClass and the GatewayClass, notices when
+// something first uses them, and explains Ingresses that nothing serves. It loads none of the routing or the data path.
 import { deepEqual } from "../api/equal.ts";
 import type { KubeObject } from "../api/object.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { isAlreadyExists, isConflict, isNotFound } from "../api/status.ts";
+import { EventRecorder, referenceTo } from "../client/events.ts";
 import { InformerFactory } from "../client/informer.ts";
 import { type Collection, resource, services } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
@@ -13,9 +14,21 @@ import { type GatewayClass, gatewayClasses, gateways } from "./model/api.ts";
 import { verdict, withVerdicts } from "./model/conditions.ts";
 import { OptionalInformer } from "./model/definitions.ts";
 import { supportedFeatures } from "./model/features.ts";
-import { CLASS_NAME, CONTROLLER, FIELD_MANAGER, ingressClasses, ingresses, ingressFilter, SERVICE_LABEL } from "./model/ownership.ts";
+import {
+  CLASS_NAME,
+  CONTROLLER,
+  FIELD_MANAGER,
+  ingressClasses,
+  ingresses,
+  ingressFilter,
+  SERVICE_LABEL,
+  whyUnserved,
+} from "./model/ownership.ts";
 
 const log = logger("gateway");
+/** Milliseconds in which the controller of an existing class may publish an address, and a chart may create its IngressClass. */
+const CONTROLLER_GRACE = 120_000;
+const CLASS_GRACE = 1000;
 const write = { fieldManager: FIELD_MANAGER };
 const isOurs = ({ spec }: GatewayClass) => spec.controllerName === CONTROLLER;
 
@@ -30,11 +43,13 @@ function classStatus(gatewayClass: GatewayClass, now: string): NonNullable<Gatew
 export class ClassController {
   readonly #transport: ApiTransport;
   readonly #informers: InformerFactory;
-  readonly #queue = new WorkQueue("gateway-classes", (key) => (key === "demand" ? this.#checkDemand() : this.#reconcile()), {
+  readonly #queue = new WorkQueue("gateway-classes", (key) => this.#sync(key), {
     workers: 2,
     log,
   });
   readonly #onDemand: () => void;
+  readonly #adoptedClasses: readonly string[];
+  readonly #events: EventRecorder;
   readonly #ingressClasses;
   readonly #ingresses;
   readonly #services;
@@ -42,15 +57,23 @@ export class ClassController {
   readonly #gateways;
   /** Each class is created only once per start, so that a user's deletion is not undone immediately. */
   readonly #created = new Set<string>();
+  /** Since when each Ingress has been unserved for its present reason, and whether it got an Event; by UID and reason. */
+  #unserved = new Map<string, { since: number; isReported: boolean }>();
 
-  /** @param onDemand is called whenever something changes while `isNeeded` is true */
-  constructor(transport: ApiTransport, onDemand: () => void = () => {}) {
+  /**
+   * @param adoptedClasses the value of --ingress-class
+   * @param onDemand is called whenever something changes while `isNeeded` is true
+   */
+  constructor(transport: ApiTransport, adoptedClasses: readonly string[], onDemand: () => void = () => {}) {
+    this.#adoptedClasses = adoptedClasses;
+    this.#events = new EventRecorder(transport, { component: FIELD_MANAGER });
     this.#transport = transport;
     this.#onDemand = onDemand;
     this.#informers = new InformerFactory(transport, { log });
     const changed = () => {
       this.#queue.add("demand");
       this.#queue.add("classes");
+      this.#queue.add("unserved");
     };
     this.#ingressClasses = this.#informers.for(ingressClasses);
     this.#ingresses = this.#informers.for(ingresses);
@@ -66,7 +89,7 @@ export class ClassController {
     const names = this.#gatewayClasses.list().flatMap((each) => (isOurs(each) ? each.metadata.name! : []));
     return (
       this.#services.lister.size > 0 ||
-      this.#ingresses.lister.list().some(ingressFilter(this.#ingressClasses.lister.list())) ||
+      this.#ingresses.lister.list().some(ingressFilter(this.#ingressClasses.lister.list(), this.#adoptedClasses)) ||
       this.#gateways.list().some(({ spec }) => names.includes(spec.gatewayClassName))
     );
   }
@@ -79,11 +102,30 @@ export class ClassController {
   }
 
   async stop(): Promise<void> {
-    await Promise.all([this.#queue.stop(), this.#informers.stop()]);
+    await Promise.all([this.#queue.stop(), this.#informers.stop(), this.#events.stop()]);
   }
 
-  #checkDemand(): void {
-    if (this.isNeeded) this.#onDemand();
+  async #sync(key: string): Promise<void> {
+    if (key === "classes") await this.#reconcile();
+    else if (key === "unserved") this.#reportUnserved();
+    else if (this.isNeeded) this.#onDemand();
+  }
+
+  #reportUnserved(): void {
+    const classes = this.#ingressClasses.lister.list();
+    const isServed = ingressFilter(classes, this.#adoptedClasses);
+    const before = this.#unserved;
+    this.#unserved = new Map();
+    for (const ingress of this.#ingresses.lister.list()) {
+      if (isServed(ingress) || ingress.status?.loadBalancer?.ingress?.length) continue;
+      const { message, isCertain } = whyUnserved(ingress, classes);
+      const key = `${ingress.metadata.uid} ${message}`;
+      const { since, isReported } = before.get(key) ?? { since: performance.now(), isReported: false };
+      const left = since + (isCertain ? CLASS_GRACE : CONTROLLER_GRACE) - performance.now();
+      if (left > 0) this.#queue.addAfter("unserved", left);
+      else if (!isReported) this.#events.event(referenceTo(ingress, ingresses), "Warning", "NotServed", message);
+      this.#unserved.set(key, { since, isReported: left <= 0 });
+    }
   }
 
   async #reconcile(): Promise<void> {

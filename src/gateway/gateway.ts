@@ -6,14 +6,17 @@ import type { ApiTransport } from "../client/transport.ts";
 import { ExponentialLimiter, WorkQueue } from "../client/workqueue.ts";
 import type { Component } from "../platform/component.ts";
 import { logger } from "../platform/log.ts";
+import { waitAtMost } from "../platform/time/wait.ts";
 import { Caches } from "./caches.ts";
 import { portName } from "./core/exposure.ts";
+import { withLocalhostService } from "./core/localhost.ts";
 import type { Plan } from "./core/model.ts";
 import { plan } from "./core/plan.ts";
 import { Balancer } from "./data/balancer.ts";
 import type { DataPath } from "./data/port.ts";
 import { HostPorts, ServicePorts } from "./data/ports.ts";
 import { Telemetry } from "./data/telemetry.ts";
+import { Leadership } from "./leadership.ts";
 import { usableAddresses } from "./model/host-ports.ts";
 import { Publisher } from "./publisher.ts";
 import { type GatewaySettings, gatewayOptions } from "./settings.ts";
@@ -27,6 +30,8 @@ export interface GatewayOptions extends Partial<GatewaySettings> {
   advertiseAddress: string;
   /** The node on this machine. The gateway avoids the host ports of its pods. */
   nodeName?: string;
+  /** Other control plane machines may run a gateway too. */
+  leaderElect?: boolean;
 }
 
 /** Milliseconds in which changes are gathered into one plan. */
@@ -34,6 +39,7 @@ const BATCH = 10;
 /** Milliseconds for the requests in flight at a stop. */
 const GRACE = 2000;
 const MAX_RETRY_DELAY = 30_000;
+const API_SERVICE = "default/kubernetes";
 
 export class Gateway implements Component {
   readonly name = "gateway";
@@ -42,6 +48,7 @@ export class Gateway implements Component {
   readonly #path: DataPath;
   readonly #servicePorts: ServicePorts;
   readonly #publisher: Publisher;
+  readonly #leadership: Leadership;
   /** Two workers, so that routes change at once even while the API is slow to take statuses. */
   readonly #queue = new WorkQueue("gateway", (key) => (key === "serve" ? this.#serve() : this.#publish()), {
     workers: 2,
@@ -52,14 +59,18 @@ export class Gateway implements Component {
   #plan: Plan | undefined;
   #notReadyReason: string | undefined = "waiting for the API server";
 
-  constructor({ transport, advertiseAddress, nodeName = "", ...given }: GatewayOptions) {
+  constructor({ transport, advertiseAddress, nodeName = "", leaderElect, ...given }: GatewayOptions) {
     const settings = withDefaults(gatewayOptions, given);
     this.#settings = settings;
     const balancer = new Balancer((service) => this.#caches.slicesOf(service));
     this.#caches = new Caches(transport, nodeName, {
       changed: () => this.#queue.addAfter("serve", BATCH),
-      endpointsChanged: (service) => balancer.refresh(service),
+      endpointsChanged: (service) => {
+        balancer.refresh(service);
+        if (leaderElect && service === API_SERVICE) this.#leadership.update(this.#caches.slicesOf(service));
+      },
     });
+    this.#leadership = new Leadership(transport, nodeName, () => this.#queue.add("serve"));
     this.#path = {
       balancer,
       telemetry: new Telemetry(settings.ingressAccessLog),
@@ -102,6 +113,7 @@ export class Gateway implements Component {
 
   async stop(): Promise<void> {
     await Promise.all([this.#queue.stop(), this.#caches.informers.stop(), this.#publisher.stop()]);
+    await waitAtMost(this.#leadership.stop(), GRACE);
     await Promise.all([this.#servicePorts.close(GRACE), this.#hostPorts?.close(GRACE)]);
     this.#path.balancer.close();
   }
@@ -110,14 +122,10 @@ export class Gateway implements Component {
     const caches = this.#caches;
     if (caches.isLoading) return;
     try {
-      const next = plan({ ...caches.snapshot(this.#publisher.failures), ignoreRestrictions: this.#settings.ingressIgnoreRestrictions });
-      await this.#servicePorts.update(
-        next.frontends,
-        ({ service, port }) => caches.endpointSlices.lister.get(service)?.ports?.find(({ name }) => name === portName(port))?.port,
-      );
-      this.#plan = next;
+      const { ingressIgnoreRestrictions: ignoreRestrictions, ingressClass: adoptedClasses } = this.#settings;
+      const next = plan({ ...caches.snapshot(this.#publisher.failures), ignoreRestrictions, adoptedClasses });
       // Open the host ports before publishing: users take an address in a status to mean that their URL works.
-      await this.#hostPorts!.update(next.frontends, caches.pods).finally(() => this.#queue.add("publish"));
+      await this.#hostPorts!.update(next.frontends, caches.pods).finally(() => this.#serveServices(next));
       this.#notReadyReason = undefined;
     } catch (error) {
       this.#notReadyReason = (error as Error).message;
@@ -125,11 +133,25 @@ export class Gateway implements Component {
     }
   }
 
+  async #serveServices(planned: Plan): Promise<void> {
+    const { numbers } = this.#hostPorts!;
+    const next = withLocalhostService(planned, numbers);
+    await this.#servicePorts.update(
+      next.frontends,
+      numbers,
+      ({ service, port }) => this.#caches.endpointSlices.lister.get(service)?.ports?.find(({ name }) => name === portName(port))?.port,
+    );
+    this.#plan = next;
+    this.#queue.add("publish");
+  }
+
   async #publish(): Promise<void> {
+    if (!this.#leadership.isLeader) return;
     const { failures } = this.#publisher;
     const before = [...failures];
     try {
-      await this.#publisher.publish(this.#plan!);
+      const retryIn = await this.#publisher.publish(this.#plan!);
+      if (retryIn) this.#queue.addAfter("publish", retryIn);
     } finally {
       if (!deepEqual(before, [...failures])) this.#queue.add("serve");
     }

@@ -24,6 +24,8 @@ export interface PublisherOptions {
 }
 
 const CONCURRENT_WRITES = 16;
+/** Milliseconds before an EndpointSlice is taken back from another gateway, such as one of a release without leader election. */
+const RECLAIM_DELAY = 5000;
 
 /** The informer brings the newer object, and with it a new plan. */
 function ignoreStale(error: unknown): void {
@@ -39,7 +41,7 @@ export class Publisher {
   readonly #family: "IPv4" | "IPv6";
   readonly #events: EventRecorder;
   /** The last apply of each object. It is repeated only if the live object or the desired state has changed. */
-  readonly #applied = new Map<string, { wanted: object; result: KubeObject }>();
+  readonly #applied = new Map<string, { wanted: object; result: KubeObject; at: number }>();
   #warned = new Set<string>();
 
   constructor(options: PublisherOptions) {
@@ -48,8 +50,12 @@ export class Publisher {
     this.#events = new EventRecorder(options.transport, { component: FIELD_MANAGER });
   }
 
-  /** One object that fails does not hold up the others; the first error is thrown at the end. */
-  async publish(plan: Plan): Promise<void> {
+  /**
+   * One object that fails does not hold up the others; the first error is thrown at the end.
+   * @returns the milliseconds after which to publish again, if that is needed
+   */
+  async publish(plan: Plan): Promise<number | undefined> {
+    if (plan.exposures.some((exposure) => this.#isContested(keyOf(exposure)))) return RECLAIM_DELAY;
     this.#warn(plan);
     const wanted = new Set(plan.exposures.map(keyOf));
     for (const key of this.failures.keys()) if (!wanted.has(key)) this.failures.delete(key);
@@ -66,6 +72,13 @@ export class Publisher {
     };
     await Promise.all(Array.from({ length: CONCURRENT_WRITES }, work));
     if (errors.length > 0) throw errors[0];
+    return undefined;
+  }
+
+  #isContested(key: string): boolean {
+    const last = this.#applied.get(`${endpointSlices.kind} ${key}`);
+    const holder = this.#options.endpointSlices.get(key)?.endpoints?.[0]?.addresses[0] ?? this.#options.address;
+    return holder !== this.#options.address && last !== undefined && performance.now() - last.at < RECLAIM_DELAY;
   }
 
   stop(): Promise<void> {
@@ -101,15 +114,14 @@ export class Publisher {
     }
   }
 
-  #service({ metadata, ports }: Exposure): KubeObject & { spec: core.ServiceSpec } {
+  #service({ metadata, ports, isInternal }: Exposure): KubeObject & { spec: core.ServiceSpec } {
     return {
       apiVersion: "v1",
       kind: "Service",
       metadata: { ...metadata, labels: { ...metadata.labels, [SERVICE_LABEL]: "true" } },
       spec: {
-        type: "LoadBalancer",
         // A node port would open it on every address of the machine.
-        allocateLoadBalancerNodePorts: false,
+        ...(!isInternal && { type: "LoadBalancer", allocateLoadBalancerNodePorts: false }),
         ipFamilies: [this.#family],
         ports: ports.map((port) => ({ name: portName(port), port, protocol: "TCP" })),
       },
@@ -146,7 +158,7 @@ export class Publisher {
       fieldManager: FIELD_MANAGER,
       force: true,
     });
-    this.#applied.set(id, { wanted, result });
+    this.#applied.set(id, { wanted, result, at: performance.now() });
     return result;
   }
 

@@ -19,11 +19,19 @@ function checkAddress(text: string): void {
   if (!parseAddress(text)) throw new Error(`${JSON.stringify(text)} is not an IP address`);
 }
 
+function checkClassName(text: string): void {
+  if (!/^[a-z\d]([a-z\d.-]{0,251}[a-z\d])?$/.test(text)) throw new Error(`${JSON.stringify(text)} is not the name of an IngressClass`);
+}
+
 /** Not ingress-nginx's 10254, which a pod on the host's network may need. */
 export const METRICS_PORT = 10290;
 
 export const gatewayOptions = {
   gatewayApi: bool(false, "install the Gateway API CRDs, unless the cluster has them already"),
+  ingressClass: checked(
+    list("NAME", [], "other Ingress classes to serve, such as nginx, until a controller installs an IngressClass of that name"),
+    checkClassName,
+  ),
   ingressAddress: checked(
     list("IP", ["127.0.0.1", "::1"], "addresses of this machine on which to serve Ingresses and Gateways; 0.0.0.0 for all"),
     checkAddress,
@@ -41,10 +49,7 @@ export const gatewayOptions = {
     [0, 65535],
   ),
   ingressAccessLog: bool(false, "log every request to an Ingress or Gateway"),
-  ingressIgnoreRestrictions: bool(
-    false,
-    "serve routes to everyone, instead of responding with 503, if their annotations ask for authentication or an allow list",
-  ),
+  ingressIgnoreRestrictions: bool(false, "serve routes to everyone, even if their annotations ask for authentication or an allow list"),
   ingressTrustedProxies: checked(list("CIDR", [], "clients whose X-Forwarded-* headers are passed on instead of replaced"), parseNetwork),
   ingressMaxHeaderBytes: integer("BYTES", 65_536, "maximum size of the header of a request to an Ingress or Gateway", [1024, 1_048_576]),
   ingressClientTimeout: integer(

@@ -124,14 +124,32 @@ describe.skipIf(lacks(...needs))("three control plane machines and a worker", ()
   );
 
   test(
-    "the first machine loses power under load: no acknowledged write is lost, and the other nodes stay Ready",
+    "the first machine loses power under load: no acknowledged write is lost, the other nodes stay Ready, and Ingresses answer",
     async () => {
+      await worker.sh("mkdir www; echo served >www/index.html; busybox httpd -h www -p 8000 >/dev/null 2>&1");
+      await kubectl(one, `create service externalname web --external-name ${worker.address}`);
+      // With the Lease, the first machine's gateway is sure to be the one that is lost.
+      const held =
+        "{apiVersion: coordination.k8s.io/v1, kind: Lease, metadata: {name: kubun-gateway}, spec: {holderIdentity: one, leaseDurationSeconds: 600}}";
+      await one.sh(`echo '${held}' >lease.yaml`);
+      await kubectl(one, "create -n kube-system -f lease.yaml");
+      await kubectl(one, "create ingress web '--rule=/*=web:8000'");
+      const ingress = await poll("the Ingress's address", () =>
+        kubectl(one, "get ingress web -o 'jsonpath={..loadBalancer.ingress[0].ip}'"),
+      );
+      const served = (from: TestHost, address: string) =>
+        poll(`${address} from ${from.name}`, async () =>
+          (await from.sh(`busybox timeout 2 busybox wget -qO- ${address} || true`)).includes("served"),
+        );
+      await served(worker, ingress);
       await using load = new Load(worker, kubeconfig, [one, two, three]);
       await load.progress(50);
       await cutOff(network, one);
       await killKubun(one);
       await load.progress(50);
       await expectTakeover([two, three], [worker]);
+      await Promise.all([served(worker, ingress), served(two, "127.0.0.1"), served(three, "127.0.0.1")]);
+      await kubectl(two, "delete ingress web");
       await load.check(two);
       expect([...load.notReady].filter((name) => name !== "one")).toEqual([]);
       expect(await problemsOf(two)).toContain("ControlPlaneDown");

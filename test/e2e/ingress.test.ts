@@ -1,7 +1,11 @@
 // The built-in controller for Ingress and Gateway API, as a user of `up` meets it.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
+import { openPage } from "../../src/testing/chromium.ts";
+import { exhaustive, lacks } from "../../src/testing/needs.ts";
+import { freePort } from "../../src/testing/ports.ts";
 import { ok, run, TestCluster, until } from "./support/cluster.ts";
+import { BOX, buildBox } from "./support/images.ts";
 
 let cluster: TestCluster;
 /** Of HTTP on localhost. */
@@ -21,23 +25,35 @@ async function gatewayRow(of = cluster): Promise<Row> {
 const portIn = ({ address }: Row) => Number(/^http:\/\/NAME\.localhost(?::(\d+))?/.exec(address)![1] ?? 80);
 const apply = (yaml: string) => cluster.kubectl(["apply", "-f", "-"], { stdin: yaml });
 const curl = (...args: string[]) => run(["curl", "--silent", "--noproxy", "*", "--max-time", "20", ...args]);
+const eventsOf = (ingress: string) => cluster.kubectl(["events", `--for=ingress/${ingress}`]);
+const nodeIp = () => cluster.state.podCidr.replace(/\d+\/\d+$/, "1");
+
+/** Creates an Ingress of the class nginx, and a Service of the same name with an ExternalName. */
+async function expose(name: string, rule: string, server: { host: string; port: number }, annotations: readonly string[] = []) {
+  await cluster.kubectl(["create", "service", "externalname", name, `--external-name=${server.host}`]);
+  const flags = annotations.map((annotation) => `--annotation=nginx.ingress.kubernetes.io/${annotation}`);
+  await cluster.kubectl(["create", "ingress", name, "--class=nginx", `--rule=${rule.replace("=", `=${name}:${server.port}`)}`, ...flags]);
+  await cluster.kubectl(["wait", "--for=jsonpath={.status.loadBalancer.ingress}", `ingress/${name}`, "--timeout=60s"]);
+}
+
 const answers = (...args: string[]) =>
   until(`${args.at(-1)} answers`, async () => (await curl(...args)).stdout.startsWith("Hello from hello-"));
 
 beforeAll(async () => {
-  cluster = await TestCluster.up(["--gateway-api"]);
+  cluster = await TestCluster.up(["--gateway-api", "--ingress-class=nginx"]);
   await cluster.kubectl(["apply", "-f", join(import.meta.dirname, "../../examples/hello")]);
   await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=120s"]);
 }, 300_000);
 afterAll(() => cluster?.[Symbol.asyncDispose](), 120_000);
 
 test("until an Ingress of its class exists, the gateway has no process and no port", async () => {
-  await cluster.kubectl(["create", "ingress", "theirs", "--class=nginx", "--rule=theirs.localhost/*=hello:80"]);
+  await cluster.kubectl(["create", "ingress", "theirs", "--class=traefik", "--rule=theirs.localhost/*=hello:80"]);
   await cluster.kubectl(["wait", "--for=condition=Accepted", "gatewayclass/kubun", "--timeout=60s"]);
   const row = await gatewayRow();
   port = portIn(row);
   expect(row.pid).toBe(cluster.state.pid);
   expect(await ok(["ss", "-Hltn", `sport = :${port}`])).toBe("");
+  await until("an Event explains it", async () => (await eventsOf("theirs")).includes("kubun up --ingress-class traefik"));
 }, 120_000);
 
 test("an Ingress is served on localhost and at the address in its status", async () => {
@@ -56,7 +72,79 @@ test("an Ingress is served on localhost and at the address in its status", async
   await answers("--insecure", "-H", "Host: hello.localhost", `https://${address}/`);
   expect((await curl("-H", "Host: theirs.localhost", `http://127.0.0.1:${port}/`)).stdout).toStartWith("404");
   expect(await addressOf("theirs")).toBe("");
-  await until("the annotation is reported", async () => (await cluster.kubectl(["events", "--for=ingress/hello"])).includes("auth-url"));
+  await until("the annotation is reported", async () => (await eventsOf("hello")).includes("auth-url"));
+}, 180_000);
+
+test("an ExternalName leads to a Service or to another server, but never to the machine's loopback", async () => {
+  const asked: string[] = [];
+  // The runner gives this file a network namespace of its own.
+  const listen = (hostname: string) => Bun.serve({ hostname, port: 0, fetch: () => new Response(`${hostname} ${asked.push(hostname)}`) });
+  await using outside = listen(nodeIp());
+  await using local = listen("127.0.0.1");
+  await expose("inside", "inside.localhost/*=", { host: "hello.default.svc.cluster.local", port: 80 });
+  await expose("outside", "outside.localhost/*=", { host: nodeIp(), port: outside.port! });
+  // Only the resolver knows that this is 127.0.0.1.
+  await expose("local", "local.localhost/*=", { host: "127.1", port: local.port! });
+  const get = async (name: string) => (await curl("-H", `Host: ${name}.localhost`, `http://127.0.0.1:${port}/`)).stdout;
+  expect([await get("inside"), await get("outside"), await get("local")]).toEqual([
+    expect.stringContaining("Hello from hello-"),
+    `${nodeIp()} 1`,
+    "502 Bad Gateway\n",
+  ]);
+  expect(asked).toEqual([nodeIp()]);
+}, 180_000);
+
+test.skipIf(lacks(exhaustive, "oauth2-proxy", "chromium"))(
+  "oauth2-proxy guards an app in Chromium",
+  async () => {
+    await using provider = Bun.serve({
+      hostname: "127.0.0.1",
+      port: 0,
+      routes: {
+        "/login": ({ url }) => {
+          const query = new URL(url).searchParams;
+          const back = `${query.get("redirect_uri")}?${new URLSearchParams({ code: "code", state: query.get("state")! })}`;
+          return new Response(`<a href="${back}">Sign in as Ann</a>`, { headers: { "content-type": "text/html" } });
+        },
+        "/token": () => Response.json({ access_token: "token" }),
+        "/user": () => Response.json({ email: "ann@example.com" }),
+      },
+    });
+    await using app = Bun.serve({
+      hostname: nodeIp(),
+      port: 0,
+      fetch: ({ url, headers }) => new Response(`${headers.get("x-auth-request-email")} at ${url}`),
+    });
+    const proxy = { host: nodeIp(), port: freePort() };
+    await using _ = Bun.spawn([
+      ...["oauth2-proxy", "--provider=keycloak", "--client-id=app", "--client-secret=secret", `--cookie-secret=${"c".repeat(32)}`],
+      ...["--email-domain=*", "--set-xauthrequest", "--reverse-proxy", `--http-address=${proxy.host}:${proxy.port}`],
+      ...[`--login-url=${provider.url}login`, `--redeem-url=${provider.url}token`, `--validate-url=${provider.url}user`],
+    ]);
+    await expose("oauth2-proxy", "app.localhost/oauth2*=,tls", proxy);
+    await expose("app", "app.localhost/*=,tls", { host: nodeIp(), port: app.port! }, [
+      "auth-url=https://$host/oauth2/auth",
+      "auth-signin=https://$host/oauth2/start?rd=$escaped_request_uri",
+      "auth-response-headers=X-Auth-Request-Email",
+    ]);
+    await until("oauth2-proxy serves", async () => (await curl(`http://${proxy.host}:${proxy.port}/ping`)).stdout === "OK");
+    await using page = await openPage(`http://app.localhost:${port}/page?a=1&b=2`, ["--ignore-certificate-errors", "--no-proxy-server"]);
+    await page.shows("Sign in as Ann", 60_000);
+    await page.evaluate("document.links[0].click()");
+    await page.shows("ann@example.com at http://app.localhost/page?a=1&b=2", 60_000);
+  },
+  300_000,
+);
+
+test("the class nginx is served until its controller is installed", async () => {
+  await expose("chart", "chart.localhost/*=,tls", { host: "hello.default.svc", port: 80 });
+  const status = async () =>
+    (await curl("-o/dev/null", "-w%{http_code}", "-H", "Host: chart.localhost", `http://127.0.0.1:${port}/`)).stdout;
+  expect(await status()).toBe("308");
+  await apply("{apiVersion: networking.k8s.io/v1, kind: IngressClass, metadata: {name: nginx}, spec: {controller: k8s.io/ingress-nginx}}");
+  await until("kubun leaves the Ingress", async () => (await status()) === "404");
+  await cluster.kubectl(["delete", "ingressclass", "nginx"]);
+  await answers("-H", "Host: hello.localhost", `http://127.0.0.1:${port}/`);
 }, 180_000);
 
 test("a rolling update under load loses no request", async () => {
@@ -84,7 +172,7 @@ test("a rolling update under load loses no request", async () => {
   expect(outcomes.size).toBe(6);
 }, 300_000);
 
-test("a Gateway has an address of its own, and takes its Service with it", async () => {
+test("a Gateway has an address of its own, pods reach it and Ingresses as NAME.localhost, and it takes its Service with it", async () => {
   await apply(`
 apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway
@@ -99,6 +187,10 @@ spec: { parentRefs: [{ name: web }], hostnames: [web.localhost], rules: [{ backe
   const address = await cluster.kubectl(["get", "gateway/web", "-o", "jsonpath={.status.addresses[0].value}"]);
   for (const host of [address, `127.0.0.1:${port}`]) await answers("-H", "Host: web.localhost", `http://${host}/`);
   expect((await curl("-H", "Host: hello.localhost", `http://${address}/`)).stdout).toStartWith("404");
+  await buildBox(cluster);
+  const script = `for name in web hello; do until wget -T 5 -qO- http://$name.localhost:${port}/; do sleep 1; done; done`;
+  await cluster.kubectl(["run", "client", `--image=${BOX}`, "--restart=Never", "--command", "--", "sh", "-c", script]);
+  await cluster.kubectl(["wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/client", "--timeout=90s"]);
   await cluster.kubectl(["delete", "gateway/web"]);
   await cluster.kubectl(["wait", "--for=delete", "service/web-kubun", "--timeout=60s"]);
 }, 180_000);

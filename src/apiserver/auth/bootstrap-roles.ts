@@ -108,6 +108,8 @@ const own: Rules = {
     rule("list watch", "apiextensions.k8s.io", "customresourcedefinitions"),
     rule("list watch", "networking.k8s.io", "ingresses ingressclasses"),
     rule("update", "networking.k8s.io", "ingresses/status"),
+    rule("create", "coordination.k8s.io", "leases"),
+    rule("get update", "coordination.k8s.io", "leases", "kubun-gateway"),
     rule("list watch", "gateway.networking.k8s.io", "gatewayclasses gateways httproutes grpcroutes referencegrants"),
     rule("update", "gateway.networking.k8s.io", "gateways/status httproutes/status grpcroutes/status"),
   ],

@@ -54,9 +54,10 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
     uninstall: async (api) => (await usual()).unlabelControlPlane(api),
   },
   gateway: {
-    // Runs on one machine only, because two instances would each point the same EndpointSlices at themselves.
-    roles: ["first"],
-    withControlPlane: async (context) => context.nodeIp && (await import("./gateway.ts")).startGateway(context, context.nodeIp),
+    withControlPlane: async (context) =>
+      context.nodeIp && roleOf(context.cluster) === "first" && (await import("./gateway.ts")).startGateway(context, context.nodeIp),
+    afterNodes: async (context) =>
+      roleOf(context.cluster) === "control-plane" && (await import("./gateway.ts")).startJoinedGateway(context),
     uninstall: async (api) => (await import("./gateway.ts")).removeGateway(api),
   },
   "image-sync": {

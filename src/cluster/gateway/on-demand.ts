@@ -38,7 +38,7 @@ export class OnDemandGateway implements Component {
 
   constructor(options: OnDemandGatewayOptions) {
     this.#options = options;
-    this.#classes = new ClassController(options.transport, () => void this.#activate());
+    this.#classes = new ClassController(options.transport, options.settings.ingressClass, () => void this.#activate());
   }
 
   /** The URLs that it has, or will have. */

@@ -106,6 +106,7 @@ export const specSettings = {
   registry: clusterSetting("registry.enabled", "restart", registryOptions.registry),
   registryPort: clusterSetting("registry.port", "restart", { ...registryOptions.registryPort, isExclusive: true }),
   gatewayApi: clusterSetting("gateway.installCRDs", "restart", gatewayOptions.gatewayApi),
+  ingressClass: clusterSetting("gateway.ingressClasses", "restart", gatewayOptions.ingressClass),
   ingressAddress: clusterSetting("gateway.addresses", "restart", gatewayOptions.ingressAddress),
   ingressHttpPort: clusterSetting("gateway.httpPort", "restart", gatewayOptions.ingressHttpPort),
   ingressHttpsPort: clusterSetting("gateway.httpsPort", "restart", gatewayOptions.ingressHttpsPort),

@@ -77,6 +77,7 @@ const samples: Record<SettingKey, string> = {
   registry: "true",
   registryPort: "5555",
   gatewayApi: String(!specSettings.gatewayApi.fallback),
+  ingressClass: "nginx",
   ingressAddress: "0.0.0.0",
   ingressHttpPort: "8001",
   ingressHttpsPort: "8002",

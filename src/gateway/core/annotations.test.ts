@@ -14,6 +14,7 @@ test.each([
   "nginx.ingress.kubernetes.io/configuration-snippet=add_header A b; allow 192.0.2.1; deny all;",
   "nginx.ingress.kubernetes.io/server-snippet=location /metrics { return 403; }",
   "nginx.ingress.kubernetes.io/server-snippet=location /files { internal; }",
+  "nginx.ingress.kubernetes.io/configuration-snippet=proxy_set_header X-Scope-OrgID $remote_user;",
   "nginx.org/basic-auth-secret=users",
   "nginx.org/policies=staff",
   "nginx.com/jwt-key=key",

@@ -1,4 +1,4 @@
-// Annotations that configure other controllers. None is implemented, so a route with one that restricts access is not served.
+// Annotations of other controllers that are not implemented. A route with one that restricts access is not served.
 // Controllers are many and share a vocabulary, so restrictions are recognized by the words of a key, under any prefix.
 import type { KubeObject } from "../../api/object.ts";
 
@@ -37,11 +37,12 @@ const CONTROLLER_REFERENCE = /\/(policy|policies|modules)$/;
 /** Keys whose value is raw controller configuration. */
 const snippet = anyOf("snippets?|config (backend|frontend)|skipper (filter|predicate|routes)|io conditions");
 const restrictingDirective = anyOf("(return|exit|status) 4(01|03|04|44)|reject|access by lua|secure link|ssl client verify|webhook");
-const RESTRICTING_SYNTAX = /(^|[\s{;])internal\s*;|\b(ClientIP|Source(FromLast)?)\(/;
+/** A snippet that passes on $remote_user overwrites a header that a client could otherwise forge. */
+const RESTRICTING_SYNTAX = /(^|[\s{;])internal\s*;|\$remote_user\b|\b(ClientIP|Source(FromLast)?)\(/;
 /** Headers such as Authorization or X-Frame-Options: DENY are often set in snippets. */
 const HEADER_DIRECTIVE = /\b(add_header|more_set_headers|proxy_(set|pass|hide)_header|(set|add)-header)\s[^;\n]*/g;
 
-const OFF = /^(|false|off|no|none|disabled?)$/i;
+export const OFF = /^(|false|off|no|none|disabled?)$/i;
 
 function restricts(key: string, value: string): boolean {
   const words = wordsOf(key);

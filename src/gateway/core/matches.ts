@@ -1,11 +1,8 @@
 // The matches of HTTPRoutes and GRPCRoutes, and their precedence.
-import { RE2JS } from "re2js";
 import type { GrpcMatch, HttpMatch, NameMatch } from "../model/api.ts";
 import { canonicalPath } from "../model/paths.ts";
-import { type Match, type PathMatch, type Pattern, TextTooLong, type ValueMatch } from "../model/table.ts";
-
-/** A value in a route that cannot be served. The route is not accepted. */
-export class UnsupportedValue extends Error {}
+import type { Match, PathMatch, ValueMatch } from "../model/table.ts";
+import { pattern } from "./pattern.ts";
 
 export interface RankedMatch {
   readonly match: Match;
@@ -21,39 +18,12 @@ export function byRank(a: RankedMatch, b: RankedMatch): number {
 /** Header values are bytes on the wire, and the data path has one character for each. */
 export const asBytes = (text: string): string => Buffer.from(text).toString("latin1");
 
-export const exactPath = (path: string): PathMatch => ({ type: "exact", value: canonicalPath(asBytes(path)) });
+export const exactPath = (path: string): PathMatch & { type: "exact" } => ({ type: "exact", value: canonicalPath(asBytes(path)) });
 
 export const pathPrefix = (path: string): PathMatch & { type: "prefix" } => ({
   type: "prefix",
   value: canonicalPath(asBytes(path)).replace(/\/$/, ""),
 });
-
-/** RE2's time grows with the instructions of an expression times the length of the text, and all routes share one thread. */
-const MAX_INSTRUCTIONS = 1000;
-const MAX_STEPS = 2_000_000;
-
-function compile(source: string): RE2JS {
-  try {
-    return RE2JS.compile(source);
-  } catch (error) {
-    throw new UnsupportedValue(`Invalid regular expression ${JSON.stringify(source)}: ${(error as Error).message}`);
-  }
-}
-
-function regex(source: string): Pattern {
-  const program = compile(source);
-  const size = program.programSize();
-  if (size > MAX_INSTRUCTIONS)
-    throw new UnsupportedValue(
-      `The regular expression ${JSON.stringify(source)} has ${size} instructions, and the limit is ${MAX_INSTRUCTIONS}`,
-    );
-  return {
-    testExact(text) {
-      if (size * text.length > MAX_STEPS) throw new TextTooLong();
-      return program.testExact(text);
-    },
-  };
-}
 
 /** Of several entries with one name, only the first counts. */
 function valueMatches(entries: readonly NameMatch[] | undefined, of: "headers" | "query"): ValueMatch[] | undefined {
@@ -61,7 +31,7 @@ function valueMatches(entries: readonly NameMatch[] | undefined, of: "headers" |
   const found = new Map<string, ValueMatch>();
   for (const { type, name: given, value } of entries) {
     const name = of === "headers" ? given.toLowerCase() : given;
-    if (!found.has(name)) found.set(name, { name, value: type !== "Exact" ? regex(value) : of === "headers" ? asBytes(value) : value });
+    if (!found.has(name)) found.set(name, { name, value: type !== "Exact" ? pattern(value) : of === "headers" ? asBytes(value) : value });
   }
   return [...found.values()];
 }
@@ -76,14 +46,14 @@ export function httpMatch({ path = { type: "PathPrefix", value: "/" }, method, .
     rank: [0, kind, length, method ? 1 : 0, headers?.length ?? 0, query?.length ?? 0],
   });
   if (path.type === "Exact") return ranked(exactPath(path.value), EXACT, 0);
-  if (path.type !== "PathPrefix") return ranked({ type: "regex", value: regex(path.value) }, REGEX, path.value.length);
+  if (path.type !== "PathPrefix") return ranked({ type: "regex", value: pattern(path.value) }, REGEX, path.value.length);
   const prefix = pathPrefix(path.value);
   return ranked(prefix, PREFIX, prefix.value.length);
 }
 
 function grpcPath({ type, service, method }: NonNullable<GrpcMatch["method"]>): PathMatch {
   const part = (text: string | undefined) => (text ? `(?:${text})` : "[^/]+");
-  if (type !== "Exact" || !service) return { type: "regex", value: regex(`/${part(service)}/${part(method)}`) };
+  if (type !== "Exact" || !service) return { type: "regex", value: pattern(`/${part(service)}/${part(method)}`) };
   return method ? { type: "exact", value: `/${service}/${method}` } : { type: "prefix", value: `/${service}` };
 }
 

@@ -30,12 +30,16 @@ export interface Snapshot {
   readonly failures: Lookup<string>;
   /** Serve routes although their annotations restrict access. */
   readonly ignoreRestrictions?: boolean;
+  /** The Ingress classes of other controllers that are served while they have no IngressClass. */
+  readonly adoptedClasses?: readonly string[];
 }
 
 /** A selectorless Service whose endpoint is the controller. It gives frontends an address. */
 export interface Exposure {
   readonly metadata: KubeObject["metadata"];
   readonly ports: readonly number[];
+  /** It needs no address beyond its cluster IP. */
+  readonly isInternal?: boolean;
 }
 
 export interface Warning {

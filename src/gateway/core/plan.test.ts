@@ -3,7 +3,7 @@ import type * as networking from "../../api/gen/networking/v1.ts";
 import { attributesOf } from "../data/request.ts";
 import { Router } from "../data/router.ts";
 import { type Condition, type Gateway, GROUP, type HttpMatch, type ParentStatus, type Route } from "../model/api.ts";
-import { CONTROLLER, FIELD_MANAGER, ingressFilter } from "../model/ownership.ts";
+import { CONTROLLER, FIELD_MANAGER, ingressFilter, whyUnserved } from "../model/ownership.ts";
 import {
   backend,
   certificateFor,
@@ -19,7 +19,9 @@ import {
   tlsSecret,
   to,
 } from "../testing.ts";
+import { withLocalhostService } from "./localhost.ts";
 import { plan } from "./plan.ts";
+import { resolveBackend } from "./references.ts";
 
 const services = ["a", "b", "c", "d", "other/a"].map((name) => service(name));
 const planOf = (objects: Objects) => plan(snapshot({ services, ...objects }));
@@ -74,21 +76,24 @@ describe("Ingress", () => {
   test("what cannot be served gets a warning", () => {
     const first = ingress("first", ["x Prefix / a"]);
     const second = ingress("second", ["x Prefix / b", "x Prefix /gone gone", "x Prefix /out out"], { tls: [{ secretName: "none" }] });
-    second.metadata.annotations = { "nginx.ingress.kubernetes.io/rewrite-target": "/", "cert-manager.io/issuer": "ca" };
-    const objects = { ingresses: [second, first], services: [...services, service("out", {}, { type: "ExternalName" })] };
+    second.metadata.annotations = { "nginx.ingress.kubernetes.io/limit-rps": "1", "cert-manager.io/issuer": "ca" };
+    const objects = {
+      ingresses: [second, first],
+      services: [...services, service("out", {}, { type: "ExternalName", externalName: "localhost" })],
+    };
     expect(planOf(objects).warnings.map(({ object, message }) => `${object.metadata.name}: ${message}`)).toEqual([
-      "second: Ignoring annotations of other Ingress controllers: nginx.ingress.kubernetes.io/rewrite-target",
+      "second: Ignoring annotations of other Ingress controllers: nginx.ingress.kubernetes.io/limit-rps",
       "second: Ignoring x/, which Ingress default/first already defines",
-      "second: Service default/gone not found",
-      "second: Service default/out is of type ExternalName, which is not supported",
       "second: Secret default/none not found; using a self-signed certificate",
+      "second: Service default/gone not found",
+      "second: Service default/out names localhost, which is local to the machine",
     ]);
     expect([routerOf(objects)("x/"), routerOf(objects)("x/gone")]).toEqual(["a", 503]);
   });
 
-  test("a canary gets no requests, even if it is the older one", () => {
+  test("a canary of another controller gets no requests, even if it is the older one", () => {
     const canary = ingress("canary", ["x Prefix / b"]);
-    canary.metadata.annotations = { "nginx.ingress.kubernetes.io/canary": "true", "nginx.ingress.kubernetes.io/canary-weight": "10" };
+    canary.metadata.annotations = { "higress.io/canary": "true", "higress.io/canary-weight": "10" };
     const objects = { ingresses: [canary, ingress("production", ["x Prefix / a"])] };
     expect(routerOf(objects)("x/")).toBe("a");
     expect(planOf(objects).warnings).toMatchObject([{ object: canary, reason: "UnsupportedAnnotation" }]);
@@ -98,8 +103,53 @@ describe("Ingress", () => {
     const find = routerOf({ ingresses: [ingress("i", ["x Prefix / a", "x Prefix /admin b", "x Exact /café c", "x Exact /a%20b d"])] });
     for (const path of ["/%61dmin", "//admin", "/%2Fadmin", "/admin%2fusers", "/%2e%2fadmin", "/x/..//%61dmin/"])
       expect(find(`x${path}`), path).toBe("b");
-    const others = ["/caf%C3%A9", "/caf%c3%a9", "/a%20b", "/%2561dmin", "/admin%3F", "/%"];
-    expect(others.map((path) => find(`x${path}`))).toEqual(["c", "c", "d", "a", "a", "a"]);
+    const others = ["/caf%C3%A9", "/caf%c3%a9", "/a%20b", "/%2561dmin", "/admin%3F"];
+    expect(others.map((path) => find(`x${path}`))).toEqual(["c", "c", "d", "a", "a"]);
+    for (const path of ["/%", "/%zz", "/%00"]) expect(attributesOf({ method: "GET", authority: "x", path, headers: [] })).toBeUndefined();
+  });
+
+  test("an adopted class is served until its IngressClass exists, and an unserved Ingress is explained", () => {
+    const ours = { metadata: { name: "kubun" }, spec: { controller: CONTROLLER } };
+    const theirs = { metadata: { name: "nginx" }, spec: { controller: "k8s.io/ingress-nginx" } };
+    const named = ingress("i", [], { ingressClassName: "nginx" });
+    const served = [ingressFilter([ours]), ingressFilter([ours], ["nginx"]), ingressFilter([ours, theirs], ["nginx"])];
+    expect(served.map((isServed) => isServed(named))).toEqual([false, true, false]);
+    expect(whyUnserved(named, [ours]).message).toEndWith("or run kubun up --ingress-class nginx");
+    expect(whyUnserved(named, [ours, theirs])).toMatchObject({
+      message: expect.stringContaining("k8s.io/ingress-nginx has published no address"),
+      isCertain: false,
+    });
+    expect(whyUnserved(ingress("i", []), [ours, theirs]).message).toContain("leaves it to the controller of nginx");
+    expect(whyUnserved(ingress("i", []), []).message).toContain("kubun was deleted");
+  });
+
+  test("a path that looks like a pattern gets a warning", () => {
+    expect(planOf({ ingresses: [ingress("i", ["x ImplementationSpecific /app/* a"])] }).warnings).toMatchObject([
+      { reason: "LiteralPath", message: expect.stringContaining("For a prefix, write /app/;") },
+    ]);
+  });
+
+  test("an ExternalName leads to another Service or out of the cluster, but not to the machine or in a loop", () => {
+    const resolved = (externalName: string) => {
+      const objects = snapshot({ services: [...services, service("out", {}, { type: "ExternalName", externalName })] });
+      const found = resolveBackend(objects, "default/out", "http");
+      return "reason" in found ? found.reason : (found.external ?? found.service);
+    };
+    expect(["a.other.svc.cluster.local", "example.com.", "out.default.svc", "127.0.0.1", "a.localhost"].map(resolved)).toEqual([
+      "other/a",
+      { host: "example.com", port: 80 },
+      "BackendNotFound",
+      "RefNotPermitted",
+      "RefNotPermitted",
+    ]);
+  });
+
+  test("pods reach everything on localhost through one Service, also on the machine's fallback port", () => {
+    const planned = planOf({ ingresses: [ingress("i", ["x Prefix / a"])], gateways: [gateway("gw", [{}, { port: 81 }])] });
+    const { exposures, frontends } = withLocalhostService(planned, new Map([[80, 8880]]));
+    expect(exposures.at(-1)).toMatchObject({ metadata: { name: "kubun-localhost" }, ports: [80, 8880, 443] });
+    expect(frontends.filter(({ port }) => port === 8880)).toHaveLength(2);
+    expect(withLocalhostService(planOf({}), new Map()).exposures).toEqual([]);
   });
 
   test("an Ingress without a class is served only while no other controller may want it", () => {

@@ -3,6 +3,7 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import type * as core from "../../api/gen/core/v1.ts";
 import { GROUP, type ObjectRef } from "../model/api.ts";
 import type { Problem } from "../model/conditions.ts";
+import { isLocalName } from "../model/local-addresses.ts";
 import type { Backend, Certificate, Source } from "../model/table.ts";
 import type { Snapshot } from "./model.ts";
 
@@ -16,11 +17,14 @@ const protocols: ReadonlyMap<string, Backend["protocol"]> = new Map([
   ["kubernetes.io/wss", "https"],
 ]);
 
+const protocolOf = (port: core.ServicePort | undefined): Backend["protocol"] =>
+  protocols.get(port?.appProtocol?.toLowerCase() ?? "") ?? "http";
+
 /** @param port the number or the name of one of the Service's ports */
 export function resolveService(snapshot: Snapshot, key: string, port: number | string | undefined): Backend | Problem {
   const spec = snapshot.services.get(key)?.spec;
   if (!spec) return { reason: "BackendNotFound", message: `Service ${key} not found` };
-  // Otherwise anyone who can create a Service could reach everything that this process can (CVE-2021-25740).
+  // Gateway API advises against them (CVE-2021-25740). Ingresses use `resolveBackend`.
   if (spec.type === "ExternalName")
     return { reason: "InvalidKind", message: `Service ${key} is of type ExternalName, which is not supported` };
   const found = spec.ports?.find((p) => (p.port === port || p.name === port) && (p.protocol ?? "TCP") === "TCP");
@@ -28,10 +32,43 @@ export function resolveService(snapshot: Snapshot, key: string, port: number | s
   return {
     service: key,
     port: found.name ?? "",
-    protocol: protocols.get(found.appProtocol?.toLowerCase() ?? "") ?? "http",
+    protocol: protocolOf(found),
     family: spec.ipFamilies?.[0] ?? "IPv4",
     affinity: spec.sessionAffinity === "ClientIP",
   };
+}
+
+/** "namespace/name" for a name such as "web.default.svc.cluster.local". */
+export function serviceKeyOf(host: string): string | undefined {
+  const [, name, namespace] = /^([^.]+)\.([^.]+)\.svc(?:\.|$)/.exec(host) ?? [];
+  return name && `${namespace}/${name}`;
+}
+
+/** The data path checks the addresses of the host, because they can change. */
+export const externalBackend = (host: string, port: number): Backend => ({
+  service: "",
+  port: "",
+  protocol: "http",
+  family: "",
+  affinity: false,
+  external: { host, port },
+});
+
+const MAX_EXTERNAL_NAMES = 4;
+
+/** Like `resolveService`, but follows an ExternalName, to another Service or out of the cluster. */
+export function resolveBackend(snapshot: Snapshot, key: string, port: number | string | undefined, depth = 0): Backend | Problem {
+  const spec = snapshot.services.get(key)?.spec;
+  if (spec?.type !== "ExternalName") return resolveService(snapshot, key, port);
+  if (depth === MAX_EXTERNAL_NAMES) return { reason: "BackendNotFound", message: `The ExternalName of Service ${key} leads to a loop` };
+  const declared = spec.ports?.find((p) => p.port === port || p.name === port);
+  const number = typeof declared?.targetPort === "number" ? declared.targetPort : (declared?.port ?? port);
+  const host = spec.externalName?.replace(/\.$/, "") ?? "";
+  const next = serviceKeyOf(host);
+  if (next) return resolveBackend(snapshot, next, number, depth + 1);
+  if (typeof number !== "number") return { reason: "BackendNotFound", message: `Service ${key} has no TCP port ${port}` };
+  if (isLocalName(host)) return { reason: "RefNotPermitted", message: `Service ${key} names ${host}, which is local to the machine` };
+  return { ...externalBackend(host, number), service: key, protocol: protocolOf(declared) };
 }
 
 /** Cached because parsing is slow, and because the data path caches TLS contexts by object identity. */

@@ -4,11 +4,21 @@ import type { Collection } from "../../client/resources.ts";
 import { foreignAnnotations, restrictingAnnotations } from "./annotations.ts";
 import type { Plan, Snapshot } from "./model.ts";
 
-/** Adds the warnings about an object's annotations to the plan. Returns its `Action.refusal`. */
-export function checkAnnotations(snapshot: Snapshot, plan: Plan, of: Collection, object: KubeObject): string | undefined {
+/**
+ * Adds the warnings about an object's annotations to the plan. Returns its `Action.refusal`.
+ * @param annotations those that are not implemented
+ */
+export function checkAnnotations(
+  snapshot: Snapshot,
+  plan: Plan,
+  of: Collection,
+  object: KubeObject,
+  annotations: Record<string, string> | undefined = object.metadata.annotations,
+): string | undefined {
+  const unimplemented = { metadata: { annotations } };
   const warn = (reason: string, message: string): void => void plan.warnings.push({ of, object, reason, message });
-  const unenforced = new Set(snapshot.ignoreRestrictions ? [] : restrictingAnnotations(object));
-  const ignored = foreignAnnotations(object).filter((key) => !unenforced.has(key));
+  const unenforced = new Set(snapshot.ignoreRestrictions ? [] : restrictingAnnotations(unimplemented));
+  const ignored = foreignAnnotations(unimplemented).filter((key) => !unenforced.has(key));
   if (ignored.length > 0) warn("UnsupportedAnnotation", `Ignoring annotations of other Ingress controllers: ${ignored.join(", ")}`);
   if (unenforced.size === 0) return undefined;
   const refusal = `the ${of.kind} has access restrictions that kubun does not enforce: ${[...unenforced].join(", ")}`;

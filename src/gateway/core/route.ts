@@ -3,8 +3,9 @@ import { INVALID_VALUE } from "../../rpc/http1/syntax.ts";
 import type { ForwardPolicy } from "../../rpc/proxy/forward.ts";
 import type { Filter, HeaderModifier, PathModifier, Route, RouteRule, ServiceRef } from "../model/api.ts";
 import type { Problem } from "../model/conditions.ts";
+import { UnsupportedValue } from "../model/errors.ts";
 import type { Action, Backend, HeaderChange, Source, Step, Target } from "../model/table.ts";
-import { asBytes, type RankedMatch, UnsupportedValue } from "./matches.ts";
+import { asBytes, type RankedMatch } from "./matches.ts";
 import type { Snapshot } from "./model.ts";
 import { isProblem, permittedKey, resolveService } from "./references.ts";
 

@@ -51,7 +51,7 @@ test.each([
 
 test("the class is accepted before anything runs, and the first Gateway of it is noticed", async () => {
   let isDemanded = false;
-  const classes = new ClassController(transport, () => (isDemanded = true));
+  const classes = new ClassController(transport, [], () => (isDemanded = true));
   try {
     await classes.start();
     await until(

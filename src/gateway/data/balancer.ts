@@ -1,11 +1,15 @@
 // Chooses among the endpoints of Services, and keeps the connections to them.
+import { createHash } from "node:crypto";
+import { isIP } from "node:net";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
 import { Maglev, tableSize } from "../../network/maglev/maglev.ts";
-import { Origin } from "../../rpc/proxy/origin.ts";
+import { Origin, type OriginOptions } from "../../rpc/proxy/origin.ts";
 import type { Backend } from "../model/table.ts";
+import { permittedAddress, type Resolver, systemResolver } from "./external.ts";
 
 const CONNECT_TIMEOUT = 5000;
 const MAX_IDLE = 1024;
+const MAX_EXTERNAL_POOLS = 1000;
 /** Milliseconds for which an endpoint is skipped after it refused a connection. */
 const EJECTION_TIME = 1000;
 /** Resizing the Maglev table remaps every client, so all but the largest Services use this size. */
@@ -34,6 +38,14 @@ export function endpointsOf(slices: readonly discovery.EndpointSlice[], { port: 
 
 let maglev: Maglev | undefined;
 
+const ids = new WeakMap<Origin, string>();
+
+/** Names an endpoint in a cookie. */
+export function idOf(origin: Origin): string {
+  if (!ids.has(origin)) ids.set(origin, createHash("sha256").update(origin.address).digest("hex").slice(0, 32));
+  return ids.get(origin)!;
+}
+
 /** One port of a Service. */
 export class Pool {
   readonly #backend: Backend;
@@ -46,14 +58,29 @@ export class Pool {
     this.#backend = backend;
   }
 
+  get isEmpty(): boolean {
+    return this.#origins.length === 0;
+  }
+
+  /** Makes a server outside the cluster the only endpoint. */
+  useExternal({ host, port }: NonNullable<Backend["external"]>, resolve: Resolver): void {
+    const options = this.#originOptions(isIP(host) ? undefined : host);
+    this.#origins = [new Origin(host, port, { ...options, resolve: (failures) => permittedAddress(resolve, host, failures) })];
+  }
+
+  #originOptions(serverName?: string): OriginOptions {
+    const { protocol, connectTimeout = CONNECT_TIMEOUT } = this.#backend;
+    // As in other controllers: nothing says which CA or name a backend's certificate should have.
+    const tls = protocol === "https" || protocol === "h2" ? { insecureSkipVerify: true, serverName } : undefined;
+    return { tls, connectTimeout, maxIdle: MAX_IDLE };
+  }
+
   /** In-flight requests to a removed endpoint are allowed to finish. */
   update(slices: readonly discovery.EndpointSlice[]): void {
     const before = new Map(this.#origins.map((origin) => [origin.address, origin]));
     const after = new Map<string, Origin>();
-    // As in other controllers: nothing says which CA or name a pod's certificate should have.
-    const tls = this.#backend.protocol === "https" ? { insecureSkipVerify: true } : undefined;
     for (const { host, port } of endpointsOf(slices, this.#backend)) {
-      const origin = new Origin(host, port, { tls, connectTimeout: CONNECT_TIMEOUT, maxIdle: MAX_IDLE });
+      const origin = new Origin(host, port, this.#originOptions());
       after.set(origin.address, before.get(origin.address) ?? origin);
     }
     for (const [address, origin] of before) if (!after.has(address)) origin.drain();
@@ -61,14 +88,19 @@ export class Pool {
     this.#slots = undefined;
   }
 
+  /** The endpoint with an `idOf`. */
+  named(id: string): Origin | undefined {
+    return this.#origins.find((origin) => idOf(origin) === id);
+  }
+
   /**
-   * Picks round-robin, or by the client's IP with session affinity.
+   * Picks by consistent hashing of a key, or round-robin without one.
    * @param failed an endpoint to avoid, unless it is the only one
    */
-  pick(ip: string, failed: Origin | undefined): Origin | undefined {
+  pick(key: string | undefined, failed: Origin | undefined): Origin | undefined {
     const origins = this.#origins;
     if (origins.length <= 1) return origins[0];
-    const first = this.#backend.affinity ? this.#affinityIndex(ip) : this.#next++;
+    const first = key === undefined ? this.#next++ : this.#affinityIndex(key);
     let fallback: Origin | undefined;
     for (let i = 0; i < origins.length; i++) {
       const origin = origins[(first + i) % origins.length]!;
@@ -79,33 +111,54 @@ export class Pool {
     return fallback;
   }
 
-  #affinityIndex(ip: string): number {
+  #affinityIndex(key: string): number {
     maglev ??= new Maglev();
     this.#slots ??= maglev.table(
       this.#origins.map(({ address }) => address),
       Math.max(AFFINITY_SLOTS, tableSize(this.#origins.length)),
     );
-    return this.#slots[hash(ip) % this.#slots.length]!;
+    return this.#slots[hash(key) % this.#slots.length]!;
   }
 }
 
-const keyOf = ({ port, protocol, family, affinity }: Backend) => `${port} ${protocol} ${family} ${affinity}`;
+const keyOf = ({ port, protocol, family, connectTimeout }: Backend) => `${port} ${protocol} ${family} ${connectTimeout}`;
 
 /** The pools of the Services that have had a request. A change of endpoints needs no new routing table. */
 export class Balancer {
   readonly #slicesOf: (service: string) => readonly discovery.EndpointSlice[];
   readonly #services = new Map<string, Map<string, Pool>>();
+  readonly #resolve: Resolver;
+  readonly #external = new Map<string, Pool>();
   #byBackend = new WeakMap<Backend, Pool>();
 
-  constructor(slicesOf: (service: string) => readonly discovery.EndpointSlice[]) {
+  constructor(slicesOf: (service: string) => readonly discovery.EndpointSlice[], resolve: Resolver = systemResolver) {
     this.#slicesOf = slicesOf;
+    this.#resolve = resolve;
   }
 
   pool(backend: Backend): Pool {
     return this.#byBackend.get(backend) ?? this.#find(backend);
   }
 
+  #findExternal(backend: Backend, server: NonNullable<Backend["external"]>): Pool {
+    const key = `${server.host} ${server.port} ${keyOf(backend)}`;
+    let pool = this.#external.get(key);
+    if (pool) return pool;
+    // Nothing reports that a name is no longer used.
+    if (this.#external.size >= MAX_EXTERNAL_POOLS) this.#closeExternal();
+    pool = new Pool(backend);
+    pool.useExternal(server, this.#resolve);
+    this.#external.set(key, pool);
+    return pool;
+  }
+
+  #closeExternal(): void {
+    for (const pool of this.#external.values()) pool.update([]);
+    this.#external.clear();
+  }
+
   #find(backend: Backend): Pool {
+    if (backend.external) return this.#findExternal(backend, backend.external);
     const pools = this.#services.get(backend.service) ?? new Map<string, Pool>();
     this.#services.set(backend.service, pools);
     let pool = pools.get(keyOf(backend));
@@ -130,6 +183,7 @@ export class Balancer {
   }
 
   close(): void {
+    this.#closeExternal();
     for (const pools of this.#services.values()) for (const pool of pools.values()) pool.update([]);
   }
 }

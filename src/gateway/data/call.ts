@@ -1,4 +1,5 @@
 // One request on its way through the gateway: routed, filtered, and forwarded or answered here.
+import type { Network } from "../../api/rules/ip.ts";
 import { reasons } from "../../rpc/http1/exchange.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import { fieldValue } from "../../rpc/model/fields.ts";
@@ -6,9 +7,17 @@ import type { StreamListener } from "../../rpc/model/stream.ts";
 import { type Destination, type ForwardPolicy, forward } from "../../rpc/proxy/forward.ts";
 import type { Origin } from "../../rpc/proxy/origin.ts";
 import { type ProxyRequest, readRequest } from "../../rpc/proxy/request.ts";
-import type { Backend, HeaderChange, Rule, Source, Target } from "../model/table.ts";
+import { BadRequest } from "../model/errors.ts";
+import { standardPorts } from "../model/host-ports.ts";
+import type { Access, Action, Backend, HeaderChange, Rule, Source, Target } from "../model/table.ts";
+import { type AccessContext, authorize } from "./access.ts";
+import { goesToCanary, StickySession } from "./affinity.ts";
 import type { Balancer, Pool } from "./balancer.ts";
-import { changeHeaders, changePath, corsChange, isPreflight, locationOf } from "./filters.ts";
+import { withDate } from "./date.ts";
+import { withHop } from "./external.ts";
+import { applyFilters, FilterContext, type Filtered } from "./filter-chain.ts";
+import { changeHeaders } from "./filters.ts";
+import { HeldRequest } from "./held-request.ts";
 import { Mirror, mirrored } from "./mirror.ts";
 import { type Arrival, attributesOf, withForwarded } from "./request.ts";
 import type { RequestAttributes, Router } from "./router.ts";
@@ -21,21 +30,27 @@ export interface PortContext {
   readonly telemetry: Telemetry;
   /** Milliseconds that a client may pause in a request's body. */
   readonly bodyTimeout: number;
+  readonly trustedProxies: readonly Network[];
   /** Maps 80 and 443 to the fallback ports that are used in their place. */
   readonly ports?: ReadonlyMap<number, number> | undefined;
 }
 
 export interface Client extends Arrival {
   /** The SNI name, in lower case. */
-  readonly serverName: string | undefined;
+  readonly serverName?: string | undefined;
+  /** The request is an authentication subrequest. */
+  readonly isGateway?: boolean;
 }
 
 /** Maps HTTP statuses to gRPC codes. All others are UNAVAILABLE. */
-const grpcCodes: Readonly<Record<number, string>> = { 400: "13", 404: "12", 504: "4" };
+const grpcCodes: Readonly<Record<number, string>> = { 400: "13", 401: "16", 403: "7", 404: "12", 413: "8", 504: "4" };
 const invalidRequest: ProxyRequest = { method: "", path: "", authority: "", headers: [] };
 const noPolicy: ForwardPolicy = {};
+const noFields: readonly string[] = [];
 
-function chooseTarget(targets: readonly Target[]): Target {
+const usesHttp2 = ({ protocol }: Backend): boolean => protocol === "h2c" || protocol === "h2";
+
+function byWeight(targets: readonly Target[]): Target {
   if (targets.length === 1) return targets[0]!;
   let left = Math.random() * targets.reduce((sum, { weight }) => sum + weight, 0);
   for (const target of targets) {
@@ -59,7 +74,14 @@ export class Call implements Destination, Outcome {
   #subject: RequestAttributes | undefined;
   #pool: Pool | undefined;
   #origin: Origin | undefined;
-  #responseChanges: HeaderChange[] | undefined;
+  #fields = noFields;
+  /** For consistent hashing. */
+  #key: string | undefined;
+  #session: StickySession | undefined;
+  #responseChanges: readonly HeaderChange[] | undefined;
+  #copies: Filtered["copies"] | undefined;
+  /** The cookies of the authentication server, and whether error responses get them too. */
+  #auth: { readonly cookies: readonly string[]; readonly always: boolean } | undefined;
 
   constructor(port: PortContext, exchange: Exchange, client: Client) {
     this.#port = port;
@@ -70,68 +92,107 @@ export class Call implements Destination, Outcome {
 
   /** Returns the listener for the rest of the request, or nothing if it has been answered. */
   start(fields: readonly string[], end: boolean): StreamListener | undefined {
-    const request = readRequest(fields);
+    this.#fields = fields;
+    return this.route(readRequest(fields), end);
+  }
+
+  route(request: ProxyRequest | undefined, end: boolean): StreamListener | undefined {
     const subject = request && attributesOf(request);
     if (!request || !subject) return this.#refuse(400);
     this.request = request;
     this.#subject = subject;
-    const rule = this.#port.router.match(subject, this.#client.serverName);
-    if (rule === undefined) return this.#refuse(404, "no Ingress or route matches this host and path");
-    if (rule === "misdirected") return this.#refuse(421);
-    if (rule === "too long") return this.#refuse(400, "the path, a header or a parameter is too long for a route's regular expression");
-    request.path = subject.path + subject.query;
-    request.headers = withForwarded(request, this.#client);
-    const listener = this.#serve(rule, subject, end);
-    if (listener && !end) this.#sendContinue(fields);
-    return listener;
+    try {
+      const rule = this.#port.router.match(subject, this.#client.serverName);
+      if (rule === undefined) return this.#refuse(404, "no Ingress or route matches this host and path");
+      if (rule === "misdirected") return this.#refuse(421);
+      request.path = subject.path + subject.query;
+      request.headers = withForwarded(request, this.#client);
+      return this.#serve(rule, subject, end);
+    } catch (error) {
+      if (error instanceof BadRequest) return this.#refuse(400, error.message);
+      throw error;
+    }
   }
 
   #serve({ action, match }: Rule, subject: RequestAttributes, end: boolean): StreamListener | undefined {
+    const { source, refusal, policy, access } = action;
+    this.source = source;
+    this.policy = policy;
+    if (refusal) return this.#refuse(503, refusal);
+    if (policy.maxBody && Number(fieldValue(subject.headers, "content-length")) > policy.maxBody) return this.#refuse(413);
+    const target = this.#chooseTarget(action, subject);
+    if (target.filters.length === 0 && !access && !target.hashBy) return this.#forward(target, end);
+    const context = new FilterContext(this.request, subject, source, target, this.#client, this.#port);
+    const { response, responseChanges, copies } = applyFilters(target.filters, match.path, context);
+    this.#responseChanges = responseChanges;
+    if (response) return this.#respondDirectly(response);
+    this.#copies = copies;
+    this.#key = target.hashBy?.(context.variables);
+    return access ? this.#authorize(access, context, () => this.#forward(target, end)) : this.#forward(target, end);
+  }
+
+  #chooseTarget({ targets, canary }: Action, subject: RequestAttributes): Target {
+    const primary = byWeight(targets);
+    const backend = canary?.target.backend;
+    const isUsable = typeof backend === "object" && !this.#port.balancer.pool(backend).isEmpty;
+    return isUsable && goesToCanary(primary, canary!, subject) ? canary!.target : primary;
+  }
+
+  #authorize(
+    access: Access,
+    { request, variables, budget, ports }: FilterContext,
+    proceed: () => StreamListener | undefined,
+  ): StreamListener {
+    const port = this.#port;
+    const route: AccessContext["route"] = (exchange, scheme, subrequest) =>
+      new Call(port, exchange, { ip: variables.ip, trusted: false, scheme, port: standardPorts[scheme], isGateway: true }).route(
+        subrequest,
+        true,
+      );
+    const context: AccessContext = {
+      request,
+      variables,
+      budget,
+      ports,
+      balancer: port.balancer,
+      cookies: [],
+      route: this.#client.isGateway ? undefined : route,
+    };
+    const held = new HeldRequest((error) => {
+      context.subrequest?.fail(error);
+      this.done(0, error);
+    });
+    void authorize(access, context).then((denial) =>
+      held.release(() => {
+        this.#auth = { cookies: context.cookies, always: access.external?.alwaysSetCookie ?? false };
+        return denial ? this.#refuse(denial.status, undefined, denial.error, denial.headers) : proceed();
+      }),
+    );
+    return held;
+  }
+
+  #forward(target: Target, end: boolean): StreamListener | undefined {
     const { request } = this;
-    const { filters, backend } = chooseTarget(action.targets);
-    const isUpgrade = !end && fieldValue(request.headers, "upgrade") !== undefined;
-    this.source = action.source;
-    if (action.refusal) return this.#refuse(503, action.refusal);
-    let directResponse: string[] | undefined;
-    let copies: [Backend, ProxyRequest][] | undefined;
-    for (const step of filters) {
-      switch (step.type) {
-        case "requestHeaders":
-          request.headers = changeHeaders(request.headers, step.change);
-          break;
-        case "responseHeaders":
-          this.#changeResponse(step.change);
-          break;
-        case "rewrite":
-          request.authority = step.hostname ?? request.authority;
-          if (step.path) request.path = changePath(subject.path, match.path, step.path) + subject.query;
-          break;
-        case "redirect":
-          directResponse ??= [
-            ":status",
-            String(step.redirect.statusCode),
-            "location",
-            locationOf(step.redirect, subject, match.path, this.#client, this.#port.ports),
-          ];
-          break;
-        case "cors":
-          this.#changeResponse(corsChange(step.cors, subject));
-          if (isPreflight(subject)) directResponse = [":status", "204"];
-          break;
-        case "mirror":
-          if (!isUpgrade && Math.random() < step.share) copies = [...(copies ?? []), [step.backend, { ...request }]];
-      }
-    }
-    if (directResponse) return this.#respondDirectly(directResponse);
+    const { grpc, headers } = this.#subject!;
+    const isHttps = this.#client.scheme === "https";
+    const backend = (isHttps && target.secureBackend) || target.backend;
     if (typeof backend === "number") return this.#refuse(backend, "the backend reference is missing or invalid");
+    if (backend.external) {
+      const counted = withHop(request.headers);
+      if (!counted) return this.#refuse(508);
+      request.headers = counted;
+    }
+    const isUpgrade = !end && fieldValue(request.headers, "upgrade") !== undefined;
     this.#pool = this.#port.balancer.pool(backend);
-    this.http2 = !isUpgrade && (subject.grpc || backend.protocol === "h2c");
-    this.policy = action.policy;
+    if (backend.affinity) this.#key ??= this.#client.ip;
+    if (target.cookie) this.#session = new StickySession(target.cookie, headers, isHttps);
+    this.http2 = !isUpgrade && (grpc || usesHttp2(backend));
     // Upgraded connections and gRPC streams may be idle indefinitely.
-    this.bodyTimeout = isUpgrade || subject.grpc ? 0 : this.#port.bodyTimeout;
+    this.bodyTimeout = isUpgrade || grpc ? 0 : this.#port.bodyTimeout;
     const listener = forward(this.#exchange, end, this);
-    if (!copies) return listener;
-    const mirrors = copies.map(([to, copy]) => this.#mirror(to, copy, end));
+    if (!end) this.#sendContinue();
+    if (!this.#copies?.length || isUpgrade) return listener;
+    const mirrors = this.#copies.map(([to, copy]) => this.#mirror(to, copy, end));
     return mirrored(listener, mirrors);
   }
 
@@ -139,32 +200,31 @@ export class Call implements Destination, Outcome {
     const pool = this.#port.balancer.pool(backend);
     return new Mirror(end, {
       request,
-      http2: this.#subject!.grpc || backend.protocol === "h2c",
-      pick: (failed) => pool.pick(this.#client.ip, failed),
+      http2: this.#subject!.grpc || usesHttp2(backend),
+      pick: (failed) => pool.pick(backend.affinity ? this.#client.ip : undefined, failed),
     });
   }
 
-  #changeResponse(change: HeaderChange): void {
-    this.#responseChanges = [...(this.#responseChanges ?? []), change];
-  }
-
-  #sendContinue(fields: readonly string[]): void {
+  #sendContinue(): void {
     // The HTTP/1.1 layer knows whether the client waits for 100 (Continue).
     if (this.#exchange.proceed) this.#exchange.proceed();
-    else if (fieldValue(fields, "expect") === "100-continue") this.#exchange.sendHeaders([":status", "100"]);
+    else if (fieldValue(this.#fields, "expect") === "100-continue") this.#exchange.sendHeaders([":status", "100"]);
   }
 
   // Destination
 
   pick(failed: Origin | undefined): Origin | undefined {
     if (failed) this.#port.telemetry.retried(this.source);
-    this.#origin = this.#pool!.pick(this.#client.ip, failed);
+    this.#origin = this.#session ? this.#session.pick(this.#pool!, failed) : this.#pool!.pick(this.#key, failed);
     return this.#origin;
   }
 
-  respond(fields: readonly string[]): readonly string[] {
-    this.status = Number(fields[1]);
-    return this.#responseChanges ? this.#responseChanges.reduce(changeHeaders, fields) : fields;
+  respond(given: readonly string[]): readonly string[] {
+    this.status = Number(given[1]);
+    const fields = this.#responseChanges ? this.#responseChanges.reduce(changeHeaders, withDate(given)) : withDate(given);
+    if (!this.#session && !this.#auth) return fields;
+    const cookies = [this.#session?.setCookie, ...(this.#auth && (this.#auth.always || this.status < 400) ? this.#auth.cookies : [])];
+    return [...fields, ...cookies.flatMap((cookie) => (cookie ? ["set-cookie", cookie] : []))];
   }
 
   fail(status: number, error: Error): void {
@@ -189,7 +249,7 @@ export class Call implements Destination, Outcome {
     this.done(0);
   }
 
-  #refuse(status: number, detail?: string, error?: Error): undefined {
+  #refuse(status: number, detail?: string, error?: Error, headers = noFields): undefined {
     const text = `${status} ${reasons[status]}${detail ? `: ${detail}` : ""}`;
     const exchange = this.#exchange;
     if (this.#subject?.grpc) {
@@ -203,7 +263,15 @@ export class Call implements Destination, Outcome {
     const body = Buffer.from(`${text}\n`);
     const isHead = this.request.method === "HEAD";
     exchange.sendHeaders(
-      this.respond([":status", String(status), "content-type", "text/plain; charset=utf-8", "content-length", String(body.length)]),
+      this.respond([
+        ":status",
+        String(status),
+        "content-type",
+        "text/plain; charset=utf-8",
+        "content-length",
+        String(body.length),
+        ...headers,
+      ]),
       isHead,
     );
     if (!isHead) exchange.sendData(body, true);

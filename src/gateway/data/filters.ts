@@ -1,17 +1,22 @@
 // What the filters of a route do to a request or its response. Pure.
 import { fieldValue, withoutFields } from "../../rpc/model/fields.ts";
 import type { Cors, PathModifier, Redirect } from "../model/api.ts";
+import { standardPorts } from "../model/host-ports.ts";
 import { afterPrefix } from "../model/paths.ts";
 import type { HeaderChange, PathMatch } from "../model/table.ts";
 import type { Arrival } from "./request.ts";
 import type { RequestAttributes } from "./router.ts";
 
-const wellKnownPorts: Readonly<Record<string, number>> = { http: 80, https: 443 };
+const wellKnownPorts: Readonly<Record<string, number>> = standardPorts;
 const ORIGIN = /^(https?):\/\/([^/:]+)(?::(\d+))?$/;
 
 export function changeHeaders(fields: readonly string[], { set, add, remove }: HeaderChange): string[] {
   return [...withoutFields(fields, (name) => remove.includes(name) || fieldValue(set, name) !== undefined), ...set, ...add];
 }
+
+/** @param set alternating names and values */
+export const setHeaders = (fields: readonly string[], set: readonly string[]): string[] =>
+  changeHeaders(fields, { set, add: [], remove: [] });
 
 /** @param match the match that routed the path */
 export function changePath(path: string, match: PathMatch, modifier: PathModifier | undefined): string {

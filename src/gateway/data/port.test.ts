@@ -3,112 +3,36 @@ import { afterEach, describe, expect, test } from "bun:test";
 import { once } from "node:events";
 import http from "node:http";
 import http2 from "node:http2";
-import net from "node:net";
+import type net from "node:net";
 import tls from "node:tls";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
 import { parseNetwork } from "../../api/rules/ip.ts";
+import { lacks } from "../../testing/needs.ts";
 import { freePort } from "../../testing/ports.ts";
 import { untilTrue } from "../../testing/until.ts";
 import { plan } from "../core/plan.ts";
-import type { HttpMatch, RouteRule } from "../model/api.ts";
 import { certificateFor, gateway, ingress, type Objects, route, service, slice, snapshot, tlsSecret, to } from "../testing.ts";
-import { Balancer, Pool } from "./balancer.ts";
-import { type DataPath, Port } from "./port.ts";
+import { Pool } from "./balancer.ts";
 import { HostPorts } from "./ports.ts";
 import { normalizePath } from "./request.ts";
-import { Router } from "./router.ts";
-import { Telemetry } from "./telemetry.ts";
+import {
+  cleanUp,
+  cleanups,
+  dataPath,
+  type Echo,
+  echo,
+  everything,
+  frontendsOf,
+  OK,
+  open,
+  overHttp2,
+  portOf,
+  rawServer,
+  routed,
+  serve,
+} from "./testing.ts";
 
-const cleanups: (() => unknown)[] = [];
-afterEach(() => Promise.all(cleanups.splice(0).map((cleanup) => cleanup())));
-
-async function portOf(server: net.Server): Promise<number> {
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  server.on("connection", (socket) => cleanups.push(() => socket.destroy()));
-  cleanups.push(() => void server.close());
-  return (server.address() as net.AddressInfo).port;
-}
-
-function serve(fetch: (request: Request) => Response | Promise<Response>): number {
-  const server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch, maxRequestBodySize: 2 ** 30 });
-  cleanups.push(() => void server.stop(true));
-  return server.port!;
-}
-
-interface Echo {
-  url: string;
-  headers: Record<string, string>;
-  body: string;
-}
-const echo = () =>
-  serve(async (request) => Response.json({ url: request.url, headers: request.headers.toJSON(), body: await request.text() }));
-
-/** A TCP server that calls `respond` for each chunk. */
-const rawServer = (respond: (text: string, socket: net.Socket) => unknown) =>
-  portOf(net.createServer((socket) => socket.on("error", () => {}).on("data", (chunk) => respond(chunk.toString("latin1"), socket))));
-
-const OK = "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok";
-
-function dataPath(slices: Record<string, discovery.EndpointSlice[]>, more: Partial<DataPath> = {}): DataPath {
-  const balancer = new Balancer((key) => slices[key.replace("default/", "")] ?? []);
-  cleanups.push(() => balancer.close());
-  return { balancer, telemetry: new Telemetry(false), trustedProxies: [], maxHeaderBytes: 8192, clientTimeout: 60_000, ...more };
-}
-
-const frontendsOf = (objects: Objects) => plan(snapshot({ services: [service("a"), service("b")], ...objects })).frontends;
-const everything = { ingresses: [ingress("i", ["- Prefix / a"])] };
-const routed = (...rules: RouteRule<HttpMatch>[]) => ({ gateways: [gateway("gw")], httpRoutes: [route("r", rules)] });
-
-/** @param endpoints the ports of Service a's endpoints */
-async function open(
-  endpoints: number[],
-  objects: Objects = everything,
-  { b = 0, secure = false, path: more = {} as Partial<DataPath> } = {},
-) {
-  const slices = { a: endpoints.map((port) => slice(port)), b: [slice(b)] };
-  const path = dataPath(slices, more);
-  const routerOf = (given: Objects) => new Router(frontendsOf(given).filter(({ tls }) => tls === secure));
-  const port = new Port(path, routerOf(objects), { tls: secure, publicPort: secure ? 443 : 80 });
-  await port.listen(["127.0.0.1"], 0);
-  cleanups.push(() => port.close(0));
-  const url = `http://127.0.0.1:${port.number}`;
-  const get = (target = "/", init: RequestInit = {}) => fetch(url + target, { redirect: "manual", proxy: "", ...init });
-  const connect = () => {
-    const socket = net.connect(port.number, "127.0.0.1").on("error", () => {});
-    cleanups.push(() => socket.destroy());
-    return socket;
-  };
-  return {
-    ...path,
-    url,
-    slices,
-    get,
-    connect,
-    number: port.number,
-    update: (given: Objects) => port.update(routerOf(given)),
-    echoed: async (target?: string, init?: RequestInit) => (await (await get(target, init)).json()) as Echo,
-    /** Sends the text and reads until the gateway closes the connection. */
-    async raw(text: string): Promise<string> {
-      const socket = connect();
-      let received = "";
-      socket.on("data", (chunk) => (received += chunk.toString("latin1"))).write(text);
-      await new Promise((resolve) => socket.on("close", resolve));
-      return received;
-    },
-  };
-}
-
-async function overHttp2(url: string, headers: http2.OutgoingHttpHeaders, body?: string, options: http2.SecureClientSessionOptions = {}) {
-  const session = http2.connect(url, { rejectUnauthorized: false, ...options });
-  cleanups.push(() => session.destroy());
-  const stream = session.request(headers, { endStream: body === undefined });
-  const result = { head: {} as http2.IncomingHttpHeaders, body: "", trailers: {} as http2.IncomingHttpHeaders };
-  stream.on("response", (head) => (result.head = head)).on("trailers", (trailers) => (result.trailers = trailers));
-  stream.on("data", (chunk) => (result.body += chunk));
-  if (body !== undefined) stream.end(body);
-  await once(stream, "close");
-  return result;
-}
+afterEach(cleanUp);
 
 describe("forwarding", () => {
   test("the backend learns the client from the gateway, not from the client", async () => {
@@ -197,6 +121,55 @@ describe("forwarding", () => {
     expect(message.data.length).toBe(1_000_000);
     socket.close();
     await untilTrue(() => telemetry.active === 0);
+  });
+
+  test("any protocol but HTTP can be upgraded to, also with a body, and early bytes follow the 101", async () => {
+    let seen = "";
+    const backend = await rawServer((text, socket) => {
+      seen += text;
+      if (seen.endsWith("{}")) socket.write("HTTP/1.1 101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: DERP\r\n\r\n");
+      else if (text === "early") socket.end("late");
+    });
+    const { raw } = await open([backend]);
+    const response = await raw("POST / HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: DERP\r\nContent-Length: 2\r\n\r\n{}early");
+    expect(response).toMatch(/^HTTP\/1.1 101 .*Upgrade: DERP\r\n.*\r\n\r\nlate$/s);
+    expect(seen).toMatch(/\r\nUpgrade: DERP\r\n.*\r\n\r\n\{\}early$/s);
+  });
+
+  test("header names keep their case, and get the usual one after HTTP/2", async () => {
+    let seen = "";
+    const backend = await rawServer((text, socket) => {
+      seen = text;
+      socket.write("HTTP/1.1 200 OK\r\nETag: 1\r\nx-lower: 1\r\nContent-Length: 0\r\n\r\n");
+    });
+    const { raw, url } = await open([backend]);
+    expect(await raw("GET / HTTP/1.0\r\nHost: x\r\nSOAPAction: a\r\nx-lower: 1\r\n\r\n")).toContain(
+      "ETag: 1\r\nx-lower: 1\r\nContent-Length: 0\r\nDate: ",
+    );
+    expect(seen).toContain("Host: x\r\nSOAPAction: a\r\nx-lower: 1\r\nX-Forwarded-For: ");
+    await overHttp2(url, { "user-agent": "a" });
+    expect(seen).toContain("User-Agent: a");
+  });
+
+  test.skipIf(lacks("curl"))("curl gets a response that arrives during its upload over HTTP/2", async () => {
+    const backend = await rawServer(
+      (text, socket) => text.startsWith("POST") && socket.write("HTTP/1.1 413 No\r\ncontent-length: 2\r\n\r\nno"),
+    );
+    const { number } = await open([backend], everything, { secure: true });
+    const command = [
+      "curl",
+      "-sSk",
+      "--noproxy",
+      "*",
+      "--http2",
+      "--data-binary",
+      "@-",
+      "-w",
+      " %{http_code}",
+      `https://127.0.0.1:${number}/`,
+    ];
+    const curl = Bun.spawn(command, { stdin: Buffer.alloc(8_000_000) });
+    expect([await new Response(curl.stdout).text(), await curl.exited]).toEqual(["no 413", 0]);
   });
 
   test("a client that does not read applies backpressure to the backend, and loses nothing", async () => {
@@ -315,7 +288,7 @@ describe("failures", () => {
     const hidden = "GET /secret HTTP/1.1\r\nhost: x\r\n\r\n";
     const start = "POST /public HTTP/1.1\r\nhost: x\r\n";
     expect(await raw(`${start}content-length: 5\r\ntransfer-encoding: chunked\r\n\r\n0\r\n\r\n${hidden}`)).toStartWith("HTTP/1.1 400");
-    expect(await raw(`${start}connection: upgrade\r\nupgrade: websocket\r\n\r\n${hidden}`)).toEndWith("connection: close\r\n\r\nok");
+    expect(await raw(`${start}connection: upgrade\r\nupgrade: websocket\r\n\r\n${hidden}`)).toEndWith("Connection: close\r\n\r\nok");
     expect(await raw(`${start}connection: upgrade, close\r\nupgrade: h2c\r\n\r\n`)).toEndWith("ok");
     expect(await raw("GET /public/%2e%2e/secret HTTP/1.0\r\n\r\n")).toStartWith("HTTP/1.1 404");
     expect((await overHttp2(url, { ":method": "GET /secret", ":path": "/public" }).catch(() => undefined))?.head[":status"]).not.toBe(
@@ -369,6 +342,15 @@ describe("failures", () => {
     expect([await status(100), await status(7000)]).toEqual([200, 400]);
     expect([await status(100, `${"a.".repeat(126)}a`), await status(100, `${"a.".repeat(126)}aa`)]).toEqual([200, 400]);
     expect(JSON.stringify(plan(snapshot(matching("(.*a){1000}x"))).statuses)).toContain("instructions, and the limit is 1000");
+  });
+
+  test("all expressions share one limit, to which those with another prefix add nothing", async () => {
+    const statusWith = async (expression: (i: number) => string) => {
+      const matches = Array.from({ length: 60 }, (_, i) => ({ path: { type: "RegularExpression", value: expression(i) } }));
+      const { get } = await open([echo()], routed({ matches, backendRefs: [to("a")] }));
+      return (await get(`/${"b".repeat(7000)}`)).status;
+    };
+    expect([await statusWith((i) => `/.a{40}${i}`), await statusWith((i) => `/c.a{40}${i}`)]).toEqual([400, 404]);
   });
 
   test("dot segments are resolved, or refused where servers disagree about them", () => {

@@ -1,14 +1,16 @@
 // A listening port of the gateway. Its routes and certificates change without closing connections.
 import { createSecureContext, type SecureContext } from "node:tls";
-import { contains, type Network, parseAddress } from "../../api/rules/ip.ts";
+import type { Network } from "../../api/rules/ip.ts";
 import { issue, type KeyPair } from "../../platform/crypto/certificate.ts";
 import { logger } from "../../platform/log.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
+import { fieldValue } from "../../rpc/model/fields.ts";
 import { ipOf, type Peer } from "../../rpc/model/peer.ts";
 import { UpgradeExchange } from "../../rpc/proxy/upgrade.ts";
 import { type Http2Listener, type ListenOptions, listen } from "../../rpc/transport/server.ts";
 import type { Balancer } from "./balancer.ts";
 import { Call, type Client, type PortContext } from "./call.ts";
+import { isWithin } from "./request.ts";
 import type { Router } from "./router.ts";
 import type { Telemetry } from "./telemetry.ts";
 
@@ -32,8 +34,8 @@ export interface PortOptions {
 }
 
 const DAY = 86_400_000;
-/** h2c is excluded, because requests on the upgraded connection would bypass the routes. */
-const upgrades = new Set(["websocket", "spdy/3.1"]);
+/** An upgrade to one of these is ignored, because requests on the upgraded connection would bypass the routes. */
+const HTTP_UPGRADE = /(^|,)\s*(h2|http\/|tls\b)/;
 const contexts = new WeakMap<KeyPair, SecureContext | undefined>();
 let selfSigned: KeyPair | undefined;
 
@@ -66,6 +68,7 @@ export class Port implements PortContext {
   readonly balancer: Balancer;
   readonly telemetry: Telemetry;
   readonly bodyTimeout: number;
+  readonly trustedProxies: readonly Network[];
   readonly ports: PortContext["ports"];
   /** Set by `listen`. */
   number = 0;
@@ -82,6 +85,7 @@ export class Port implements PortContext {
     this.balancer = path.balancer;
     this.telemetry = path.telemetry;
     this.bodyTimeout = path.clientTimeout;
+    this.trustedProxies = path.trustedProxies;
     this.ports = ports;
     this.#path = path;
     this.#publicPort = publicPort;
@@ -143,10 +147,10 @@ export class Port implements PortContext {
       request: (stream, fields, end, peer) => request(stream, fields, end, peer) ?? discard,
       request1: request,
       upgrades: {
-        takes: (protocol) => upgrades.has(protocol),
-        accept(socket, fields, head, peer) {
-          const exchange = new UpgradeExchange(socket, head);
-          exchange.listener = request(exchange, fields, false, peer);
+        takes: (protocol) => !HTTP_UPGRADE.test(protocol),
+        accept(socket, fields, head, peer, spellings) {
+          const exchange = new UpgradeExchange(socket, head, spellings);
+          exchange.start(request(exchange, fields, false, peer), Number(fieldValue(fields, "content-length") ?? 0));
         },
       },
     };
@@ -156,10 +160,9 @@ export class Port implements PortContext {
     let client = this.#clients.get(peer);
     if (!client) {
       const ip = ipOf(peer.address);
-      const address = this.#path.trustedProxies.length > 0 ? parseAddress(ip) : undefined;
       client = {
         ip,
-        trusted: address !== undefined && this.#path.trustedProxies.some((network) => contains(network, address)),
+        trusted: isWithin(ip, this.trustedProxies),
         scheme: this.tls ? "https" : "http",
         port: this.#publicPort ?? this.number,
         serverName: this.tls ? peer.serverName?.toLowerCase() : undefined,

@@ -1,7 +1,8 @@
 // The gateway's listening ports: one behind each port of its Services, and those of the machine.
 import type * as core from "../../api/gen/core/v1.ts";
+import { localhostService } from "../../api/rules/localhost-service.ts";
 import { logger } from "../../platform/log.ts";
-import { candidatePorts, isTaken, type Scheme, urlOf } from "../model/host-ports.ts";
+import { candidatePorts, isOnLocalhost, isTaken, type Scheme, standardPorts, urlOf } from "../model/host-ports.ts";
 import type { Frontend } from "../model/table.ts";
 import { type DataPath, Port } from "./port.ts";
 import { Router } from "./router.ts";
@@ -28,20 +29,29 @@ export class ServicePorts {
     return this.#ports.get(keyOf(service, port))?.number;
   }
 
-  /** @param published returns the port that a frontend's Service currently targets, so that it is reused after a restart */
-  async update(frontends: readonly Frontend[], published: (frontend: Frontend) => number | undefined): Promise<void> {
-    const wanted = new Map(frontends.map((frontend) => [keyOf(frontend.service, frontend.port), frontend]));
+  /**
+   * @param hostPorts the machine's ports for 80 and 443, which redirects through the Service for localhost must name
+   * @param published returns the port that a frontend's Service currently targets, so that it is reused after a restart
+   */
+  async update(
+    frontends: readonly Frontend[],
+    hostPorts: ReadonlyMap<number, number>,
+    published: (frontend: Frontend) => number | undefined,
+  ): Promise<void> {
+    const wanted = Map.groupBy(frontends, ({ service, port }) => keyOf(service, port));
     for (const [key, port] of this.#ports) {
-      if (wanted.get(key)?.tls === port.tls) continue;
+      if (wanted.get(key)?.[0]?.tls === port.tls) continue;
       this.#ports.delete(key);
       void port.close(DRAIN);
     }
-    for (const [key, frontend] of wanted) {
-      const router = new Router([frontend]);
+    for (const [key, shared] of wanted) {
+      const frontend = shared[0]!;
+      const router = new Router(shared);
       const open = this.#ports.get(key);
       if (open) await open.update(router);
       else {
-        const port = new Port(this.#path, router, { tls: frontend.tls, publicPort: frontend.port });
+        const ports = frontend.service === `${localhostService.namespace}/${localhostService.name}` ? hostPorts : undefined;
+        const port = new Port(this.#path, router, { tls: frontend.tls, publicPort: frontend.port, ports });
         await port.listen([this.#host], published(frontend) ?? 0).catch(() => port.listen([this.#host], 0));
         this.#ports.set(key, port);
       }
@@ -54,16 +64,14 @@ export class ServicePorts {
   }
 }
 
-const standard: Readonly<Record<Scheme, number>> = { http: 80, https: 443 };
-
 /** One host port for all frontends on port 80, and one for those on 443. Each is open only while it has frontends. */
 export class HostPorts {
+  /** Maps 80 and 443 to the ports that were bound for them. */
+  readonly numbers = new Map<number, number>();
   readonly #path: DataPath;
   readonly #addresses: readonly string[];
   readonly #preferred: Readonly<Record<Scheme, number>>;
   readonly #ports = new Map<Scheme, Port>();
-  /** Maps 80 and 443 to the ports that were bound for them. */
-  readonly #numbers = new Map<number, number>();
 
   constructor(path: DataPath, addresses: readonly string[], preferred: Readonly<Record<Scheme, number>>) {
     this.#path = path;
@@ -82,7 +90,7 @@ export class HostPorts {
   async update(frontends: readonly Frontend[], pods: readonly core.Pod[]): Promise<void> {
     if (this.#addresses.length === 0) return;
     for (const scheme of ["http", "https"] as const) {
-      const served = frontends.filter(({ port, tls }) => port === standard[scheme] && tls === (scheme === "https"));
+      const served = frontends.filter((frontend) => isOnLocalhost(frontend) && frontend.port === standardPorts[scheme]);
       const candidates = served.length > 0 ? candidatePorts(scheme, this.#preferred[scheme], pods) : [];
       const open = this.#ports.get(scheme);
       if (open && candidates.includes(open.number)) {
@@ -96,7 +104,7 @@ export class HostPorts {
   }
 
   async #open(scheme: Scheme, router: Router, candidates: readonly number[]): Promise<void> {
-    const port = new Port(this.#path, router, { tls: scheme === "https", ports: this.#numbers });
+    const port = new Port(this.#path, router, { tls: scheme === "https", ports: this.numbers });
     const where = this.#addresses.join(" and ");
     for (const candidate of candidates) {
       try {
@@ -108,7 +116,7 @@ export class HostPorts {
         });
       }
       this.#ports.set(scheme, port);
-      this.#numbers.set(standard[scheme], candidate);
+      this.numbers.set(standardPorts[scheme], candidate);
       return log.info("Serving Ingresses and Gateways", { url: urlOf(scheme, this.#addresses, candidate) });
     }
     throw new Error(`no free port on ${where}: choose one with --ingress-${scheme}-port`);

@@ -1,4 +1,5 @@
 // Normalizes a request before it is routed. Pure.
+import { contains, type Network, parseAddress, unmapped } from "../../api/rules/ip.ts";
 import { fieldValue } from "../../rpc/model/fields.ts";
 import type { ProxyRequest } from "../../rpc/proxy/request.ts";
 import { canonicalPath } from "../model/paths.ts";
@@ -9,9 +10,13 @@ const MAX_HOST_LENGTH = 253;
 const MAYBE_DOTS = /\.\.|\/\.|%2e/i;
 /** Servers differ on whether these leave the directory, so no route could be trusted to contain them. */
 const AMBIGUOUS_DOTS = /(?:\/|\\|%2f|%5c)\.\.(?:\\|%2f|%5c|;)|(?:\\|%2f|%5c)\.\.(?:\/|$)/i;
+const INVALID_IN_PATH = /#|%(?![\da-f]{2})|%00/i;
 const GRPC = /^application\/grpc(?:$|[+;])/;
 /** Some servers read an underscore as a dash, and CGI takes Proxy for HTTP_PROXY. */
 const SPOOFABLE_HEADER = /^(?:x[-_]forwarded[-_]|x[-_]real[-_]ip$|forwarded$|proxy$)/;
+
+/** The first letter rules out most names without the expression. */
+const isSpoofable = (name: string): boolean => (name[0] === "x" || name[0] === "f" || name[0] === "p") && SPOOFABLE_HEADER.test(name);
 
 /** Removes dot segments (RFC 3986, section 5.2.4), so that the path that is routed is the one that is served. */
 export function normalizePath(path: string): string | undefined {
@@ -40,11 +45,11 @@ export function hostOf(authority: string): string {
 export function attributesOf({ method, path: target, authority, headers }: ProxyRequest): RequestAttributes | undefined {
   const mark = target.indexOf("?");
   const given = mark < 0 ? target : target.slice(0, mark);
-  const path = given.includes("#") ? undefined : normalizePath(given);
+  const path = INVALID_IN_PATH.test(given) ? undefined : normalizePath(given);
   const host = hostOf(authority);
   if (path === undefined || host.length > MAX_HOST_LENGTH) return undefined;
   const grpc = method === "POST" && GRPC.test(fieldValue(headers, "content-type") ?? "");
-  return { method, host, path, canonicalPath: canonicalPath(path), query: mark < 0 ? "" : target.slice(mark), headers, grpc };
+  return { method, host, path, canonicalPath: canonicalPath(path), query: mark < 0 ? "" : target.slice(mark), headers, grpc, steps: 0 };
 }
 
 /** How a request reached the gateway. */
@@ -57,6 +62,26 @@ export interface Arrival {
   readonly port: number;
 }
 
+export function isWithin(ip: string, networks: readonly Network[]): boolean {
+  const address = networks.length > 0 ? parseAddress(ip) : undefined;
+  return address !== undefined && networks.some((network) => contains(network, unmapped(address)));
+}
+
+/**
+ * The scheme and the IP address of the client, which may be behind trusted proxies.
+ * @param headers from `withForwarded`
+ */
+export function originOf(headers: readonly string[], arrival: Arrival, trustedProxies: readonly Network[]): Pick<Arrival, "ip" | "scheme"> {
+  if (!arrival.trusted) return arrival;
+  const chain = fieldValue(headers, "x-forwarded-for")!
+    .split(",")
+    .map((ip) => ip.trim());
+  return {
+    ip: chain.findLast((ip) => !isWithin(ip, trustedProxies)) ?? chain[0]!,
+    scheme: fieldValue(headers, "x-forwarded-proto") === "https" ? "https" : "http",
+  };
+}
+
 /** Adds X-Forwarded-* headers, and removes those that an untrusted client sent. */
 export function withForwarded({ headers, authority }: ProxyRequest, { ip, trusted, scheme, port }: Arrival): string[] {
   const kept: string[] = [];
@@ -64,7 +89,7 @@ export function withForwarded({ headers, authority }: ProxyRequest, { ip, truste
   for (let i = 0; i < headers.length; i += 2) {
     const name = headers[i]!;
     if (trusted && name === "x-forwarded-for") chain += `${headers[i + 1]}, `;
-    else if (trusted || !SPOOFABLE_HEADER.test(name)) kept.push(name, headers[i + 1]!);
+    else if (trusted || !isSpoofable(name)) kept.push(name, headers[i + 1]!);
   }
   kept.push("x-forwarded-for", chain + ip);
   const seen = ["x-forwarded-proto", scheme, "x-forwarded-host", authority, "x-forwarded-port", String(port), "x-real-ip", ip];

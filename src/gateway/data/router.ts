@@ -1,9 +1,10 @@
 // Finds the rule for a request. Pure.
 import { HostMap, specificity } from "../model/hostnames.ts";
-import { type Certificate, type Frontend, type Listener, type PathMatch, type Rule, TextTooLong, type ValueMatch } from "../model/table.ts";
+import type { Certificate, Frontend, Listener, PathMatch, Rule, ValueMatch } from "../model/table.ts";
+import { type Budget, matchesValue } from "./budget.ts";
 
 /** The parts of a request that rules match on. */
-export interface RequestAttributes {
+export interface RequestAttributes extends Budget {
   readonly method: string;
   /** In lower case, without a port. */
   readonly host: string;
@@ -14,36 +15,55 @@ export interface RequestAttributes {
   readonly query: string;
   readonly headers: readonly string[];
   readonly grpc: boolean;
+  /** Parsed for the first rule that needs them. */
+  headerValues?: ReadonlyMap<string, string>;
+  parameters?: ReadonlyMap<string, string>;
 }
 
-function matchesPath(match: PathMatch, { path: given, canonicalPath: path }: RequestAttributes): boolean {
-  if (match.type === "exact") return path === match.value;
-  // An expression may be written for either form.
-  if (match.type === "regex") return match.value.testExact(given) || (path !== given && match.value.testExact(path));
-  const { length } = match.value;
-  return length === 0 || (path.startsWith(match.value) && (path.length === length || path[length] === "/"));
+function matchesPath(match: PathMatch, subject: RequestAttributes): boolean {
+  const { path: given, canonicalPath: path } = subject;
+  switch (match.type) {
+    case "prefix": {
+      const { length } = match.value;
+      return length === 0 || (path.startsWith(match.value) && (path.length === length || path[length] === "/"));
+    }
+    case "start":
+      return path.startsWith(match.value);
+    case "regex":
+      return matchesValue(subject, match.value, given) || (path !== given && matchesValue(subject, match.value, path));
+    default:
+      return matchesValue(subject, match.value, path);
+  }
 }
-
-const matchesValue = ({ value }: ValueMatch, found: string | null): boolean =>
-  found !== null && (typeof value === "string" ? found === value : value.testExact(found));
 
 /** A repeated header counts as one with commas between its values (RFC 9110, section 5.3). */
-function headerOf({ headers, host }: RequestAttributes, name: string): string | null {
-  let found = name === "host" ? host : null;
-  for (let i = 0; i < headers.length; i += 2)
-    if (headers[i] === name) found = found === null ? headers[i + 1]! : `${found},${headers[i + 1]}`;
-  return found;
+function headersOf({ headers, host }: RequestAttributes): Map<string, string> {
+  const values = new Map([["host", host]]);
+  for (let i = 0; i < headers.length; i += 2) {
+    const before = values.get(headers[i]!);
+    values.set(headers[i]!, before === undefined ? headers[i + 1]! : `${before},${headers[i + 1]}`);
+  }
+  return values;
 }
+
+/** Of a repeated parameter, the first counts. */
+const parametersOf = ({ query }: RequestAttributes): Map<string, string> => new Map([...new URLSearchParams(query)].reverse());
+
+const matchesAll = (wanted: readonly ValueMatch[], values: ReadonlyMap<string, string>, budget: Budget): boolean =>
+  wanted.every(({ name, value }) => values.has(name) && matchesValue(budget, value, values.get(name)!));
 
 function matches({ hostname, match }: Rule, subject: RequestAttributes): boolean {
   const { host } = subject;
   if (match.oneLabel && hostname[0] === "*" && host.indexOf(".") !== host.length - hostname.length + 1) return false;
   if ((match.grpc && !subject.grpc) || (match.method && match.method !== subject.method)) return false;
   if (!matchesPath(match.path, subject)) return false;
-  if (match.headers && !match.headers.every((header) => matchesValue(header, headerOf(subject, header.name)))) return false;
+  if (match.headers) {
+    subject.headerValues ??= headersOf(subject);
+    if (!matchesAll(match.headers, subject.headerValues, subject)) return false;
+  }
   if (!match.query) return true;
-  const query = new URLSearchParams(subject.query);
-  return match.query.every((parameter) => matchesValue(parameter, query.get(parameter.name)));
+  subject.parameters ??= parametersOf(subject);
+  return matchesAll(match.query, subject.parameters, subject);
 }
 
 const byHostname = (rules: readonly Rule[]) => new HostMap(Map.groupBy(rules, ({ hostname }) => hostname));
@@ -87,17 +107,11 @@ export class Router {
     this.#certificates = new HostMap(certificates);
   }
 
-  /** @param serverName the SNI name. If it selects a different listener than the request's host, the request is misdirected. */
-  match(subject: RequestAttributes, serverName?: string): Rule | "misdirected" | "too long" | undefined {
-    try {
-      return this.#match(subject, serverName);
-    } catch (error) {
-      if (error instanceof TextTooLong) return "too long";
-      throw error;
-    }
-  }
-
-  #match(subject: RequestAttributes, serverName: string | undefined): Rule | "misdirected" | undefined {
+  /**
+   * @param serverName the SNI name. If it selects a different listener than the request's host, the request is misdirected.
+   * @throws {BadRequest}
+   */
+  match(subject: RequestAttributes, serverName?: string): Rule | "misdirected" | undefined {
     let best: RankedRule | undefined;
     let misdirected = false;
     for (const listeners of this.#frontends) {

@@ -4,6 +4,11 @@ import { runtime } from "../../platform/runtime/runtime.ts";
 
 export type Scheme = "http" | "https";
 
+export const standardPorts: Readonly<Record<Scheme, number>> = { http: 80, https: 443 };
+
+/** Whether a frontend is also served on the machine's own ports. */
+export const isOnLocalhost = ({ port, tls }: { port: number; tls: boolean }): boolean => port === standardPorts[tls ? "https" : "http"];
+
 const firstFallback: Readonly<Record<Scheme, number>> = { http: 8880, https: 8843 };
 const FALLBACKS = 32;
 
@@ -45,5 +50,5 @@ export function urlOf(scheme: Scheme, addresses: readonly string[], port: number
   const [first = ""] = addresses;
   const isLocal = addresses.some((address) => ["127.0.0.1", "::1", "0.0.0.0", "::"].includes(address));
   const host = isLocal ? "NAME.localhost" : first.includes(":") ? `[${first}]` : first;
-  return `${scheme}://${host}${port === (scheme === "http" ? 80 : 443) ? "" : `:${port}`}`;
+  return `${scheme}://${host}${port === standardPorts[scheme] ? "" : `:${port}`}`;
 }

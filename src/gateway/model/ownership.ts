@@ -17,21 +17,51 @@ export const ingressClasses = builtin("networking.k8s.io/v1/IngressClass");
 export const manages = ({ metadata }: KubeObject, subresource = ""): boolean =>
   metadata.managedFields?.some((entry) => entry.manager === FIELD_MANAGER && (entry.subresource ?? "") === subresource) === true;
 
+export const classNameOf = ({ metadata, spec }: networking.Ingress): string | undefined =>
+  metadata.annotations?.[CLASS_ANNOTATION] ?? spec?.ingressClassName;
+
 /**
  * Returns a predicate for the Ingresses to serve. kubun never marks its class as the default, because that would write
  * the class into new Ingresses permanently. Instead it serves Ingresses without a class as long as no other controller
  * has an IngressClass or has published an address.
+ * @param adopted classes to serve while no IngressClass has their name. kubun creates none, because that would make the
+ *   installation of their controller fail.
  */
-export function ingressFilter(classes: readonly networking.IngressClass[]): (ingress: networking.Ingress) => boolean {
+export function ingressFilter(
+  classes: readonly networking.IngressClass[],
+  adopted: readonly string[] = [],
+): (ingress: networking.Ingress) => boolean {
   const own = classes.filter(({ spec }) => spec?.controller === CONTROLLER);
   const names = new Set(own.map(({ metadata }) => metadata.name));
+  for (const name of adopted) if (!classes.some(({ metadata }) => metadata.name === name)) names.add(name);
   const defaults = classes.filter(({ metadata }) => metadata.annotations?.[DEFAULT_CLASS] === "true");
   const takesClassless = own.length > 0 && (defaults.length > 0 ? defaults : classes).every((each) => own.includes(each));
   return (ingress) => {
-    const name = ingress.metadata.annotations?.[CLASS_ANNOTATION] ?? ingress.spec?.ingressClassName;
+    const name = classNameOf(ingress);
     if (name !== undefined) return names.has(name);
     return takesClassless && (!ingress.status?.loadBalancer?.ingress?.length || manages(ingress, "status"));
   };
+}
+
+/** The cause and the remedy for an Ingress that kubun does not serve, and that has no address. */
+export function whyUnserved(
+  ingress: networking.Ingress,
+  classes: readonly networking.IngressClass[],
+): { message: string; isCertain: boolean } {
+  const name = classNameOf(ingress);
+  const useOurs = `set ingressClassName: ${CLASS_NAME}`;
+  const owner = classes.find(({ metadata }) => metadata.name === name)?.spec?.controller;
+  if (owner)
+    return { message: `The controller ${owner} has published no address. If it is not running, start it or ${useOurs}`, isCertain: false };
+  const certain = (message: string) => ({ message, isCertain: true });
+  if (name !== undefined && name !== CLASS_NAME)
+    return certain(`The IngressClass ${name} does not exist. Install its controller, ${useOurs}, or run kubun up --ingress-class ${name}`);
+  if (!classes.some(({ spec }) => spec?.controller === CONTROLLER))
+    return certain(`The IngressClass ${CLASS_NAME} was deleted. Restart the cluster to create it again`);
+  const others = classes.flatMap(({ metadata, spec }) => (spec?.controller === CONTROLLER ? [] : metadata.name)).sort();
+  return certain(
+    `The Ingress has no class, so kubun leaves it to the controller of ${others.join(" or ")}. To have kubun serve it, ${useOurs}, or annotate that IngressClass with ${DEFAULT_CLASS}=true`,
+  );
 }
 
 /** Labels the controller's own Services and their EndpointSlices. */

@@ -6,11 +6,22 @@ const ESCAPE = /%[2-9a-f][\da-f]/gi;
 /** One path segment, including everything that decodes to its leading slash. */
 const SEGMENT = /^(?:\/|%2f)(?:\.?(?:\/|%2f))*(?:(?!%2f)[^/])*/i;
 
+const EMPTY_SEGMENTS = /\/(?:\.?\/)+/g;
+
+const decode = (hex: string): string => String.fromCharCode(Number.parseInt(hex.slice(1), 16));
+
 /** @param path Latin-1, like the result */
 export function canonicalPath(path: string): string {
   if (!path.includes("%") && !path.includes("//")) return path;
-  return path.replace(ESCAPE, (hex) => String.fromCharCode(Number.parseInt(hex.slice(1), 16))).replace(/\/(?:\.?\/)+/g, "/");
+  return path.replace(ESCAPE, decode).replace(EMPTY_SEGMENTS, "/");
 }
+
+/** Decodes every escape, unlike `canonicalPath`, so that the result can be escaped again. */
+export const decodedPath = (path: string): string => path.replace(/%[\da-f]{2}/gi, decode).replace(EMPTY_SEGMENTS, "/");
+
+/** Percent-encodes the Latin-1 characters that a global expression matches. */
+export const escaped = (text: string, characters: RegExp): string =>
+  text.replace(characters, (character) => `%${character.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`);
 
 /** What follows a canonical prefix in a path that matches it, in the client's spelling. */
 export function afterPrefix(path: string, prefix: string): string {

@@ -1,7 +1,9 @@
 // The routing table. The planner builds it from Ingresses and Gateways, and the data path serves it.
+import type { Network } from "../../api/rules/ip.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import type { ForwardPolicy } from "../../rpc/proxy/forward.ts";
 import type { Cors, PathModifier, Redirect } from "./api.ts";
+import type { Template } from "./template.ts";
 
 /** One port of a Gateway, or of all Ingresses. */
 export interface Frontend {
@@ -28,12 +30,13 @@ export interface Listener {
   readonly defaults: readonly Rule[];
 }
 
-/** Matching a text would take too long. */
-export class TextTooLong extends Error {}
-
+/** A regular expression. */
 export interface Pattern {
-  /** Whether the whole text matches. Throws TextTooLong. */
-  testExact(text: string): boolean;
+  /** The steps that matching a text takes at most. */
+  cost(text: string): number;
+  test(text: string): boolean;
+  /** The match, followed by its groups. */
+  groups(text: string): string[] | undefined;
 }
 
 /** A path is in the form of `canonicalPath`. */
@@ -41,7 +44,10 @@ export type PathMatch =
   | { readonly type: "exact"; readonly value: string }
   /** Whole segments. `value` has no slash at its end, so "" matches every path. */
   | { readonly type: "prefix"; readonly value: string }
-  | { readonly type: "regex"; readonly value: Pattern };
+  /** Any characters may follow, as in a location of nginx. */
+  | { readonly type: "start"; readonly value: string }
+  /** "regex" also matches the client's spelling, because Gateway API does not say which form an expression is written for. */
+  | { readonly type: "regex" | "canonicalRegex"; readonly value: Pattern };
 
 export interface ValueMatch {
   readonly name: string;
@@ -79,6 +85,62 @@ export interface Action {
   readonly policy: ForwardPolicy;
   /** If set, every request gets a 503 with this reason. The rule stays, or a wider one would serve its requests. */
   readonly refusal?: string | undefined;
+  /** Checked after the filters, unless one of them responds. */
+  readonly access?: Access | undefined;
+  readonly canary?: Canary | undefined;
+}
+
+/** Who may send a request. */
+export interface Access {
+  readonly deny?: readonly Network[] | undefined;
+  readonly allow?: readonly Network[] | undefined;
+  readonly basic?: { readonly realm: string; readonly users: ReadonlyMap<string, string> } | undefined;
+  readonly external?: ExternalAuth | undefined;
+  /** One of the checks suffices. */
+  readonly satisfyAny: boolean;
+}
+
+/** A server that decides by the status of a subrequest. */
+export interface ExternalAuth {
+  readonly scheme: "http" | "https";
+  readonly authority: Template;
+  /** With the query. */
+  readonly path: Template;
+  /** Undefined if the gateway's own routes serve the URL. */
+  readonly backend: Backend | undefined;
+  readonly method: string;
+  /** The value of X-Auth-Request-Redirect. */
+  readonly redirect: Template;
+  /** Where to send a client after a 401. */
+  readonly signIn: Template | undefined;
+  /** The headers of its response that the backend gets. */
+  readonly responseHeaders: readonly string[];
+  /** Its cookies are also set in error responses. */
+  readonly alwaysSetCookie: boolean;
+}
+
+/** A second target for the requests that ask for it, and for a share of the others. */
+export interface Canary {
+  readonly target: Target;
+  /** Without a value, "always" and "never" decide. */
+  readonly header: { readonly name: string; readonly value: string | Pattern | undefined } | undefined;
+  readonly cookie: string | undefined;
+  readonly share: number;
+}
+
+/** Keeps a client with one endpoint. */
+export interface AffinityCookie {
+  readonly name: string;
+  /** Identifies the target, so that a client also stays on its side of a canary. */
+  readonly target: string;
+  /** The cookie names an endpoint, so that no client moves when others are added. */
+  readonly persistent: boolean;
+  /** Each starts with "; ". */
+  readonly attributes: string;
+  /** Seconds until the Expires attribute. */
+  readonly expires: number | undefined;
+  /** By default, it is secure if the request is. */
+  readonly secure: boolean | undefined;
 }
 
 export interface Target {
@@ -87,6 +149,11 @@ export interface Target {
   readonly filters: readonly Step[];
   /** A number is the status to respond with, because the reference is invalid. */
   readonly backend: Backend | 500 | 503;
+  /** Replaces the backend for requests over HTTPS. */
+  readonly secureBackend?: Backend | undefined;
+  /** The key for consistent hashing. */
+  readonly hashBy?: Template | undefined;
+  readonly cookie?: AffinityCookie | undefined;
 }
 
 export interface Backend {
@@ -94,11 +161,16 @@ export interface Backend {
   readonly service: string;
   /** The name of the Service's port. */
   readonly port: string;
-  readonly protocol: "http" | "h2c" | "https";
+  /** "h2" is HTTP/2 over TLS. */
+  readonly protocol: "http" | "h2c" | "https" | "h2";
   /** The address family to prefer. */
   readonly family: string;
   /** The Service has `sessionAffinity: ClientIP`. */
   readonly affinity: boolean;
+  /** Milliseconds. */
+  readonly connectTimeout?: number | undefined;
+  /** A server outside the cluster, in place of the Service's endpoints. */
+  readonly external?: { readonly host: string; readonly port: number } | undefined;
 }
 
 /** Names are lower-case. `set` and `add` alternate names and values. */
@@ -108,7 +180,31 @@ export interface HeaderChange {
   readonly remove: readonly string[];
 }
 
+/** CORS as in ingress-nginx, which also answers OPTIONS requests that are no preflight, and never echoes an origin for "*". */
+export interface StaticCors {
+  /** In lower case, where "*" stands for one label. Undefined allows all. */
+  readonly origins: readonly string[] | undefined;
+  /** Alternating names and values. */
+  readonly headers: readonly string[];
+}
+
+/** The steps that only annotations produce. `groups` supplies $1 to $9 from the path. */
+export type AnnotationStep =
+  | { readonly type: "staticCors"; readonly cors: StaticCors }
+  | { readonly type: "redirectTo"; readonly status: number; readonly location: Template; readonly groups?: Pattern }
+  | { readonly type: "requireHttps"; readonly keepsTrailingSlash: boolean }
+  | { readonly type: "setHeaders"; readonly headers: readonly (readonly [name: string, value: Template])[] }
+  | { readonly type: "setHost"; readonly host: Template }
+  | {
+      readonly type: "setPath";
+      readonly groups: Pattern;
+      readonly path: Template;
+      readonly query?: Template;
+      readonly keepsQuery: boolean;
+    };
+
 export type Step =
+  | AnnotationStep
   | { readonly type: "requestHeaders" | "responseHeaders"; readonly change: HeaderChange }
   | { readonly type: "rewrite"; readonly hostname?: string | undefined; readonly path?: PathModifier | undefined }
   | { readonly type: "redirect"; readonly redirect: Redirect }

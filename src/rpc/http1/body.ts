@@ -1,7 +1,7 @@
 import { Http1Error } from "./error.ts";
 import type { Input } from "./input.ts";
 
-const SIZE_LINE = /^([0-9a-fA-F]{1,12})(?:[ \t]*;[\t\x20-\x7e\x80-\xff]*)?$/;
+const SIZE_LINE = /^([0-9a-fA-F]{1,12})[ \t]*(?:;[\t\x20-\x7e\x80-\xff]*)?$/;
 const MAX_LINE = 4096;
 /** The limit on trailers and on chunk framing beyond each chunk's allowance, in bytes. */
 const MAX_OVERHEAD = 16 * 1024;

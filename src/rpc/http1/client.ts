@@ -6,6 +6,7 @@ import { Output } from "../model/output.ts";
 import type { StreamListener } from "../model/stream.ts";
 import { BodyReader } from "./body.ts";
 import { Input } from "./input.ts";
+import { type Spellings, spell } from "./names.ts";
 import { readResponseHead } from "./response-head.ts";
 import { INVALID_VALUE, NAME, TARGET } from "./syntax.ts";
 
@@ -31,6 +32,7 @@ const nothing = new Uint8Array(0);
 class Call implements Exchange {
   readonly listener: StreamListener;
   readonly #connection: Http1Client;
+  spellings: Spellings | undefined;
   isHead = false;
   /** How the request's body is sent; "none" once it is complete. */
   framing: "none" | "length" | "chunked" | "upgrade" | "tunnel" = "none";
@@ -92,29 +94,33 @@ export class Http1Client {
   }
 
   /**
-   * Sends a request. With the field "upgrade", data may be sent only after a 101.
+   * Sends a request. With the field "upgrade", data beyond the Content-Length may be sent only after a 101.
    * @param fields :method, :scheme, :path and :authority in this order, then the other fields
    * @throws {Error} for a value that would end its line; nothing is sent then
    */
-  request(fields: readonly string[], end: boolean, listener: StreamListener): Exchange {
+  request(fields: readonly string[], end: boolean, listener: StreamListener, spellings?: Spellings): Exchange {
     const call = new Call(this, listener);
     const method = fields[1]!;
     if (!NAME.test(method) || !TARGET.test(fields[5]!)) throw new Error("invalid method or path");
-    let text = `${method} ${fields[5]} HTTP/1.1\r\nhost: ${fields[7]}\r\n`;
+    let text = `${method} ${fields[5]} HTTP/1.1\r\nHost: ${fields[7]}\r\n`;
+    let hasLength = false;
     for (let i = 8; i < fields.length; i += 2) {
       const name = fields[i]!;
       const value = fields[i + 1]!;
       if (INVALID_VALUE.test(value)) throw new Error(`invalid header ${name}`);
       if (name === "upgrade") {
         call.framing = "upgrade";
-        text += "connection: Upgrade\r\n";
-      } else if (name === "content-length") call.left = Number(value);
-      if (name !== "te") text += `${name}: ${value}\r\n`;
+        text += "Connection: Upgrade\r\n";
+      } else if (name === "content-length") {
+        call.left = Number(value);
+        hasLength = true;
+      }
+      if (name !== "te") text += `${spell(name, spellings)}: ${value}\r\n`;
     }
-    if (call.left > 0 && (end || call.framing === "upgrade")) throw new Error("the request has a Content-Length but no body");
+    if (call.left > 0 && end) throw new Error("the request has a Content-Length but no body");
     if (!end && call.framing === "none") {
-      call.framing = fields.some((name, i) => i % 2 === 0 && name === "content-length") ? "length" : "chunked";
-      if (call.framing === "chunked") text += "transfer-encoding: chunked\r\n";
+      call.framing = hasLength ? "length" : "chunked";
+      if (call.framing === "chunked") text += "Transfer-Encoding: chunked\r\n";
     }
     call.isHead = method === "HEAD";
     this.#call = call;
@@ -131,8 +137,8 @@ export class Http1Client {
 
   send(call: Call, data: Uint8Array, end: boolean): boolean {
     const { framing } = call;
-    if (this.#call !== call || framing === "none" || framing === "upgrade") return true;
-    if (framing === "length") {
+    if (this.#call !== call || framing === "none" || (framing === "upgrade" && call.left === 0)) return true;
+    if (framing === "length" || framing === "upgrade") {
       call.left -= data.length;
       if (call.left < 0 || (end && call.left > 0)) {
         this.#fail("the request body is not as long as its Content-Length");
@@ -220,7 +226,7 @@ export class Http1Client {
     const text = this.#input.responseHead();
     if ((text ?? this.#input).length > MAX_HEAD) throw new Error("the response's header is too large");
     if (text === undefined) return false;
-    const { fields, status, keepAlive: keep, length } = readResponseHead(text);
+    const { fields, spellings, status, keepAlive: keep, length } = readResponseHead(text);
     if (status === 101) {
       if (call.framing !== "upgrade") throw new Error("the server switched protocols unasked");
       call.framing = "tunnel";
@@ -230,6 +236,7 @@ export class Http1Client {
     }
     const done = status !== 101 && (call.isHead || status === 204 || status === 304 || length === 0);
     call.keep &&= keep;
+    call.spellings = spellings;
     if (done) this.#complete(call);
     else call.body = status === 101 || length === "close" ? "close" : new BodyReader(length);
     call.listener.headers(fields, done);

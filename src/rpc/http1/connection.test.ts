@@ -117,7 +117,6 @@ const refused: [status: number, what: string, text: string][] = [
   [400, "no version", "GET /\r\n\r\n"],
   [400, "a version of 0.9", "GET / HTTP/0.9x\r\n\r\n"],
   [505, "a version of 2.0", "GET / HTTP/2.0\r\nHost: a\r\n\r\n"],
-  [505, "a version of 1.2", "GET / HTTP/1.2\r\nHost: a\r\n\r\n"],
   [400, "two spaces", "GET  / HTTP/1.1\r\nHost: a\r\n\r\n"],
   [400, "a space in the target", "GET /a b HTTP/1.1\r\nHost: a\r\n\r\n"],
   [400, "a method that is not a token", "GE(T / HTTP/1.1\r\nHost: a\r\n\r\n"],

@@ -9,6 +9,7 @@ import { Http1Error } from "./error.ts";
 import { type ExchangeOwner, Http1Exchange, reasons } from "./exchange.ts";
 import { type Head, readHead } from "./head.ts";
 import { Input } from "./input.ts";
+import type { Spellings } from "./names.ts";
 
 export interface Http1Events {
   /** `output` has something to send, or the connection has ended. */
@@ -19,7 +20,7 @@ export interface Http1Events {
    * An upgrade request has arrived. Return true to take over the socket. `rest` is the input after the head, and
    * `unsent` is output that must be written first.
    */
-  upgrade?(fields: string[], rest: Uint8Array, unsent: Uint8Array): boolean;
+  upgrade?(fields: string[], rest: Uint8Array, unsent: Uint8Array, spellings: Spellings): boolean;
   /** Pause or resume reading from the socket. */
   pause?(paused: boolean): void;
 }
@@ -27,7 +28,10 @@ export interface Http1Events {
 export interface Http1Options {
   /** Bytes of a request's head. Default 64 KiB. */
   maxHead?: number;
-  /** Requests are forwarded, so the fields that their Connection header names are removed. */
+  /**
+   * Requests are forwarded. So the fields that their Connection header names are removed, names and upgrade protocols
+   * keep their case, and an upgrade request may have a body.
+   */
   proxy?: boolean;
 }
 
@@ -49,10 +53,10 @@ export class Http1Connection implements ExchangeOwner {
   established = false;
   progress = 0;
   latest = 0;
+  readonly proxy: boolean;
   readonly #events: Http1Events;
   readonly #scheme: string;
   readonly #maxHead: number;
-  readonly #proxy: boolean;
   readonly #input = new Input();
   #exchange: Http1Exchange | undefined;
   #body: BodyReader | undefined;
@@ -71,7 +75,7 @@ export class Http1Connection implements ExchangeOwner {
     this.#events = events;
     this.#scheme = scheme;
     this.#maxHead = maxHead;
-    this.#proxy = proxy;
+    this.proxy = proxy;
   }
 
   receive(chunk: Uint8Array): void {
@@ -234,8 +238,8 @@ export class Http1Connection implements ExchangeOwner {
     this.established = true;
     this.latest++;
     const { upgrade, length, hopByHop } = head;
-    const fields = this.#proxy && hopByHop ? withoutFields(head.fields, (name) => name[0] !== ":" && hopByHop.includes(name)) : head.fields;
-    if (upgrade && length === 0 && this.#upgraded([...fields, "upgrade", upgrade])) return;
+    const fields = this.proxy && hopByHop ? withoutFields(head.fields, (name) => name[0] !== ":" && hopByHop.has(name)) : head.fields;
+    if (upgrade && this.#upgraded(head, fields, upgrade)) return;
     this.#body = length === 0 ? undefined : new BodyReader(length);
     this.#unread = 0;
     const exchange = new Http1Exchange(this, head);
@@ -243,10 +247,12 @@ export class Http1Connection implements ExchangeOwner {
     exchange.listener = this.#events.request(exchange, fields, !this.#body);
   }
 
-  #upgraded(fields: string[]): boolean {
+  #upgraded({ length, expectsContinue, spellings }: Head, fields: readonly string[], protocol: string): boolean {
+    if (length !== 0 && (!this.proxy || length === "chunked" || expectsContinue)) return false;
     const input = this.#input;
     const unsent = Buffer.concat([this.output.bytes.subarray(this.output.start, this.output.end), ...this.#unsent()]);
-    if (!this.#events.upgrade?.(fields, input.peek(), unsent)) return false;
+    const upgrade = this.proxy ? protocol : protocol.toLowerCase();
+    if (!this.#events.upgrade?.([...fields, "upgrade", upgrade], input.peek(), unsent, spellings)) return false;
     this.ended = true;
     return true;
   }

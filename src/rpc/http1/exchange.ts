@@ -2,9 +2,12 @@ import type { Exchange } from "../model/exchange.ts";
 import type { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import type { StreamListener } from "../model/stream.ts";
 import type { Head } from "./head.ts";
+import { type Spellings, spell } from "./names.ts";
 
 /** The connection, as an exchange uses it. */
 export interface ExchangeOwner {
+  /** Field names are written as their sender spelled them, instead of in lower case. */
+  readonly proxy: boolean;
   /** Returns false if data had to be queued. */
   write(data: Uint8Array): boolean;
   /** Whether the connection can be reused after the response that is starting. */
@@ -19,6 +22,7 @@ export interface ExchangeOwner {
 /** One HTTP/1.1 request and its response. */
 export class Http1Exchange implements Exchange {
   listener: StreamListener | undefined;
+  readonly spellings: Spellings;
   readonly #owner: ExchangeOwner;
   readonly #minor: 0 | 1;
   readonly #isHead: boolean;
@@ -31,7 +35,8 @@ export class Http1Exchange implements Exchange {
   #ended = false;
   #full = false;
 
-  constructor(owner: ExchangeOwner, { minor, method, keepAlive, expectsContinue }: Head) {
+  constructor(owner: ExchangeOwner, { minor, method, keepAlive, expectsContinue, spellings }: Head) {
+    this.spellings = spellings;
     this.#owner = owner;
     this.#minor = minor;
     this.#isHead = method === "HEAD";
@@ -59,23 +64,25 @@ export class Http1Exchange implements Exchange {
     this.#owner.write(continueHead);
   }
 
-  sendHeaders(fields: readonly string[], end = false): void {
+  sendHeaders(fields: readonly string[], end = false, spellings?: Spellings): void {
     if (this.#ended || this.#headersSent) return;
     this.#headersSent = true;
     const status = fields[1]!;
     let text = `HTTP/1.1 ${status} ${reasons[status] ?? "Status"}\r\n`;
     let sized = false;
+    const { proxy } = this.#owner;
     for (let i = 2; i < fields.length; i += 2) {
-      if (fields[i] === "content-length") sized = true;
-      text += `${fields[i]}: ${fields[i + 1]}\r\n`;
+      const name = fields[i]!;
+      if (name === "content-length") sized = true;
+      text += `${proxy ? spell(name, spellings) : name}: ${fields[i + 1]}\r\n`;
     }
     const bodiless = this.#isHead || status === "204" || status === "304";
     if (sized) this.#framing = "length";
     else if (end) {
-      if (!bodiless) text += "content-length: 0\r\n";
+      if (!bodiless) text += this.#line("content-length", "0");
     } else if (this.#minor === 1) {
       this.#framing = "chunks";
-      text += "transfer-encoding: chunked\r\n";
+      text += this.#line("transfer-encoding", "chunked");
     } else {
       this.#framing = "close";
       this.#keepAlive = false;
@@ -83,10 +90,14 @@ export class Http1Exchange implements Exchange {
     if (bodiless) this.#framing = undefined;
     // A client that got no 100 (Continue) may or may not send its body, so the next bytes are ambiguous.
     if (this.#expectsContinue || !this.#owner.reusable) this.#keepAlive = false;
-    if (!this.#keepAlive) text += "connection: close\r\n";
-    else if (this.#minor === 0) text += "connection: keep-alive\r\n";
+    if (!this.#keepAlive) text += this.#line("connection", "close");
+    else if (this.#minor === 0) text += this.#line("connection", "keep-alive");
     this.#owner.write(Buffer.from(`${text}\r\n`, "latin1"));
     if (end) this.#finish();
+  }
+
+  #line(name: string, value: string): string {
+    return `${this.#owner.proxy ? spell(name, undefined) : name}: ${value}\r\n`;
   }
 
   sendData(data: Uint8Array, end = false, prefix?: Uint8Array): boolean {
@@ -147,11 +158,13 @@ const lastChunk = new Uint8Array(Buffer.from("0\r\n\r\n", "latin1"));
 const continueHead = new Uint8Array(Buffer.from("HTTP/1.1 100 Continue\r\n\r\n", "latin1"));
 
 export const reasons: Record<string, string> = {
+  101: "Switching Protocols",
   200: "OK",
   201: "Created",
   202: "Accepted",
   204: "No Content",
   206: "Partial Content",
+  207: "Multi-Status",
   301: "Moved Permanently",
   302: "Found",
   303: "See Other",
@@ -167,12 +180,17 @@ export const reasons: Record<string, string> = {
   408: "Request Timeout",
   409: "Conflict",
   410: "Gone",
+  411: "Length Required",
   412: "Precondition Failed",
   413: "Request Entity Too Large",
+  414: "URI Too Long",
   415: "Unsupported Media Type",
+  416: "Range Not Satisfiable",
   417: "Expectation Failed",
   421: "Misdirected Request",
   422: "Unprocessable Entity",
+  423: "Locked",
+  426: "Upgrade Required",
   429: "Too Many Requests",
   431: "Request Header Fields Too Large",
   500: "Internal Server Error",
@@ -181,4 +199,5 @@ export const reasons: Record<string, string> = {
   503: "Service Unavailable",
   504: "Gateway Timeout",
   505: "HTTP Version Not Supported",
+  508: "Loop Detected",
 };

@@ -1,10 +1,12 @@
 // Parses the head of a request (RFC 9112, sections 2 to 6). Ambiguous requests are rejected, to prevent request smuggling.
 import { Http1Error } from "./error.ts";
-import { HOST, INVALID_VALUE, lineEnd, NAME, tokens, trimmed } from "./syntax.ts";
+import { lowerCaseName, type Spellings } from "./names.ts";
+import { HOST, INVALID_VALUE, lineEnd, tokens, trimmed } from "./syntax.ts";
 
 export interface Head {
   /** In HTTP/2 form: :method, :scheme, :path, :authority, then alternating lower-case names and values. */
   readonly fields: string[];
+  readonly spellings: Spellings;
   readonly method: string;
   /** The minor version. HTTP/1.0 has no chunked encoding. */
   readonly minor: 0 | 1;
@@ -14,10 +16,10 @@ export interface Head {
   readonly length: number | "chunked";
   /** The client waits for 100 (Continue) before it sends the body (RFC 9110, section 10.1.1). */
   readonly expectsContinue: boolean;
-  /** The protocol to upgrade to, in lower case. */
+  /** The protocol to upgrade to. */
   readonly upgrade: string | undefined;
   /** The fields that Connection names as being for this hop only (RFC 9110, section 7.6.1). */
-  readonly hopByHop: readonly string[] | undefined;
+  readonly hopByHop: ReadonlySet<string> | undefined;
 }
 
 const MAX_FIELDS = 1000;
@@ -32,24 +34,26 @@ export function readHead(text: string, scheme: string): Head {
   let end = lineEnd(text, 0);
   const [, method, target, major, minorDigit] = REQUEST_LINE.exec(text.slice(0, end)) ?? [];
   if (!method || !target) throw new Http1Error(400, "malformed request line");
-  if (major !== "1" || (minorDigit !== "0" && minorDigit !== "1")) throw new Http1Error(505, "unsupported protocol version");
-  const minor = minorDigit === "1" ? 1 : 0;
+  if (major !== "1") throw new Http1Error(505, "unsupported protocol version");
+  // A higher minor version is compatible (RFC 9110, section 2.5).
+  const minor = minorDigit === "0" ? 0 : 1;
   const fields = [":method", method, ":scheme", scheme, ":path", "", ":authority", ""];
+  const spellings: string[] = [];
   let close = minor === 0;
   let wantsUpgrade = false;
   let [chunked, expects] = [false, false];
   let upgrade: string | undefined;
   let length: number | undefined;
   let host: string | undefined;
-  let hopByHop: string[] | undefined;
+  let hopByHop: Set<string> | undefined;
   for (let at = end + 2, count = 0; at < text.length; at = end + 2) {
     if (++count > MAX_FIELDS) throw new Http1Error(431, "too many fields");
     end = lineEnd(text, at);
     const colon = text.indexOf(":", at);
     const rawName = colon < 0 || colon > end ? "" : text.slice(at, colon);
     const value = trimmed(text, colon + 1, end);
-    if (!NAME.test(rawName) || INVALID_VALUE.test(value)) throw new Http1Error(400, "malformed field");
-    const name = rawName.toLowerCase();
+    const name = lowerCaseName(rawName);
+    if (name === "" || INVALID_VALUE.test(value)) throw new Http1Error(400, "malformed field");
     switch (name) {
       case "host":
         if (host !== undefined || !HOST.test(value)) throw new Http1Error(400, "malformed Host field");
@@ -61,8 +65,8 @@ export function readHead(text: string, scheme: string): Head {
           else if (token === "keep-alive" && minor === 0) close = false;
           else if (token === "upgrade") wantsUpgrade = true;
           else if (token !== "keep-alive") {
-            hopByHop ??= [];
-            hopByHop.push(token);
+            hopByHop ??= new Set();
+            hopByHop.add(token);
           }
         }
         break;
@@ -81,7 +85,7 @@ export function readHead(text: string, scheme: string): Head {
         expects = minor === 1;
         break;
       case "upgrade":
-        upgrade = value.toLowerCase();
+        upgrade = value;
         break;
       case "keep-alive":
       case "proxy-connection":
@@ -89,6 +93,7 @@ export function readHead(text: string, scheme: string): Head {
         break;
       default:
         fields.push(name, value);
+        spellings.push(name, rawName);
     }
   }
   if (chunked && length !== undefined) throw new Http1Error(400, "content-length and transfer-encoding");
@@ -98,6 +103,7 @@ export function readHead(text: string, scheme: string): Head {
   fields[7] = authority;
   return {
     fields,
+    spellings,
     method,
     minor,
     keepAlive: !close,

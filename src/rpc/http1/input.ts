@@ -2,7 +2,6 @@ import { Http1Error } from "./error.ts";
 
 const headEnd = Buffer.from("\r\n\r\n");
 const crlf = Buffer.from("\r\n");
-const BARE_LF = /[^\r]\n/;
 const nothing = Buffer.alloc(0);
 
 /** A buffer of received, unparsed bytes. Bytes that it has handed out are never overwritten. */
@@ -68,13 +67,16 @@ export class Input {
   /** Like `head`, for a response. Bare LFs, which servers written in shell often send, are converted to CRLF (RFC 9112, section 2.2). */
   responseHead(): string | undefined {
     const bytes = this.#bytes;
+    // The bytes of earlier calls are not searched again.
+    let mayHaveBareLf = this.#searched > this.#start;
     for (let at = Math.max(this.#start, this.#searched); at < this.#end; at++) {
       if (bytes[at] !== 10) continue;
+      mayHaveBareLf ||= bytes[at - 1] !== 13;
       const last = bytes[at + 1] === 13 ? at + 2 : at + 1;
       if (last >= this.#end || bytes[last] !== 10) continue;
       const text = bytes.toString("latin1", this.#start, bytes[at - 1] === 13 ? at - 1 : at);
       this.#start = this.#searched = last + 1;
-      return BARE_LF.test(text) ? text.replace(/\r?\n/g, "\r\n") : text;
+      return mayHaveBareLf ? text.replace(/\r?\n/g, "\r\n") : text;
     }
     this.#searched = Math.max(this.#start, this.#end - 2);
     return undefined;
@@ -107,6 +109,7 @@ export class Input {
   }
 
   #find(needle: Buffer, from: number): number {
-    return this.#bytes.subarray(0, this.#end).indexOf(needle, from);
+    const bytes = this.#bytes;
+    return (this.#end === bytes.length ? bytes : bytes.subarray(0, this.#end)).indexOf(needle, from);
   }
 }

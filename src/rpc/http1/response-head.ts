@@ -1,11 +1,13 @@
 // The head of a response (RFC 9112, sections 4 to 6). Ambiguous framing is an error:
 // on a pooled connection, it could hand one client the response of another.
 import { withoutFields } from "../model/fields.ts";
-import { INVALID_VALUE, lineEnd, NAME, tokens, trimmed } from "./syntax.ts";
+import { lowerCaseName, type Spellings } from "./names.ts";
+import { INVALID_VALUE, lineEnd, tokens, trimmed } from "./syntax.ts";
 
 export interface ResponseHead {
   /** :status, then the end-to-end fields. A 101 also has "upgrade". */
   readonly fields: string[];
+  readonly spellings: Spellings;
   readonly status: number;
   /** The connection may be reused. */
   readonly keepAlive: boolean;
@@ -13,7 +15,8 @@ export interface ResponseHead {
   readonly length: number | "chunked" | "close";
 }
 
-const STATUS_LINE = /^HTTP\/1\.[01] [1-9]\d\d(?: |\r|$)/;
+const STATUS_LINE = /^HTTP\/1\.\d +[1-9]\d\d(?: |\r|$)/;
+const MAX_FIELDS = 1000;
 const LENGTH = /^\d{1,15}$/;
 
 /**
@@ -22,20 +25,24 @@ const LENGTH = /^\d{1,15}$/;
  */
 export function readResponseHead(text: string): ResponseHead {
   if (!STATUS_LINE.test(text)) throw new Error("malformed HTTP response");
-  const status = text.slice(9, 12);
+  let statusAt = 9;
+  while (text[statusAt] === " ") statusAt++;
+  const status = text.slice(statusAt, statusAt + 3);
   const fields = [":status", status];
+  const spellings: string[] = [];
   const isHttp10 = text[7] === "0";
   let keepAlive = !isHttp10;
   let chunked = false;
   let length: number | undefined;
-  let options: string[] | undefined;
-  for (let end = lineEnd(text, 0), at = end + 2; at < text.length; at = end + 2) {
+  let options: Set<string> | undefined;
+  for (let end = lineEnd(text, 0), at = end + 2, count = 0; at < text.length; at = end + 2) {
+    if (++count > MAX_FIELDS) throw new Error("the response has too many header fields");
     end = lineEnd(text, at);
     const colon = text.indexOf(":", at);
     const rawName = colon < 0 || colon > end ? "" : text.slice(at, colon);
     const value = trimmed(text, colon + 1, end);
-    if (!NAME.test(rawName) || INVALID_VALUE.test(value)) throw new Error("malformed header field in the response");
-    const name = rawName.toLowerCase();
+    const name = lowerCaseName(rawName);
+    if (name === "" || INVALID_VALUE.test(value)) throw new Error("malformed header field in the response");
     switch (name) {
       case "content-length":
         if (!LENGTH.test(value) || (length !== undefined && length !== Number(value))) throw new Error("malformed Content-Length");
@@ -47,7 +54,9 @@ export function readResponseHead(text: string): ResponseHead {
         chunked = true;
         break;
       case "connection":
-        if (value !== "keep-alive") options = [...(options ?? []), ...tokens(value)];
+        if (value === "keep-alive") break;
+        options ??= new Set();
+        for (const token of tokens(value)) options.add(token);
         break;
       case "upgrade":
         if (status === "101") fields.push(name, value);
@@ -59,13 +68,15 @@ export function readResponseHead(text: string): ResponseHead {
         break;
       default:
         fields.push(name, value);
+        spellings.push(name, rawName);
     }
   }
   if (chunked && length !== undefined) throw new Error("the response has both Content-Length and Transfer-Encoding");
   const named = options;
-  if (named?.includes("close")) keepAlive = false;
+  if (named?.has("close")) keepAlive = false;
   return {
-    fields: named ? withoutFields(fields, (name) => name !== ":status" && name !== "upgrade" && named.includes(name)) : fields,
+    fields: named ? withoutFields(fields, (name) => name !== ":status" && name !== "upgrade" && named.has(name)) : fields,
+    spellings,
     status: Number(status),
     keepAlive,
     length: chunked ? "chunked" : (length ?? "close"),

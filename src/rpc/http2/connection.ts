@@ -190,6 +190,7 @@ export class Connection implements StreamOwner, FrameTarget {
   #localEnd(stream: Stream): void {
     stream.localEnded = true;
     if (stream.remoteEnded) this.#remove(stream, "ended");
+    else if (this.#events.respondedEarly) this.#events.respondedEarly(stream);
     // The response is complete, so the rest of the request is not needed (RFC 9113, section 8.1).
     else if (!this.client) this.resetStream(stream, ErrorCode.NO_ERROR);
   }

@@ -3,7 +3,9 @@ import type { ErrorCode } from "./http2-errors.ts";
 /** The sending side of an HTTP/2 stream or an HTTP/1.1 exchange. */
 export interface Exchange {
   /** `fields` alternates names and values, with `:status` first. With `end`, there is no body. */
-  sendHeaders(fields: readonly string[], end?: boolean): void;
+  sendHeaders(fields: readonly string[], end?: boolean, spellings?: readonly string[]): void;
+  /** In HTTP/1.1: alternating lower-case names of the peer's head, and how the peer spelled them. */
+  readonly spellings?: readonly string[] | undefined;
   /** Returns false if data was queued: wait for `drain` before sending more or reusing `data`. */
   sendData(data: Uint8Array, end?: boolean, prefix?: Uint8Array): boolean;
   end(): void;

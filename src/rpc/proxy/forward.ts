@@ -1,6 +1,7 @@
 // The reverse proxy: streams one request to a server and its response back, with backpressure. It buffers only a small
 // request body, for retries.
 import type { Exchange } from "../model/exchange.ts";
+import { fieldValue } from "../model/fields.ts";
 import { ErrorCode } from "../model/http2-errors.ts";
 import { Stream, type StreamFailure, type StreamListener } from "../model/stream.ts";
 import type { Borrower, ClientConnection, Origin } from "./origin.ts";
@@ -21,12 +22,18 @@ export interface ForwardPolicy {
   readonly timeout?: number | undefined;
   /** For each attempt. */
   readonly attemptTimeout?: number | undefined;
+  /** How long the server may be silent while the proxy waits for it, and how long it may refuse to read. */
+  readonly idle?: { readonly read?: number | undefined; readonly send?: number | undefined } | undefined;
+  /** Bytes of a request's body. */
+  readonly maxBody?: number | undefined;
   /**
    * Retries any request. Without it, a request is retried only if that is safe: the server
    * has not seen it, or it is idempotent and the connection broke before the response.
    */
   readonly retry?: RetryPolicy | undefined;
 }
+
+export type FailureStatus = 408 | 413 | 502 | 503 | 504;
 
 /** Chooses the server for a request, and receives the outcome. */
 export interface Destination {
@@ -40,7 +47,7 @@ export interface Destination {
   /** Rewrites the server's response headers. */
   respond(fields: readonly string[]): readonly string[];
   /** There is no response to pass on: the caller sends its own. Called instead of `respond` and `done`. */
-  fail(status: 408 | 502 | 503 | 504, error: Error): void;
+  fail(status: FailureStatus, error: Error): void;
   /** The exchange has ended after `bytes` of the response's body; with `error`, it was cut off by either side. */
   done(bytes: number, error?: Error): void;
 }
@@ -115,6 +122,7 @@ class Forward implements StreamListener {
   #finished = false;
   #deadline: Timer | undefined;
   #bodyTimer: Timer | undefined;
+  #idleTimer: Timer | undefined;
 
   constructor(client: Exchange, end: boolean, destination: Destination) {
     this.#client = client;
@@ -135,21 +143,26 @@ class Forward implements StreamListener {
     else this.#bodyTimer?.refresh();
     const server = this.#attempt?.server;
     this.#replayBytes += data.length;
+    const { maxBody } = this.#destination.policy;
+    if (maxBody && this.#replayBytes > maxBody && !this.#isUpgrade) return this.#fail(413, new Error("the request body is too large"));
     if (server && this.#replayBytes > MAX_REPLAY) this.#replay = undefined;
     this.#replay?.push(data);
     if (server?.sendData(data, end)) this.serverDrained();
+    else this.#watchServer();
   }
 
   headers(trailers: readonly string[]): void {
     this.#trailers = trailers;
     this.#endRequest();
     this.#attempt?.server?.sendHeaders(trailers, true);
+    this.#watchServer();
   }
 
   drain(): void {
     const bytes = this.#responsePending;
     this.#responsePending = 0;
     this.#attempt?.server?.consume(bytes);
+    this.#watchServer();
   }
 
   failed({ error }: StreamFailure): void {
@@ -167,7 +180,22 @@ class Forward implements StreamListener {
     else this.#fail(408, new Error("timeout while reading the request body"));
   }
 
+  get #isUpgrade(): boolean {
+    return fieldValue(this.#destination.request.headers, "upgrade") !== undefined;
+  }
+
   // The server's side
+
+  /** Restarts the idle timeout. It runs only while the server, not the client, holds up the exchange. */
+  #watchServer(): void {
+    const { idle } = this.#destination.policy;
+    if (!idle) return;
+    clearTimeout(this.#idleTimer);
+    if (!this.#attempt?.server || this.#responsePending > 0) return;
+    const isServersTurn = this.#requestEnded || this.#responded || this.#isUpgrade;
+    const timeout = this.#requestPending > 0 ? idle.send : isServersTurn && idle.read;
+    if (timeout) this.#idleTimer = setTimeout(() => this.#fail(504, new Error("the backend was idle for too long")), timeout);
+  }
 
   #try(failed: Origin | undefined, cause?: Error): void {
     if (this.#finished) return;
@@ -185,15 +213,16 @@ class Forward implements StreamListener {
   send(attempt: Attempt, connection: ClientConnection): boolean {
     const { method, path, authority, headers } = this.#destination.request;
     const { scheme, address } = attempt.origin;
-    const fields = [":method", method, ":scheme", scheme, ":path", path, ":authority", authority || address, ...headers];
+    const fields = [":method", method, ":scheme", scheme, ":path", path, ":authority", authority || address].concat(headers);
     const body = this.#replay!;
     const isEmpty = this.#requestEnded && body.length === 0 && !this.#trailers;
     try {
-      attempt.server = connection.request(fields, isEmpty, attempt);
+      attempt.server = connection.request(fields, isEmpty, attempt, this.#client.spellings);
     } catch (error) {
       this.#fail(502, error as Error);
       return false;
     }
+    this.#watchServer();
     if (isEmpty) return true;
     const { server } = attempt;
     if (this.#replayBytes > MAX_REPLAY) this.#replay = undefined;
@@ -201,7 +230,7 @@ class Forward implements StreamListener {
     for (const part of body) writable = server.sendData(part);
     if (this.#trailers) server.sendHeaders(this.#trailers, true);
     else if (this.#requestEnded) server.end();
-    else if (writable) this.serverDrained();
+    if (writable) this.serverDrained();
     return true;
   }
 
@@ -210,6 +239,7 @@ class Forward implements StreamListener {
     this.#requestPending = 0;
     if (!this.#requestEnded) this.#bodyTimer?.refresh();
     this.#client.consume(bytes);
+    this.#watchServer();
   }
 
   attemptFailed(status: 502 | 504, error: Error, unprocessed: boolean): void {
@@ -226,6 +256,7 @@ class Forward implements StreamListener {
     const failed = this.#attempt!;
     this.#attempt = undefined;
     failed.abandon();
+    this.#watchServer();
     if (retry?.backoff) setTimeout(() => this.#try(failed.origin, cause), retry.backoff);
     else this.#try(failed.origin, cause);
     return true;
@@ -241,7 +272,8 @@ class Forward implements StreamListener {
       if (this.#destination.policy.retry?.codes.includes(Number(fields[1])) && this.#retry()) return;
       this.#responded = true;
       this.#replay = undefined;
-      client.sendHeaders(this.#destination.respond(fields), end);
+      client.sendHeaders(this.#destination.respond(fields), end, this.#attempt?.server?.spellings);
+      this.#watchServer();
     }
     if (end && this.#finish()) this.#destination.done(this.#sent);
   }
@@ -252,9 +284,10 @@ class Forward implements StreamListener {
     const writable = this.#client.sendData(data, end);
     if (end && this.#finish()) this.#destination.done(this.#sent);
     else if (writable) this.drain();
+    else this.#watchServer();
   }
 
-  #fail(status: 408 | 502 | 503 | 504, error: Error): void {
+  #fail(status: FailureStatus, error: Error): void {
     if (!this.#finish()) return;
     if (!this.#responded) return this.#destination.fail(status, error);
     // The client must not take a truncated body for a complete one.
@@ -268,6 +301,7 @@ class Forward implements StreamListener {
     this.#finished = true;
     if (this.#deadline) clearTimeout(this.#deadline);
     if (this.#bodyTimer) clearTimeout(this.#bodyTimer);
+    if (this.#idleTimer) clearTimeout(this.#idleTimer);
     this.#attempt?.abandon();
     this.#attempt = this.#replay = undefined;
     return true;

@@ -1,5 +1,6 @@
 // The pooled connections of a reverse proxy to one server.
 import type { Http1Client } from "../http1/client.ts";
+import type { Spellings } from "../http1/names.ts";
 import type { Exchange } from "../model/exchange.ts";
 import type { StreamListener } from "../model/stream.ts";
 import type { TlsClientOptions } from "../model/types.ts";
@@ -12,11 +13,13 @@ export interface OriginOptions {
   readonly connectTimeout?: number;
   /** The maximum number of idle HTTP/1.1 connections. Default 0. */
   readonly maxIdle?: number;
+  /** Replaces the DNS lookup for each new connection. `failures` counts the failed ones, to try another address. */
+  readonly resolve?: ((failures: number) => Promise<string>) | undefined;
 }
 
 /** A connection of either version that can take a request now. */
 export interface ClientConnection {
-  request(fields: readonly string[], end: boolean, listener: StreamListener): Exchange;
+  request(fields: readonly string[], end: boolean, listener: StreamListener, spellings?: Spellings): Exchange;
 }
 
 export interface Borrower {
@@ -51,6 +54,7 @@ export class Origin {
   /** Set while an HTTP/2 connection is being opened. */
   #waiting: Borrower[] | undefined;
   #draining = false;
+  #failures = 0;
 
   constructor(host: string, port: number, options: OriginOptions = {}) {
     this.host = host;
@@ -69,7 +73,7 @@ export class Origin {
       return this.#lend(idle, borrower);
     }
     const { tls, connectTimeout = 30_000 } = this.#options;
-    dialHttp1(this.host, this.port, { tls, connectTimeout, idle: this.#release, closed: this.#forget }).then(
+    this.#connect((host) => dialHttp1(host, this.port, { tls, connectTimeout, idle: this.#release, closed: this.#forget })).then(
       (connection) => {
         this.failedAt = undefined;
         if (connection.ended) borrower.connectFailed(new Error("the server closed the connection"));
@@ -86,12 +90,17 @@ export class Origin {
     for (const { connection } of this.#http2.splice(0)) connection.drain();
   }
 
+  #connect<T>(open: (host: string) => Promise<T>): Promise<T> {
+    return this.#options.resolve?.(this.#failures).then(open) ?? open(this.host);
+  }
+
   #lend(connection: Http1Client, borrower: Borrower): void {
     if (!borrower.connected(connection)) this.#release(connection);
   }
 
   #failed(borrowers: readonly Borrower[], error: NodeJS.ErrnoException): void {
     this.failedAt = performance.now();
+    this.#failures++;
     const why = error.code === "ECONNREFUSED" ? "connection refused" : error.code === "EHOSTUNREACH" ? "no route to host" : error.message;
     for (const borrower of borrowers) borrower.connectFailed(new Error(`dial tcp ${this.address}: ${why}`, { cause: error }));
   }
@@ -125,7 +134,7 @@ export class Origin {
     const waiting = [borrower];
     this.#waiting = waiting;
     const { tls, connectTimeout = 30_000 } = this.#options;
-    dial({ host: this.host, port: this.port }, { ...(tls && { tls }), connectTimeout, keepalive }).then(
+    this.#connect((host) => dial({ host, port: this.port }, { ...(tls && { tls }), connectTimeout, keepalive })).then(
       (client) => {
         this.#waiting = this.failedAt = undefined;
         if (!client.connection.canOpen) return this.#refused(client, waiting);

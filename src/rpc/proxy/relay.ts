@@ -138,11 +138,12 @@ export function relayUpgrade(request: Relayed, { socket, head }: { socket: Duple
     // A client that followed a redirect would take its credentials there (CVE-2022-3172).
     const respond = (fields: readonly string[]) => withoutFields(fields, (name) => name === "location");
     const exchange = new UpgradeExchange(socket, head);
-    exchange.listener = forward(exchange, false, {
+    const listener = forward(exchange, false, {
       ...destinationOf(request),
       respond,
       fail: (_, error) => reject(error),
       done: () => resolve(),
     });
+    exchange.start(listener);
   });
 }

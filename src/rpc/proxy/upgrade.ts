@@ -1,6 +1,7 @@
 // The client's side of a request for an upgrade, as an exchange that `forward` can serve.
 import type { Duplex } from "node:stream";
 import { reasons } from "../http1/exchange.ts";
+import { type Spellings, spell } from "../http1/names.ts";
 import type { Exchange } from "../model/exchange.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import type { StreamListener } from "../model/stream.ts";
@@ -10,44 +11,71 @@ const MAX_UNREAD = 256 * 1024;
 const nothing = new Uint8Array(0);
 
 /**
- * What the client sends is passed on only after a 101: a server that declines the upgrade
+ * What the client sends after the request is passed on only after a 101: a server that declines the upgrade
  * would take those bytes for another request. Any other response closes the connection.
  */
 export class UpgradeExchange implements Exchange {
-  listener: StreamListener | undefined;
+  readonly spellings: Spellings | undefined;
   readonly #socket: Duplex;
-  readonly #head: Uint8Array;
+  #listener: StreamListener | undefined;
+  /** Bytes from the client that may not be passed on yet. */
+  #held: Uint8Array;
+  /** How many more bytes may be passed on: the rest of the request's body, and all after a 101. */
+  #allowed = 0;
   #unread = 0;
+  #declined = false;
 
   /** @param head the bytes that followed the request's head */
-  constructor(socket: Duplex, head: Uint8Array) {
+  constructor(socket: Duplex, head: Uint8Array, spellings?: Spellings) {
+    this.spellings = spellings;
     this.#socket = socket;
-    this.#head = head;
+    this.#held = head;
     socket.on("error", () => socket.destroy());
-    socket.on("drain", () => this.listener?.drain?.());
+    socket.on("drain", () => this.#listener?.drain?.());
     socket.on("close", () => {
       const error = new Http2Error(ErrorCode.CANCEL, "the client closed the connection");
-      this.listener?.failed({ error, unprocessed: false, connection: true });
+      this.#listener?.failed({ error, unprocessed: false, connection: true });
     });
   }
 
-  sendHeaders(fields: readonly string[], end = false): void {
+  /** @param bodyLength the Content-Length of the request */
+  start(listener: StreamListener | undefined, bodyLength = 0): void {
+    this.#listener = listener;
+    this.#allowed = bodyLength;
+    if (!listener) return;
+    this.#received(nothing);
+    this.#socket.on("data", (chunk: Uint8Array) => this.#received(chunk));
+    this.#socket.on("end", () => this.#passEnd());
+  }
+
+  sendHeaders(fields: readonly string[], end = false, spellings?: Spellings): void {
     const status = fields[1]!;
     const switched = status === "101";
-    let text = `HTTP/1.1 ${status} ${switched ? "Switching Protocols" : (reasons[status] ?? "Status")}\r\n`;
-    for (let i = 2; i < fields.length; i += 2) text += `${fields[i]}: ${fields[i + 1]}\r\n`;
-    this.#socket.write(Buffer.from(`${text}connection: ${switched ? "Upgrade" : "close"}\r\n\r\n`, "latin1"));
+    let text = `HTTP/1.1 ${status} ${reasons[status] ?? "Status"}\r\n`;
+    for (let i = 2; i < fields.length; i += 2) text += `${spell(fields[i]!, spellings)}: ${fields[i + 1]}\r\n`;
+    this.#socket.write(Buffer.from(`${text}Connection: ${switched ? "Upgrade" : "close"}\r\n\r\n`, "latin1"));
     if (end) this.end();
-    if (!switched) return void this.#socket.resume();
-    if (this.#head.length > 0) this.#received(this.#head);
-    this.#socket.on("data", (chunk: Uint8Array) => this.#received(chunk));
-    this.#socket.on("end", () => this.listener?.data(nothing, true));
+    this.#declined = !switched;
+    this.#socket.resume();
+    if (!switched) return;
+    this.#allowed = Number.POSITIVE_INFINITY;
+    this.#received(nothing);
+    if (this.#socket.readableEnded) this.#passEnd();
+  }
+
+  #passEnd(): void {
+    if (this.#allowed > 0) this.#listener?.data(nothing, true);
   }
 
   #received(chunk: Uint8Array): void {
-    this.#unread += chunk.length;
-    if (this.#unread > MAX_UNREAD) this.#socket.pause();
-    this.listener?.data(chunk, false);
+    if (this.#declined && this.#allowed === 0) return;
+    const bytes = this.#held.length > 0 ? Buffer.concat([this.#held, chunk]) : chunk;
+    const passed = bytes.subarray(0, this.#allowed);
+    this.#held = bytes.subarray(passed.length);
+    this.#allowed -= passed.length;
+    this.#unread += passed.length;
+    if (this.#unread > MAX_UNREAD || this.#held.length > 0) this.#socket.pause();
+    if (passed.length > 0) this.#listener?.data(passed, false);
   }
 
   sendData(data: Uint8Array, end = false): boolean {

@@ -7,9 +7,11 @@ import type { Socket, SocketHandler } from "bun";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
 import { Http1Connection } from "../http1/connection.ts";
+import type { Spellings } from "../http1/names.ts";
 import { Connection } from "../http2/connection.ts";
 import type { ConnectionOptions } from "../http2/options.ts";
 import type { Exchange } from "../model/exchange.ts";
+import { ErrorCode } from "../model/http2-errors.ts";
 import type { Peer } from "../model/peer.ts";
 import type { Stream, StreamListener } from "../model/stream.ts";
 import type { Address, TlsServerOptions } from "../model/types.ts";
@@ -25,7 +27,7 @@ export interface Upgrades {
   /** Whether a protocol, in lower case, is supported. If not, the Upgrade header is ignored. */
   takes(protocol: string): boolean;
   /** Takes over the socket. `head` has the bytes that followed the request's head. */
-  accept(socket: Tunnel, fields: readonly string[], head: Uint8Array, peer: Peer): void;
+  accept(socket: Tunnel, fields: readonly string[], head: Uint8Array, peer: Peer, spellings: Spellings): void;
 }
 
 export interface ListenOptions extends ConnectionOptions {
@@ -92,6 +94,14 @@ function addressOf({ remoteAddress: host, remotePort }: Socket<unknown>): string
   return `${host.includes(":") ? `[${host}]` : host}:${remotePort}`;
 }
 
+/** Milliseconds for a client to read a response before its upload is canceled. */
+const RESET_DELAY = 1000;
+
+/** curl 7.88 drops a response that arrives together with RST_STREAM. */
+function resetLater(stream: Stream): void {
+  setTimeout(() => stream.reset(ErrorCode.NO_ERROR), RESET_DELAY).unref();
+}
+
 /** A socket belongs to an HTTP session or, after an upgrade, to a tunnel. */
 type Owner = Session | Tunnel;
 
@@ -143,6 +153,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
           if (goawayChance > 0 && Math.random() < goawayChance) connection.drain();
           return options.request(stream, fields, end, peer);
         },
+        respondedEarly: options.proxy ? resetLater : undefined,
       },
       options,
     );
@@ -154,13 +165,13 @@ export async function listen(address: Address, options: ListenOptions): Promise<
       {
         wake,
         request: (exchange, fields, end) => options.request1?.(exchange, fields, end, peer),
-        upgrade(fields, rest, unsent) {
-          if (!upgrades?.takes(fields.at(-1)!)) return false;
+        upgrade(fields, rest, unsent, spellings) {
+          if (!upgrades?.takes(fields.at(-1)!.toLowerCase())) return false;
           const tunnel = new Tunnel(socket, unsent);
           session().detach();
           setOwner(socket, tunnel);
           disown(session());
-          upgrades.accept(tunnel, fields, rest, peer);
+          upgrades.accept(tunnel, fields, rest, peer, spellings);
           return true;
         },
         pause: (paused) => void (paused ? socket.pause() : socket.resume()),

@@ -1,0 +1,38 @@
+// How the path of an Ingress matches, and its precedence.
+import type * as networking from "../../api/gen/networking/v1.ts";
+import type { PathMatch } from "../model/table.ts";
+import { asBytes, exactPath, pathPrefix } from "./matches.ts";
+import { literalPrefix, pattern } from "./pattern.ts";
+
+/** A longer prefix could itself be too large an expression. */
+const MAX_PREFIX = 256;
+
+export interface RankedPath {
+  readonly match: PathMatch;
+  /** Larger wins. */
+  readonly rank: number;
+}
+
+/** An exact path first, then the longest prefix. With nginx's defaults, ImplementationSpecific ignores segments. */
+export function plainPath({ path = "", pathType }: networking.HTTPIngressPath, hasDefaults: boolean): RankedPath {
+  const exact = exactPath(path);
+  if (pathType === "Exact") return { match: exact, rank: Number.MAX_SAFE_INTEGER };
+  const match =
+    hasDefaults && pathType !== "Prefix" && path.length > 1 ? ({ type: "start", value: exact.value } as const) : pathPrefix(path);
+  return { match, rank: match.value.length };
+}
+
+/**
+ * ingress-nginx matches at the start in any case, whatever the pathType, and tries the longest expression first.
+ * @throws {UnsupportedValue}
+ */
+export const regexPath = (path: string): RankedPath => ({
+  match: { type: "canonicalRegex", value: pattern(asBytes(path), "location") },
+  rank: path === "/" ? 0 : path.length,
+});
+
+/** Covers what an invalid expression may be meant for, so that no wider rule serves those requests without its restrictions. */
+export function invalidPath(path: string): RankedPath {
+  const prefix = literalPrefix(path).slice(0, MAX_PREFIX);
+  return { match: regexPath(prefix).match, rank: prefix.length };
+}

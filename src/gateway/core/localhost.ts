@@ -1,0 +1,17 @@
+// Lets pods use the URLs that work on the machine, such as http://app.localhost:8880. An OIDC issuer needs the same URL in both.
+import { localhostService } from "../../api/rules/localhost-service.ts";
+import { keyOf } from "../../client/resources.ts";
+import { isOnLocalhost } from "../model/host-ports.ts";
+import type { Plan } from "./model.ts";
+
+/** @param hostPorts maps 80 and 443 to the ports that the machine uses for them */
+export function withLocalhostService(plan: Plan, hostPorts: ReadonlyMap<number, number>): Plan {
+  const service = keyOf({ metadata: localhostService });
+  const frontends = plan.frontends.filter(isOnLocalhost).flatMap((frontend) => {
+    const ports = new Set([frontend.port, hostPorts.get(frontend.port) ?? frontend.port]);
+    return [...ports].map((port) => ({ ...frontend, service, port }));
+  });
+  if (frontends.length === 0) return plan;
+  const exposure = { metadata: localhostService, ports: [...new Set(frontends.map(({ port }) => port))], isInternal: true };
+  return { ...plan, frontends: [...plan.frontends, ...frontends], exposures: [...plan.exposures, exposure] };
+}

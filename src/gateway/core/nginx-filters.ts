@@ -1,0 +1,113 @@
+// The annotations of ingress-nginx that redirect or change requests and responses.
+import type { AnnotationStep, StaticCors } from "../model/table.ts";
+import { type AnnotationReader, bool, integer, listOf, matching, type Parser, printable, template } from "./nginx-reader.ts";
+import { pattern } from "./pattern.ts";
+
+const DEFAULT_METHODS = "GET, PUT, POST, DELETE, PATCH, OPTIONS";
+const DEFAULT_HEADERS = "DNT,Keep-Alive,User-Agent,X-Requested-With,If-Modified-Since,Cache-Control,Content-Type,Range,Authorization";
+const DEFAULT_MAX_AGE = 1_728_000;
+const ABSOLUTE_URL = /^(https?:\/\/|\$scheme)/;
+
+/** What ingress-nginx sends beyond the X-Forwarded-* headers that every backend gets. */
+const usualHeaders: AnnotationStep = {
+  type: "setHeaders",
+  headers: [
+    ["x-request-id", template("$req_id")],
+    ["x-forwarded-scheme", template("$scheme")],
+    ["x-scheme", template("$scheme")],
+  ],
+};
+
+function readCors(reader: AnnotationReader): StaticCors | undefined {
+  const setting = <T>(name: string, parse: Parser<T>) => reader.get(`cors-${name}`, parse);
+  const origins = setting("allow-origin", listOf(String))?.map((origin) => origin.toLowerCase());
+  const values = {
+    "allow-credentials": setting("allow-credentials", bool) === false ? undefined : "true",
+    "allow-methods": setting("allow-methods", printable) ?? DEFAULT_METHODS,
+    "allow-headers": setting("allow-headers", printable) ?? DEFAULT_HEADERS,
+    "expose-headers": setting("expose-headers", printable),
+    "max-age": String(setting("max-age", integer) ?? DEFAULT_MAX_AGE),
+  };
+  if (!reader.get("enable-cors", bool)) return undefined;
+  return {
+    origins: origins?.includes("*") ? undefined : origins,
+    headers: Object.entries(values).flatMap(([name, value]) => (value ? [`access-control-${name}`, value] : [])),
+  };
+}
+
+function readRedirect(reader: AnnotationReader, name: string, usualStatus: number): AnnotationStep | undefined {
+  const status = reader.get(`${name}-code`, (value) => Number(matching(/^30[0-8]$/, "a status from 300 to 308")(value))) ?? usualStatus;
+  const location = reader.get(name, (url) => template(matching(ABSOLUTE_URL, "an http or https URL")(url)));
+  return location && { type: "redirectTo", status, location };
+}
+
+/** As nginx's rewrite directive: a URL redirects, and a query is put before the request's unless it ends in "?". */
+const rewriteTarget: Parser<(path: string) => AnnotationStep> = (target) => {
+  const keepsQuery = !target.endsWith("?");
+  const text = matching(/^\S*$/, "a path or URL")(keepsQuery ? target : target.slice(0, -1));
+  if (ABSOLUTE_URL.test(text)) {
+    const location = template(text);
+    const withQuery: typeof location = (variables, groups) => {
+      const url = location(variables, groups);
+      return keepsQuery && variables.query.length > 1 ? url + (url.includes("?") ? "&" : "?") + variables.query.slice(1) : url;
+    };
+    return (path) => ({ type: "redirectTo", status: 302, location: withQuery, groups: pattern(path, "location") });
+  }
+  const mark = text.indexOf("?");
+  const parts = mark < 0 ? { path: template(text) } : { path: template(text.slice(0, mark)), query: template(text.slice(mark + 1)) };
+  return (path) => ({ type: "setPath", groups: pattern(path, "location"), ...parts, keepsQuery });
+};
+
+/** The filters of one Ingress. */
+export class Filters {
+  /** Redirects requests for "/" of its hosts. */
+  readonly appRoot: AnnotationStep | undefined;
+  readonly #useRegex: boolean;
+  readonly #target: string | undefined;
+  readonly #rewrite: ((path: string) => AnnotationStep) | undefined;
+  readonly #forwardedPrefix: AnnotationStep | undefined;
+  readonly #https: { always: boolean; withTls: boolean; step: AnnotationStep };
+  readonly #first: readonly (AnnotationStep | undefined)[];
+  readonly #last: readonly (AnnotationStep | undefined)[];
+
+  /** @param hasDefaults the Ingress expects what ingress-nginx does without annotations */
+  constructor(reader: AnnotationReader, hasDefaults: boolean) {
+    const root = reader.get("app-root", (path) => template(`$scheme://$http_host${matching(/^\/\S+$/, "a path below /")(path)}`));
+    this.appRoot = root && { type: "redirectTo", status: 302, location: root };
+    this.#useRegex = reader.get("use-regex", bool) ?? false;
+    this.#rewrite = reader.get("rewrite-target", rewriteTarget);
+    this.#target = this.#rewrite && reader.peek("rewrite-target");
+    const prefix = reader.get("x-forwarded-prefix", template);
+    this.#forwardedPrefix = prefix && { type: "setHeaders", headers: [["x-forwarded-prefix", prefix]] };
+    this.#https = {
+      always: reader.get("force-ssl-redirect", bool) ?? false,
+      withTls: reader.get("ssl-redirect", bool) ?? hasDefaults,
+      step: { type: "requireHttps", keepsTrailingSlash: reader.get("preserve-trailing-slash", bool) ?? false },
+    };
+    const cors = readCors(reader);
+    const [temporal, permanent] = [readRedirect(reader, "temporal-redirect", 302), readRedirect(reader, "permanent-redirect", 301)];
+    this.#first = [cors && { type: "staticCors", cors }, temporal ?? permanent];
+    const host = reader.get("upstream-vhost", template);
+    this.#last = [host && { type: "setHost", host }, hasDefaults ? usualHeaders : undefined];
+  }
+
+  /** Whether a path makes all paths of its host regular expressions. */
+  isRegex(path: string): boolean {
+    return this.#useRegex || this.#rewrites(path);
+  }
+
+  /**
+   * @param https whether the host has TLS, or "exempt" for a path that is never redirected to it
+   * @throws {UnsupportedValue} if the path must be a regular expression, and is none
+   */
+  stepsFor(path: string, https: boolean | "exempt"): AnnotationStep[] {
+    const { always, withTls, step } = this.#https;
+    const rewrite = this.#rewrites(path) ? [this.#rewrite!(path), this.#forwardedPrefix] : [];
+    const redirect = https !== "exempt" && (always || (withTls && https)) ? step : undefined;
+    return [...this.#first, ...rewrite, redirect, ...this.#last].filter((each) => each !== undefined);
+  }
+
+  #rewrites(path: string): boolean {
+    return this.#target !== undefined && this.#target !== path;
+  }
+}

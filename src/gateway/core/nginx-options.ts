@@ -1,0 +1,77 @@
+// What the annotations of ingress-nginx ask for one Ingress.
+import type * as networking from "../../api/gen/networking/v1.ts";
+import { UnsupportedValue } from "../model/errors.ts";
+import { classNameOf, ingresses } from "../model/ownership.ts";
+import type { Access } from "../model/table.ts";
+import { isCanary } from "./annotations.ts";
+import type { Plan, Snapshot } from "./model.ts";
+import { type AccessContext, readAccess } from "./nginx-access.ts";
+import { type Affinity, type CanaryOptions, type Connection, readAffinity, readCanary, readConnection } from "./nginx-balancing.ts";
+import { Filters } from "./nginx-filters.ts";
+import { AnnotationReader, PREFIX } from "./nginx-reader.ts";
+import { checkAnnotations } from "./refusal.ts";
+
+/** These tune what kubun does not have: it streams bodies, and accepts large headers. */
+const needless = [
+  "client-body-buffer-size",
+  "proxy-buffering",
+  "proxy-buffer-size",
+  "proxy-buffers-number",
+  "proxy-busy-buffers-size",
+  "proxy-max-temp-file-size",
+  "proxy-request-buffering",
+];
+
+export interface IngressOptions {
+  readonly ingress: networking.Ingress;
+  /** Its class is one of ingress-nginx. */
+  readonly hasDefaults: boolean;
+  /** It has that class, or such an annotation. No other Ingress is affected by its neighbors' regular expressions. */
+  readonly isForNginx: boolean;
+  readonly filters: Filters;
+  readonly connection: Connection;
+  readonly affinity: Affinity;
+  readonly canary: CanaryOptions | undefined;
+  readonly access: Access | undefined;
+  readonly refusal: string | undefined;
+  /** The annotations that are not implemented. */
+  readonly unread: Record<string, string>;
+}
+
+/** Adds the warnings about the annotations to the plan. */
+export function readOptions(
+  snapshot: Snapshot,
+  plan: Plan,
+  ingress: networking.Ingress,
+  servesHost: AccessContext["servesHost"],
+): IngressOptions {
+  const warn = (message: string): void => void plan.warnings.push({ of: ingresses, object: ingress, reason: "InvalidAnnotation", message });
+  const reader = new AnnotationReader(ingress, warn);
+  const className = classNameOf(ingress) ?? "";
+  const hasDefaults = className.includes("nginx") && snapshot.adoptedClasses?.includes(className) === true;
+  const options = {
+    ingress,
+    hasDefaults,
+    isForNginx: hasDefaults || reader.hasAny,
+    filters: new Filters(reader, hasDefaults),
+    connection: readConnection(reader),
+    affinity: readAffinity(reader),
+    canary: readCanary(reader),
+    unread: reader.unread,
+  };
+  reader.skip(...needless);
+  if (options.connection.protocol === "FCGI") warn(`Responding with 503, because ${PREFIX}backend-protocol FCGI is not supported`);
+  // A canary has the restrictions of its primary.
+  if (isCanary(ingress)) return { ...options, access: undefined, refusal: undefined };
+  try {
+    const access = snapshot.ignoreRestrictions
+      ? undefined
+      : readAccess(reader, { snapshot, namespace: ingress.metadata.namespace!, servesHost });
+    return { ...options, access, refusal: checkAnnotations(snapshot, plan, ingresses, ingress, reader.unread) };
+  } catch (error) {
+    if (!(error instanceof UnsupportedValue)) throw error;
+    warn(`Responding with 503, because of ${error.message}`);
+    // The cause may name Secrets and Services, which are not for clients.
+    return { ...options, access: undefined, refusal: `the Ingress has an invalid access restriction: ${/^[^\s:]+/.exec(error.message)}` };
+  }
+}

@@ -1,0 +1,86 @@
+// Reads the annotations of ingress-nginx, and remembers which ones are left.
+import type * as networking from "../../api/gen/networking/v1.ts";
+import { NAME } from "../../rpc/http1/syntax.ts";
+import { UnsupportedValue } from "../model/errors.ts";
+import { compileTemplate, type Template } from "../model/template.ts";
+import { asBytes } from "./matches.ts";
+
+export const PREFIX = "nginx.ingress.kubernetes.io/";
+
+/** Some formats take more than linear time. */
+const MAX_LENGTH = 4096;
+
+/** Throws UnsupportedValue. */
+export type Parser<T> = (value: string) => T;
+
+export class AnnotationReader {
+  /** All annotations of the Ingress that nothing has read. */
+  readonly unread: Record<string, string>;
+  readonly hasAny: boolean;
+  readonly #annotations: Readonly<Record<string, string>>;
+  readonly #warn: (message: string) => void;
+
+  constructor({ metadata: { annotations = {} } }: networking.Ingress, warn: (message: string) => void) {
+    this.unread = { ...annotations };
+    this.hasAny = Object.keys(annotations).some((key) => key.startsWith(PREFIX));
+    this.#annotations = annotations;
+    this.#warn = warn;
+  }
+
+  /** Returns the value without marking it as read. */
+  peek(name: string): string | undefined {
+    return this.#annotations[PREFIX + name]?.trim() || undefined;
+  }
+
+  /** Throws UnsupportedValue, with the annotation's name. */
+  strict<T>(name: string, parse: Parser<T>): T | undefined {
+    const value = this.peek(name);
+    this.skip(name);
+    try {
+      return value === undefined ? undefined : parse(value);
+    } catch (error) {
+      throw error instanceof UnsupportedValue ? new UnsupportedValue(`${PREFIX}${name}: ${error.message}`) : error;
+    }
+  }
+
+  /** Ignores an invalid value, with a warning. */
+  get<T>(name: string, parse: Parser<T>): T | undefined {
+    try {
+      return this.strict(name, parse);
+    } catch (error) {
+      if (!(error instanceof UnsupportedValue)) throw error;
+      return void this.#warn(`Ignoring ${error.message}`);
+    }
+  }
+
+  skip(...names: readonly string[]): void {
+    for (const name of names) delete this.unread[PREFIX + name];
+  }
+}
+
+export const matching =
+  (format: RegExp, expected: string): Parser<string> =>
+  (value) => {
+    if (value.length > MAX_LENGTH || !format.test(value))
+      throw new UnsupportedValue(`${JSON.stringify(value.slice(0, 100))} is not ${expected}`);
+    return value;
+  };
+
+/** Ignores case, and returns the listed spelling. */
+export const oneOf =
+  <const T extends string>(...choices: readonly T[]): Parser<T> =>
+  (value) => {
+    matching(new RegExp(`^(${choices.join("|")})$`, "i"), `one of ${choices.join(", ")}`)(value);
+    return choices.find((choice) => choice.toLowerCase() === value.toLowerCase())!;
+  };
+
+export const listOf =
+  <T>(parse: Parser<T>): Parser<T[]> =>
+  (value) =>
+    value.split(",").flatMap((item) => (item.trim() ? [parse(item.trim())] : []));
+
+export const bool: Parser<boolean> = (value) => /^[1t]/i.test(matching(/^([01tf]|true|false)$/i, "true or false")(value));
+export const integer: Parser<number> = (value) => Number(matching(/^\d{1,15}$/, "a whole number")(value));
+export const token: Parser<string> = matching(NAME, "a valid name");
+export const printable: Parser<string> = (value) => asBytes(matching(/^[^\p{Cc}]+$/u, "a single line")(value));
+export const template: Parser<Template> = (value) => compileTemplate(asBytes(value));

@@ -1,0 +1,66 @@
+// Regular expressions of routes and annotations. RE2 takes linear time, which the data path can limit for each request.
+import { RE2JS } from "re2js";
+import { LruCache } from "../../platform/lru-cache.ts";
+import { UnsupportedValue } from "../model/errors.ts";
+import type { Pattern } from "../model/table.ts";
+
+/** RE2's time grows with the instructions of an expression times the length of the text, and all routes share one thread. */
+const MAX_INSTRUCTIONS = 1000;
+/** Finding the groups copies all of them at each step. */
+const MAX_GROUPS = 32;
+/** Limits the time to compile. The CRDs of routes allow no more. */
+const MAX_LENGTH = 4096;
+
+/** "whole" must match all of a text. "location" must match at its start, in any case. "search" may match anywhere. */
+type Mode = "whole" | "location" | "search";
+
+/** Every change of an object leads to a new plan. */
+const compiled = new LruCache<Pattern | UnsupportedValue>(4096);
+
+/** Text that every match at the start of a text begins with. It is "" where the expression is not simple enough to know. */
+export function literalPrefix(source: string): string {
+  if (source.includes("|") && (/[[\\]/.test(source) || source.replace(/\([^()]*\)/g, "").includes("|"))) return "";
+  return /^\^?([\w/-]*)(?![*?{])/.exec(source)?.[1] ?? "";
+}
+
+function compile(source: string, mode: Mode): RE2JS {
+  try {
+    return mode === "location" ? RE2JS.compile(`^${source}`, RE2JS.CASE_INSENSITIVE | RE2JS.DOTALL) : RE2JS.compile(source);
+  } catch (error) {
+    throw new UnsupportedValue(`Invalid regular expression ${JSON.stringify(source)}: ${(error as Error).message}`);
+  }
+}
+
+function newPattern(source: string, mode: Mode): Pattern {
+  if (source.length > MAX_LENGTH) throw new UnsupportedValue(`A regular expression is longer than ${MAX_LENGTH} characters`);
+  const program = compile(source, mode);
+  const size = program.programSize();
+  const tooLarge = (count: number, what: string, limit: number) =>
+    new UnsupportedValue(`The regular expression ${JSON.stringify(source)} has ${count} ${what}, and the limit is ${limit}`);
+  if (size > MAX_INSTRUCTIONS) throw tooLarge(size, "instructions", MAX_INSTRUCTIONS);
+  if (mode === "location" && program.groupCount() > MAX_GROUPS) throw tooLarge(program.groupCount(), "groups", MAX_GROUPS);
+  const prefix = mode === "search" ? "" : literalPrefix(source).toLowerCase();
+  const mayMatch = (text: string) => text.slice(0, prefix.length).toLowerCase() === prefix;
+  return {
+    cost: (text) => (mayMatch(text) ? size * text.length : 0),
+    test: (text) => mayMatch(text) && (mode === "whole" ? program.testExact(text) : program.test(text)),
+    groups(text) {
+      const matcher = program.matcher(text);
+      return matcher.find() ? Array.from({ length: program.groupCount() + 1 }, (_, i) => matcher.group(i) ?? "") : undefined;
+    },
+  };
+}
+
+/** @throws {UnsupportedValue} */
+export function pattern(source: string, mode: Mode = "whole"): Pattern {
+  const key = `${mode} ${source}`;
+  const known = compiled.get(key);
+  if (known instanceof UnsupportedValue) throw known;
+  try {
+    const created = known ?? newPattern(source, mode);
+    compiled.set(key, created);
+    return created;
+  } catch (error) {
+    throw error instanceof UnsupportedValue ? compiled.set(key, error) : error;
+  }
+}

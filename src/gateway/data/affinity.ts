@@ -1,0 +1,59 @@
+// Which target and endpoint a client stays with: canaries and affinity cookies.
+import { randomBytes } from "node:crypto";
+import { fieldValue } from "../../rpc/model/fields.ts";
+import type { Origin } from "../../rpc/proxy/origin.ts";
+import type { AffinityCookie, Canary, Target } from "../model/table.ts";
+import { cookieOf } from "../model/template.ts";
+import { idOf, type Pool } from "./balancer.ts";
+import { matchesValue } from "./budget.ts";
+import type { RequestAttributes } from "./router.ts";
+
+/** The key in a request's cookie, if that was set for this target. */
+function keyIn(headers: readonly string[], cookie: AffinityCookie | undefined): string | undefined {
+  const [key, target] = (cookie && cookieOf(headers, cookie.name)?.split("|")) ?? [];
+  return target === cookie?.target ? key : undefined;
+}
+
+const alwaysOrNever = (value: string | undefined): boolean | undefined =>
+  value === "always" ? true : value === "never" ? false : undefined;
+
+/** An affinity cookie decides first, then the canary's header, its cookie and its share. Throws BadRequest. */
+export function goesToCanary(primary: Target, { target, header, cookie, share }: Canary, subject: RequestAttributes): boolean {
+  const { headers } = subject;
+  if (keyIn(headers, primary.cookie)) return false;
+  if (keyIn(headers, target.cookie)) return true;
+  const sent = header && fieldValue(headers, header.name);
+  const byHeader =
+    header?.value === undefined ? alwaysOrNever(sent) : (sent !== undefined && matchesValue(subject, header.value, sent)) || undefined;
+  return byHeader ?? alwaysOrNever(cookie && cookieOf(headers, cookie)) ?? Math.random() < share;
+}
+
+/** The affinity cookie of one request. */
+export class StickySession {
+  readonly #cookie: AffinityCookie;
+  readonly #isSecure: boolean;
+  readonly #received: string | undefined;
+  #key: string;
+
+  constructor(cookie: AffinityCookie, headers: readonly string[], isHttps: boolean) {
+    this.#cookie = cookie;
+    this.#isSecure = cookie.secure ?? isHttps;
+    this.#received = keyIn(headers, cookie);
+    this.#key = this.#received || randomBytes(16).toString("hex");
+  }
+
+  pick(pool: Pool, failed: Origin | undefined): Origin | undefined {
+    if (!this.#cookie.persistent) return pool.pick(this.#key, failed);
+    const origin = (!failed && pool.named(this.#key)) || pool.pick(undefined, failed);
+    if (origin) this.#key = idOf(origin);
+    return origin;
+  }
+
+  /** The value of Set-Cookie, unless the client has it. */
+  get setCookie(): string | undefined {
+    if (this.#key === this.#received) return undefined;
+    const { name, target, attributes, expires } = this.#cookie;
+    const expiry = expires === undefined ? "" : `; Expires=${new Date(Date.now() + expires * 1000).toUTCString()}`;
+    return `${name}=${this.#key}|${target}${expiry}${attributes}${this.#isSecure ? "; Secure" : ""}`;
+  }
+}

@@ -1,0 +1,47 @@
+// Checks the credentials of basic authentication (RFC 7617). Hashes are slow on purpose, so each Secret gets one check at a time.
+import { createHash } from "node:crypto";
+import { LruCache } from "../../platform/lru-cache.ts";
+import { passwordCheck } from "../model/passwords.ts";
+
+const MAX_CREDENTIALS_BYTES = 512;
+const MAX_WAITING = 64;
+const MAX_REMEMBERED = 1000;
+
+type Users = ReadonlyMap<string, string>;
+
+class Verifier {
+  readonly #users: Users;
+  /** Correct and pending credentials, by their digest. A browser sends the same ones with many requests at once. */
+  readonly #results = new LruCache<Promise<boolean>>(MAX_REMEMBERED);
+  #last: Promise<unknown> = Promise.resolve();
+  #waiting = 0;
+
+  constructor(users: Users) {
+    this.#users = users;
+  }
+
+  async verify(credentials: Buffer): Promise<boolean | "busy"> {
+    const colon = credentials.indexOf(":");
+    const check = colon < 0 ? undefined : passwordCheck(this.#users.get(credentials.toString("latin1", 0, colon)) ?? "");
+    if (!check || credentials.length > MAX_CREDENTIALS_BYTES) return false;
+    const key = createHash("sha256").update(credentials).digest("base64");
+    const known = this.#results.get(key);
+    if (known) return known;
+    if (this.#waiting >= MAX_WAITING) return "busy";
+    this.#waiting++;
+    const result = this.#last.then(() => check(credentials.subarray(colon + 1))).catch(() => false);
+    this.#last = this.#results.set(key, result);
+    const isCorrect = await result;
+    this.#waiting--;
+    if (!isCorrect) this.#results.delete(key);
+    return isCorrect;
+  }
+}
+
+const verifiers = new WeakMap<Users, Verifier>();
+
+/** @param authorization the request's header */
+export function verifyBasic(users: Users, authorization: string | undefined): Promise<boolean | "busy"> {
+  if (!verifiers.has(users)) verifiers.set(users, new Verifier(users));
+  return verifiers.get(users)!.verify(Buffer.from(/^basic +(\S+)$/i.exec(authorization ?? "")?.[1] ?? "", "base64"));
+}

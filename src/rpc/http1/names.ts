@@ -1,0 +1,36 @@
+// The case of field names. Fields have lower-case names in memory, but some old HTTP/1.1 programs depend on the case, so a
+// proxy writes a name as it was received.
+import { fieldValue } from "../model/fields.ts";
+import { NAME } from "./syntax.ts";
+
+/** Alternating lower-case names, and how the sender of a message spelled them. */
+export type Spellings = readonly string[];
+
+const MAX_CACHED = 1000;
+const MAX_CACHED_LENGTH = 64;
+
+/** Most messages use the same few names. A lookup is cheaper than validating and converting them. */
+function memoized<T>(convert: (name: string) => T): (name: string) => T {
+  const cache = new Map<string, T>();
+  return (name) => {
+    const known = cache.get(name);
+    if (known !== undefined) return known;
+    if (name.length > MAX_CACHED_LENGTH) return convert(name);
+    if (cache.size >= MAX_CACHED) cache.clear();
+    // A slice would keep the whole head in memory.
+    const copy = Buffer.from(name, "latin1").toString("latin1");
+    const converted = convert(copy);
+    cache.set(copy, converted);
+    return converted;
+  };
+}
+
+/** Returns "" for an invalid name. */
+export const lowerCaseName: (name: string) => string = memoized((name) => (NAME.test(name) ? name.toLowerCase() : ""));
+
+/** "Content-Type" for "content-type". */
+const capitalized = memoized((name) => name.replace(/(?<=^|-)[a-z]/g, (letter) => letter.toUpperCase()));
+
+/** A name as its sender spelled it, or else in the usual form. */
+export const spell = (name: string, spellings: Spellings | undefined): string =>
+  (spellings && fieldValue(spellings, name)) ?? capitalized(name);
