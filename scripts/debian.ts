@@ -19,6 +19,7 @@ export const testPackages: readonly SystemPackage[] = [
   ...benchPackages,
   containerd,
   buildah,
+  { name: "nginx", why: "a peer of the Ingress proxy", files: ["nginx"], services: ["nginx.service"] },
   { name: "skopeo", why: "an outside client of the registry", files: ["skopeo"] },
   { name: "curl", why: "outside HTTP client", files: ["curl"] },
   { name: "bind9-dnsutils", why: "outside DNS client", files: ["dig"] },

@@ -50,7 +50,11 @@ export async function prepare(jobs: readonly Job[], isExhaustive: boolean): Prom
   if (!process.env.KUBUN_MACHINE) installPackages(testPackages);
   if (jobs.some(({ tier }) => tier === "machine")) installPackages(machinePackages);
   if (!Bun.which("kubectl")) process.env.PATH = `${process.env.PATH}:${dirname(kubectl135())}`;
-  if (jobs.some(({ files }) => files[0]!.startsWith("test/differential/"))) await fetchUpstream(isExhaustive);
+  const differential = jobs.flatMap(({ files }) => files.filter((file) => file.startsWith("test/differential/")));
+  const isProxyTest = (file: string) => file.startsWith("test/differential/proxy/");
+  if (!differential.every(isProxyTest)) await fetchUpstream(isExhaustive);
+  if (differential.some(isProxyTest))
+    await fetchProgram("traefik", "traefik").catch((error: Error) => console.log(`Failed to download traefik: ${error.message}`));
   if (isExhaustive && jobs.some(({ files }) => files[0]!.startsWith("test/differential/images/"))) engineNames.forEach(fetchEngine);
   const e2e = jobs.flatMap(({ tier, files }) => (tier === "e2e" ? files : []));
   if (e2e.length === 0) return;
@@ -66,6 +70,7 @@ export async function prepare(jobs: readonly Job[], isExhaustive: boolean): Prom
   for (const commit of Object.values(releases)) if (!unmet(await releaseInHistory(commit))) await fetchReleasePackages(commit);
   if (isExhaustive && e2e.includes("test/e2e/upstream.test.ts")) await fetchUpstream(true);
   if (isExhaustive && e2e.includes("test/e2e/backup-s3.test.ts")) await fetchProgram("minio", "minio-server");
+  if (isExhaustive && e2e.includes("test/e2e/ingress.test.ts")) await fetchProgram("oauth2-proxy", "oauth2-proxy");
   if (isExhaustive && e2e.includes("test/e2e/example-suites.test.ts")) await prepareSuites();
   if (isExhaustive && e2e.includes("test/e2e/clients.test.ts")) await prepareCompiledClients();
   if (isExhaustive && e2e.includes("test/e2e/go-clients.test.ts")) await prepareClients();

@@ -2,6 +2,7 @@
 import { apiDifferences } from "./api/accepted.ts";
 import { controllerDifferences, schedulerDifferences } from "./controllers/accepted.ts";
 import { kubeletDifferences } from "./kubelet/accepted.ts";
+import { proxyDifferences } from "./proxy/accepted.ts";
 import type { Row } from "./row.ts";
 
 const areas: Readonly<Record<string, readonly Row[]>> = {
@@ -9,6 +10,7 @@ const areas: Readonly<Record<string, readonly Row[]>> = {
   Controllers: controllerDifferences,
   Scheduler: schedulerDifferences,
   Kubelet: kubeletDifferences,
+  "Ingress proxy, beside nginx and Traefik": proxyDifferences,
 };
 
 export const acceptedDifferences: readonly (Row & { area: string })[] = Object.entries(areas).flatMap(([area, rows]) =>
