@@ -129,10 +129,10 @@ describe.skipIf(lacks(...needs))("three control plane machines and a worker", ()
       await worker.sh("mkdir www; echo served >www/index.html; busybox httpd -h www -p 8000 >/dev/null 2>&1");
       await kubectl(one, `create service externalname web --external-name ${worker.address}`);
       // With the Lease, the first machine's gateway is sure to be the one that is lost.
-      const held =
-        "{apiVersion: coordination.k8s.io/v1, kind: Lease, metadata: {name: kubun-gateway}, spec: {holderIdentity: one, leaseDurationSeconds: 600}}";
-      await one.sh(`echo '${held}' >lease.yaml`);
-      await kubectl(one, "create -n kube-system -f lease.yaml");
+      const spec = { holderIdentity: "one", leaseDurationSeconds: 600 };
+      const held = JSON.stringify({ apiVersion: "coordination.k8s.io/v1", kind: "Lease", metadata: { name: "kubun-gateway" }, spec });
+      await one.sh(`echo '${held}' >lease.json`);
+      await kubectl(one, "create -n kube-system -f lease.json");
       await kubectl(one, "create ingress web '--rule=/*=web:8000'");
       const ingress = await poll("the Ingress's address", () =>
         kubectl(one, "get ingress web -o 'jsonpath={..loadBalancer.ingress[0].ip}'"),

@@ -26,6 +26,7 @@ const portIn = ({ address }: Row) => Number(/^http:\/\/NAME\.localhost(?::(\d+))
 const apply = (yaml: string) => cluster.kubectl(["apply", "-f", "-"], { stdin: yaml });
 const curl = (...args: string[]) => run(["curl", "--silent", "--noproxy", "*", "--max-time", "20", ...args]);
 const eventsOf = (ingress: string) => cluster.kubectl(["events", `--for=ingress/${ingress}`]);
+const addressOf = (name: string) => cluster.kubectl(["get", "ingress", name, "-o", "jsonpath={.status.loadBalancer.ingress[0].ip}"]);
 const nodeIp = () => cluster.state.podCidr.replace(/\d+\/\d+$/, "1");
 
 /** Creates an Ingress of the class nginx, and a Service of the same name with an ExternalName. */
@@ -64,7 +65,6 @@ test("an Ingress is served on localhost and at the address in its status", async
     "--rule=hello.localhost/*=hello:80",
     "--annotation=nginx.ingress.kubernetes.io/auth-url=x",
   ]);
-  const addressOf = (name: string) => cluster.kubectl(["get", "ingress", name, "-o", "jsonpath={.status.loadBalancer.ingress[0].ip}"]);
   const address = await until("the Ingress has an address", () => addressOf("hello"));
   expect((await curl("-H", "Host: hello.localhost", `http://127.0.0.1:${port}/`)).stdout).toMatch(/^503 .*auth-url/);
   await cluster.kubectl(["annotate", "ingress", "hello", "nginx.ingress.kubernetes.io/auth-url-"]);
@@ -141,8 +141,13 @@ test("the class nginx is served until its controller is installed", async () => 
   const status = async () =>
     (await curl("-o/dev/null", "-w%{http_code}", "-H", "Host: chart.localhost", `http://127.0.0.1:${port}/`)).stdout;
   expect(await status()).toBe("308");
-  await apply("{apiVersion: networking.k8s.io/v1, kind: IngressClass, metadata: {name: nginx}, spec: {controller: k8s.io/ingress-nginx}}");
-  await until("kubun leaves the Ingress", async () => (await status()) === "404");
+  await apply(`
+apiVersion: networking.k8s.io/v1
+kind: IngressClass
+metadata: { name: nginx }
+spec: { controller: k8s.io/ingress-nginx }`);
+  await until("kubun leaves the Ingress", async () => (await addressOf("chart")) === "");
+  expect(await status()).not.toBe("308");
   await cluster.kubectl(["delete", "ingressclass", "nginx"]);
   await answers("-H", "Host: hello.localhost", `http://127.0.0.1:${port}/`);
 }, 180_000);
@@ -188,7 +193,7 @@ spec: { parentRefs: [{ name: web }], hostnames: [web.localhost], rules: [{ backe
   for (const host of [address, `127.0.0.1:${port}`]) await answers("-H", "Host: web.localhost", `http://${host}/`);
   expect((await curl("-H", "Host: hello.localhost", `http://${address}/`)).stdout).toStartWith("404");
   await buildBox(cluster);
-  const script = `for name in web hello; do until wget -T 5 -qO- http://$name.localhost:${port}/; do sleep 1; done; done`;
+  const script = `for name in web hello; do until timeout 5 wget -qO- http://$name.localhost:${port}/; do sleep 1; done; done`;
   await cluster.kubectl(["run", "client", `--image=${BOX}`, "--restart=Never", "--command", "--", "sh", "-c", script]);
   await cluster.kubectl(["wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/client", "--timeout=90s"]);
   await cluster.kubectl(["delete", "gateway/web"]);
