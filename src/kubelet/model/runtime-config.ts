@@ -5,9 +5,3 @@ import type { ContainerConfigSchema, MountSchema, PodSandboxConfigSchema } from 
 export type SandboxConfig = MessageInitShape<typeof PodSandboxConfigSchema>;
 export type ContainerConfig = MessageInitShape<typeof ContainerConfigSchema>;
 export type MountConfig = MessageInitShape<typeof MountSchema>;
-
-/** The user that an image runs as. */
-export interface ImageUser {
-  uid?: number;
-  username?: string;
-}

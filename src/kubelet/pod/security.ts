@@ -13,7 +13,7 @@ import {
   SecurityProfile_ProfileType,
   SupplementalGroupsPolicy,
 } from "../../rpc/gen/cri/runtime_pb.ts";
-import type { ImageUser } from "../model/runtime-config.ts";
+import { type ImageUser, verifyNonRoot } from "../../pod/non-root.ts";
 import type { UserNamespace } from "./user-namespaces.ts";
 
 const maskedPaths = [
@@ -99,20 +99,6 @@ export function sandboxSecurity(
     ...(context?.runAsGroup === undefined ? {} : { runAsGroup: int(context.runAsGroup) }),
     ...(context?.seLinuxOptions ? { selinuxOptions: context.seLinuxOptions } : {}),
   };
-}
-
-/** Throws ConfigError where a container must not run as root and would. */
-function verifyNonRoot(pod: coreV1.Pod, container: coreV1.Container, runAsUser: number | undefined, image: ImageUser): void {
-  const nonRoot = container.securityContext?.runAsNonRoot ?? pod.spec.securityContext?.runAsNonRoot;
-  if (!nonRoot) return;
-  const where = `pod: ${JSON.stringify(`${pod.metadata.name}_${pod.metadata.namespace}(${pod.metadata.uid})`)}, container: ${container.name}`;
-  if (runAsUser !== undefined) {
-    if (runAsUser === 0) throw new ConfigError(`container's runAsUser breaks non-root policy (${where})`);
-  } else if (image.uid === 0) throw new ConfigError(`container has runAsNonRoot and image will run as root (${where})`);
-  else if (image.uid === undefined && image.username)
-    throw new ConfigError(
-      `container has runAsNonRoot and image has non-numeric user (${image.username}), cannot verify user is non-root (${where})`,
-    );
 }
 
 export function containerSecurity(
