@@ -6,18 +6,21 @@ import { dirname, join, relative, resolve } from "node:path";
 const root = join(import.meta.dirname, "..");
 
 /** Below src/. Each is compiled to the same path below dist/lib, with the extension .js. */
-const exported = [
-  "library/mod.ts",
-  "library/view.ts",
-  "client/mod.ts",
-  "client/services.ts",
-  "rpc/gen/kubun/cluster/v1/cluster_pb.ts",
-  "scheduler/mod.ts",
-];
+const onNode = ["library/mod.ts", "client/mod.ts", "client/services.ts", "rpc/gen/kubun/cluster/v1/cluster_pb.ts"];
+const exported = [...onNode, "library/view.ts", "scheduler/mod.ts"];
 
 /** Node.js 20 lacks Promise.withResolvers, and a library must not add it to its user's globals. */
 const WITH_RESOLVERS =
   "const __withResolvers = () => { const r = {}; r.promise = new Promise((a, b) => { r.resolve = a; r.reject = b; }); return r; };";
+
+/** Jest 29's sandbox lacks these symbols of Node.js, without which `await using` cannot dispose of a cluster. */
+const DISPOSE_SYMBOLS = 'Symbol.dispose ??= Symbol.for("nodejs.dispose"); Symbol.asyncDispose ??= Symbol.for("nodejs.asyncDispose");';
+
+const define = {
+  "globalThis.kubunLibraryDirectory": "__directory",
+  "import.meta.dirname": "__directory",
+  "Promise.withResolvers": "__withResolvers",
+};
 
 /** Leaves HTML pages out of a build: the console's page is made from the sources when it is first requested. */
 const withoutPages: Bun.BunPlugin = {
@@ -40,10 +43,43 @@ async function compileJavaScript(outdir: string): Promise<void> {
     packages: "external",
     // Chunks must be directly in dist/lib, because src/platform/program.ts locates the package from there.
     naming: { entry: "[dir]/[name].js", chunk: "[name]-[hash].js" },
-    define: { "globalThis.kubunLibraryDirectory": "__directory", "Promise.withResolvers": "__withResolvers" },
-    banner: `const __directory = import.meta.dirname;\n${WITH_RESOLVERS}`,
+    define,
+    // Jest 29 defines only import.meta.url.
+    banner: `const __directory = import.meta.dirname ?? (import.meta.url && decodeURIComponent(new URL(".", import.meta.url).pathname));\n${WITH_RESOLVERS}\n${DISPOSE_SYMBOLS}`,
     plugins: [withoutPages],
   });
+}
+
+/** In CommonJS, clusters always run in the child process, so the control plane stays out of the bundle. */
+const withoutControlPlane: Bun.BunPlugin = {
+  name: "without the control plane",
+  setup: (build) => void build.onResolve({ filter: /\/in-process\.ts$/ }, () => ({ path: join(root, "src/library/child-backend.ts") })),
+};
+
+/**
+ * Compiles the exports that run on Node.js as CommonJS, which Jest loads by default. They are one bundle, so that they
+ * share classes such as StatusError, and each export is a file that picks its part.
+ */
+async function compileCommonJs(outdir: string): Promise<void> {
+  const entry = join(root, "src/commonjs.ts");
+  const { outputs } = await Bun.build({
+    entrypoints: [entry],
+    files: {
+      [entry]: `export const parts = [${onNode.map((file) => `() => require(${JSON.stringify(join(root, "src", file))})`).join()}];`,
+    },
+    target: "node",
+    format: "cjs",
+    packages: "external",
+    define: { ...define, "import.meta.url": "__url" },
+    banner: `const __directory = __dirname, __url = require("node:url").pathToFileURL(__filename).href;\n${WITH_RESOLVERS}\n${DISPOSE_SYMBOLS}`,
+    plugins: [withoutPages, withoutControlPlane],
+  });
+  await Bun.write(join(outdir, "all.cjs"), outputs[0]!);
+  for (const [i, file] of onNode.entries()) {
+    const path = join(outdir, file.replace(/\.ts$/, ".cjs"));
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, `module.exports = require("${relative(dirname(path), join(outdir, "all.cjs"))}").parts[${i}]();\n`);
+  }
 }
 
 const RELATIVE_IMPORT = /((?:from|import)\s*\(?")(\.[^"]*)\.ts"/g;
@@ -83,4 +119,4 @@ function needsTypes({ npm_command: command = "", INIT_CWD: startedIn = root } = 
 const [lib, types] = [join(root, "dist/lib"), join(root, "dist/types")];
 for (const dir of [lib, types]) rmSync(dir, { recursive: true, force: true });
 mkdirSync(lib, { recursive: true });
-await Promise.all([compileJavaScript(lib), needsTypes() && compileTypes(types)]);
+await Promise.all([compileJavaScript(lib), compileCommonJs(lib), needsTypes() && compileTypes(types)]);

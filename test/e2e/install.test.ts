@@ -169,6 +169,17 @@ for (const [name, project] of Object.entries(projects))
     expect([code, stdout + stderr]).toEqual([0, expect.stringMatching(/\b[1-9]\d* pass/)]);
   });
 
+test.skipIf(lacks(exhaustive)).each(["29.7.0", "30.2.0"])("a fresh project passes its tests with Jest %s", async (version) => {
+  const dir = join(scratch, `project-jest-${version}`);
+  await addLibraryTests(dir);
+  await ok(["npm", "install", file, `jest@${version}`], { cwd: dir, env, timeout: 600_000 });
+  await ok([tsc, "-p", "."], { cwd: dir });
+  await ok([tsc, "-p", ".", "--module", "commonjs", "--moduleResolution", "bundler", "--noCheck", "--outDir", "commonjs"], { cwd: dir });
+  writeFileSync(join(dir, "commonjs/package.json"), "{}");
+  for (const [name, NODE_OPTIONS] of Object.entries({ "jest.test.cjs": "", "jest.test.mjs": "--experimental-vm-modules" }))
+    await ok(["npx", "jest", "--transform={}", `--testMatch=**/${name}`], { cwd: dir, env: { NODE_OPTIONS }, timeout: 600_000 });
+});
+
 describe("npm run build", () => {
   test("makes an executable that needs no repository, no packages and no Bun", async () => {
     await ok(["npm", "run", "build"], { cwd: checkout, timeout: 240_000 });

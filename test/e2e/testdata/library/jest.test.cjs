@@ -1,0 +1,3 @@
+const { scenarios } = require("./commonjs/scenarios.js");
+
+for (const [name, run] of Object.entries(scenarios)) test(name, run, 240_000);

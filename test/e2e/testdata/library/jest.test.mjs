@@ -1,0 +1,3 @@
+import { scenarios } from "./out/scenarios.js";
+
+for (const [name, run] of Object.entries(scenarios)) test(name, run, 240_000);
