@@ -140,7 +140,7 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
     virtual: [
       ...reviews({ authorizer, authenticator, gates: registry.gates }),
       ...components(registry, options.store, colocated),
-      ...usage(resources, clientTls.kubelet),
+      ...usage(resources, clientTls.kubelet, now),
     ],
     arrival: (target) => customResources.arrival(target),
   });

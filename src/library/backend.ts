@@ -14,6 +14,8 @@ export interface ClusterOptions extends SpecOptions {
   simulated?: true;
   /** KWOK Stages for the simulated objects. By default, pods are ready immediately. */
   stages?: readonly Stage[];
+  /** Pods wait for missing ConfigMaps, Secrets and keys, and nodes reject the pods that a kubelet would. Default false. */
+  strict?: boolean;
   /** The name or data directory of a running or stopped cluster of `kubun up`, whose objects and settings this one starts with. */
   from?: string;
 }

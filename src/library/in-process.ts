@@ -5,7 +5,8 @@ import { OffsetClock } from "../client/offset-clock.ts";
 import { builtin } from "../client/resources.ts";
 import type { ApiTransport, ListOptions, Target } from "../client/transport.ts";
 import { waitFor } from "../client/wait-for.ts";
-import { Simulation } from "../simulation/mod.ts";
+import { createClasses, simulationOf } from "../cluster/addons/simulated-cluster.ts";
+import type { Simulation } from "../simulation/mod.ts";
 import { MemoryStore } from "../store/memory.ts";
 import type { Access } from "./access.ts";
 import type { Backend, ClusterOptions } from "./backend.ts";
@@ -14,7 +15,7 @@ import { intercept, type Verb } from "./intercept.ts";
 import type { Origin } from "./snapshot.ts";
 import { type SpecOptions, specOf } from "./spec.ts";
 
-type Start = Origin & Pick<ClusterOptions, "stages">;
+type Start = Origin & Pick<ClusterOptions, "stages" | "strict">;
 
 class InProcess implements Backend {
   readonly clock: OffsetClock;
@@ -84,16 +85,20 @@ class InProcess implements Backend {
 }
 
 async function start(from: Start, clock: OffsetClock): Promise<Backend> {
-  const { spec, store, dataDir, simulatedNodes, hadRealNodes, stages } = from;
+  const { spec, store, dataDir, simulatedNodes, hadRealNodes, stages, strict } = from;
   const plane = await startControlPlane(spec, clock, store, dataDir);
   const admin = (user: string) => plane.transport(user, "system:masters");
   const hasNodes = simulatedNodes > 0 || hadRealNodes;
-  const simulation = { clock, simulatedNodes, stages, kubernetesVersion: spec.kubernetesVersion };
-  const nodes = hasNodes ? new Simulation({ transport: admin("kubun:simulation"), ...simulation }) : undefined;
+  const transport = admin("kubun:simulation");
+  const nodes = hasNodes ? simulationOf(spec, { transport, clock, simulatedNodes, stages, strict }) : undefined;
   const backend = new InProcess(plane, nodes, clock, from);
   try {
     // Pods are not admitted until the default service account exists.
-    await Promise.all([nodes?.start(), waitFor(admin("kubernetes-admin"), builtin("v1/ServiceAccount"), "default", () => true)]);
+    await Promise.all([
+      nodes?.start(),
+      nodes && createClasses(spec, transport),
+      waitFor(admin("kubernetes-admin"), builtin("v1/ServiceAccount"), "default", () => true),
+    ]);
   } catch (error) {
     await backend.stop();
     throw error;
@@ -109,11 +114,12 @@ async function originOf(from: string | undefined, described: SpecOptions): Promi
 }
 
 /** Resolves when the cluster is ready. Throws a RangeError for invalid options. */
-export async function startBackend({ nodes: count = 0, simulated, stages, from, ...described }: ClusterOptions): Promise<Backend> {
+export async function startBackend({ nodes: count = 0, simulated, stages, strict, from, ...described }: ClusterOptions): Promise<Backend> {
   if (!Number.isInteger(count) || count < 0) throw new RangeError(`nodes must be a non-negative integer: got ${count}`);
   if (count > 0 && !simulated)
     throw new RangeError("the library supports only simulated nodes: set `simulated: true`, or start real ones with `kubun up`");
   if (stages && count === 0) throw new RangeError("stages require simulated nodes: set how many with `nodes`");
+  if (strict && count === 0) throw new RangeError("strict requires simulated nodes: set how many with `nodes`");
   const origin = await originOf(from, described);
-  return start({ ...origin, simulatedNodes: count || origin.simulatedNodes, stages }, new OffsetClock());
+  return start({ ...origin, simulatedNodes: count || origin.simulatedNodes, stages, strict }, new OffsetClock());
 }

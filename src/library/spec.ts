@@ -8,7 +8,7 @@ import { isIPv6Only, readPair } from "../cluster/model/dual-stack.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
 import { specFrom } from "../cluster/model/spec-values.ts";
 
-const addons = ["load-balancers", "console"] as const;
+const addons = ["load-balancers", "console", "provisioner", "runtime-class", "gateway"] as const;
 
 export interface SpecOptions {
   /** Like `--pod-cidr`. The default, "10.244.0.0/16", has a /24 for each of 256 nodes. */

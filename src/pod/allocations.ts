@@ -14,7 +14,7 @@ import { isStaticPod } from "./labels.ts";
 /** Resources by container name, with pod-level resources under POD_LEVEL. */
 type Given = ReadonlyMap<string, coreV1.ResourceRequirements>;
 
-const POD_LEVEL = "";
+export const POD_LEVEL = "";
 
 /** Why a resize is pending. A Deferred resize may fit later; an Infeasible one never will. */
 export interface PendingResize {

@@ -24,7 +24,7 @@ export interface CrashLoopWait extends WaitReason {
 
 /** Returns why a container must not start again yet. If it may, the restart is recorded in `backoff`. */
 export function crashLoopWait(
-  backoff: Pick<Backoff, "get" | "next" | "remaining">,
+  backoff: Backoff,
   pod: coreV1.Pod,
   container: coreV1.Container,
   rt: RuntimePod,

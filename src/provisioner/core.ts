@@ -3,9 +3,8 @@ import { createHash } from "node:crypto";
 import { join } from "node:path";
 import type * as core from "../api/gen/core/v1.ts";
 import type * as storage from "../api/gen/storage/v1.ts";
-import { compareQuantity } from "../api/quantity.ts";
-import { localPathOf } from "../api/rules/local-volumes.ts";
-import { storageClassOf, volumeAnnotations } from "../api/rules/volumes.ts";
+import { isWaitingForVolume, localPathOf, provisionedVolume } from "../api/rules/local-volumes.ts";
+import { volumeAnnotations } from "../api/rules/volumes.ts";
 import { PROVISIONER } from "./settings.ts";
 
 const HOSTNAME_LABEL = "kubernetes.io/hostname";
@@ -13,15 +12,8 @@ const HOSTNAME_LABEL = "kubernetes.io/hostname";
 const hostnameOf = ({ metadata }: core.Node): string => metadata.labels?.[HOSTNAME_LABEL] ?? metadata.name!;
 
 /** Whether the claim waits for a volume of this node. */
-export function shouldProvision({ metadata, spec }: core.PersistentVolumeClaim, node: string): boolean {
-  const { annotations = {} } = metadata;
-  return (
-    !spec.volumeName &&
-    !metadata.deletionTimestamp &&
-    annotations[volumeAnnotations.provisioner] === PROVISIONER &&
-    annotations[volumeAnnotations.selectedNode] === node
-  );
-}
+export const shouldProvision = (claim: core.PersistentVolumeClaim, node: string): boolean =>
+  isWaitingForVolume(claim) && claim.metadata.annotations?.[volumeAnnotations.selectedNode] === node;
 
 /** Returns why a local directory cannot satisfy the PVC, or undefined. */
 export function unsupportedReason({ spec }: core.PersistentVolumeClaim, { parameters = {} }: storage.StorageClass): string | undefined {
@@ -40,25 +32,17 @@ export function unsupportedReason({ spec }: core.PersistentVolumeClaim, { parame
 export const projectOf = (volume: string): number =>
   (createHash("sha256").update(volume).digest().readUInt32LE(0) & 0x3fff_ffff) | 0x4000_0000;
 
-/** The name is deterministic, so that a retry after a crash creates no second volume. */
-export const volumeName = ({ metadata }: core.PersistentVolumeClaim): string => `pvc-${metadata.uid}`;
-
 export function volumeFor(
   claim: core.PersistentVolumeClaim,
   storageClass: storage.StorageClass,
   node: core.Node,
   path: string,
 ): core.PersistentVolume {
-  const { namespace, name, uid, resourceVersion } = claim.metadata;
+  const { metadata, spec } = provisionedVolume(claim, storageClass);
   return {
-    metadata: { name: volumeName(claim), annotations: { [volumeAnnotations.provisionedBy]: PROVISIONER } },
+    metadata,
     spec: {
-      capacity: { storage: claim.spec.resources?.requests?.storage ?? "0" },
-      accessModes: claim.spec.accessModes,
-      claimRef: { apiVersion: "v1", kind: "PersistentVolumeClaim", namespace, name, uid, resourceVersion },
-      persistentVolumeReclaimPolicy: storageClass.reclaimPolicy ?? "Delete",
-      storageClassName: storageClassOf(claim),
-      volumeMode: "Filesystem",
+      ...spec,
       local: { path },
       nodeAffinity: {
         required: { nodeSelectorTerms: [{ matchExpressions: [{ key: HOSTNAME_LABEL, operator: "In", values: [hostnameOf(node)] }] }] },
@@ -84,13 +68,4 @@ export function isBelow(volume: core.PersistentVolume, root: string): boolean {
 export function isOnNode({ spec }: core.PersistentVolume, node: core.Node): boolean {
   const hostnames = spec.nodeAffinity?.required?.nodeSelectorTerms[0]?.matchExpressions?.[0]?.values;
   return hostnames?.includes(hostnameOf(node)) ?? true;
-}
-
-export const shouldDelete = ({ spec, status }: core.PersistentVolume): boolean =>
-  status?.phase === "Released" && spec.persistentVolumeReclaimPolicy === "Delete";
-
-/** The PVC's requested size, if it exceeds the PV's capacity. */
-export function expandedSize(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume): string | undefined {
-  const wanted = claim.spec.resources?.requests?.storage ?? "0";
-  return compareQuantity(wanted, volume.spec.capacity?.storage ?? "0") > 0 ? wanted : undefined;
 }

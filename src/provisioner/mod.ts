@@ -7,6 +7,7 @@ import { join } from "node:path";
 import type * as core from "../api/gen/core/v1.ts";
 import type * as storage from "../api/gen/storage/v1.ts";
 import { toBytes } from "../api/quantity.ts";
+import { expandedSize, shouldDelete, volumeName } from "../api/rules/local-volumes.ts";
 import { storageClassOf } from "../api/rules/volumes.ts";
 import { isAlreadyExists, isNotFound } from "../api/status.ts";
 import { EventRecorder, referenceTo } from "../client/events.ts";
@@ -20,17 +21,7 @@ import { limitDirectory } from "../platform/linux/project-quota.ts";
 import { checkResponsive } from "../platform/linux/remote-mounts.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { removeTree } from "../platform/remove-tree.ts";
-import {
-  expandedSize,
-  isBelow,
-  isOnNode,
-  projectOf,
-  shouldDelete,
-  shouldProvision,
-  unsupportedReason,
-  volumeFor,
-  volumeName,
-} from "./core.ts";
+import { isBelow, isOnNode, projectOf, shouldProvision, unsupportedReason, volumeFor } from "./core.ts";
 
 export { PROVISIONER } from "./settings.ts";
 

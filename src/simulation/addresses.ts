@@ -1,21 +1,34 @@
-// Allocates simulated pod IPs from the reserved 240.0.0.0/5, so that traffic to them reaches no real host.
-const FIRST = 240 * 2 ** 24 + 1;
-const COUNT = 2 ** 27 - 2;
+// Allocates simulated IP addresses from the reserved 240.0.0.0/4, so that traffic to them reaches no real host.
+import { SIMULATED_NODE_NETWORK } from "../api/rules/simulated.ts";
 
-const text = (n: number) => [n >>> 24, (n >>> 16) & 255, (n >>> 8) & 255, n & 255].join(".");
+const text = (n: number): string => [n >>> 24, (n >>> 16) & 255, (n >>> 8) & 255, n & 255].join(".");
 
-export class PodAddresses {
+export class Addresses {
+  readonly #first: number;
+  readonly #count: number;
   #next = 0;
 
-  /** Skips past an address that a pod has from an earlier run. */
+  private constructor(firstByte: number, prefixLength: number) {
+    this.#first = firstByte * 2 ** 24 + 1;
+    this.#count = 2 ** (32 - prefixLength) - 2;
+  }
+
+  static ofPods(): Addresses {
+    return new Addresses(240, 5);
+  }
+
+  static ofNodes(): Addresses {
+    return new Addresses(SIMULATED_NODE_NETWORK, 8);
+  }
+
+  /** Skips past an address from an earlier run. */
   markUsed(address: string | undefined): void {
     const parts = address?.split(".").map(Number) ?? [];
-    if (parts.length !== 4 || parts[0]! < 240 || parts[0]! > 247) return;
-    const n = parts.reduce((sum, part) => sum * 256 + part, 0) - FIRST;
-    if (n >= this.#next) this.#next = n + 1;
+    const n = parts.reduce((sum, part) => sum * 256 + part, 0) - this.#first;
+    if (parts.length === 4 && n >= this.#next && n < this.#count) this.#next = n + 1;
   }
 
   allocate(): string {
-    return text(FIRST + (this.#next++ % COUNT));
+    return text(this.#first + (this.#next++ % this.#count));
   }
 }

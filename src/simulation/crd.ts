@@ -1,8 +1,10 @@
-// The CRD of KWOK's Stage.
+// The CRDs of the KWOK objects that kubun reads.
+
 import type { KubeObject } from "../api/object.ts";
 import { isAlreadyExists } from "../api/status.ts";
 import { collection } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
+import { inParallel } from "./parallel.ts";
 
 export const crds = collection<KubeObject>(
   "apiextensions.k8s.io",
@@ -14,8 +16,14 @@ export const crds = collection<KubeObject>(
 
 const anything = { type: "object", "x-kubernetes-preserve-unknown-fields": true };
 
-/** Keeps an existing CRD. The schema is open, because stages are validated when they are compiled. */
-export async function installStageCrd(api: ApiTransport): Promise<void> {
+const kinds = [
+  ["Stage", "Cluster"],
+  ["ResourceUsage", "Namespaced"],
+  ["ClusterResourceUsage", "Cluster"],
+] as const;
+
+/** Keeps existing CRDs. The schemas are open, because the objects are validated when they are used. */
+export async function installKwokCrds(api: ApiTransport): Promise<void> {
   const group = "kwok.x-k8s.io";
   const version = {
     name: "v1alpha1",
@@ -24,14 +32,17 @@ export async function installStageCrd(api: ApiTransport): Promise<void> {
     subresources: { status: {} },
     schema: { openAPIV3Schema: { type: "object", required: ["spec"], properties: { spec: anything, status: anything } } },
   };
-  const names = { kind: "Stage", listKind: "StageList", plural: "stages", singular: "stage" };
-  const crd = {
-    apiVersion: "apiextensions.k8s.io/v1",
-    kind: "CustomResourceDefinition",
-    metadata: { name: `stages.${group}` },
-    spec: { group, names, scope: "Cluster", versions: [version] },
-  };
-  await api.create(crds, crd).catch((error: unknown) => {
-    if (!isAlreadyExists(error)) throw error;
+  await inParallel(kinds, async ([kind, scope]) => {
+    const singular = kind.toLowerCase();
+    const names = { kind, listKind: `${kind}List`, plural: `${singular}s`, singular };
+    const crd = {
+      apiVersion: "apiextensions.k8s.io/v1",
+      kind: "CustomResourceDefinition",
+      metadata: { name: `${names.plural}.${group}` },
+      spec: { group, names, scope, versions: [version] },
+    };
+    await api.create(crds, crd).catch((error: unknown) => {
+      if (!isAlreadyExists(error)) throw error;
+    });
   });
 }

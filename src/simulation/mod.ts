@@ -1,6 +1,6 @@
 // Simulated nodes and pods, compatible with KWOK: objects change as if containers ran, but none do.
 //
-// Start with simulation.ts. stage/ compiles KWOK's Stages, which use jq/ and Go templates (template/), and
+// Start with simulation.ts. kubelet/ runs pods with the real kubelet's decisions. stage/ compiles KWOK's Stages, which use jq/ and Go templates (template/), and
 // stage-controller.ts applies them.
 export { simulationOptions } from "./settings.ts";
 export { Simulation, type SimulationOptions } from "./simulation.ts";

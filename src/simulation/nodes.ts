@@ -1,13 +1,14 @@
 // Creates and deletes the nodes simulated-0, simulated-1, and so on.
 
 import type * as core from "../api/gen/core/v1.ts";
+import { annotationFor } from "../api/rules/simulated.ts";
 import { FAKE_NODE_ANNOTATION } from "../api/rules/well-known.ts";
 import { isAlreadyExists, isNotFound } from "../api/status.ts";
 import type { KubernetesVersion } from "../api/version.ts";
 import { nodes } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { inParallel } from "./parallel.ts";
-import { nodeStatus } from "./stage/fast.ts";
+import { nodeStatus } from "./stage/node-defaults.ts";
 
 const PREFIX = "simulated-";
 /** Pod CIDRs are /24s of the reserved 240.0.0.0/4, which leaves the cluster CIDR to real nodes. */
@@ -21,6 +22,9 @@ export interface NodeShape {
   zones: number;
   /** "key=value:effect" */
   taints: readonly string[];
+  isStrict: boolean;
+  /** Returns the InternalIP of the next node, if nodes get one. */
+  nextAddress(): string | undefined;
 }
 
 function parseTaint(text: string): core.Taint {
@@ -32,26 +36,34 @@ function parseTaint(text: string): core.Taint {
   return { key, ...(value ? { value } : {}), effect: effect as core.Taint["effect"] };
 }
 
-export function newNode(index: number, { capacity, zones, taints, version }: NodeShape, now: string): core.Node {
+function newNode(index: number, shape: NodeShape, now: string): core.Node {
+  const { capacity, zones, taints, version, isStrict } = shape;
   const name = `${PREFIX}${index}`;
   const network = FIRST_NETWORK + index;
   const podCIDR = `${network >>> 16}.${(network >>> 8) & 255}.${network & 255}.0/24`;
   const amounts = Object.fromEntries(capacity.split(",").map((part) => part.split("=") as [string, string]));
   const labels: Record<string, string> = {
+    "beta.kubernetes.io/arch": "amd64",
+    "beta.kubernetes.io/os": "linux",
     "kubernetes.io/arch": "amd64",
     "kubernetes.io/hostname": name,
     "kubernetes.io/os": "linux",
     type: "kwok",
     ...(zones > 0 ? { "topology.kubernetes.io/region": "simulated", "topology.kubernetes.io/zone": `zone-${index % zones}` } : {}),
   };
+  const annotations = {
+    [FAKE_NODE_ANNOTATION]: "fake",
+    "node.alpha.kubernetes.io/ttl": "0",
+    ...(isStrict && { [annotationFor("simulate")]: "strict" }),
+  };
   const node: core.Node = {
     apiVersion: "v1",
     kind: "Node",
-    metadata: { name, labels, annotations: { [FAKE_NODE_ANNOTATION]: "fake", "node.alpha.kubernetes.io/ttl": "0" } },
+    metadata: { name, labels, annotations },
     spec: { podCIDR, podCIDRs: [podCIDR], ...(taints.length > 0 ? { taints: taints.map(parseTaint) } : {}) },
     status: { capacity: amounts, allocatable: amounts } as core.NodeStatus,
   };
-  return { ...node, status: nodeStatus(node, now, version) as core.NodeStatus };
+  return { ...node, status: nodeStatus(node, now, shape.nextAddress(), version) };
 }
 
 /** Creates and deletes simulated nodes until there are `count`. */

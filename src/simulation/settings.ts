@@ -4,7 +4,7 @@ import { duration, integer, list, text } from "../api/options/option.ts";
 export const simulationOptions = {
   simulatedNodes: integer("N", 0, "number of nodes to create, named simulated-0 and up; surplus ones are deleted", [0, 100_000]),
   nodeCapacity: {
-    ...text("LIST", "cpu=32,memory=256Gi,pods=110", "capacity of each created node"),
+    ...text("LIST", "cpu=32,memory=256Gi,ephemeral-storage=1Ti,pods=110", "capacity of each created node"),
     parse(value: string) {
       for (const part of value.split(",")) if (!/^[^=]+=[^=]+$/.test(part)) throw new Error('must be a list such as "cpu=32,memory=256Gi"');
       return value;

@@ -84,7 +84,13 @@ test("other nodes are simulated only if they have KWOK's annotation", async () =
     const node = await s.node("kwok-1");
     return (node.status?.conditions?.length ?? 0) > 0 && node;
   });
-  expect([kwok.status?.allocatable, kwok.status?.addresses]).toEqual([{ cpu: "2" } as never, [{ type: "Hostname", address: "kwok-1" }]]);
+  expect([kwok.status?.allocatable, kwok.status?.addresses]).toEqual([
+    { cpu: "2" } as never,
+    [
+      { type: "InternalIP", address: "250.0.0.3" },
+      { type: "Hostname", address: "kwok-1" },
+    ],
+  ]);
   expect([(await s.pod("on-real")).status?.phase, (await s.node("real")).status]).toEqual(["Pending", undefined]);
 });
 

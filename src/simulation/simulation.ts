@@ -1,11 +1,12 @@
-// Creates the simulated nodes, keeps their Leases, and runs a stage controller for each kind.
+// Creates the simulated nodes, keeps their Leases, and runs the controller of each kind: its Stages, or else the default one.
 
+import { type Features, gatesOf } from "../api/features/gates.ts";
 import type * as core from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
 import { type Settings, withDefaults } from "../api/options/settings.ts";
+import { isReady } from "../api/rules/conditions.ts";
+import { hasFakeAnnotation, internalIpOf, lacksKubelet } from "../api/rules/simulated.ts";
 import { timestamp } from "../api/rules/time.ts";
-import { FAKE_NODE_ANNOTATION } from "../api/rules/well-known.ts";
-import type { KubernetesVersion } from "../api/version.ts";
 import { EventRecorder, referenceTo } from "../client/events.ts";
 import { type Informer, InformerFactory } from "../client/informer.ts";
 import { type Collection, collection, nodes, pods } from "../client/resources.ts";
@@ -13,25 +14,32 @@ import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { type Clock, realClock } from "../platform/time/clock.ts";
-import { PodAddresses } from "./addresses.ts";
-import { crds, installStageCrd } from "./crd.ts";
+import { Addresses } from "./addresses.ts";
+import { crds, installKwokCrds } from "./crd.ts";
+import { type IngressFilter, SimulatedIngresses } from "./ingresses.ts";
 import { collectionOf } from "./kinds.ts";
+import { isStrict } from "./kubelet/behavior.ts";
+import { SimulatedKubelet } from "./kubelet/controller.ts";
 import { NodeLeases } from "./leases.ts";
 import { ensureNodes } from "./nodes.ts";
+import { MAX_REQUESTS } from "./parallel.ts";
 import { simulationOptions } from "./settings.ts";
 import { compileStage } from "./stage/compile.ts";
-import { fastStages } from "./stage/fast.ts";
+import { nodeStages } from "./stage/node-defaults.ts";
 import type { Rule, StageContext } from "./stage/rule.ts";
 import type { Stage } from "./stage/types.ts";
 import { StageController } from "./stage-controller.ts";
+import { SimulatedVolumes } from "./volumes.ts";
 
-export interface SimulationOptions extends Partial<Settings<typeof simulationOptions>> {
+export interface SimulationOptions extends Partial<Settings<typeof simulationOptions>>, Features {
   transport: ApiTransport;
-  /** The version that the simulated kubelets report. */
-  kubernetesVersion?: KubernetesVersion;
+  /** Makes the created nodes strict: their pods are rejected, and wait for missing objects, as under a kubelet. */
+  strict?: boolean | undefined;
+  /** Without it, Ingresses get no address. */
+  ingressFilter?: IngressFilter | undefined;
   /** Custom stages. They replace the default stages of their kind. */
   stages?: readonly Stage[];
-  /** Installs the Stage CRD if it is missing. */
+  /** Installs KWOK's CRDs if they are missing. */
   definesStages?: boolean;
   /** Simulates every node, not only those with the annotation kwok.x-k8s.io/node. */
   allNodes?: boolean;
@@ -49,10 +57,9 @@ const isEstablished = (crd: KubeObject) =>
     (c) => (c.type as string) === "Established" && c.status === "True",
   );
 
-/** Groups rules by kind. Nodes and pods get the default stages unless they have custom ones. */
-function rulesOf(stages: readonly Rule[]): Map<string, Rule[]> {
-  const custom = Map.groupBy(stages, (rule) => rule.kind);
-  return new Map([...Map.groupBy(fastStages, (rule) => rule.kind), ...custom]);
+interface Controller {
+  start(): void;
+  stop(): Promise<void>;
 }
 
 export class Simulation implements Component {
@@ -66,12 +73,16 @@ export class Simulation implements Component {
   readonly #pods: Informer<core.Pod>;
   readonly #recorder: EventRecorder;
   readonly #leases: NodeLeases;
-  readonly #addresses = new PodAddresses();
+  readonly #podAddresses = Addresses.ofPods();
+  readonly #nodeAddresses = Addresses.ofNodes();
+  /** The addresses of the nodes whose status has none. */
+  readonly #unpublished = new Map<string, string>();
+  /** The names of the nodes that have a kubelet. */
+  readonly #realNodes = new Set<string>();
   readonly #configuredRules: readonly Rule[];
-  readonly #version: KubernetesVersion | undefined;
   readonly #settings: Settings<typeof simulationOptions>;
-  #controllers: StageController[] = [];
-  #podController: StageController | undefined;
+  #controllers: Controller[] = [];
+  #podController: Pick<SimulatedKubelet, "enqueue"> | undefined;
   /** Undefined until the Stage CRD is established. */
   #stages: Informer<Stage> | undefined;
   /** A fingerprint of the stages in effect. */
@@ -88,7 +99,6 @@ export class Simulation implements Component {
     this.#clock = options.clock ?? realClock;
     this.#log = options.log ?? logger("simulation");
     this.#settings = withDefaults(simulationOptions, options);
-    this.#version = options.kubernetesVersion;
     this.#configuredRules = (options.stages ?? []).flatMap((stage) => compileStage(stage) ?? []);
     const common = { clock: this.#clock, log: this.#log };
     this.#informers = new InformerFactory(this.#api, common);
@@ -101,11 +111,15 @@ export class Simulation implements Component {
 
   async start(): Promise<void> {
     this.#nodes.on({
-      add: (node) => this.#onNode(node),
-      update: (_, node) => this.#onNode(node),
-      delete: (node) => this.#leases.remove(node.metadata.name!),
+      add: (node) => this.#onNode(undefined, node),
+      update: (before, node) => this.#onNode(before, node),
+      delete: ({ metadata: { name = "" } }) => {
+        this.#leases.remove(name);
+        this.#realNodes.delete(name);
+        this.#unpublished.delete(name);
+      },
     });
-    this.#pods.on({ add: (pod) => this.#addresses.markUsed(pod.status?.podIP) });
+    this.#pods.on({ add: (pod) => this.#podAddresses.markUsed(pod.status?.podIP) });
     const crdInformer = this.#informers.for(crds, { fieldSelector: "metadata.name=stages.kwok.x-k8s.io" });
     crdInformer.on({
       add: (crd) => this.#onCrd(crd),
@@ -116,11 +130,18 @@ export class Simulation implements Component {
           await this.#informers.drop(stageObjects);
         }),
     });
-    if (this.#options.definesStages) await installStageCrd(this.#api);
+    if (this.#options.definesStages) await installKwokCrds(this.#api);
     this.#informers.start();
     await Promise.all([this.#nodes.synced, this.#pods.synced, crdInformer.synced]);
     const { simulatedNodes, nodeCapacity, nodeZones, nodeTaints } = this.#settings;
-    const shape = { capacity: nodeCapacity, zones: nodeZones, taints: nodeTaints, version: this.#version };
+    const shape = {
+      capacity: nodeCapacity,
+      zones: nodeZones,
+      taints: nodeTaints,
+      version: this.#options.kubernetesVersion,
+      isStrict: this.#options.strict ?? false,
+      nextAddress: () => (this.#isAlone ? this.#nodeAddresses.allocate() : undefined),
+    };
     await ensureNodes(this.#api, this.#nodes.lister.list(), simulatedNodes, shape, timestamp(this.#clock.now()));
     this.#leases.start();
     this.#queueReload();
@@ -142,14 +163,31 @@ export class Simulation implements Component {
   }
 
   #isFake(node: core.Node | undefined): boolean {
-    return node !== undefined && (this.#options.allNodes || node.metadata.annotations?.[FAKE_NODE_ANNOTATION] !== undefined);
+    return node !== undefined && (this.#options.allNodes || hasFakeAnnotation(node));
   }
 
-  #onNode(node: core.Node): void {
-    if (!this.#isFake(node)) return this.#leases.remove(node.metadata.name!);
-    // The node's pods may have reached the cache first.
-    if (this.#leases.add(node))
-      for (const pod of this.#pods.lister.byIndex(BY_NODE, node.metadata.name!)) this.#podController?.enqueue(pod);
+  #fakeNode(name = ""): core.Node | undefined {
+    const node = this.#nodes.lister.get(name);
+    return this.#isFake(node) ? node : undefined;
+  }
+
+  /** Beside real nodes, simulated ones publish no address, because network plugins would route to it. */
+  get #isAlone(): boolean {
+    return this.#realNodes.size === 0;
+  }
+
+  #onNode(before: core.Node | undefined, node: core.Node): void {
+    const name = node.metadata.name!;
+    this.#nodeAddresses.markUsed(internalIpOf(node));
+    if (!this.#isFake(node)) {
+      if (node.status?.nodeInfo?.kubeletVersion && !lacksKubelet(node)) this.#realNodes.add(name);
+      return this.#leases.remove(name);
+    }
+    this.#realNodes.delete(name);
+    // The node's pods may have reached the cache first, or have been marked as not ready while it was down.
+    const isNew = this.#leases.add(node);
+    if (isNew || (before && (isReady(node) > isReady(before) || isStrict(node) !== isStrict(before))))
+      for (const pod of this.#pods.lister.byIndex(BY_NODE, name)) this.#podController?.enqueue(pod);
   }
 
   #onCrd(crd: KubeObject): void {
@@ -169,20 +207,48 @@ export class Simulation implements Component {
   }
 
   async #reload(): Promise<void> {
-    const rules = rulesOf([...this.#configuredRules, ...this.#compiled()]);
+    const rules = Map.groupBy([...this.#configuredRules, ...this.#compiled()], (rule) => rule.kind);
     const key = JSON.stringify([...rules].map(([kind, all]) => [kind, all.map((r) => r.name)]));
     const versions = (this.#stages?.lister.list() ?? []).map((s) => s.metadata.resourceVersion).join();
     // An earlier reload may already have covered this change.
     if (this.#fingerprint === key + versions) return;
     this.#fingerprint = key + versions;
     await Promise.all(this.#controllers.map((controller) => controller.stop()));
-    this.#controllers = [];
+    this.#controllers = this.#defaultControllers(rules);
     for (const [kind, all] of rules) {
       const of = kind === "v1/Node" ? nodes : kind === "v1/Pod" ? pods : await collectionOf(this.#api, kind).catch(() => undefined);
-      if (of) this.#controllers.push(this.#startController(of as Collection<KubeObject>, all));
+      if (of) this.#controllers.push(this.#stageController(of as Collection<KubeObject>, all));
       else this.#log.warn("Ignoring stages for a kind that the API server does not serve", { kind, stages: all.map((r) => r.name).join() });
     }
-    this.#podController = this.#controllers[[...rules.keys()].indexOf("v1/Pod")];
+    for (const controller of this.#controllers) controller.start();
+  }
+
+  /** For the kinds that have no Stages. */
+  #defaultControllers(staged: ReadonlyMap<string, unknown>): Controller[] {
+    const { ingressFilter: filter, kubernetesVersion } = this.#options;
+    const common = { informers: this.#informers, recorder: this.#recorder, clock: this.#clock, log: this.#log };
+    const candidates = () => (this.#isAlone ? this.#nodes.lister.list().filter((node) => this.#isFake(node)) : []);
+    const publishedIp = ({ metadata }: core.Node) => (this.#isAlone ? this.#nodeIp(metadata.name!) : undefined);
+    const controllers: Controller[] = [];
+    if (!staged.has("v1/Node")) controllers.push(this.#stageController(nodes, nodeStages(publishedIp, kubernetesVersion)));
+    if (!staged.has("v1/Pod")) {
+      const kubelet = new SimulatedKubelet({
+        ...common,
+        nodeOf: ({ spec }) => this.#fakeNode(spec.nodeName),
+        podsOn: (node) => this.#pods.lister.byIndex(BY_NODE, node),
+        nodeIp: (node) => this.#nodeIp(node),
+        allocateIP: () => this.#podAddresses.allocate(),
+        gates: gatesOf(this.#options),
+        workers: MAX_REQUESTS,
+      });
+      this.#podController = kubelet;
+      controllers.push(kubelet);
+    }
+    if (!staged.has("v1/PersistentVolumeClaim"))
+      controllers.push(new SimulatedVolumes({ ...common, node: (name) => this.#fakeNode(name), candidates }));
+    if (filter && !staged.has("networking.k8s.io/v1/Ingress"))
+      controllers.push(new SimulatedIngresses({ ...common, filter, address: () => candidates().slice(0, 1).map(publishedIp)[0] }));
+    return controllers;
   }
 
   #compiled(): Rule[] {
@@ -197,7 +263,7 @@ export class Simulation implements Component {
     });
   }
 
-  #startController(of: Collection<KubeObject>, rules: readonly Rule[]): StageController {
+  #stageController(of: Collection<KubeObject>, rules: readonly Rule[]): StageController {
     const controller = new StageController({
       of,
       rules,
@@ -210,22 +276,23 @@ export class Simulation implements Component {
       clock: this.#clock,
       log: this.#log,
     });
-    controller.start();
+    if (of === (pods as Collection<KubeObject>)) this.#podController = controller;
     return controller;
   }
 
   #isManaged(of: Collection<KubeObject>, object: KubeObject): boolean {
     if (of.resource === nodes.resource && of.group === "") return this.#isFake(object as core.Node);
     if (of.resource !== pods.resource || of.group !== "") return true;
-    const { nodeName } = (object as core.Pod).spec;
-    return !!nodeName && this.#isFake(this.#nodes.lister.get(nodeName));
+    return this.#fakeNode((object as core.Pod).spec.nodeName) !== undefined;
   }
 
-  #nodeIp(node: string): string | undefined {
-    return this.#nodes.lister.get(node)?.status?.addresses?.find((a) => a.type === "InternalIP")?.address;
+  #nodeIp(node: string): string {
+    const published = internalIpOf(this.#nodes.lister.get(node));
+    if (!published && !this.#unpublished.has(node)) this.#unpublished.set(node, this.#nodeAddresses.allocate());
+    return published ?? this.#unpublished.get(node)!;
   }
 
   #podIp({ node, hostNetwork }: Parameters<StageContext["podIp"]>[0]): string | undefined {
-    return hostNetwork ? this.#nodeIp(node) : this.#addresses.allocate();
+    return hostNetwork ? this.#nodeIp(node) : this.#podAddresses.allocate();
   }
 }

@@ -1,8 +1,10 @@
 // `kubun run`, `kubun envtest`, and the commands for faults and the clock.
+
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { isReady } from "../../src/api/rules/conditions.ts";
 import { Client } from "../../src/client/client.ts";
 import { HttpTransport } from "../../src/client/http.ts";
 import { builtin } from "../../src/client/resources.ts";
@@ -87,28 +89,41 @@ test("a command that does not exist and flags that do not work start nothing", a
   expect(stderr).toContain("no such directory");
 });
 
-test("envtest's API server deletes namespaces with KUBUN_ENVTEST=gc, and runs no workloads", async () => {
+/** Starts envtest's two programs as controller-runtime does. */
+async function startEnvtest(mode: string, programs: AsyncDisposableStack): Promise<Client> {
   const assets = (await kubun(["envtest"], { env })).stdout.trim();
   const [etcd, port] = [`http://127.0.0.1:${freePort()}`, freePort()];
   writeFileSync(join(dir, "sa.key"), privatePem(newKeys().privateKey));
   writeFileSync(join(dir, "tokens.csv"), "secret,admin,1,system:masters\n");
   const start = (name: string, ...args: string[]) =>
-    Bun.spawn([join(assets, name), ...args], { cwd: dir, env: { ...process.env, KUBUN_ENVTEST: "gc" }, stderr: "ignore" });
-  await using _store = start(
+    programs.use(Bun.spawn([join(assets, name), ...args], { cwd: dir, env: { ...process.env, KUBUN_ENVTEST: mode }, stderr: "ignore" }));
+  start(
     "etcd",
     "--listen-peer-urls=http://localhost:0",
+    `--data-dir=etcd-${mode}`,
     `--listen-client-urls=${etcd}`,
     `--advertise-client-urls=${etcd}`,
   );
-  await using _server = start(
+  start(
     "kube-apiserver",
     ...[`--etcd-servers=${etcd}`, `--secure-port=${port}`, "--bind-address=127.0.0.1", "--cert-dir=certs", "--token-auth-file=tokens.csv"],
     ...["--service-account-issuer=https://test", "--service-account-signing-key-file=sa.key"],
   );
-  const client = new Client(
-    new HttpTransport({ server: `https://127.0.0.1:${port}`, token: "secret", insecureSkipTlsVerify: true }),
-    "test",
-  );
+  return new Client(new HttpTransport({ server: `https://127.0.0.1:${port}`, token: "secret", insecureSkipTlsVerify: true }), "test");
+}
+
+test("with KUBUN_ENVTEST=full, a pod with a PVC becomes ready", async () => {
+  await using programs = new AsyncDisposableStack();
+  const pods = (await startEnvtest("full", programs)).in(builtin("v1/Pod"), "default");
+  const volumeClaimTemplate = { spec: { accessModes: ["ReadWriteOnce" as const], resources: { requests: { storage: "1Gi" } } } };
+  const spec = { containers: [{ name: "a", image: "a" }], volumes: [{ name: "data", ephemeral: { volumeClaimTemplate } }] };
+  await until("the API server", () => pods.create({ metadata: { name: "db" }, spec }), 120_000);
+  await until("the pod is ready", async () => isReady(await pods.get("db")), 120_000);
+});
+
+test("envtest's API server deletes namespaces with KUBUN_ENVTEST=gc, and runs no workloads", async () => {
+  await using programs = new AsyncDisposableStack();
+  const client = await startEnvtest("gc", programs);
   const namespaces = client.in(builtin("v1/Namespace"));
   await until("the API server", () => namespaces.create({ metadata: { name: "team" }, spec: {} }));
   await client.in(builtin("v1/ConfigMap"), "team").create({ metadata: { name: "settings" } });

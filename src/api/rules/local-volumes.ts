@@ -1,6 +1,8 @@
-// Volumes of kubun's default StorageClass. The provisioner and the kubelet have to agree on where one is.
+// Volumes of kubun's default StorageClass. The provisioner, the kubelet and simulated nodes have to agree on them.
 import type * as core from "../gen/core/v1.ts";
-import { volumeAnnotations } from "./volumes.ts";
+import type * as storage from "../gen/storage/v1.ts";
+import { compareQuantity } from "../quantity.ts";
+import { storageClassOf, volumeAnnotations } from "./volumes.ts";
 
 export const LOCAL_PROVISIONER = "kubun.dev/local";
 
@@ -15,4 +17,35 @@ export function localPathOf({ metadata, spec }: core.PersistentVolume, root: str
   const [, name] = /\/node\d*\/volumes\/(pvc-[\w-]+)$/.exec(path ?? "") ?? [];
   const isProvisioned = name === metadata.name && metadata.annotations?.[volumeAnnotations.provisionedBy] === LOCAL_PROVISIONER;
   return isProvisioned && root !== undefined && /\/node\d*\/volumes$/.test(root) ? `${root}/${name}` : path;
+}
+
+export const isWaitingForVolume = ({ metadata, spec }: core.PersistentVolumeClaim): boolean =>
+  !spec.volumeName && !metadata.deletionTimestamp && metadata.annotations?.[volumeAnnotations.provisioner] === LOCAL_PROVISIONER;
+
+/** The name is deterministic, so that a retry after a crash creates no second volume. */
+export const volumeName = ({ metadata }: core.PersistentVolumeClaim): string => `pvc-${metadata.uid}`;
+
+/** The PersistentVolume for a PVC, without its source and its node affinity. */
+export function provisionedVolume(claim: core.PersistentVolumeClaim, storageClass: storage.StorageClass): core.PersistentVolume {
+  const { namespace, name, uid, resourceVersion } = claim.metadata;
+  return {
+    metadata: { name: volumeName(claim), annotations: { [volumeAnnotations.provisionedBy]: LOCAL_PROVISIONER } },
+    spec: {
+      capacity: { storage: claim.spec.resources?.requests?.storage ?? "0" },
+      accessModes: claim.spec.accessModes,
+      claimRef: { apiVersion: "v1", kind: "PersistentVolumeClaim", namespace, name, uid, resourceVersion },
+      persistentVolumeReclaimPolicy: storageClass.reclaimPolicy ?? "Delete",
+      storageClassName: storageClassOf(claim),
+      volumeMode: claim.spec.volumeMode ?? "Filesystem",
+    },
+  };
+}
+
+export const shouldDelete = ({ spec, status }: core.PersistentVolume): boolean =>
+  status?.phase === "Released" && spec.persistentVolumeReclaimPolicy === "Delete";
+
+/** The PVC's requested size, if it exceeds the PV's capacity. */
+export function expandedSize(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume): string | undefined {
+  const wanted = claim.spec.resources?.requests?.storage ?? "0";
+  return compareQuantity(wanted, volume.spec.capacity?.storage ?? "0") > 0 ? wanted : undefined;
 }

@@ -4,6 +4,7 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
 import { serviceOf } from "../../api/rules/endpoint-slices.ts";
+import { lacksKubelet } from "../../api/rules/simulated.ts";
 import { badRequest, methodNotAllowed, notFound, StatusError, serviceUnavailable } from "../../api/status.ts";
 import type { Target } from "../../client/transport.ts";
 import { fieldValue, withoutFields } from "../../rpc/model/fields.ts";
@@ -12,14 +13,15 @@ import { type Fields, passedOn } from "../aggregation/headers.ts";
 import { passOn, passUpgrade, replyOf } from "../aggregation/relay.ts";
 import type { Incoming } from "../http/incoming.ts";
 import type { ResourcePath } from "../http/path.ts";
-import { pass, Reply, Switch } from "../http/reply.ts";
+import { type Payload, pass, Reply, Switch } from "../http/reply.ts";
 import type { RequestContext } from "../model/request.ts";
 import { admitted } from "../registry/admit.ts";
+import { simulatedLog } from "../simulated/logs.ts";
 import type { Api } from "../verbs/api.ts";
 import type { KubeletClient } from "./client.ts";
 import { withContentType } from "./content-type.ts";
 import { type Page, rewrittenLink, rewrittenPage } from "./links.ts";
-import { connectOptions, type KubeletLocation, kubeletOrigin, podLocation } from "./location.ts";
+import { connectOptions, containerOf, type KubeletLocation, kubeletOrigin, logQuery, podLocation } from "./location.ts";
 import { isGlobalUnicast, originOf, proxyTarget } from "./proxy-target.ts";
 
 const streams = ["exec", "attach", "portforward"] as const;
@@ -120,13 +122,21 @@ export class Connect {
       return this.#proxy(request);
     }
     if (isStream(target.subresource)) throw badRequest("Upgrade request required");
-    const location = podLocation("log", await this.#pod(target), await this.#nodeOf(target), query);
+    const [pod, node] = [await this.#pod(target), await this.#nodeOf(target)];
     const headers = { "content-type": "text/plain", "cache-control": "no-cache, private" };
+    if (node && lacksKubelet(node)) return new Reply(200, headers, this.#simulatedLog(target, pod, query));
+    const location = podLocation("log", pod, node, query);
     if (!location) return new Reply(204, { "cache-control": headers["cache-control"] });
     const response = await this.#kubelets.get(location, incoming.signal);
     const { body } = response;
     if (!body) return new Reply(200, headers, "");
     return new Reply(200, headers, (sink) => pass(body, sink));
+  }
+
+  #simulatedLog(target: Target, pod: core.Pod, query: URLSearchParams): Payload {
+    const options = logQuery(query, target.name!);
+    const container = containerOf(pod, query.get("container"));
+    return simulatedLog(pod, container, options, this.#api.registry.now(), () => this.#pod(target));
   }
 
   /** Proxies an upgraded connection to the kubelet or the proxy target. Throws on errors before the upgrade. */

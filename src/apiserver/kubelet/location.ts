@@ -2,7 +2,7 @@
 
 import { decodeParameters } from "../../api/codec/query.ts";
 import type * as core from "../../api/gen/core/v1.ts";
-import { FAKE_NODE_ANNOTATION } from "../../api/rules/well-known.ts";
+import { lacksKubelet } from "../../api/rules/simulated.ts";
 import { badRequest, invalid } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
 
@@ -26,9 +26,10 @@ export function kubeletOrigin(node: core.Node): string {
   const addresses = node.status?.addresses ?? [];
   const address = addressOrder.map((type) => addresses.find((a) => a.type === type)?.address).find(Boolean);
   if (!address) throw badRequest(`no preferred addresses found; known addresses: [${addresses.map((a) => a.address).join(" ")}]`);
-  // Its name would go to the machine's DNS server. KWOK's nodes that have an IP address are served there.
-  if (address === node.metadata.name && node.metadata.annotations?.[FAKE_NODE_ANNOTATION] !== undefined)
-    throw badRequest(`node ${address} is simulated, and has no kubelet`);
+  if (lacksKubelet(node))
+    throw badRequest(
+      `node ${node.metadata.name} is simulated, and has no kubelet: for a node that runs containers, use 'kubun up' or 'kubun run --nodes 1'`,
+    );
   const port = node.status?.daemonEndpoints?.kubeletEndpoint?.Port || 10250;
   return `https://${address.includes(":") ? `[${address}]` : address}:${port}`;
 }
@@ -51,7 +52,8 @@ const logParameters = ["follow", "previous", "timestamps", "sinceSeconds", "sinc
 const attachParameters = ["stdin", "stdout", "stderr", "tty", "container"] as const;
 const connectParameters = { attach: attachParameters, exec: [...attachParameters, "command"], portforward: ["ports"] } as const;
 
-function logQuery(query: URLSearchParams, pod: string): URLSearchParams {
+/** Throws a 422 for options that are not valid. */
+export function logQuery(query: URLSearchParams, pod: string): URLSearchParams {
   const options = decodeParameters(query, logParameters);
   const { tailLines, limitBytes, sinceSeconds, sinceTime, stream } = options;
   const errors = new Errors();

@@ -6,6 +6,7 @@ import { kindNamed } from "../../api/kinds/mod.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { formatQuantity, fromValue } from "../../api/quantity.ts";
 import { parseFieldSelector } from "../../api/rules/selectors.ts";
+import { lacksKubelet } from "../../api/rules/simulated.ts";
 import { notFound } from "../../api/status.ts";
 import type { ListOptions, Target } from "../../client/transport.ts";
 import { logger } from "../../platform/log.ts";
@@ -49,8 +50,8 @@ function reader(resources: Resources, tls: TlsClientOptions): (node: string) => 
 }
 
 const resourcesOf = ({ cpu, memory }: Usage) => ({
-  cpu: formatQuantity({ nano: BigInt(Math.floor(cpu * 1e9)), format: "DecimalSI" }),
-  memory: fromValue(memory, "BinarySI"),
+  cpu: formatQuantity({ nano: BigInt(Math.round(cpu * 1e9)), format: "DecimalSI" }),
+  memory: fromValue(Math.round(memory), "BinarySI"),
 });
 
 const header = ({ metadata }: KubeObject) => ({
@@ -71,7 +72,7 @@ function checkFields({ fieldSelector = "" }: ListOptions): void {
     if (field !== "metadata.name" && field !== "metadata.namespace") throw unknownField(field);
 }
 
-export function usage(resources: Resources, tls: TlsClientOptions): VirtualResource[] {
+export function usage(resources: Resources, tls: TlsClientOptions, now: () => number): VirtualResource[] {
   let made: Scraper | undefined;
   const scraper = () => {
     made ??= new Scraper(reader(resources, tls));
@@ -83,11 +84,19 @@ export function usage(resources: Resources, tls: TlsClientOptions): VirtualResou
     return (await list(resources.need("", "v1", plural), namespace, { labelSelector, fieldSelector, resourceVersion: CACHED })).entries;
   };
 
+  const isSimulated = (name: string): boolean => {
+    const node = resources.need("", "v1", "nodes").bucket.get(name)?.object as core.Node | undefined;
+    return node !== undefined && lacksKubelet(node);
+  };
+  const simulatedUsage = async (nodes: readonly string[]) =>
+    nodes.some(isSimulated) ? new (await import("../simulated/usage.ts")).SimulatedUsage(resources, now()) : undefined;
+
   const ofNodes = async (entries: readonly Entry[], apiVersion: ApiVersion): Promise<Entry[]> => {
+    const simulated = await simulatedUsage(entries.map(({ key }) => key));
     const found = await Promise.all(
       entries.map(async ({ key, object }) => {
-        const own = (await scraper().of(key))?.get("");
-        const used = own && usageOf(own);
+        const own = isSimulated(key) ? undefined : (await scraper().of(key))?.get("");
+        const used = own ? usageOf(own) : simulated?.ofNode(key);
         if (!used) return [];
         const node: InAnyVersion<metrics.NodeMetrics> = {
           apiVersion,
@@ -105,9 +114,11 @@ export function usage(resources: Resources, tls: TlsClientOptions): VirtualResou
   const ofPods = async (entries: readonly Entry[], apiVersion: ApiVersion): Promise<Entry[]> => {
     const nodeOf = (e: Entry) => (e.object as core.Pod).spec.nodeName;
     const nodes = [...new Set(entries.map(nodeOf))].filter((name) => name !== undefined && name !== "") as string[];
-    const known = new Map(await Promise.all(nodes.map(async (n) => [n, podUsages((await scraper().of(n)) ?? new Map())] as const)));
+    const simulated = await simulatedUsage(nodes);
+    const real = nodes.filter((name) => !isSimulated(name));
+    const known = new Map(await Promise.all(real.map(async (n) => [n, podUsages((await scraper().of(n)) ?? new Map())] as const)));
     return entries.flatMap((entry) => {
-      const containers = [...(known.get(nodeOf(entry) ?? "")?.get(entry.key) ?? [])];
+      const containers = [...(known.get(nodeOf(entry) ?? "")?.get(entry.key) ?? simulated?.ofPod(entry.object as core.Pod) ?? [])];
       if (containers.length === 0) return [];
       const earliest = containers.map(([, u]) => u).reduce((a, b) => (b.time < a.time ? b : a));
       const pod: InAnyVersion<metrics.PodMetrics> = {

@@ -1,6 +1,6 @@
 // The add-on for simulated nodes. In a cluster that also has real nodes, only pods that opt in are scheduled to them.
-import { Simulation } from "../../simulation/mod.ts";
 import type { PlaneContext } from "./addon.ts";
+import { createClasses, simulationOf } from "./simulated-cluster.ts";
 
 const STEP = "simulated nodes";
 
@@ -8,11 +8,11 @@ export async function startSimulation({ cluster, plane, api, progress, adopt, se
   const started = performance.now();
   progress.step({ name: STEP, state: "starting", note: "", took: 0 });
   const succeeded = await setup(STEP, async () => {
-    const simulation = new Simulation({
+    await createClasses(cluster, api);
+    const simulation = simulationOf(cluster, {
       transport: api,
       clock: plane.clock,
       simulatedNodes: cluster.simulatedNodes,
-      kubernetesVersion: cluster.kubernetesVersion,
       definesStages: true,
       nodeTaints: cluster.runtime === "none" ? [] : ["kwok.x-k8s.io/node=fake:NoSchedule"],
     });

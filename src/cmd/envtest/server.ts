@@ -17,7 +17,7 @@ async function startAll(
 ): Promise<void> {
   if (mode === "api") return void (await group.start(apiServer));
   const { signingKeyPem } = options.serviceAccount;
-  const spec = specFrom({ ...featuresOf(options), loadBalancers: false });
+  const spec = specFrom({ ...featuresOf(options), loadBalancers: mode === "full" });
   // envtest does not keep the CA of the serving certificate, but clients can trust the certificate itself.
   const pki = { ca: { cert: options.tls.cert, key: "" }, serviceAccountKeys: { privateKey: signingKeyPem ?? "", publicKey: "" } };
   const controllerOptions = {
@@ -35,8 +35,9 @@ async function startAll(
     controllerOptions,
   });
   if (mode === "gc") return;
-  const { Simulation } = await import("../../simulation/mod.ts");
-  await group.start(new Simulation({ transport: transport("system:kubun"), clock, simulatedNodes: nodes }));
+  const { createClasses, simulationOf } = await import("../../cluster/addons/simulated-cluster.ts");
+  const api = transport("system:kubun");
+  await Promise.all([createClasses(spec, api), group.start(simulationOf(spec, { transport: api, clock, simulatedNodes: nodes }))]);
 }
 
 /** `component` starts and stops the server with all that runs beside it. Throws UsageError for an environment that is not valid. */

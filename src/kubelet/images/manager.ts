@@ -5,9 +5,9 @@ import { formatDuration } from "../../api/codec/time.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { InvalidReference, parseReference, repository, withDefaultTag } from "../../api/rules/image-reference.ts";
 import { Backoff } from "../../pod/backoff.ts";
+import type { ImageUser } from "../../pod/non-root.ts";
 import { type Cri, rpcMessage } from "../cri/client.ts";
 import type { SandboxConfig } from "../model/runtime-config.ts";
-import type { ImageUser } from "../../pod/non-root.ts";
 import { type Credential, credentialsFor, type DockerConfig } from "./credentials.ts";
 import type { PullRecords, SecretUse } from "./pull-records.ts";
 

@@ -6,6 +6,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { allContainers } from "../../api/rules/pods.ts";
 import { ConfigError } from "../../pod/config-error.ts";
+import { type ImageUser, verifyNonRoot } from "../../pod/non-root.ts";
 import {
   type LinuxContainerSecurityContextSchema,
   type LinuxSandboxSecurityContextSchema,
@@ -13,7 +14,6 @@ import {
   SecurityProfile_ProfileType,
   SupplementalGroupsPolicy,
 } from "../../rpc/gen/cri/runtime_pb.ts";
-import { type ImageUser, verifyNonRoot } from "../../pod/non-root.ts";
 import type { UserNamespace } from "./user-namespaces.ts";
 
 const maskedPaths = [

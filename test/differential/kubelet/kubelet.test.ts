@@ -9,46 +9,21 @@ import type * as storage from "../../../src/api/gen/storage/v1.ts";
 import { parseKubernetesVersion } from "../../../src/api/version.ts";
 import { HttpTransport } from "../../../src/client/http.ts";
 import { loadKubeconfig } from "../../../src/client/kubeconfig.ts";
-import {
-  configMaps,
-  csiDrivers,
-  csiNodes,
-  namespaces,
-  nodes,
-  runtimeClasses,
-  secrets,
-  serviceAccounts,
-  services,
-} from "../../../src/client/resources.ts";
-import type { ApiTransport } from "../../../src/client/transport.ts";
+import { csiNodes, nodes } from "../../../src/client/resources.ts";
 import { startApiServer } from "../../../src/testing/api-server.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { seed } from "../../../src/testing/seed.ts";
 import { until } from "../../../src/testing/until.ts";
 import { Findings } from "../findings.ts";
-import { cases, OLDER_UPSTREAM, upstreamProgram, versionsOf } from "../setup.ts";
+import { cases, upstreamProgram, versionsOf } from "../setup.ts";
 import { Comparison } from "./comparison.ts";
-import { generateCase, OBJECT, objectData } from "./generate.ts";
-import { type Side, startOurs, startUpstream } from "./kubelets.ts";
-import { DRIVER } from "./recording-drivers.ts";
-import { RUNTIME_HANDLER } from "./recording-runtime.ts";
+import { generateCase } from "./generate.ts";
+import { startOurs, startUpstream } from "./kubelets.ts";
+import { defineCsiDriver, defineRuntimeClass, prepareNamespace } from "./objects.ts";
 
 /** Pods that run at once. Their requests fit a node with two CPUs. */
 const PODS_AT_ONCE = 40;
 const count = cases(10, 1000);
-
-async function prepareNamespace(api: ApiTransport, { name: namespace }: Side, clusterIP: string, version: string): Promise<void> {
-  // 1.34.3 cannot start a container with a variable that is not UTF-8.
-  const BINARY = version === OLDER_UPSTREAM ? "text" : "\xff\xc3(";
-  const metadata = { name: OBJECT };
-  const encoded = Object.fromEntries(Object.entries({ ...objectData, BINARY }).map(([key, value]) => [key, btoa(value)]));
-  await api.create(namespaces, { metadata: { name: namespace } });
-  await api.create({ ...serviceAccounts, namespace }, { metadata: { name: "default" } });
-  await api.create({ ...configMaps, namespace }, { metadata: { name: "kube-root-ca.crt" }, data: { "ca.crt": "" } });
-  await api.create({ ...configMaps, namespace }, { metadata, data: objectData });
-  await api.create({ ...secrets, namespace }, { metadata, data: encoded });
-  await api.create({ ...services, namespace }, { metadata, spec: { clusterIP, ports: [{ name: "http-web", port: 80 }] } });
-}
 
 test.skipIf(lacks("root", upstreamProgram("kubelet")))(
   "generated pods get the same calls and statuses from both kubelets",
@@ -63,16 +38,14 @@ test.skipIf(lacks("root", upstreamProgram("kubelet")))(
     const ours = cleanUp.use(await startOurs(dir, api, kubernetesVersion));
     await prepareNamespace(api, ours, "10.96.1.1", versions.upstream);
     await prepareNamespace(api, theirs, "10.96.1.2", versions.upstream);
-    const overhead = { podFixed: { cpu: "4m", memory: "8Mi" } };
-    await api.create(runtimeClasses, { metadata: { name: RUNTIME_HANDLER }, handler: RUNTIME_HANDLER, overhead });
+    await defineRuntimeClass(api);
     const withUpstreamLog = (cause: unknown): Promise<never> => Promise.reject(new Error(theirs.log().slice(-4000), { cause }));
     const isReady = ({ status }: core.Node) => status?.conditions?.some((c) => c.type === "Ready" && c.status === "True");
     await until("both nodes are ready", async () => (await api.list<core.Node>(nodes)).items.filter(isReady).length === 2, 120_000).catch(
       withUpstreamLog,
     );
 
-    const spec = { attachRequired: false, podInfoOnMount: true, volumeLifecycleModes: ["Persistent", "Ephemeral"] };
-    await api.create(csiDrivers, { metadata: { name: DRIVER }, spec });
+    await defineCsiDriver(api);
     for (const { drivers } of [ours, theirs]) {
       cleanUp.use(await drivers.serveCsi());
       cleanUp.use(await drivers.serveDra());

@@ -1,10 +1,25 @@
-// Creates a generated pod on one side, and does for it what controllers and the scheduler would.
+// Creates a generated pod and the objects that it needs on one side, and does for it what controllers and the scheduler would.
 import type * as core from "../../../src/api/gen/core/v1.ts";
-import { nodes, persistentVolumeClaims, persistentVolumes, pods, resourceClaims } from "../../../src/client/resources.ts";
+import {
+  configMaps,
+  csiDrivers,
+  namespaces,
+  nodes,
+  persistentVolumeClaims,
+  persistentVolumes,
+  pods,
+  resourceClaims,
+  runtimeClasses,
+  secrets,
+  serviceAccounts,
+  services,
+} from "../../../src/client/resources.ts";
 import type { ApiTransport } from "../../../src/client/transport.ts";
-import type { Case } from "./generate.ts";
+import { OLDER_UPSTREAM } from "../setup.ts";
+import { type Case, OBJECT, objectData } from "./generate.ts";
 import type { Side } from "./kubelets.ts";
 import { DRIVER, resourceOf } from "./recording-drivers.ts";
+import { RUNTIME_HANDLER } from "./recording-runtime.ts";
 
 async function bindVolume(api: ApiTransport, namespace: string, name: string, { metadata, spec }: core.PersistentVolume): Promise<void> {
   const { accessModes, capacity } = spec;
@@ -48,4 +63,27 @@ export async function createPod(
   });
   if (pod.spec.resourceClaims) await allocateClaim(api, namespace, name, uid);
   await api.create({ ...target, subresource: "binding" }, { metadata: { name }, target: { name: side.name } });
+}
+
+export async function prepareNamespace(api: ApiTransport, { name: namespace }: Side, clusterIP: string, version: string): Promise<void> {
+  // 1.34.3 cannot start a container with a variable that is not UTF-8.
+  const BINARY = version === OLDER_UPSTREAM ? "text" : "\xff\xc3(";
+  const metadata = { name: OBJECT };
+  const encoded = Object.fromEntries(Object.entries({ ...objectData, BINARY }).map(([key, value]) => [key, btoa(value)]));
+  await api.create(namespaces, { metadata: { name: namespace } });
+  await api.create({ ...serviceAccounts, namespace }, { metadata: { name: "default" } });
+  await api.create({ ...configMaps, namespace }, { metadata: { name: "kube-root-ca.crt" }, data: { "ca.crt": "" } });
+  await api.create({ ...configMaps, namespace }, { metadata, data: objectData });
+  await api.create({ ...secrets, namespace }, { metadata, data: encoded });
+  await api.create({ ...services, namespace }, { metadata, spec: { clusterIP, ports: [{ name: "http-web", port: 80 }] } });
+}
+
+export async function defineCsiDriver(api: ApiTransport): Promise<void> {
+  const spec = { attachRequired: false, podInfoOnMount: true, volumeLifecycleModes: ["Persistent", "Ephemeral"] };
+  await api.create(csiDrivers, { metadata: { name: DRIVER }, spec });
+}
+
+export async function defineRuntimeClass(api: ApiTransport): Promise<void> {
+  const overhead = { podFixed: { cpu: "4m", memory: "8Mi" } };
+  await api.create(runtimeClasses, { metadata: { name: RUNTIME_HANDLER }, handler: RUNTIME_HANDLER, overhead });
 }

@@ -38,7 +38,7 @@ const normalizations: readonly (readonly [field: RegExp, from: RegExp, to: strin
 const times = new Set(["kubernetes.io/config.seen", "startTime", "startedAt", "finishedAt", "lastTransitionTime"]);
 const quantityMaps = new Set(["requests", "limits", "allocatedResources"]);
 
-function flatten(value: unknown, path: string, field: string, into: Map<string, string>): void {
+export function flatten(value: unknown, path: string, field: string, into: Map<string, string>): void {
   const key = listKeys[field];
   if (value === undefined || value === null || (path === "status.resources" && Object.keys(value).length === 0)) return;
   if (times.has(field)) into.set(path, "<time>");

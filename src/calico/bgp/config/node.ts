@@ -1,6 +1,8 @@
 // Reads a node's BGP settings from Calico's annotations.
+
 import type * as coreV1 from "../../../api/gen/core/v1.ts";
 import { type Address, formatAddress, parseAddress } from "../../../api/rules/ip.ts";
+import { isSimulatedAddress } from "../../../api/rules/simulated.ts";
 import { byName, type Family, IPV4, IPV6 } from "../model/family.ts";
 
 const PREFIX = "projectcalico.org/";
@@ -27,7 +29,9 @@ export function parseAs(text: number | string): number {
 
 export function bgpNode(node: coreV1.Node, defaultAs: number): BgpNode {
   const { name = "", annotations = {}, labels = {} } = node.metadata ?? {};
-  const internal = (node.status?.addresses ?? []).filter((a) => a.type === "InternalIP").map((a) => parseAddress(a.address ?? ""));
+  const internal = (node.status?.addresses ?? [])
+    .filter((a) => a.type === "InternalIP" && !isSimulatedAddress(a.address ?? ""))
+    .map((a) => parseAddress(a.address ?? ""));
   const addressOf = (family: Family) => {
     const annotation = annotations[`${PREFIX}IPv${family === IPV4 ? 4 : 6}Address`];
     if (annotation === undefined) return internal.find((a) => a && byName(a.family) === family);

@@ -1,0 +1,26 @@
+// How components recognize simulated nodes, and the annotations that describe their containers.
+import type * as core from "../gen/core/v1.ts";
+import { FAKE_NODE_ANNOTATION } from "./well-known.ts";
+
+/** The first byte of the addresses of simulated nodes. The range is reserved, so no host has one. */
+export const SIMULATED_NODE_NETWORK = 250;
+
+export const isSimulatedAddress = (address: string): boolean => address.startsWith(`${SIMULATED_NODE_NETWORK}.`);
+
+export const hasFakeAnnotation = (node: core.Node): boolean => node.metadata.annotations?.[FAKE_NODE_ANNOTATION] !== undefined;
+
+export const internalIpOf = (node: core.Node | undefined): string | undefined =>
+  node?.status?.addresses?.find(({ type }) => type === "InternalIP")?.address;
+
+/** Whether nothing serves the node's kubelet API. KWOK serves that of its nodes at their address. */
+export function lacksKubelet(node: core.Node): boolean {
+  const address = internalIpOf(node);
+  return address === undefined ? hasFakeAnnotation(node) : isSimulatedAddress(address);
+}
+
+/** `simulate` says how containers behave, and `logs` what they print. */
+type Topic = "simulate" | "logs";
+
+/** The annotation for a whole pod, or for one of its containers. */
+export const annotationFor = (topic: Topic, container?: string): string =>
+  container === undefined ? `kubun.dev/${topic}` : `${topic}.kubun.dev/${container}`;

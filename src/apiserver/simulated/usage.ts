@@ -1,0 +1,156 @@
+// The CPU and memory usage of containers on simulated nodes, from KWOK's annotations, ResourceUsages and ClusterResourceUsages.
+import { CALL_LIMIT, CelError, type Compiled, compileExpression, fromPlain, Meter, types } from "../../api/cel/mod.ts";
+import { type Functions, global, method } from "../../api/cel/model/functions.ts";
+import { Timestamp, type Value } from "../../api/cel/model/values.ts";
+import type * as core from "../../api/gen/core/v1.ts";
+import type { KubeObject } from "../../api/object.ts";
+import { toNumber } from "../../api/quantity.ts";
+import { isReady } from "../../api/rules/conditions.ts";
+import { type Usage as Amounts, totalOf } from "../../api/rules/machines.ts";
+import { lasting } from "../../api/rules/pods.ts";
+import { lacksKubelet } from "../../api/rules/simulated.ts";
+import { logger } from "../../platform/log.ts";
+import type { Resources } from "../registry/registry.ts";
+import { containerStatusOf } from "./logs.ts";
+
+const log = logger("kube-apiserver");
+
+type Resource = "cpu" | "memory";
+
+/** Milliseconds. Simulated usage has no span, but the autoscaler waits for one after a pod becomes ready. */
+const WINDOW = 15_000;
+
+/** With the end and the length of its span, in milliseconds. */
+type Usage = Amounts & { readonly time: number; readonly window: number };
+
+/** A ResourceUsage or a ClusterResourceUsage. */
+interface UsageObject extends KubeObject {
+  spec?: {
+    selector?: { matchNamespaces?: string[]; matchNames?: string[] };
+    usages?: { containers?: string[]; usage?: Partial<Record<Resource, { value?: string | number; expression?: string }>> }[];
+  };
+}
+
+/** As in KWOK's default configuration. */
+const idle: Readonly<Record<Resource, string>> = { cpu: "1m", memory: "1Mi" };
+
+const { doubleType, dynType, intType, stringType, timestampType } = types;
+const variables = { pod: dynType, node: dynType, container: dynType };
+
+/** KWOK's functions. Quantities are doubles here. */
+function functionsAt(now: number, created: (object: Value) => number): Functions {
+  const both = (id: string, argument: types.Type, call: (argument: never) => number) => [
+    global(id, [argument], doubleType, call),
+    method(`${id}_member`, [argument], doubleType, call),
+  ];
+  const mixed = (id: string, operate: (a: number, b: number) => number) => [
+    global(`${id}_double_int`, [doubleType, intType], doubleType, (a: number, b: bigint) => operate(a, Number(b))),
+  ];
+  return {
+    Now: [global("now", [], timestampType, () => new Timestamp(BigInt(now) * 1_000_000n))],
+    Rand: [global("rand", [], doubleType, Math.random)],
+    Quantity: both("quantity_double", stringType, (text: string) => toNumber(text)),
+    SinceSecond: both("since_second", dynType, (object: Value) => (now - created(object)) / 1000),
+    UnixSecond: both("unix_second", dynType, (time: Value) =>
+      time instanceof Timestamp ? Number(time.nanos) / 1e9 : Date.parse(String(time)) / 1000,
+    ),
+    "_*_": mixed("multiply", (a, b) => a * b),
+    "_/_": mixed("divide", (a, b) => a / b),
+  };
+}
+
+const includes = (names: readonly string[] | undefined, name = ""): boolean => !names?.length || names.includes(name);
+
+/** Answers for one request, at one time. */
+export class SimulatedUsage {
+  readonly #resources: Resources;
+  readonly #span: Pick<Usage, "time" | "window">;
+  #podsByNode: ReadonlyMap<string | undefined, core.Pod[]> | undefined;
+  readonly #own: ReadonlyMap<string, UsageObject>;
+  readonly #shared: readonly UsageObject[];
+  readonly #functions: Functions;
+  readonly #compiled = new Map<string, Compiled | { error: string }>();
+  /** The creation times of the objects that expressions get. */
+  readonly #created = new Map<Value, number>();
+
+  /** @param now milliseconds since the epoch */
+  constructor(resources: Resources, now: number) {
+    this.#resources = resources;
+    this.#span = { time: now, window: WINDOW };
+    const all = (plural: string) => resources.find("kwok.x-k8s.io", "v1alpha1", plural)?.bucket.all() ?? [];
+    this.#own = new Map(all("resourceusages").map(({ key, object }) => [key, object]));
+    this.#shared = all("clusterresourceusages").map(({ object }) => object);
+    this.#functions = functionsAt(now, (object) => {
+      if (!this.#created.has(object)) throw new CelError("SinceSecond takes the pod or the node");
+      return this.#created.get(object)!;
+    });
+  }
+
+  /** The sum of its containers. Undefined unless the node is simulated and up. */
+  ofNode(name: string): Usage | undefined {
+    if (!this.#node(name)) return undefined;
+    const all = () => this.#resources.need("", "v1", "pods").bucket.all();
+    this.#podsByNode ??= Map.groupBy(
+      all().map(({ object }) => object as core.Pod),
+      ({ spec }) => spec.nodeName,
+    );
+    return { ...totalOf((this.#podsByNode.get(name) ?? []).flatMap((pod) => [...this.ofPod(pod).values()])), ...this.#span };
+  }
+
+  /** By running container. A pod with a value that is not valid has none, like one whose kubelet does not report it. */
+  ofPod(pod: core.Pod): Map<string, Usage> {
+    const node = this.#node(pod.spec.nodeName);
+    if (!node) return new Map();
+    const running = lasting(pod.spec).filter(({ name }) => containerStatusOf(pod, name)?.state?.running);
+    const usageOf = (c: core.Container) => ({
+      cpu: this.#amount("cpu", pod, node, c),
+      memory: this.#amount("memory", pod, node, c),
+      ...this.#span,
+    });
+    try {
+      return new Map(running.map((container) => [container.name, usageOf(container)]));
+    } catch (error) {
+      const { namespace, name } = pod.metadata;
+      log.warn("Failed to compute the usage of a simulated pod", { pod: `${namespace}/${name}`, err: (error as Error).message });
+      return new Map();
+    }
+  }
+
+  #node(name = ""): core.Node | undefined {
+    const node = this.#resources.need("", "v1", "nodes").bucket.get(name)?.object as core.Node | undefined;
+    return node && lacksKubelet(node) && isReady(node) ? node : undefined;
+  }
+
+  #amount(resource: Resource, pod: core.Pod, node: core.Node, container: core.Container): number {
+    const { namespace, name, annotations } = pod.metadata;
+    const selects = ({ spec }: UsageObject) =>
+      includes(spec?.selector?.matchNamespaces, namespace) && includes(spec?.selector?.matchNames, name);
+    const groups = [this.#own.get(`${namespace}/${name}`), ...this.#shared.filter(selects)].flatMap((each) => {
+      const usages = (each?.spec?.usages ?? []).filter(({ containers }) => includes(containers, container.name));
+      return usages.find(({ containers }) => containers?.length) ?? usages[0] ?? [];
+    });
+    const { value, expression } = groups[0]?.usage?.[resource] ?? {};
+    const amount =
+      value === undefined && expression
+        ? this.#evaluate(expression, { pod, node, container })
+        : toNumber(value ?? annotations?.[`kwok.x-k8s.io/usage-${resource}`] ?? idle[resource]);
+    if (!Number.isFinite(amount) || amount < 0) throw new Error(`${resource} must be a quantity of at least 0: got ${amount}`);
+    return amount;
+  }
+
+  #evaluate(source: string, { pod, node, container }: { pod: core.Pod; node: core.Node; container: core.Container }): number {
+    if (!this.#compiled.has(source)) this.#compiled.set(source, compileExpression(source, { variables, functions: this.#functions }));
+    const compiled = this.#compiled.get(source)!;
+    if ("error" in compiled) throw new Error(compiled.error);
+    this.#created.clear();
+    const values: Record<string, Value> = { pod: this.#variable(pod), node: this.#variable(node), container: fromPlain(container) };
+    return Number(compiled.program((name) => values[name], new Meter(CALL_LIMIT)));
+  }
+
+  #variable({ metadata, ...rest }: KubeObject): Value {
+    // KWOK's expressions test for keys of maps that may be absent.
+    const value = fromPlain({ ...rest, metadata: { labels: {}, annotations: {}, ...metadata } });
+    this.#created.set(value, Date.parse(metadata.creationTimestamp ?? ""));
+    return value;
+  }
+}

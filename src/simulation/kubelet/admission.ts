@@ -1,0 +1,44 @@
+// Whether a pod, or its resize, fits a simulated node.
+import { deepEqual } from "../../api/equal.ts";
+import type { FeatureGates } from "../../api/features/gates.ts";
+import type * as core from "../../api/gen/core/v1.ts";
+import { condition } from "../../api/rules/conditions.ts";
+import { lasting } from "../../api/rules/pods.ts";
+import { amount } from "../../api/rules/resources.ts";
+import { ActuatedResources } from "../../pod/actuated.ts";
+import type { Place } from "../../pod/admission.ts";
+import { POD_LEVEL, withAllocation } from "../../pod/allocations.ts";
+import { podResourcesStatus } from "../../pod/pod-resources-status.ts";
+import { findContainer } from "../../pod/runtime-pod.ts";
+import { SysctlAllowlist } from "../../pod/sysctls.ts";
+import { isObserved, restoredRuntime, statusesOf } from "./runtime.ts";
+
+export function placeOf(node: core.Node, gates: FeatureGates): Place {
+  const { pods = "0", cpu = "0", memory = "0", ...rest } = node.status?.allocatable ?? {};
+  return {
+    room: { "ephemeral-storage": "0", ...rest, pods: amount("pods", pods), cpu, memory },
+    node,
+    sysctls: new SysctlAllowlist([], gates),
+    apparmor: true,
+    pressure: () => [],
+  };
+}
+
+const amountsOf = ({ requests, limits }: core.ResourceRequirements = {}) => ({ requests: requests ?? {}, limits: limits ?? {} });
+
+/** The pod with the resources that its status reports in place of those that a resize asks for. Otherwise the same object. */
+export function withReportedResources(pod: core.Pod, gates: FeatureGates): core.Pod {
+  if (!pod.status?.startTime || (isObserved(pod) && !condition(pod, "PodResizePending"))) return pod;
+  const [rt, statuses] = [restoredRuntime(pod), statusesOf(pod)];
+  const held = new Map<string, core.ResourceRequirements>();
+  for (const { name } of lasting(pod.spec)) {
+    const [run, reported] = [findContainer(rt, name), statuses.find((status) => status.name === name)?.resources];
+    // A status also has limits that the container inherits, so it is compared with the status of the wanted resources.
+    const wanted = run && new ActuatedResources().has(run);
+    if (reported && wanted && !deepEqual(amountsOf(reported), amountsOf(wanted))) held.set(name, reported);
+  }
+  const { resources, allocatedResources } = pod.status;
+  if (pod.spec.resources && resources && !deepEqual(allocatedResources, podResourcesStatus(pod.spec, undefined, gates).allocatedResources))
+    held.set(POD_LEVEL, resources);
+  return withAllocation(pod, held);
+}

@@ -1,0 +1,88 @@
+// How a simulated container behaves: the annotations kubun.dev/simulate and simulate.kubun.dev/CONTAINER.
+import type * as core from "../../api/gen/core/v1.ts";
+import { duration, integer, type Option } from "../../api/options/option.ts";
+import { isSidecar } from "../../api/rules/pods.ts";
+import { annotationFor } from "../../api/rules/simulated.ts";
+
+export interface Behavior {
+  /** Milliseconds from the pod's start until the container's. */
+  readonly startAfter?: number;
+  /** Milliseconds until it exits. Without this and `exit`, it runs until it is stopped. */
+  readonly runFor?: number;
+  readonly exit?: number;
+  readonly isOutOfMemory?: boolean;
+  /** Its exit ends the pod, whatever the restart policy is. */
+  readonly failsPod?: boolean;
+  /** The number of runs that exit in this way. Later ones behave as without an annotation. */
+  readonly times?: number;
+  readonly isUnready?: boolean;
+  /** Why the annotation is not valid. */
+  readonly error?: string;
+}
+
+const words: ReadonlyMap<string, Behavior> = new Map([
+  ["crash-loop", { exit: 1 }],
+  ["fail", { exit: 1, failsPod: true }],
+  ["out-of-memory", { exit: 137, isOutOfMemory: true }],
+  ["unready", { isUnready: true }],
+]);
+
+const settings: ReadonlyMap<string, [field: keyof Behavior, Option<number>]> = new Map([
+  ["exit", ["exit", integer("CODE", 0, "", [0, 255])]],
+  ["run-for", ["runFor", duration(0, "")]],
+  ["start-after", ["startAfter", duration(0, "")]],
+  ["times", ["times", integer("N", 0, "", [0, 1_000_000])]],
+]);
+
+const allowed = [...words.keys(), ...[...settings].map(([name, [, { placeholder }]]) => `${name}=${placeholder}`)].join(", ");
+
+function parseItem(item: string): Behavior {
+  const [, name = "", value = ""] = /^([^=]*)=(.*)$/s.exec(item) ?? [];
+  const [field, option] = settings.get(name) ?? [];
+  if (field && option) return { [field]: option.parse(value) };
+  if (!words.has(item)) throw new Error(`must be one of ${allowed}`);
+  return words.get(item)!;
+}
+
+function parse(annotation: string, text: string): Behavior {
+  let behavior: Behavior = {};
+  for (const item of text.split(",").map((part) => part.trim())) {
+    try {
+      if (item !== "") behavior = { ...behavior, ...parseItem(item) };
+    } catch (error) {
+      return { error: `annotation ${annotation}: ${JSON.stringify(item)}: ${(error as Error).message}` };
+    }
+  }
+  return behavior;
+}
+
+const none: Behavior = {};
+
+/** The container's own annotation takes the place of the pod's, which applies to regular containers only. */
+export function behaviorOf({ metadata: { annotations }, spec }: core.Pod, container: core.Container): Behavior {
+  if (!annotations) return none;
+  const candidates = [
+    annotationFor("simulate", container.name),
+    ...(spec.containers.includes(container) ? [annotationFor("simulate")] : []),
+  ];
+  const annotation = candidates.find((name) => name in annotations);
+  return annotation === undefined ? none : parse(annotation, annotations[annotation]!);
+}
+
+const isOfJob = ({ metadata }: core.Pod): boolean => metadata.ownerReferences?.some(({ kind }) => kind === "Job") === true;
+
+const isHelmHook = ({ metadata, spec }: core.Pod): boolean =>
+  metadata.annotations?.["helm.sh/hook"] !== undefined && spec.restartPolicy !== "Always";
+
+/** A pod that a test has only given a Job as its owner completes too, although its restart policy is the default. */
+export const completable = (pod: core.Pod): core.Pod =>
+  (pod.spec.restartPolicy ?? "Always") === "Always" && isOfJob(pod) ? { ...pod, spec: { ...pod.spec, restartPolicy: "OnFailure" } } : pod;
+
+/** Whether a container exits with 0 by itself: an init container, or one of a Job's pod or of a Helm hook. */
+export function completes(pod: core.Pod, container: core.Container): boolean {
+  if (pod.spec.containers.includes(container)) return isOfJob(pod) || isHelmHook(pod);
+  return pod.spec.initContainers?.includes(container) === true && !isSidecar(container);
+}
+
+/** With this value of kubun.dev/simulate, a node rejects and blocks the pods that a kubelet would. */
+export const isStrict = (node: core.Node): boolean => node.metadata.annotations?.[annotationFor("simulate")] === "strict";

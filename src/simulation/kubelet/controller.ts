@@ -1,0 +1,194 @@
+// The kubelet of all simulated nodes: it syncs their pods, and writes the statuses and events.
+import { deepEqual } from "../../api/equal.ts";
+import type { FeatureGates } from "../../api/features/gates.ts";
+import type * as core from "../../api/gen/core/v1.ts";
+import type { KubeObject } from "../../api/object.ts";
+import { condition, isReady } from "../../api/rules/conditions.ts";
+import { isTerminal } from "../../api/rules/pods.ts";
+import { isNotFound } from "../../api/status.ts";
+import { type EventSink, referenceTo } from "../../client/events.ts";
+import type { Informer, InformerFactory } from "../../client/informer.ts";
+import { configMaps, keyOf, persistentVolumeClaims, pods, secrets } from "../../client/resources.ts";
+import { ExponentialLimiter, type Outcome, WorkQueue } from "../../client/workqueue.ts";
+import type { Logger } from "../../platform/log.ts";
+import type { Clock } from "../../platform/time/clock.ts";
+import { statusPatch, withEndsKept } from "../../pod/status-patch.ts";
+import { withReportedResources } from "./admission.ts";
+import { isStrict } from "./behavior.ts";
+import { type Obstacles, obstaclesOf } from "./references.ts";
+import { syncPod } from "./sync.ts";
+
+export interface KubeletOptions {
+  informers: InformerFactory;
+  /** The pod's node, if that is simulated and not stopped. */
+  nodeOf(pod: core.Pod): core.Node | undefined;
+  podsOn(node: string): core.Pod[];
+  nodeIp(node: string): string;
+  allocateIP(): string;
+  gates: FeatureGates;
+  workers: number;
+  recorder: EventSink;
+  clock: Clock;
+  log: Logger;
+}
+
+/** Milliseconds. A timer cannot wait for as long as a deadline can be. */
+const MAX_WAIT = 86_400_000;
+
+/** The keys of pods that wait for a change in a namespace or on a node. */
+class Waiting {
+  readonly #keys = new Map<string, Set<string>>();
+
+  add(place: string, key: string): void {
+    this.#keys.set(place, (this.#keys.get(place) ?? new Set<string>()).add(key));
+  }
+
+  delete(place: string, key: string): void {
+    if (this.#keys.get(place)?.delete(key) && this.#keys.get(place)!.size === 0) this.#keys.delete(place);
+  }
+
+  in(place = ""): Iterable<string> {
+    return this.#keys.get(place) ?? [];
+  }
+}
+
+export class SimulatedKubelet {
+  readonly #options: KubeletOptions;
+  readonly #pods: Informer<core.Pod>;
+  readonly #queue: WorkQueue;
+  readonly #removeHandlers: (() => void)[] = [];
+  /** By namespace, the pods that lack an object. */
+  readonly #blocked = new Waiting();
+  /** By node, the pods whose resize does not fit yet. */
+  readonly #deferred = new Waiting();
+  /** Resolves when the objects that pods refer to are cached. Only strict nodes need them. */
+  #referentsSynced: Promise<unknown> | undefined;
+  readonly #stopped = Promise.withResolvers<void>();
+
+  constructor(options: KubeletOptions) {
+    this.#options = options;
+    const { informers, workers, clock, log } = options;
+    this.#pods = informers.for(pods);
+    this.#queue = new WorkQueue("simulated pods", (key) => this.#sync(key), {
+      workers,
+      clock,
+      log,
+      limiter: new ExponentialLimiter(5, 10_000),
+    });
+  }
+
+  start(): void {
+    const retryResizes = (pod: core.Pod) => this.#retry(this.#deferred.in(pod.spec.nodeName));
+    const removeHandlers = this.#pods.on({
+      add: (pod) => this.enqueue(pod),
+      update: (before, pod) => {
+        if (this.#needsSync(before, pod)) this.enqueue(pod);
+        retryResizes(pod);
+      },
+      delete: (pod) => {
+        this.#blocked.delete(pod.metadata.namespace!, keyOf(pod));
+        this.#deferred.delete(pod.spec.nodeName ?? "", keyOf(pod));
+        retryResizes(pod);
+      },
+    });
+    this.#removeHandlers.push(removeHandlers);
+    this.#queue.start();
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped.resolve();
+    for (const remove of this.#removeHandlers) remove();
+    await this.#queue.stop();
+  }
+
+  enqueue(pod: core.Pod): void {
+    if (this.#options.nodeOf(pod)) this.#queue.add(keyOf(pod));
+  }
+
+  #retry(keys: Iterable<string>): void {
+    for (const key of keys) this.#queue.add(key);
+  }
+
+  /** Tests write statuses to see how controllers react. Unless the node is strict, those stay until the pod changes. */
+  #needsSync(before: core.Pod, pod: core.Pod): boolean {
+    const node = this.#options.nodeOf(pod);
+    if (!node) return false;
+    const [old, { uid, generation, deletionTimestamp, annotations }] = [before.metadata, pod.metadata];
+    if (uid !== old.uid || generation !== old.generation || deletionTimestamp || !deepEqual(annotations, old.annotations)) return true;
+    if (pod.status?.phase === "Pending" || pod.spec.readinessGates?.length || isStrict(node)) return true;
+    // The node lifecycle controller may mark the pods of a node after it has returned.
+    const hasReturned = () => isReady(node) && (condition(node, "Ready")?.lastTransitionTime ?? "") > (pod.status?.startTime ?? "");
+    return !isReady(pod) && isReady(before) && hasReturned();
+  }
+
+  async #sync(key: string): Promise<Outcome> {
+    const pod = this.#pods.lister.get(key);
+    const node = pod && this.#options.nodeOf(pod);
+    if (!pod || !node) return;
+    const api = this.#options.informers.transport;
+    const { name, namespace, uid, deletionTimestamp, deletionGracePeriodSeconds, finalizers } = pod.metadata;
+    try {
+      // The last status of a pod that is about to vanish would cost a write.
+      const isReported = !deletionTimestamp || finalizers?.length || isStrict(node);
+      const nextIn = isReported && !isTerminal(pod) ? await this.#report(pod, node) : Number.POSITIVE_INFINITY;
+      if (deletionTimestamp && !(deletionGracePeriodSeconds === 0 && finalizers?.length))
+        await api.delete({ ...pods, namespace, name: name! }, { gracePeriodSeconds: 0, preconditions: { uid } });
+      if (Number.isFinite(nextIn)) return { requeueAfter: Math.min(nextIn, MAX_WAIT) };
+    } catch (error) {
+      if (!isNotFound(error)) throw error;
+    }
+  }
+
+  /** Writes the pod's status, and returns the milliseconds until its next change. */
+  async #report(pod: core.Pod, node: core.Node): Promise<number> {
+    const { informers, podsOn, nodeIp, allocateIP, gates, recorder, clock } = this.#options;
+    const { name, namespace, uid, resourceVersion } = pod.metadata;
+    const nodeName = node.metadata.name!;
+    const obstacles = isStrict(node) ? await this.#obstacles(pod) : undefined;
+    const others = () =>
+      podsOn(nodeName)
+        .filter((other) => other.metadata.uid !== uid && other.status?.startTime && !isTerminal(other))
+        .map((other) => withReportedResources(other, gates));
+    const { status, events, nextIn } = syncPod(pod, {
+      node,
+      hostIP: nodeIp(nodeName),
+      gates,
+      now: clock.now(),
+      obstacles,
+      others,
+      allocateIP,
+    });
+    this.#deferred[condition({ status }, "PodResizePending")?.reason === "Deferred" ? "add" : "delete"](nodeName, keyOf(pod));
+    const patch = statusPatch(pod.status ?? {}, withEndsKept(pod.spec, pod.status ?? {}, status));
+    // The status is the runtime's state, so it must not be computed from a stale pod.
+    const body = { metadata: { resourceVersion }, status: patch };
+    const written =
+      patch && (await informers.transport.patch<core.Pod>({ ...pods, namespace, name: name!, subresource: "status" }, "strategic", body));
+    for (const { type, reason, message } of events) recorder.event(referenceTo(pod, pods), type, reason, message);
+    return written && nextIn === 0 ? this.#report(written, node) : nextIn;
+  }
+
+  async #obstacles(pod: core.Pod): Promise<Obstacles> {
+    const { informers } = this.#options;
+    const [maps, keys, claims] = [informers.for(configMaps), informers.for(secrets), informers.for(persistentVolumeClaims)];
+    this.#referentsSynced ??= Promise.race([this.#stopped.promise, Promise.all([maps, keys, claims].map((each) => this.#follow(each)))]);
+    await this.#referentsSynced;
+    const namespace = pod.metadata.namespace!;
+    // Before the lookups, so that no object that arrives meanwhile is missed.
+    this.#blocked.add(namespace, keyOf(pod));
+    const obstacles = await obstaclesOf(pod, {
+      configmap: (name) => maps.lister.get(`${namespace}/${name}`),
+      secret: (name) => keys.lister.get(`${namespace}/${name}`),
+      claim: (name) => claims.lister.get(`${namespace}/${name}`),
+    });
+    if (obstacles.mounts.length + obstacles.configs.size === 0) this.#blocked.delete(namespace, keyOf(pod));
+    return obstacles;
+  }
+
+  /** Retries blocked pods when an object in their namespace changes. Resolves when the informer has synced. */
+  #follow(informer: Pick<Informer<KubeObject>, "on" | "synced">): Promise<void> {
+    const retry = ({ metadata }: KubeObject) => this.#retry(this.#blocked.in(metadata.namespace));
+    this.#removeHandlers.push(informer.on({ add: retry, update: retry }));
+    return informer.synced;
+  }
+}

@@ -1,0 +1,87 @@
+// What keeps a pod on a strict node from starting: a ConfigMap, a Secret, a key or a bound PVC that is missing.
+
+import type * as core from "../../api/gen/core/v1.ts";
+import { claimOf } from "../../api/rules/pod-references.ts";
+import { allContainers } from "../../api/rules/pods.ts";
+import { notFound } from "../../api/status.ts";
+import { ConfigError } from "../../pod/config-error.ts";
+import { environment } from "../../pod/env.ts";
+import { verifyNonRoot } from "../../pod/non-root.ts";
+import { usedVolumes } from "../../pod/volumes.ts";
+
+/** The objects in the pod's namespace. */
+export interface Referents {
+  configmap(name: string): core.ConfigMap | undefined;
+  secret(name: string): core.Secret | undefined;
+  claim(name: string): core.PersistentVolumeClaim | undefined;
+}
+
+export interface Obstacles {
+  /** The messages of FailedMount events. */
+  readonly mounts: readonly string[];
+  /** By container, the message of its CreateContainerConfigError. */
+  readonly configs: ReadonlyMap<string, string>;
+}
+
+type Keyed = Pick<core.ConfigMapProjection, "name" | "items" | "optional">;
+
+function missingFrom(objects: Referents, kind: "configmap" | "secret", { name = "", items = [], optional }: Keyed): string | undefined {
+  if (optional) return undefined;
+  const found: Pick<core.ConfigMap, "data" | "binaryData"> | undefined = objects[kind](name);
+  if (!found) return `${kind} ${JSON.stringify(name)} not found`;
+  const item = items.find(({ key }) => !Object.hasOwn({ ...found.data, ...found.binaryData }, key));
+  return item && `references non-existent ${kind === "secret" ? "secret" : "config"} key: ${item.key}`;
+}
+
+function mountError(pod: core.Pod, volume: core.Volume, objects: Referents): string | undefined {
+  const claim = claimOf(pod, volume);
+  if (claim !== undefined) {
+    const phase = objects.claim(claim)?.status?.phase;
+    return phase === "Bound" ? undefined : `PVC ${pod.metadata.namespace}/${claim} is not bound`;
+  }
+  const own = { configMap: volume.configMap, secret: volume.secret && { ...volume.secret, name: volume.secret.secretName } };
+  return [own, ...(volume.projected?.sources ?? [])]
+    .map(({ configMap, secret }) =>
+      configMap ? missingFrom(objects, "configmap", configMap) : secret && missingFrom(objects, "secret", secret),
+    )
+    .find(Boolean);
+}
+
+async function configError(pod: core.Pod, container: core.Container, objects: Referents): Promise<string | undefined> {
+  const absent = (resource: string, name: string) => Promise.reject(notFound({ resource }, name));
+  // No container has written the files that variables are read from.
+  const env = container.env?.filter(({ valueFrom }) => !valueFrom?.fileKeyRef);
+  try {
+    await environment(
+      pod,
+      { ...container, env },
+      {
+        configMap: async (name) => objects.configmap(name) ?? absent("configmap", name),
+        secret: async (name) => objects.secret(name) ?? absent("secret", name),
+        file: async () => "",
+        addresses: { podIPs: [], hostIPs: [] },
+        allocatable: { cpu: "0", memory: "0", "ephemeral-storage": "0" },
+        services: {},
+      },
+    );
+    // The user of an image is not known.
+    verifyNonRoot(pod, container, container.securityContext?.runAsUser ?? pod.spec.securityContext?.runAsUser, {});
+    return undefined;
+  } catch (error) {
+    if (error instanceof ConfigError) return error.message;
+    throw error;
+  }
+}
+
+export async function obstaclesOf(pod: core.Pod, objects: Referents): Promise<Obstacles> {
+  const mounts = usedVolumes(pod).flatMap((volume) => {
+    const error = mountError(pod, volume, objects);
+    return error ? [`MountVolume.SetUp failed for volume ${JSON.stringify(volume.name)} : ${error}`] : [];
+  });
+  const configs = new Map<string, string>();
+  for (const container of allContainers(pod.spec)) {
+    const error = await configError(pod, container, objects);
+    if (error) configs.set(container.name, error);
+  }
+  return { mounts, configs };
+}

@@ -1,0 +1,100 @@
+// The container runtime of a simulated pod. Its only storage is the pod's status, so it needs no memory between two syncs,
+// and continues after a restart or in a clone.
+import { hash } from "node:crypto";
+import type * as core from "../../api/gen/core/v1.ts";
+import { condition } from "../../api/rules/conditions.ts";
+import { allContainers } from "../../api/rules/pods.ts";
+import { asksRecursiveReadOnly } from "../../pod/container-status.ts";
+import { containerHash } from "../../pod/labels.ts";
+import { nextRestartCount } from "../../pod/restarts.ts";
+import { emptyRuntimePod, type RuntimeContainer, type RuntimePod, type RuntimeSandbox } from "../../pod/runtime-pod.ts";
+
+export const RUNTIME_NAME = "simulated";
+const SANDBOX_ID = "sandbox";
+/** The hash of a container that matches every spec. */
+const UP_TO_DATE = "";
+
+export const statusesOf = ({ status }: core.Pod): core.ContainerStatus[] => [
+  ...(status?.initContainerStatuses ?? []),
+  ...(status?.containerStatuses ?? []),
+  ...(status?.ephemeralContainerStatuses ?? []),
+];
+
+export const newSandbox = (pod: core.Pod, ips: string[]): RuntimeSandbox => ({
+  id: SANDBOX_ID,
+  attempt: 0,
+  ready: true,
+  createdAt: 0,
+  ips,
+  hostNetwork: pod.spec.hostNetwork === true,
+  runtimeHandler: "",
+});
+
+function running(pod: core.Pod, spec: core.Container, restartCount: number, startedAt: number): RuntimeContainer {
+  const { name, image = "" } = spec;
+  return {
+    id: hash("sha256", `${pod.metadata.uid}/${name}/${restartCount}`),
+    sandboxId: SANDBOX_ID,
+    name,
+    state: "running",
+    createdAt: startedAt,
+    startedAt,
+    finishedAt: 0,
+    exitCode: 0,
+    reason: "",
+    message: "",
+    image,
+    imageId: `sha256:${hash("sha256", image)}`,
+    hash: UP_TO_DATE,
+    restartCount,
+    logPath: "",
+    resources: spec.resources ?? {},
+    podLimits: pod.spec.resources?.limits,
+    recursiveReadOnly: spec.volumeMounts?.filter(asksRecursiveReadOnly).map(({ mountPath }) => mountPath),
+  };
+}
+
+/** The next run of a container. */
+export const newContainer = (pod: core.Pod, rt: RuntimePod, spec: core.Container, now: number): RuntimeContainer =>
+  running(pod, spec, nextRestartCount(pod, rt, spec.name), now);
+
+/** The run that a status describes. The last state of a waiting container is its newest run. */
+function restoredContainer(pod: core.Pod, spec: core.Container, status: core.ContainerStatus): RuntimeContainer | undefined {
+  const { state = {}, lastState, containerID, image, imageID, restartCount = 0 } = status;
+  const end = state.terminated ?? (state.waiting && containerID ? lastState?.terminated : undefined);
+  const started = state.running ?? end;
+  if (!started) return undefined;
+  const run = running(pod, spec, restartCount, Date.parse(started.startedAt ?? "") || 0);
+  // In the clone of a real cluster, the status has the runtime's name of the image.
+  const isSameImage = image === spec.image || (state.running && containerID && !containerID.startsWith(RUNTIME_NAME) && isObserved(pod));
+  return {
+    ...run,
+    id: containerID?.replace(/^.*:\/\//, "") ?? run.id,
+    ...(isSameImage ? {} : { image, imageId: imageID, hash: containerHash({ name: spec.name, image }) }),
+    ...(end && {
+      state: "exited",
+      finishedAt: Date.parse(end.finishedAt ?? "") || 0,
+      exitCode: end.exitCode,
+      reason: end.reason ?? "",
+      message: end.message ?? "",
+    }),
+  };
+}
+
+export const isObserved = ({ metadata, status }: core.Pod): boolean => status?.observedGeneration === metadata.generation;
+
+/** What the pod's status says of its sandbox and containers. Containers have the resources of `pod.spec`. */
+export function restoredRuntime(pod: core.Pod): RuntimePod {
+  const rt = emptyRuntimePod(pod.metadata.uid!);
+  const { podIP, podIPs } = pod.status ?? {};
+  const statuses = statusesOf(pod);
+  for (const spec of statuses.length > 0 ? allContainers(pod.spec) : []) {
+    const status = statuses.find(({ name }) => name === spec.name);
+    const run = status && restoredContainer(pod, spec, status);
+    if (run) rt.containers.push(run);
+  }
+  const sandbox = condition(pod, "PodReadyToStartContainers");
+  if (sandbox ? sandbox.status === "True" : podIP)
+    rt.sandboxes.push(newSandbox(pod, podIPs?.map(({ ip }) => ip) ?? (podIP ? [podIP] : [])));
+  return rt;
+}

@@ -1,0 +1,278 @@
+// One sync of a pod on a simulated node. The kubelet's own functions decide the actions and the status, and the
+// actions take no time. Pure.
+import type { FeatureGates } from "../../api/features/gates.ts";
+import type * as core from "../../api/gen/core/v1.ts";
+import { condition } from "../../api/rules/conditions.ts";
+import { allContainers, isTerminal } from "../../api/rules/pods.ts";
+import { restartsAfter } from "../../api/rules/restarts.ts";
+import type { EventType } from "../../client/events.ts";
+import { computePodActions, type PodActions } from "../../pod/actions.ts";
+import { ActuatedResources } from "../../pod/actuated.ts";
+import { refusal } from "../../pod/admission.ts";
+import { Allocations, type PendingResize, resizeMessage } from "../../pod/allocations.ts";
+import { Backoff } from "../../pod/backoff.ts";
+import type { WaitReason } from "../../pod/container-status.ts";
+import { type Ended, timeLeft } from "../../pod/lifecycle.ts";
+import { backoffKey, crashLoop, crashLoopWait } from "../../pod/restarts.ts";
+import { findContainer, isLive, type RuntimeContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
+import { podStatus } from "../../pod/status.ts";
+import type { Verdicts } from "../../pod/verdicts.ts";
+import { placeOf, withReportedResources } from "./admission.ts";
+import { type Behavior, behaviorOf, completable, completes, isStrict } from "./behavior.ts";
+import type { Obstacles } from "./references.ts";
+import { newContainer, newSandbox, RUNTIME_NAME, restoredRuntime } from "./runtime.ts";
+
+export interface SyncInput {
+  readonly node: core.Node;
+  readonly hostIP: string;
+  readonly gates: FeatureGates;
+  /** Milliseconds since the epoch. */
+  readonly now: number;
+  readonly obstacles?: Obstacles | undefined;
+  /** The other pods that hold resources of the node. */
+  others(): core.Pod[];
+  allocateIP(): string;
+}
+
+export interface PodEvent {
+  readonly type: EventType;
+  readonly reason: string;
+  readonly message: string;
+}
+
+export interface SyncResult {
+  readonly status: core.PodStatus;
+  readonly events: readonly PodEvent[];
+  /** Milliseconds until the status changes by itself, or Infinity. */
+  readonly nextIn: number;
+}
+
+/** The exit code of a container that is stopped: 128 + SIGTERM. */
+const STOPPED = 143;
+/** Milliseconds that a pod runs before a step that has no backoff, so that repeating it does not take the whole CPU. */
+const MIN_LOOP_PERIOD = 1000;
+/** The number of restarts after which the backoff is at its limit. */
+const maxDoublings = Math.ceil(Math.log2(crashLoop.max / crashLoop.initial)) + 1;
+
+const verdicts: Verdicts = { livenessFailed: () => false, startupFailed: () => false, started: () => true };
+
+class PodSync {
+  readonly #input: SyncInput;
+  readonly #rt: RuntimePod;
+  readonly #resources = new ActuatedResources();
+  readonly #reasons = new Map<string, WaitReason>();
+  readonly #events = new Map<string, PodEvent>();
+  /** The containers that this sync has started. */
+  readonly #fresh = new Set<RuntimeContainer>();
+  /** With the resources that the node has granted, and the newest status. */
+  #pod: core.Pod;
+  #pendingResize: PendingResize | undefined;
+  #ended: Ended | undefined;
+  #nextIn = Number.POSITIVE_INFINITY;
+
+  constructor(pod: core.Pod, input: SyncInput) {
+    this.#input = input;
+    const held = withReportedResources(pod, input.gates);
+    this.#rt = restoredRuntime(held);
+    this.#pod = held === pod ? pod : this.#resized(pod, held);
+  }
+
+  run(): SyncResult {
+    this.#admit();
+    const atDeletion = this.#pod.metadata.deletionTimestamp ? this.#pod.status : undefined;
+    // A new pod has nothing to report before its first actions.
+    if (this.#rt.sandboxes.length === 0 && !this.#isOver()) this.#act();
+    do {
+      this.#exitContainers();
+      this.#report();
+    } while (!this.#isOver() && this.#act());
+    if (this.#isOver()) {
+      this.#stopAll();
+      this.#reasons.clear();
+      this.#nextIn = Number.POSITIVE_INFINITY;
+      this.#report({ terminal: true, statusAtDeletion: atDeletion });
+    }
+    return { status: this.#pod.status!, events: [...this.#events.values()], nextIn: this.#nextIn };
+  }
+
+  #event(type: EventType, reason: string, message: string): void {
+    this.#events.set(message, { type, reason, message });
+  }
+
+  /** Whether a time has come. If not, the next sync is scheduled for it. */
+  #isDue(time: number): boolean {
+    const left = time - this.#input.now;
+    if (left > 0) this.#nextIn = Math.min(this.#nextIn, left);
+    return left <= 0;
+  }
+
+  #admit(): void {
+    const { node, gates, others } = this.#input;
+    if (this.#pod.status?.startTime || this.#pod.metadata.deletionTimestamp || !isStrict(node)) return;
+    const refused = refusal(this.#pod, others(), placeOf(node, gates));
+    if (!refused) return;
+    this.#event("Warning", refused.reason, refused.message);
+    this.#ended = { reason: refused.reason, message: `Pod was rejected: ${refused.message}`, rejected: true };
+  }
+
+  /** Returns the pod with the resources that it asks for if they fit, and with those that it holds otherwise. */
+  #resized(wanted: core.Pod, held: core.Pod): core.Pod {
+    const { node, gates, others } = this.#input;
+    const allocations = new Allocations();
+    allocations.take(held);
+    const { pod, pending, resized } = allocations.settle(wanted, others(), placeOf(node, gates));
+    this.#pendingResize = pending;
+    const before = condition(wanted, "PodResizePending");
+    if (pending && (before?.reason !== pending.reason || before.observedGeneration !== wanted.metadata.generation))
+      this.#event("Warning", `Resize${pending.reason}`, resizeMessage(pending.reason, wanted, pending.message, gates));
+    if (resized) {
+      this.#event("Normal", "ResizeStarted", resizeMessage("started", pod, undefined, gates));
+      this.#event("Normal", "ResizeCompleted", resizeMessage("completed", pod, undefined, gates));
+    }
+    return pod;
+  }
+
+  #isOver(): boolean {
+    const pod = this.#pod;
+    if (this.#ended || pod.metadata.deletionTimestamp || isTerminal(pod)) return true;
+    const left = timeLeft(pod, pod.status, this.#input.now);
+    if (left === undefined || !this.#isDue(this.#input.now + left)) return false;
+    this.#ended = { reason: "DeadlineExceeded", message: "Pod was active on the node longer than the specified deadline" };
+    this.#event("Normal", this.#ended.reason, this.#ended.message);
+    return true;
+  }
+
+  #specOf({ name }: RuntimeContainer): core.Container {
+    return allContainers(this.#pod.spec).find((spec) => spec.name === name)!;
+  }
+
+  #report(end?: { terminal: true; statusAtDeletion: core.PodStatus | undefined }): void {
+    const { gates, now, hostIP } = this.#input;
+    const isReady = (id: string) => !behaviorOf(this.#pod, this.#specOf(this.#rt.containers.find((run) => run.id === id)!)).isUnready;
+    const status = podStatus(this.#pod, this.#rt, {
+      gates,
+      now,
+      verdicts,
+      runtimeName: RUNTIME_NAME,
+      hostIPs: [hostIP],
+      reasons: this.#reasons,
+      started: verdicts.started,
+      ready: isReady,
+      resources: (run) => this.#resources.has(run),
+      supportsRecursiveReadOnly: true,
+      terminal: false,
+      ...(end ?? { pendingResize: this.#pendingResize }),
+      ended: end || this.#ended?.rejected ? this.#ended : undefined,
+    });
+    this.#pod = { ...this.#pod, status };
+  }
+
+  #exit(run: RuntimeContainer, exitCode: number, reason = ""): void {
+    Object.assign(run, { state: "exited", exitCode, reason, finishedAt: this.#input.now });
+  }
+
+  #stopAll(): void {
+    for (const run of this.#rt.containers) if (isLive(run)) this.#exit(run, STOPPED);
+    for (const sandbox of this.#rt.sandboxes) sandbox.ready = false;
+  }
+
+  #exitContainers(): void {
+    for (const run of this.#rt.containers.filter(isLive)) {
+      const spec = this.#specOf(run);
+      const behavior = behaviorOf(this.#pod, spec);
+      if (behavior.error) this.#event("Warning", "Failed", `Error: ${behavior.error}`);
+      const ending: Behavior = run.restartCount < (behavior.times ?? Number.POSITIVE_INFINITY) ? behavior : {};
+      const { exit = 0, runFor, failsPod, isOutOfMemory } = ending;
+      if (ending.exit === undefined && runFor === undefined && !completes(this.#pod, spec)) continue;
+      // Watchers see a pod run before it succeeds.
+      if (exit === 0 && this.#fresh.has(run) && !runFor && this.#pod.spec.containers.includes(spec)) {
+        this.#nextIn = 0;
+        continue;
+      }
+      const evicts = failsPod && restartsAfter(spec, this.#pod.spec, exit);
+      if (!this.#isDue(run.startedAt + (runFor ?? (evicts ? MIN_LOOP_PERIOD : 0)))) continue;
+      this.#exit(run, exit, isOutOfMemory ? "OOMKilled" : "");
+      if (evicts) this.#ended = { reason: "Evicted", message: `Container ${run.name} failed, as its annotation asks.` };
+    }
+  }
+
+  /** Carries out the kubelet's actions, and returns whether they changed anything. */
+  #act(): boolean {
+    const [pod, rt] = [this.#pod, this.#rt];
+    const actions = computePodActions(pod, rt, verdicts);
+    if (actions.reset) return this.#removeAll(actions.reset);
+    if (actions.killPod && !actions.createSandbox) {
+      const isUp = rt.sandboxes.some(({ ready }) => ready);
+      this.#stopAll();
+      return isUp;
+    }
+    this.#resources.addRestarts(actions, pod, rt);
+    for (const { container } of actions.kill) this.#exit(container, STOPPED);
+    const resizes = this.#resources.due(pod, rt);
+    for (const { container, spec } of resizes) this.#resources.applied(pod, container, spec);
+    return this.#start(actions) || actions.kill.length + resizes.length > 0;
+  }
+
+  #removeAll(runs: readonly RuntimeContainer[]): boolean {
+    if (!runs.every((run) => run.restartCount === 0 || this.#isDue(run.startedAt + MIN_LOOP_PERIOD))) return false;
+    this.#rt.containers = this.#rt.containers.filter((run) => !runs.includes(run));
+    return true;
+  }
+
+  #start({ createSandbox, initContainers, ephemeralContainers, containers }: PodActions): boolean {
+    const { obstacles, allocateIP, now } = this.#input;
+    const [pod, rt] = [this.#pod, this.#rt];
+    if (createSandbox) {
+      for (const message of obstacles?.mounts ?? []) this.#event("Warning", "FailedMount", message);
+      if (obstacles?.mounts.length) return false;
+      this.#stopAll();
+      rt.sandboxes = [newSandbox(pod, pod.spec.hostNetwork ? [] : [allocateIP()])];
+    }
+    let hasChanged = createSandbox;
+    for (const spec of [...(ephemeralContainers as core.Container[]), ...initContainers, ...containers]) {
+      const reason = this.#waitReason(spec);
+      if (reason) {
+        hasChanged ||= !this.#reasons.has(spec.name);
+        this.#reasons.set(spec.name, reason);
+        continue;
+      }
+      const run = newContainer(pod, rt, spec, now);
+      this.#fresh.add(run);
+      this.#reasons.delete(spec.name);
+      rt.containers.unshift(run);
+      hasChanged = true;
+    }
+    return hasChanged;
+  }
+
+  /** Why a container cannot start now. */
+  #waitReason(spec: core.Container): WaitReason | undefined {
+    const { now, obstacles } = this.#input;
+    const pod = this.#pod;
+    const last = findContainer(this.#rt, spec.name);
+    const wait = last && crashLoopWait(this.#backoffAfter(last), pod, spec, this.#rt, now);
+    if (wait && !this.#isDue(now + wait.left)) {
+      this.#event("Warning", "BackOff", wait.event);
+      return wait;
+    }
+    const target = (spec as core.EphemeralContainer).targetContainerName;
+    const noTarget = target && !findContainer(this.#rt, target) ? `unable to find target container ${target}` : undefined;
+    const { startAfter = 0, error = noTarget ?? obstacles?.configs.get(spec.name) } = behaviorOf(pod, spec);
+    if (error) {
+      this.#event("Warning", "Failed", `Error: ${error}`);
+      return { reason: "CreateContainerConfigError", message: error };
+    }
+    if (startAfter === 0 || this.#isDue((Date.parse(pod.status?.startTime ?? "") || now) + startAfter)) return undefined;
+    return { reason: pod.spec.initContainers?.length ? "PodInitializing" : "ContainerCreating", message: "" };
+  }
+
+  /** The backoff that a kubelet would have if every restart so far had followed a crash. */
+  #backoffAfter(last: RuntimeContainer): Backoff {
+    const backoff = new Backoff(crashLoop.initial, crashLoop.max);
+    for (let i = 0; i < Math.min(last.restartCount, maxDoublings); i++) backoff.next(backoffKey(this.#pod, last), last.startedAt);
+    return backoff;
+  }
+}
+
+/** Returns the status that the pod has once its node has done all that is due. */
+export const syncPod = (pod: core.Pod, input: SyncInput): SyncResult => new PodSync(completable(pod), input).run();
