@@ -165,7 +165,7 @@ export class App {
       incoming.unhurried = isUpgrade || watch || (target !== undefined && connect.handles(target)) || aggregation.takesLong(requestInfo);
       const known = await this.#identify(incoming, requestInfo);
       const user = await this.#impersonate(incoming, requestInfo, known);
-      if (this.#options.faults) await injectFaults(this.#options.faults, incoming, requestInfo, user);
+      const loseAnswer = this.#options.faults && (await injectFaults(this.#options.faults, incoming, requestInfo, user));
       if (!incoming.unhurried) leave = inflight.enter(!isRead(incoming.method));
       const turn = this.#options.fairness && this.#acquireSeats(this.#options.fairness, incoming, requestInfo, user);
       if (turn) {
@@ -181,6 +181,7 @@ export class App {
       incoming.resumed = () => stalls.mark(cause);
       incoming.resumed();
       reply = await withRequestDeadline(limit, this.#dispatch(incoming, user, requestInfo, isUpgrade));
+      if (loseAnswer && reply.ok) await loseAnswer();
     } catch (error) {
       reply = failure(error, incoming);
       // Handlers answer with their own errors, so these are the chain's: load shedding and timeouts.

@@ -1,6 +1,6 @@
 // Fault injection as data, so that the library, the commands and proto/kubun/test describe a fault the same way.
 
-export const faultTypes = ["error", "conflict", "throttle", "latency", "drop", "expire"] as const;
+export const faultTypes = ["error", "conflict", "throttle", "latency", "lost", "drop", "expire", "lag", "hold"] as const;
 export type FaultType = (typeof faultTypes)[number];
 
 export const faultVerbs = ["get", "list", "watch", "create", "update", "patch", "delete", "deletecollection"] as const;
@@ -13,8 +13,11 @@ export interface FaultRule {
    * - `conflict` fails with 409 Conflict. Without `verbs`, it matches update and patch.
    * - `throttle` fails with 429 Too Many Requests and a Retry-After header.
    * - `latency` waits for `delayMs`, and then goes on.
+   * - `lost` applies a write, and then fails with 504 Timeout or the HTTP status `code`.
    * - `drop` ends watches: those that are open, and each new one.
    * - `expire` ends open watches with 410 Expired, and refuses new watches and paginated lists that continue from a resource version.
+   * - `lag` delivers the events of open and new watches `delayMs` late.
+   * - `hold` keeps their events back until the rule is removed, or for `delayMs`.
    */
   readonly type: FaultType;
   /** User names. By default, all but the cluster's components: users named "system:...", other than service accounts. */
@@ -25,18 +28,20 @@ export interface FaultRule {
   readonly namespaces?: readonly string[];
   /** Object names. A create request has no name in its URL, so it does not match. */
   readonly names?: readonly string[];
-  /** For `error`: from 400 to 599. Default 500. */
+  /** From 400 to 599. Default 500 for `error`, and 504 for `lost`. */
   readonly code?: number;
   /** Replaces the message of the Status. */
   readonly message?: string;
   /** For `throttle`. Default 1. */
   readonly retryAfterSeconds?: number;
-  /** Milliseconds of real time before the request fails or goes on, or before the watch ends. */
+  /** Milliseconds of real time before the request fails or goes on, before the watch ends, or by which its events are late. */
   readonly delayMs?: number;
   /** The rule stops after this many hits. The watches that are open when it is added count as one hit. */
   readonly times?: number;
   /** Hits only every Nth matching request. Default 1. */
   readonly every?: number;
+  /** Hits the Nth matching request from now, and with `times` also those after it. Open watches do not count. */
+  readonly nth?: number;
 }
 
 /** An active fault rule. */
@@ -51,7 +56,13 @@ const MAX_NUMBER = 2 ** 31 - 1;
 const RESOURCE = /^[a-z0-9]([-a-z0-9.]*[a-z0-9])?(\/([a-z]+|\*))?$/;
 
 /** The verbs of the fault types that do not apply to all. */
-const verbsOf: Partial<Record<FaultType, readonly FaultVerb[]>> = { drop: ["watch"], expire: ["watch", "list"] };
+export const verbsOf: Partial<Record<FaultType, readonly FaultVerb[]>> = {
+  lost: ["create", "update", "patch", "delete", "deletecollection"],
+  drop: ["watch"],
+  expire: ["watch", "list"],
+  lag: ["watch"],
+  hold: ["watch"],
+};
 
 /** Throws a RangeError for an invalid or ineffective rule. */
 export function checkFaultRule(rule: FaultRule): void {
@@ -63,15 +74,16 @@ export function checkFaultRule(rule: FaultRule): void {
   const resource = resources.find((each) => !RESOURCE.test(each));
   if (resource !== undefined)
     throw new RangeError(`a resource must be a plural name such as pods, deployments.apps or pods/status: got ${JSON.stringify(resource)}`);
-  for (const field of ["code", "retryAfterSeconds", "delayMs", "times", "every"] as const) {
+  for (const field of ["code", "retryAfterSeconds", "delayMs", "times", "every", "nth"] as const) {
     const value = rule[field] ?? 0;
     if (!Number.isInteger(value) || value < 0 || value > MAX_NUMBER)
       throw new RangeError(`${field} must be a whole number from 0 to ${MAX_NUMBER}: got ${value}`);
   }
-  if (code && type !== "error") throw new RangeError(`a status code applies only to the type error, not to ${type}`);
+  if (code && type !== "error" && type !== "lost")
+    throw new RangeError(`a status code applies only to the types error and lost, not to ${type}`);
   if (code && (code < 400 || code > 599)) throw new RangeError(`the status code must be from 400 to 599: got ${code}`);
   if (retryAfterSeconds && type !== "throttle") throw new RangeError(`Retry-After applies only to the type throttle, not to ${type}`);
-  if (type === "latency" && !delayMs) throw new RangeError("the type latency needs a delay");
+  if ((type === "latency" || type === "lag") && !delayMs) throw new RangeError(`the type ${type} needs a delay`);
 }
 
 /** Converts a protobuf rule, dropping fields that have default values. */

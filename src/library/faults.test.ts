@@ -1,4 +1,5 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test";
+import type * as core from "../api/gen/core/v1.ts";
 import type { StatusError } from "../api/status.ts";
 import { Client } from "../client/client.ts";
 import { type FaultRule, messageOfRule } from "../client/fault-rule.ts";
@@ -46,6 +47,18 @@ async function openWatch(api: ApiTransport): Promise<{ ended: Promise<number> }>
   return { ended };
 }
 
+/** Collects the values of the changes from now on. */
+async function watchValues(api: ApiTransport): Promise<Disposable & { values: string[] }> {
+  const { resourceVersion } = (await api.list(configMaps)).metadata;
+  const [values, end, opened] = [[] as string[], new AbortController(), Promise.withResolvers<void>()];
+  void (async () => {
+    for await (const event of api.watch<core.ConfigMap>(configMaps, { resourceVersion, opened: opened.resolve }, end.signal))
+      if (event.type === "MODIFIED") values.push(event.object.data!.value!);
+  })();
+  await opened.promise;
+  return { values, [Symbol.dispose]: () => end.abort() };
+}
+
 describe.each<[string, () => ApiTransport, (rule: FaultRule) => Promise<unknown>]>([
   ["in process", () => cluster.client.transport, (rule) => cluster.faults.add(rule)],
   ["at the port", () => remote, (rule) => services.faults.add(messageOfRule(rule))],
@@ -74,6 +87,39 @@ describe.each<[string, () => ApiTransport, (rule: FaultRule) => Promise<unknown>
     expect(code).toBeUndefined();
     await services.faults.clear({});
     expect(await done).toBe(200);
+  });
+
+  test("loses the answer to the second write that succeeds", async () => {
+    await add({ type: "lost", nth: 2 });
+    const write = (value: string) => codeOf(api().patch(settings, "merge", { data: { value } }));
+    expect([await write("1"), await codeOf(api().delete({ ...settings, name: "absent" })), await write("2")]).toEqual([200, 404, 504]);
+    expect(await api().get(settings)).toMatchObject({ data: { value: "2" } });
+    expect(await write("3")).toBe(200);
+  });
+
+  test.each<FaultRule>([{ type: "hold" }, { type: "lag", delayMs: 3_600_000 }])("%j delays events, but no read", async (rule) => {
+    using watch = await watchValues(api());
+    await add(rule);
+    for (const value of ["a", "b"]) await api().patch(settings, "merge", { data: { value } });
+    expect(await api().get(settings)).toMatchObject({ data: { value: "b" } });
+    expect(watch.values).toEqual([]);
+    await cluster.faults.clear();
+    await untilTrue(() => watch.values.length === 2);
+    expect(watch.values).toEqual(["a", "b"]);
+  });
+
+  test.each(["lag", "hold"] as const)("%s delivers events by itself after its delay", async (type) => {
+    await add({ type, delayMs: 20 });
+    using watch = await watchValues(api());
+    await api().patch(settings, "merge", { data: { value: type } });
+    await untilTrue(() => watch.values[0] === type);
+  });
+
+  test("expires a watch that is held", async () => {
+    await add({ type: "hold" });
+    const { ended } = await openWatch(api());
+    await add({ type: "expire" });
+    expect(await ended).toBe(410);
   });
 
   test("drops open watches and new ones", async () => {
@@ -105,6 +151,8 @@ test("a rule selects users, and ends when it is disposed", async () => {
 test.each<[object, string]>([
   [{ type: "fire" }, "type must be one of"],
   [{ type: "latency" }, "needs a delay"],
+  [{ type: "lag" }, "needs a delay"],
+  [{ type: "lost", verbs: ["get"] }, "the verbs of lost must be among create"],
   [{ type: "error", code: 200 }, "from 400 to 599"],
   [{ type: "drop", verbs: ["get"] }, "the verbs of drop must be among watch"],
   [{ type: "error", resources: ["Pod"] }, "a resource must be a plural name"],

@@ -42,7 +42,8 @@ class InProcess implements Backend {
     });
     return intercept(this.#plane.transport(user, ...groups), {
       before: (...request) => faults.admit(requestOf(...request)),
-      follow: (target, options, end) => faults.follow(requestOf("watch", target, options), end),
+      after: (...request) => faults.answer(requestOf(...request)),
+      follow: (target, options, next, end) => faults.follow(requestOf("watch", target, options), next, end),
     });
   }
 

@@ -1,16 +1,30 @@
 // A transport whose requests can be delayed, refused and ended from outside.
-import type { ApiTransport, ListOptions, Target, WatchOptions } from "../client/transport.ts";
+import type { FollowedWatch } from "../apiserver/faults/injector.ts";
+import type { ApiTransport, ListOptions, Target, WatchEvent, WatchOptions } from "../client/transport.ts";
 
 export type Verb = Exclude<keyof ApiTransport, "raw">;
 
 export interface Interceptor {
   /** Runs before each request. What it throws takes the place of the response. */
   before(verb: Verb, target: Target, options?: ListOptions): Promise<void> | void;
-  /** Gets a function that ends a watch, with or without an error. The result is called when the watch is over. */
-  follow?(target: Target, options: WatchOptions, end: (error: Error | undefined) => void): () => void;
+  /** Runs after a write has succeeded. What it throws takes the place of the response. */
+  after?(verb: Verb, target: Target): Promise<void>;
+  /** Gets a function that reads a watch, and one that ends it, with or without an error. */
+  follow?<T>(
+    target: Target,
+    options: WatchOptions,
+    next: () => Promise<T | undefined>,
+    end: (error: Error | undefined) => void,
+  ): FollowedWatch<T>;
 }
 
-export function intercept(transport: ApiTransport, { before, follow }: Interceptor): ApiTransport {
+export function intercept(transport: ApiTransport, { before, after, follow }: Interceptor): ApiTransport {
+  const write = async <T>(verb: Verb, target: Target, send: () => Promise<T>): Promise<T> => {
+    await before(verb, target);
+    const response = await send();
+    await after?.(verb, target);
+    return response;
+  };
   return {
     get: async (target, ...rest) => {
       await before("get", target);
@@ -20,38 +34,28 @@ export function intercept(transport: ApiTransport, { before, follow }: Intercept
       await before("list", target, options);
       return transport.list(target, options);
     },
-    create: async (target, ...rest) => {
-      await before("create", target);
-      return transport.create(target, ...rest);
-    },
-    update: async (target, ...rest) => {
-      await before("update", target);
-      return transport.update(target, ...rest);
-    },
-    patch: async (target, ...rest) => {
-      await before("patch", target);
-      return transport.patch(target, ...rest);
-    },
-    delete: async (target, ...rest) => {
-      await before("delete", target);
-      return transport.delete(target, ...rest);
-    },
-    deleteCollection: async (target, ...rest) => {
-      await before("deleteCollection", target);
-      return transport.deleteCollection(target, ...rest);
-    },
-    async *watch(target, options, signal) {
+    create: (target, ...rest) => write("create", target, () => transport.create(target, ...rest)),
+    update: (target, ...rest) => write("update", target, () => transport.update(target, ...rest)),
+    patch: (target, ...rest) => write("patch", target, () => transport.patch(target, ...rest)),
+    delete: (target, ...rest) => write("delete", target, () => transport.delete(target, ...rest)),
+    deleteCollection: (target, ...rest) => write("deleteCollection", target, () => transport.deleteCollection(target, ...rest)),
+    async *watch<T>(target: Target, options: WatchOptions, signal: AbortSignal) {
       await before("watch", target, options);
+      if (!follow) return yield* transport.watch<T>(target, options, signal);
       const ended = new AbortController();
       let failure: Error | undefined;
-      const forget = follow?.(target, options, (error) => {
+      const events = transport.watch<T>(target, options, AbortSignal.any([signal, ended.signal]))[Symbol.asyncIterator]();
+      const next = async () => (await events.next()).value as WatchEvent<T> | undefined;
+      const followed = follow(target, options, next, (error) => {
         failure = error;
         ended.abort();
       });
       try {
-        yield* transport.watch(target, options, AbortSignal.any([signal, ended.signal]));
+        for (let event = await followed.next(); event; event = await followed.next()) yield event;
       } finally {
-        forget?.();
+        followed.forget();
+        ended.abort();
+        await events.return?.();
       }
       if (failure) throw failure;
     },

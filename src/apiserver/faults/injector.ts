@@ -1,7 +1,9 @@
 // The fault rules of a test cluster. The API server's port and the library's clients both pass their requests through it.
+
 import type { StatusError } from "../../api/status.ts";
 import { checkFaultRule, type FaultRule, type InjectedFault } from "../../client/fault-rule.ts";
 import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
+import { Paced } from "./paced.ts";
 import { errorOf, type FaultTarget, matches } from "./rules.ts";
 
 interface Active {
@@ -15,17 +17,38 @@ interface Active {
 
 interface OpenWatch {
   readonly request: FaultTarget;
+  /** The faults that delay its events. */
+  readonly delayedBy: Set<Active>;
+  readonly events: Paced<unknown>;
   end(error: StatusError | undefined): void;
 }
 
+/** A watch that rules can end and delay. */
+export interface FollowedWatch<T> {
+  /** Takes the place of the watch's own function. */
+  next(): Promise<T | undefined>;
+  /** Call it when the watch is over. */
+  forget(): void;
+}
+
 const endsWatches = ({ type }: FaultRule): boolean => type === "drop" || type === "expire";
+const actsOnWatches = (rule: FaultRule): boolean => endsWatches(rule) || rule.type === "lag" || rule.type === "hold";
+
+const lagOf = ({ rule }: Active): number => (rule.type === "hold" ? Number.POSITIVE_INFINITY : (rule.delayMs ?? 0));
+
+function release(fault: Active, watch: OpenWatch): void {
+  if (watch.delayedBy.delete(fault)) watch.events.wake();
+}
 
 const snapshot = ({ id, rule, hits }: Active): InjectedFault => ({ id, rule, hits });
 
 /** Counts a matching request, and returns whether the fault hits it. */
 function hits(fault: Active, request: FaultTarget): boolean {
-  const { times, every } = fault.rule;
-  if ((times && fault.hits >= times) || !matches(fault.rule, request) || ++fault.matched % (every || 1) !== 0) return false;
+  const { nth, every } = fault.rule;
+  const times = fault.rule.times || (nth ? 1 : Number.POSITIVE_INFINITY);
+  if (fault.hits >= times || !matches(fault.rule, request)) return false;
+  const sinceFirst = ++fault.matched - (nth || every || 1);
+  if (sinceFirst < 0 || sinceFirst % (every || 1) !== 0) return false;
   fault.hits++;
   return true;
 }
@@ -46,9 +69,10 @@ export class FaultInjector {
     checkFaultRule(rule);
     const fault: Active = { id: ++this.#lastId, rule: structuredClone(rule), matched: 0, hits: 0, waiting: new Set() };
     this.#faults.set(fault.id, fault);
-    const open = endsWatches(rule) ? [...this.#watches].filter(({ request }) => matches(rule, { ...request, resumes: true })) : [];
+    const open =
+      actsOnWatches(rule) && !rule.nth ? [...this.#watches].filter(({ request }) => matches(rule, { ...request, resumes: true })) : [];
     if (open.length > 0) fault.hits++;
-    for (const watch of open) this.#end(fault, watch);
+    for (const watch of open) this.#hit(fault, watch);
     return snapshot(fault);
   }
 
@@ -61,7 +85,8 @@ export class FaultInjector {
     const fault = this.#faults.get(id);
     if (!fault) return undefined;
     this.#faults.delete(id);
-    for (const release of [...fault.waiting]) release();
+    for (const run of [...fault.waiting]) run();
+    for (const watch of this.#watches) release(fault, watch);
     return snapshot(fault);
   }
 
@@ -72,40 +97,64 @@ export class FaultInjector {
   /** Applies the rules to a request before it is handled: waits out their delays, and rejects with the first error. */
   async admit(request: FaultTarget): Promise<void> {
     for (const fault of this.#faults.values()) {
-      if ((request.verb === "watch" && endsWatches(fault.rule)) || !hits(fault, request)) continue;
+      const actsLater = fault.rule.type === "lost" || (request.verb === "watch" && actsOnWatches(fault.rule));
+      if (actsLater || !hits(fault, request)) continue;
       if (fault.rule.delayMs) await new Promise<void>((resolve) => this.#delay(fault, resolve));
       const error = errorOf(fault.rule, request);
       if (error) throw error;
     }
   }
 
+  /** Applies the rules to a write that has succeeded, and rejects if its answer is lost. */
+  async answer(request: FaultTarget): Promise<void> {
+    const fault = [...this.#faults.values()].find((each) => each.rule.type === "lost" && hits(each, request));
+    if (fault?.rule.delayMs) await new Promise<void>((resolve) => this.#delay(fault, resolve));
+    if (fault) throw errorOf(fault.rule, request);
+  }
+
   /**
-   * Lets rules end a watch that was admitted. Call the result when the watch is over.
+   * Lets rules end or delay a watch that was admitted.
+   * @param next resolves with its next events, or with undefined at its end
    * @param end called at most once, possibly before this returns; without an error for a dropped watch
    */
-  follow(request: FaultTarget, end: OpenWatch["end"]): () => void {
-    const watch = { request, end };
+  follow<T>(request: FaultTarget, next: () => Promise<T | undefined>, end: OpenWatch["end"]): FollowedWatch<T> {
+    const delayedBy = new Set<Active>();
+    const events = new Paced(next, () => Math.max(0, ...Array.from(delayedBy, lagOf)), this.#clock);
+    const watch = { request, delayedBy, events, end };
     this.#watches.add(watch);
-    const fault = [...this.#faults.values()].find((each) => endsWatches(each.rule) && hits(each, request));
-    if (fault) this.#end(fault, watch);
-    return () => void this.#watches.delete(watch);
+    for (const fault of this.#faults.values()) {
+      if (!actsOnWatches(fault.rule) || !hits(fault, request)) continue;
+      this.#hit(fault, watch);
+      if (endsWatches(fault.rule)) break;
+    }
+    return { next: () => events.next(), forget: () => void this.#watches.delete(watch) };
+  }
+
+  #hit(fault: Active, watch: OpenWatch): void {
+    if (endsWatches(fault.rule)) return this.#end(fault, watch);
+    watch.delayedBy.add(fault);
+    if (fault.rule.type === "hold" && fault.rule.delayMs) this.#delay(fault, () => release(fault, watch));
   }
 
   #end(fault: Active, watch: OpenWatch): void {
     const end = () => {
-      if (this.#faults.has(fault.id) && this.#watches.delete(watch)) watch.end(errorOf(fault.rule, watch.request));
+      if (!this.#faults.has(fault.id) || !this.#watches.delete(watch)) return;
+      // The error must not wait behind delayed events.
+      watch.delayedBy.clear();
+      watch.events.discard();
+      watch.end(errorOf(fault.rule, watch.request));
     };
     if (fault.rule.delayMs) this.#delay(fault, end);
     else end();
   }
 
   #delay(fault: Active, then: () => void): void {
-    const release = () => {
+    const run = () => {
       timer.cancel();
-      fault.waiting.delete(release);
+      fault.waiting.delete(run);
       then();
     };
-    const timer: Timer = this.#clock.after(fault.rule.delayMs ?? 0, release);
-    fault.waiting.add(release);
+    const timer: Timer = this.#clock.after(fault.rule.delayMs ?? 0, run);
+    fault.waiting.add(run);
   }
 }

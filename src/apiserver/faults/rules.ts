@@ -1,6 +1,6 @@
 // Which requests a fault rule applies to, and what it answers them with.
 import { conflict, gone, StatusError, tooManyRequests } from "../../api/status.ts";
-import type { FaultRule } from "../../client/fault-rule.ts";
+import { type FaultRule, type FaultVerb, verbsOf } from "../../client/fault-rule.ts";
 import type { Target } from "../../client/transport.ts";
 
 /** A request for a resource, as fault rules see it. */
@@ -36,8 +36,8 @@ function isResource(pattern: string, { group, resource, subresource = "" }: Targ
 }
 
 function suitsType({ type, verbs }: FaultRule, request: FaultTarget): boolean {
-  if (type === "drop") return request.verb === "watch";
   if (type === "expire") return request.resumes;
+  if (verbsOf[type]) return verbsOf[type].includes(request.verb as FaultVerb);
   return type !== "conflict" || Boolean(verbs?.length) || request.verb === "update" || request.verb === "patch";
 }
 
@@ -77,9 +77,10 @@ function defaultError({ type, code, retryAfterSeconds }: FaultRule, request: Fau
   if (type === "conflict") return conflict(request, request.name ?? "", MODIFIED);
   if (type === "throttle") return tooManyRequests("Too many requests, please try again later.", retryAfterSeconds || 1);
   if (type === "expire") return gone("too old resource version");
-  if (type !== "error") return undefined;
+  if (type !== "error" && type !== "lost") return undefined;
+  const status = code || (type === "lost" ? 504 : 500);
   const failure = { kind: "Status", apiVersion: "v1", metadata: {}, status: "Failure", message: "injected fault" };
-  return new StatusError({ ...failure, reason: reasons[code || 500], code: code || 500 } as StatusError["status"]);
+  return new StatusError({ ...failure, reason: reasons[status], code: status } as StatusError["status"]);
 }
 
 /** Undefined for the types that end no request with an error. */

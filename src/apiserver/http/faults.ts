@@ -5,16 +5,20 @@ import type { UserInfo } from "../model/request.ts";
 import type { Incoming } from "./incoming.ts";
 import { type RequestInfo, resourceVerb } from "./request-info.ts";
 
-/** Waits out injected delays, and rejects with an injected error. Paths that are not resources always pass. */
+/**
+ * Waits out injected delays, and rejects with an injected error. Paths that are not resources always pass.
+ * @returns a function to await once the request has succeeded, which rejects if its answer is lost
+ */
 export async function injectFaults(
   faults: FaultInjector,
   incoming: Incoming,
   { target, query, watch }: RequestInfo,
   user: UserInfo,
-): Promise<void> {
+): Promise<(() => Promise<void>) | undefined> {
   const verb = target && resourceVerb(incoming.method, target, watch);
-  if (!verb) return;
+  if (!verb) return undefined;
   const request = { ...target, user: user.name, verb, resumes: resumes(verb, Object.fromEntries(query)) };
-  if (watch) incoming.followFaults = (end) => faults.follow(request, end);
+  if (watch) incoming.followFaults = (next, end) => faults.follow(request, next, end);
   await faults.admit(request);
+  return incoming.unhurried ? undefined : () => faults.answer(request);
 }

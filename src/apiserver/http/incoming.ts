@@ -7,6 +7,7 @@ import type { Exchange } from "../../rpc/model/exchange.ts";
 import type { Peer } from "../../rpc/model/peer.ts";
 import type { AuditRecord } from "../audit/mod.ts";
 import type { FollowRevocation } from "../auth/node-revocation.ts";
+import type { FollowedWatch } from "../faults/injector.ts";
 import { Waits } from "../model/waits.ts";
 import { BodyReader } from "./body-reader.ts";
 
@@ -31,8 +32,8 @@ export class Incoming {
   onDone: ((bytes: number) => void) | undefined;
   /** Marks it as the request that the thread works on, for the stall monitor. */
   resumed: (() => void) | undefined;
-  /** On a test cluster, lets injected faults end this watch. Returns a function that unsubscribes. */
-  followFaults: ((end: (error: StatusError | undefined) => void) => () => void) | undefined;
+  /** On a test cluster, lets injected faults end and delay this watch. */
+  followFaults: (<T>(next: () => Promise<T | undefined>, end: (error: StatusError | undefined) => void) => FollowedWatch<T>) | undefined;
   /** Set for the request of a node. */
   followRevocation: FollowRevocation | undefined;
   readonly waits = new Waits();

@@ -236,11 +236,14 @@ async function startWatch(
   const { target } = request;
   const info = api.bodyKind(target);
   let watcher: Watcher | undefined;
+  let source: Pick<Watcher, "next">;
   let failure: Status | undefined;
   try {
     const opened = await api.watch(context, target, options);
-    for (const follow of [request.incoming.followFaults, request.incoming.followRevocation])
-      if (follow) opened.onEnd(follow((error) => opened.abort(error?.status)));
+    const abort = (error: StatusError | undefined) => opened.abort(error?.status);
+    const followed = request.incoming.followFaults?.(() => opened.next(), abort);
+    for (const undo of [followed?.forget, request.incoming.followRevocation?.(abort)]) if (undo) opened.onEnd(undo);
+    source = followed ?? opened;
     watcher = opened;
   } catch (error) {
     // As upstream's cache does, report an expired resourceVersion as a watch event.
@@ -264,7 +267,7 @@ async function startWatch(
       const undo = sink.whenEnding(stop);
       try {
         if (sink.signal.aborted) return;
-        for (let batch = await watcher.next(); batch; batch = await watcher.next()) {
+        for (let batch = await source.next(); batch; batch = await source.next()) {
           for (let at = 0; at < batch.length && !sink.signal.aborted; at += FRAMES_AT_ONCE)
             await sink.write(events.frames(batch.length > FRAMES_AT_ONCE ? batch.slice(at, at + FRAMES_AT_ONCE) : batch));
         }

@@ -17,7 +17,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kubun/test/v1/test.proto.
  */
 export const file_kubun_test_v1_test: GenFile = /*@__PURE__*/
-  fileDesc("ChhrdWJ1bi90ZXN0L3YxL3Rlc3QucHJvdG8SDWt1YnVuLnRlc3QudjEiDAoKTm93UmVxdWVzdCImCg5BZHZhbmNlUmVxdWVzdBIUCgxtaWxsaXNlY29uZHMYASABKAMiHAoEVGltZRIUCgxtaWxsaXNlY29uZHMYASABKAMi1AEKBFJ1bGUSDAoEdHlwZRgBIAEoCRINCgV1c2VycxgCIAMoCRINCgV2ZXJicxgDIAMoCRIRCglyZXNvdXJjZXMYBCADKAkSEgoKbmFtZXNwYWNlcxgFIAMoCRINCgVuYW1lcxgGIAMoCRIMCgRjb2RlGAcgASgNEg8KB21lc3NhZ2UYCCABKAkSGwoTcmV0cnlfYWZ0ZXJfc2Vjb25kcxgJIAEoDRIQCghkZWxheV9tcxgKIAEoDRINCgV0aW1lcxgLIAEoDRINCgVldmVyeRgMIAEoDSJECgVGYXVsdBIKCgJpZBgBIAEoDRIhCgRydWxlGAIgASgLMhMua3VidW4udGVzdC52MS5SdWxlEgwKBGhpdHMYAyABKA0iDQoLTGlzdFJlcXVlc3QiNAoMTGlzdFJlc3BvbnNlEiQKBmZhdWx0cxgBIAMoCzIULmt1YnVuLnRlc3QudjEuRmF1bHQiGwoNUmVtb3ZlUmVxdWVzdBIKCgJpZBgBIAEoDSIOCgxDbGVhclJlcXVlc3QiDwoNQ2xlYXJSZXNwb25zZTKCAQoFQ2xvY2sSOgoDTm93Ehkua3VidW4udGVzdC52MS5Ob3dSZXF1ZXN0GhMua3VidW4udGVzdC52MS5UaW1lIgOQAgESPQoHQWR2YW5jZRIdLmt1YnVuLnRlc3QudjEuQWR2YW5jZVJlcXVlc3QaEy5rdWJ1bi50ZXN0LnYxLlRpbWUyggIKBkZhdWx0cxIwCgNBZGQSEy5rdWJ1bi50ZXN0LnYxLlJ1bGUaFC5rdWJ1bi50ZXN0LnYxLkZhdWx0EkQKBExpc3QSGi5rdWJ1bi50ZXN0LnYxLkxpc3RSZXF1ZXN0Ghsua3VidW4udGVzdC52MS5MaXN0UmVzcG9uc2UiA5ACARI8CgZSZW1vdmUSHC5rdWJ1bi50ZXN0LnYxLlJlbW92ZVJlcXVlc3QaFC5rdWJ1bi50ZXN0LnYxLkZhdWx0EkIKBUNsZWFyEhsua3VidW4udGVzdC52MS5DbGVhclJlcXVlc3QaHC5rdWJ1bi50ZXN0LnYxLkNsZWFyUmVzcG9uc2ViBnByb3RvMw");
+  fileDesc("ChhrdWJ1bi90ZXN0L3YxL3Rlc3QucHJvdG8SDWt1YnVuLnRlc3QudjEiDAoKTm93UmVxdWVzdCImCg5BZHZhbmNlUmVxdWVzdBIUCgxtaWxsaXNlY29uZHMYASABKAMiHAoEVGltZRIUCgxtaWxsaXNlY29uZHMYASABKAMi4QEKBFJ1bGUSDAoEdHlwZRgBIAEoCRINCgV1c2VycxgCIAMoCRINCgV2ZXJicxgDIAMoCRIRCglyZXNvdXJjZXMYBCADKAkSEgoKbmFtZXNwYWNlcxgFIAMoCRINCgVuYW1lcxgGIAMoCRIMCgRjb2RlGAcgASgNEg8KB21lc3NhZ2UYCCABKAkSGwoTcmV0cnlfYWZ0ZXJfc2Vjb25kcxgJIAEoDRIQCghkZWxheV9tcxgKIAEoDRINCgV0aW1lcxgLIAEoDRINCgVldmVyeRgMIAEoDRILCgNudGgYDSABKA0iRAoFRmF1bHQSCgoCaWQYASABKA0SIQoEcnVsZRgCIAEoCzITLmt1YnVuLnRlc3QudjEuUnVsZRIMCgRoaXRzGAMgASgNIg0KC0xpc3RSZXF1ZXN0IjQKDExpc3RSZXNwb25zZRIkCgZmYXVsdHMYASADKAsyFC5rdWJ1bi50ZXN0LnYxLkZhdWx0IhsKDVJlbW92ZVJlcXVlc3QSCgoCaWQYASABKA0iDgoMQ2xlYXJSZXF1ZXN0Ig8KDUNsZWFyUmVzcG9uc2UyggEKBUNsb2NrEjoKA05vdxIZLmt1YnVuLnRlc3QudjEuTm93UmVxdWVzdBoTLmt1YnVuLnRlc3QudjEuVGltZSIDkAIBEj0KB0FkdmFuY2USHS5rdWJ1bi50ZXN0LnYxLkFkdmFuY2VSZXF1ZXN0GhMua3VidW4udGVzdC52MS5UaW1lMoICCgZGYXVsdHMSMAoDQWRkEhMua3VidW4udGVzdC52MS5SdWxlGhQua3VidW4udGVzdC52MS5GYXVsdBJECgRMaXN0Ehoua3VidW4udGVzdC52MS5MaXN0UmVxdWVzdBobLmt1YnVuLnRlc3QudjEuTGlzdFJlc3BvbnNlIgOQAgESPAoGUmVtb3ZlEhwua3VidW4udGVzdC52MS5SZW1vdmVSZXF1ZXN0GhQua3VidW4udGVzdC52MS5GYXVsdBJCCgVDbGVhchIbLmt1YnVuLnRlc3QudjEuQ2xlYXJSZXF1ZXN0Ghwua3VidW4udGVzdC52MS5DbGVhclJlc3BvbnNlYgZwcm90bzM");
 
 /**
  * @generated from message kubun.test.v1.NowRequest
@@ -80,9 +80,12 @@ export type Rule = Message<"kubun.test.v1.Rule"> & {
    *   "conflict"  fails with 409 Conflict; without `verbs`, it matches update and patch
    *   "throttle"  fails with 429 Too Many Requests and a Retry-After header
    *   "latency"   waits for `delay_ms`, and then goes on
+   *   "lost"      applies a write, and then fails with 504 Timeout or the HTTP status `code`
    *   "drop"      ends watches: those that are open, and each new one
    *   "expire"    ends open watches with 410 Expired, and refuses new watches and
    *               paginated lists that continue from a resource version
+   *   "lag"       delivers the events of open and new watches `delay_ms` late
+   *   "hold"      keeps their events back until the fault is removed, or for `delay_ms`
    *
    * @generated from field: string type = 1;
    */
@@ -122,7 +125,7 @@ export type Rule = Message<"kubun.test.v1.Rule"> & {
   names: string[];
 
   /**
-   * For "error": from 400 to 599; 0 means 500.
+   * From 400 to 599; 0 means 500 for "error", and 504 for "lost".
    *
    * @generated from field: uint32 code = 7;
    */
@@ -143,7 +146,7 @@ export type Rule = Message<"kubun.test.v1.Rule"> & {
   retryAfterSeconds: number;
 
   /**
-   * Milliseconds of real time before the request fails or goes on, or before the watch ends.
+   * Milliseconds of real time before the request fails or goes on, before the watch ends, or by which its events are late.
    *
    * @generated from field: uint32 delay_ms = 10;
    */
@@ -162,6 +165,13 @@ export type Rule = Message<"kubun.test.v1.Rule"> & {
    * @generated from field: uint32 every = 12;
    */
   every: number;
+
+  /**
+   * Hits the Nth matching request from now, and with `times` also those after it. Open watches do not count.
+   *
+   * @generated from field: uint32 nth = 13;
+   */
+  nth: number;
 };
 
 /**

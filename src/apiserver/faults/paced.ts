@@ -1,0 +1,61 @@
+// Delivers the events of a watch late, and in order.
+import type { Clock } from "../../platform/time/clock.ts";
+
+/** With this many undelivered items the watch ends, as that of a slow client does. */
+const MAX_PENDING = 10_000;
+
+export class Paced<T> {
+  readonly #read: () => Promise<T | undefined>;
+  readonly #lag: () => number;
+  readonly #clock: Clock;
+  readonly #pending: { item: T; arrived: number }[] = [];
+  #isReading = false;
+  #end: Promise<undefined> | undefined;
+  #wake: (() => void) | undefined;
+
+  /**
+   * @param read resolves with the next item, or with undefined at the end
+   * @param lag the milliseconds by which items are late now; Infinity holds them
+   */
+  constructor(read: () => Promise<T | undefined>, lag: () => number, clock: Clock) {
+    this.#read = read;
+    this.#lag = lag;
+    this.#clock = clock;
+  }
+
+  /** The next item that is due. The end does not wait: the client gets what it has missed when it resumes the watch. */
+  async next(): Promise<T | undefined> {
+    for (;;) {
+      const [first] = this.#pending;
+      const wait = first ? first.arrived + this.#lag() - this.#clock.elapsed() : Number.POSITIVE_INFINITY;
+      if (wait <= 0) return this.#pending.shift()!.item;
+      if (this.#end || this.#pending.length >= MAX_PENDING) return this.#end;
+      this.#readAhead();
+      const timer = Number.isFinite(wait) ? this.#clock.after(wait, () => this.wake()) : undefined;
+      await new Promise<void>((resolve) => (this.#wake = resolve));
+      timer?.cancel();
+    }
+  }
+
+  /** Call it when the lag has changed. */
+  wake(): void {
+    this.#wake?.();
+  }
+
+  discard(): void {
+    this.#pending.length = 0;
+  }
+
+  #readAhead(): void {
+    if (this.#isReading) return;
+    this.#isReading = true;
+    const reading = this.#read();
+    const settle = (item?: T) => {
+      this.#isReading = false;
+      if (item === undefined) this.#end = reading as Promise<undefined>;
+      else this.#pending.push({ item, arrived: this.#clock.elapsed() });
+      this.wake();
+    };
+    reading.then(settle, () => settle());
+  }
+}
