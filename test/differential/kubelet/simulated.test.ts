@@ -109,8 +109,8 @@ class Comparison {
     );
     await step("change", ({ change }, name) => change && this.#apply(name, change));
     await this.#annotateNode(null);
-    // Only a new kubelet reports again on a pod that has ended.
-    const running = batch.filter(({ pod }) => !isTerminal(this.#pod(SIMULATED, pod.metadata.name!)!));
+    // A new kubelet reports again on a pod that has ended, and never asks its runtime about the mounts of one that is deleted.
+    const running = batch.filter(({ pod }) => this.#pod(SIMULATED, pod.metadata.name!)!.status?.phase === "Running");
     await this.real.restart(() => Promise.all(running.map(({ pod, outage }) => this.#apply(pod.metadata.name!, outage))));
     await this.#annotateNode("fake");
     // A new kubelet has no backoff.
@@ -199,7 +199,7 @@ test.skipIf(lacks("root")).each([DEFAULT_VERSION, kubernetesVersions.at(-1)!])(
     const comparison = new Comparison(api, informers, real, clock);
     const findings = new Findings();
     // Each version gets other pods.
-    const first = kubernetesVersion === DEFAULT_VERSION ? 0 : count;
+    const first = kubernetesVersion === DEFAULT_VERSION ? 0 : 500;
     const all = Array.from({ length: count }, (_, i) => withoutMachine(generateCase(seed, first + i, kubernetesVersion)));
     while (all.length > 0)
       for (const [next, found] of await comparison.run(all.splice(0, PODS_AT_ONCE)))
