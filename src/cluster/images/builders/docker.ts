@@ -141,7 +141,7 @@ export class Docker implements Builder {
     // Docker has no flag for an ignore file, but prefers one next to the Dockerfile. Other frontends may not know that.
     const ignore = hasOtherSyntax(parseDockerfile(dockerfile)) ? undefined : ignoreFileOf(context);
     writeFileSync(`${file}.dockerignore`, `${ignore ?? ""}\n`);
-    // Docker tells contexts apart by the name of their directory, to transfer only what has changed.
+    // Docker identifies a context by the name of their directory, to transfer only what has changed.
     const dir = ignore === undefined ? stageContext(context, join(inputsDir(scratch), "context", basename(context.dir))) : context.dir;
     await this.#shareInputs(scratch);
     // The default driver cannot write an archive, so the image passes through the daemon, under a name that is not the user's.
