@@ -256,8 +256,8 @@ const responseTraits: Traits<Response> = {
   "invalid response chunk": coded("chunked", (body) => chunked(body, () => "zz")),
   "unknown response coding": coded("gzip, chunked"),
   "repeated response length": lengths("N", "N"),
-  "conflicting response lengths": lengths("N", "1N"),
-  "invalid response length": lengths("Nx"),
+  "conflicting response lengths": (r) => lengths("N", "1N")(Object.assign(r, { closes: true })),
+  "invalid response length": (r) => lengths("Nx")(Object.assign(r, { closes: true })),
   "response with a length and chunks": framed(
     () => [
       ["Content-Length", "4"],
@@ -311,5 +311,7 @@ export function generateCase(sites: readonly Site[], seed: number): Case {
     body: content,
   };
   maybe(0.45, responseTraits, response);
+  // nginx 1.22 takes an interim response to HEAD for the final one, and leaves its client waiting.
+  if (request.method === "HEAD" && traits.some((trait) => trait.endsWith("before the response"))) request.method = "GET";
   return { traits, request, response };
 }
