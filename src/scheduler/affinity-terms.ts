@@ -17,16 +17,16 @@ export interface AffinityTerm {
 
 export interface WeightedTerm {
   readonly term: AffinityTerm;
-  /** Below 0 for anti-affinity. */
+  /** Negative for anti-affinity. */
   readonly weight: number;
 }
 
 /** A term of an existing pod, as it applies to incoming pods. */
 export interface ExistingPodTerm extends WeightedTerm {
   readonly key: string;
-  /** Filters out the domain for matching pods. */
+  /** Whether the term excludes the existing pod's domain for the incoming pods that match it. */
   readonly isRequiredAntiAffinity: boolean;
-  /** Scores with the hardPodAffinityWeight of the incoming pod's profile. */
+  /** Whether the term is scored with the hardPodAffinityWeight of the incoming pod's profile. */
   readonly isRequiredAffinity: boolean;
 }
 

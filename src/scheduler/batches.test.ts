@@ -38,7 +38,7 @@ const constraints: Partial<coreV1.PodSpec>[] = [
       podAntiAffinity: preferred(9, { topologyKey: HOST, labelSelector: others }),
     },
   },
-  // No constraints of its own, but those of existing pods apply.
+  // This pod has no constraints, but those of existing pods apply to it.
   {},
 ];
 const rows = fc.array(fc.record({ zone: fc.constantFrom("a", "b", undefined), cpu: fc.constantFrom("1", "2", "4") }), {

@@ -17,6 +17,6 @@ test("assumed pods expire if their binding is never confirmed", () => {
   expect(cache.cleanupAssumedPods(199)).toEqual([]);
   expect(cache.cleanupAssumedPods(200)).toEqual(["default/one"]);
   cache.forgetPod("default/three");
-  // The binding of the fourth is still under way.
+  // The fourth pod's binding is still in progress.
   expect([cache.nextExpiry, [...cache.node("a")!.pods.keys()]]).toEqual([undefined, ["default/four", "default/two"]]);
 });

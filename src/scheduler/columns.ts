@@ -10,7 +10,7 @@ export const MAX_BATCH = 64;
 const HEADER_AT = 1024;
 const PODS_AT = HEADER_AT + L.HEADER_WORDS * 4 + 16;
 const columnsAt = Math.ceil((PODS_AT + MAX_BATCH * L.POD_BYTES) / 64) * 64;
-/** f64 columns, then four of i32. */
+/** A row has the f64 columns, followed by four i32 columns. */
 const BYTES_PER_ROW = (2 * L.RESOURCES_MAX + 2) * 8 + 4 * 4;
 
 const fixed = ["cpu", "memory", "ephemeral-storage", "pods"];

@@ -202,7 +202,7 @@ export class Cycle {
     return into;
   }
 
-  /** `spec` is undefined where node affinity is not checked. Declared features share its bit: both depend on the Node alone. */
+  /** `spec` is undefined if node affinity is not checked. Declared features use the same mask bit, since both depend only on the Node. */
   #affinityBytes(spec: coreV1.PodSpec | undefined, features: readonly string[], { addedAffinity }: Profile, key: string): Uint8Array {
     const fits = (node: coreV1.Node) =>
       (!spec || (matchesRequired(spec, node) && matchesAffinity(addedAffinity, node))) &&
@@ -312,9 +312,9 @@ const bytesOf = (table: Int32Array) => new Uint8Array(table.buffer, table.byteOf
 const usesOnlyColumns = (info: PodInfo) => info.ports.length === 0 && info.usage.others.length === 0 && !info.hasClaims;
 
 /** Whether all scores come from data that the kernel keeps up to date during a batch. */
-const usesKernelScoring = ({ fit, balanced, kernelOnly: plain }: Profile) => !fit && !balanced && plain;
+const usesKernelScoring = ({ fit, balanced, kernelOnly }: Profile) => !fit && !balanced && kernelOnly;
 
-/** The mask bits for host ports and slotless resources that the node's pods already use. */
+/** The mask bits for conflicts with the node's pods: over host ports, and over resources that have no column. */
 export function conflictMask(info: PodInfo, at: NodeInfo): number {
   let mask = 0;
   if (info.ports.length > 0) {

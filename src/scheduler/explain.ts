@@ -32,9 +32,9 @@ export interface Explanation {
   schedulerName: string;
   /** The reason, if PreFilter rejected the pod. */
   nowhere: string | undefined;
-  /** Plugins that filter, in their order. */
+  /** The filter plugins, in execution order. */
   filters: string[];
-  /** How much each plugin's score counts. */
+  /** The weight of each score plugin. */
   weights: Record<string, number>;
   /** Sorted by score, with infeasible nodes last. */
   nodes: ExplainedNode[];
@@ -48,7 +48,7 @@ export interface ExplainContext {
 
 interface PluginScores {
   plugin: string;
-  /** In the order of the nodes. */
+  /** One score per node, in the order of the nodes. */
   scores: ArrayLike<number>;
 }
 

@@ -60,9 +60,9 @@ function couldFit(pod: coreV1.Pod, node: coreV1.Node): boolean {
   return true;
 }
 
-const any = () => true;
+const anyNode = () => true;
 
-/** The event changes how many pods, or which nodes, count for one of the pod's constraints. */
+/** Whether the event changes the pods or nodes that count for one of the pod's spread constraints. */
 function helpsSpread(pod: coreV1.Pod, event: ClusterEvent): boolean {
   const constraints = spreadConstraints(pod, "DoNotSchedule");
   // The profile's default constraints rejected the pod.
@@ -110,14 +110,14 @@ const queueingHints: Record<Plugin, QueueingHint> = {
     (pod, node) => undeclared(featuresToRun(pod.spec), node.status?.declaredFeatures).length === 0,
   ),
   NodePorts: (pod, event) =>
-    onNode(["added"], any)(pod, event) || (event.resource === "pod" && event.change === "removed" && hostPorts(event.pod.spec).length > 0),
+    onNode(["added"], anyNode)(pod, event) || (event.resource === "pod" && event.change === "removed" && hostPorts(event.pod.spec).length > 0),
   DeferredPodScheduling: onNode(["added", "allows resize preemption"], (_, node) => !disablesResizePreemption(node)),
   VolumeBinding: (pod, event) =>
-    onNode(["added", "labels"], any)(pod, event) ||
+    onNode(["added", "labels"], anyNode)(pod, event) ||
     event.resource === "volume" ||
     (event.resource === "claim" && usesClaim(pod, event.claim)),
   NodeVolumeLimits: (pod, event) =>
-    onNode(["added"], any)(pod, event) ||
+    onNode(["added"], anyNode)(pod, event) ||
     event.resource === "volume" ||
     (event.resource === "claim" && usesClaim(pod, event.claim)) ||
     (event.resource === "pod" && event.change === "removed" && claimsOf(event.pod).size > 0),

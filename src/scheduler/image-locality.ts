@@ -14,7 +14,7 @@ export function imagesOf({ pod: { spec }, profile }: PodInfo): (string | undefin
   return [...initAndRegularContainers(spec).map(({ image }) => image), ...volumes];
 }
 
-/** Score from 0 to 100 by row; undefined when no node gets any. */
+/** Returns each row's score from 0 to 100, or undefined if all scores are 0. */
 export function imageScores(info: PodInfo, cache: Cache): Int32Array | undefined {
   const images = imagesOf(info);
   let sums: Float64Array | undefined;
@@ -27,7 +27,7 @@ export function imageScores(info: PodInfo, cache: Cache): Int32Array | undefined
   }
   if (!sums) return undefined;
   const { containers, initContainers = [] } = info.pod.spec;
-  // In 1.36 an image volume adds to the sum, but not to its limit.
+  // In 1.36, image volumes count toward the sum, but do not raise the maximum threshold.
   const maxThreshold =
     MAX_CONTAINER_THRESHOLD *
     (info.profile.gates.has("ImageVolumesInThreshold") ? images.length : containers.length + initContainers.length);

@@ -15,7 +15,7 @@ export const REASON_EXISTING_ANTI_AFFINITY = "node(s) didn't satisfy existing po
 /** Labels of namespaces, for terms that select by them. */
 export interface NamespaceLabels {
   of(namespace: string): Labels;
-  /** Grows with each change. */
+  /** Increases whenever a namespace's labels change. */
   readonly generation: number;
 }
 

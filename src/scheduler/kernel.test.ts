@@ -26,7 +26,7 @@ interface Pod {
   scored: boolean;
   random: number;
   ignored: number;
-  /** Fit, balance, taints, affinity. */
+  /** The score weights of fit, balance, taints and affinity. */
   weights: number[];
   topology: Topology | undefined;
   /** The only row that the pod may use, counted from the end if there are fewer rows. */
@@ -45,7 +45,7 @@ const DOMAINS = 3;
 /** The kernel's scratch memory, which the comparison ignores. */
 const SCRATCH = 5 * 65_536 - 2048;
 
-/** Enough for what the tests lay out. */
+/** Five pages hold the inputs of every test. */
 const newMemory = () => new WebAssembly.Memory({ initial: 5 });
 
 /** Lays the rows and pods out in a memory, as columns.ts does. */

@@ -1,4 +1,4 @@
-// Loads the scheduler's kernel over a memory.
+// Instantiates the scheduler's WebAssembly kernel with a given memory.
 import { firstSupported } from "../platform/wasm-kernel.ts";
 import builds from "./gen/kernel.ts";
 
@@ -7,9 +7,9 @@ export type Kernel = (header: number, pods: number, count: number, commit: boole
 
 let compiled: WebAssembly.Module | undefined;
 
-const best = (): WebAssembly.Module => (compiled ??= firstSupported(builds));
+const supportedModule = (): WebAssembly.Module => (compiled ??= firstSupported(builds));
 
-export function loadKernel(memory: WebAssembly.Memory, module = best()): Kernel {
+export function loadKernel(memory: WebAssembly.Memory, module = supportedModule()): Kernel {
   const instance = new WebAssembly.Instance(module, { env: { memory } });
   const schedule = instance.exports.schedule as (header: number, pods: number, count: number, commit: number) => void;
   return (header, pods, count, commit) => schedule(header, pods, count, commit ? 1 : 0);

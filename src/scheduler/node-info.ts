@@ -4,7 +4,7 @@ import type { PodInfo } from "./pod-info.ts";
 export interface NodeInfo {
   readonly name: string;
   readonly row: number;
-  /** Absent while only its pods are known. */
+  /** Undefined while the cache has pods on this node, but no Node object. */
   node: coreV1.Node | undefined;
   readonly pods: Map<string, PodInfo>;
   /** Allocatable amounts of resources that have no column. */

@@ -23,7 +23,7 @@ export class PodCount {
   /** Indexed by row. Rows beyond its length have no pods. */
   perNode = new Int32Array(64);
   total = 0;
-  /** Grows with each change. */
+  /** Increases whenever a count changes. */
   version = 0;
   readonly #perDomain = new Map<Scope, Int32Array>();
 

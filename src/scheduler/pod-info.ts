@@ -14,7 +14,7 @@ export interface PodInfo {
   readonly key: string;
   readonly priority: number;
   readonly usage: Usage;
-  /** Requests neither cpu nor memory. */
+  /** Whether the pod requests neither CPU nor memory. */
   readonly bestEffort: boolean;
   readonly ports: readonly HostPort[];
   readonly hasClaims: boolean;
@@ -29,7 +29,7 @@ const defaultRequests = { cpu: "100m", memory: "200Mi" };
 
 export const podKey = (pod: coreV1.Pod) => `${pod.metadata.namespace}/${pod.metadata.name}`;
 
-/** A queued pod that has a node waits for room for its deferred resize. */
+/** Whether the pod is queued for a deferred resize. That is the only reason for a bound pod to be in the queue. */
 export const isResize = ({ pod }: PodInfo): boolean => !!pod.spec.nodeName;
 
 export function podInfo(pod: coreV1.Pod, columns: Columns, profile = defaultProfile): PodInfo {

@@ -49,7 +49,7 @@ export class PodWrites {
     });
   }
 
-  /** Shows others, such as autoscalers, where a pod is about to go while its binding is prepared. */
+  /** Sets nominatedNodeName while the binding is prepared, so that components such as autoscalers know the pod's node. */
   async nominate(info: PodInfo, node: string): Promise<void> {
     await this.#patchStatus("set the nominated node of a pod", info, { nominatedNodeName: node });
   }

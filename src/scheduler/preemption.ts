@@ -30,9 +30,9 @@ function filterPodsWithPdbViolation(pods: readonly PodInfo[], budgets: readonly 
 
 export interface Candidate {
   nodeInfo: NodeInfo;
-  /** The most important first. */
+  /** The pods to preempt, the most important first. */
   victims: PodInfo[];
-  /** How many of them a PodDisruptionBudget protects. */
+  /** The number of victims whose eviction violates a PodDisruptionBudget. */
   violations: number;
 }
 
@@ -177,7 +177,7 @@ export class Preemptions {
     this.#byPod.delete(key);
   }
 
-  /** Until then, another attempt could choose additional victims. */
+  /** Whether a victim is not terminating yet. Another attempt during that time could choose additional victims. */
   isInProgress(key: string): boolean {
     const candidate = this.#byPod.get(key);
     const stays = candidate?.victims.some((v) => {

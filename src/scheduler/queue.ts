@@ -18,11 +18,11 @@ export interface QueuedPodInfo {
   failed: boolean;
   backoffUntil: number;
   where: "active" | "backoff" | "unschedulable" | "gated" | "in flight";
-  /** Index of the first event that it may have missed while in flight. */
-  popped: number;
+  /** The index of the first cluster event that arrived after the pod was popped. */
+  firstInFlightEvent: number;
 }
 
-/** In milliseconds. The defaults are 1 s and 10 s. */
+/** The bounds of a pod's backoff, in milliseconds. The defaults are 1 s and 10 s. */
 export interface Backoff {
   initialBackoff?: number;
   maxBackoff?: number;
@@ -31,7 +31,7 @@ export interface Backoff {
 interface QueueOptions extends Backoff {
   /** Milliseconds after which an unschedulable pod is tried again in any case. */
   maxUnschedulable: number;
-  /** Whether the first is tried before the second. Without it: by priority, then by age. */
+  /** Whether `a` is scheduled before `b`. By default, pods are sorted by priority, then by age. */
   before?: ((a: QueuedPodInfo, b: QueuedPodInfo) => boolean) | undefined;
 }
 
@@ -96,7 +96,7 @@ export class SchedulingQueue {
       failed: false,
       backoffUntil: 0,
       where: "active",
-      popped: 0,
+      firstInFlightEvent: 0,
     };
     this.#pods.set(info.key, queued);
     if (isResize(info)) this.#resizes.add(queued);
@@ -120,15 +120,12 @@ export class SchedulingQueue {
   remove(key: string): void {
     const queued = this.#pods.get(key);
     if (!queued) return;
-    this.#leave(queued);
+    this.#removeFromCurrentQueue(queued);
     this.#pods.delete(key);
     if (isResize(queued.info)) this.#resizes.delete(queued);
   }
 
-  /**
-   * The next pod to try. When none is ready, one whose backoff runs is taken
-   * early (KEP-5142), unless it waits because of an error.
-   */
+  /** Pops the next pod. If activeQ is empty, it pops from backoffQ early (KEP-5142), unless that pod's last attempt ended in an error. */
   pop(now: number): QueuedPodInfo | undefined {
     this.flush(now);
     let queued = this.#activeQ.peek();
@@ -138,7 +135,7 @@ export class SchedulingQueue {
     }
     if (!queued) return undefined;
     this.#move(queued, "in flight", now);
-    queued.popped = this.#firstEvent + this.#inFlightEvents.length;
+    queued.firstInFlightEvent = this.#firstEvent + this.#inFlightEvents.length;
     queued.attempts++;
     return queued;
   }
@@ -155,7 +152,7 @@ export class SchedulingQueue {
     queued.unschedulablePlugins = plugins;
     queued.failed = false;
     queued.backoffUntil = now + this.#backoffOf(queued);
-    const missed = this.#inFlightEvents.slice(queued.popped - this.#firstEvent);
+    const missed = this.#inFlightEvents.slice(queued.firstInFlightEvent - this.#firstEvent);
     if (missed.some((event) => isPodWorthRequeuing(queued.info, plugins, event))) this.#move(queued, "backoff", now);
     else this.#move(queued, "unschedulable", now);
   }
@@ -220,7 +217,7 @@ export class SchedulingQueue {
     this.#move(queued, queued.backoffUntil > now ? "backoff" : "active", now);
   }
 
-  #leave(queued: QueuedPodInfo): void {
+  #removeFromCurrentQueue(queued: QueuedPodInfo): void {
     const { where } = queued;
     if (where === "active") this.#activeQ.delete(queued);
     else if (where === "backoff") this.#backoffQ.delete(queued);
@@ -228,9 +225,9 @@ export class SchedulingQueue {
     else if (where === "gated") this.#gated.delete(queued);
     else {
       this.#inFlight.delete(queued);
-      // In the order in which they were popped.
+      // The set is in pop order, so its first entry is the oldest.
       const [oldest] = this.#inFlight;
-      const first = oldest?.popped ?? this.#firstEvent + this.#inFlightEvents.length;
+      const first = oldest?.firstInFlightEvent ?? this.#firstEvent + this.#inFlightEvents.length;
       if (first === this.#firstEvent) return;
       this.#inFlightEvents.splice(0, first - this.#firstEvent);
       this.#firstEvent = first;
@@ -238,7 +235,7 @@ export class SchedulingQueue {
   }
 
   #move(queued: QueuedPodInfo, where: QueuedPodInfo["where"], now: number): void {
-    this.#leave(queued);
+    this.#removeFromCurrentQueue(queued);
     queued.where = where;
     if (where !== "in flight") queued.since = now;
     if (where === "active") this.#activeQ.push(queued);

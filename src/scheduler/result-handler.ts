@@ -49,12 +49,12 @@ export class ResultHandler {
     this.#options = options;
   }
 
-  /** Bindings under way. */
+  /** The number of bindings in progress. */
   get bindings(): number {
     return this.#bindings;
   }
 
-  /** Waits for the writes under way. */
+  /** Waits for the API writes in progress. */
   async settled(): Promise<void> {
     await Promise.all(this.#writes);
   }
@@ -82,7 +82,7 @@ export class ResultHandler {
     let nominated: string | null | undefined;
     let freed = false;
     if (candidate) nominated = candidate.nodeInfo.name;
-    else if (!failure.keep) {
+    else if (!failure.keepsNomination) {
       freed = this.#options.nominator.remove(info.key);
       if (freed || info.pod.status?.nominatedNodeName) nominated = null;
     }
@@ -100,7 +100,10 @@ export class ResultHandler {
     this.#evict(info, candidate);
   }
 
-  /** The pod keeps its PodScheduled condition, and needs no nomination: the cache counts it with what it asks for. */
+  /**
+   * Handles a resize that does not fit. The pod keeps its PodScheduled condition, and needs no nomination, because the cache already counts
+   * its desired requests.
+   */
   handleResizeFailure({ info }: QueuedPodInfo, { plugins, message, postFilterMessage: cause, found, inProgress }: SchedulingFailure): void {
     const { queue, clock, metrics } = this.#options;
     queue.reject(info.key, plugins, clock.elapsed());
@@ -114,7 +117,7 @@ export class ResultHandler {
     this.#warn(info, cause ? `${message} ${cause}` : message);
   }
 
-  /** The resize fits, and the rest is up to the kubelet. */
+  /** Marks a resize that fits as evaluated. The kubelet then performs it. */
   async acceptResize(queued: QueuedPodInfo): Promise<void> {
     const { queue, podWrites, clock, wake } = this.#options;
     const { info } = queued;
@@ -143,7 +146,7 @@ export class ResultHandler {
     }
   }
 
-  /** A write that settled() waits for. */
+  /** Tracks a background write, so that `settled` waits for it. */
   spawn(write: Promise<void>): void {
     this.#writes.add(write);
     void write.finally(() => this.#writes.delete(write));

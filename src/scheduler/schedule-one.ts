@@ -27,7 +27,7 @@ export interface SchedulingFailure extends Diagnosis {
   found?: Candidate[];
   postFilterMessage?: string;
   /** Whether the pod keeps its nominated node. */
-  keep?: boolean;
+  keepsNomination?: boolean;
   inProgress?: boolean;
 }
 
@@ -52,7 +52,7 @@ export class SchedulingAlgorithm {
 
   /** Runs the framework plugins and extenders. Throws `Rejected` if a PreFilter plugin rejects the pod. */
   async runPlugins(info: PodInfo, attempt: Attempt): Promise<PluginEvaluation> {
-    const { cache, cycle, pluginRunner: pluginRejections } = this.#options;
+    const { cache, cycle, pluginRunner } = this.#options;
     for (const { name, plugin } of info.profile.plugins.preFilter) {
       const reason = await runPlugin(`PreFilter plugin ${JSON.stringify(name)}`, () => plugin.preFilter!(attempt));
       if (reason === undefined) continue;
@@ -60,10 +60,10 @@ export class SchedulingAlgorithm {
       throw new Rejected(name, `0/${cache.size} nodes are available: ${reason}.${more ? ` ${withDraMessage(info, more)}` : ""}`);
     }
     this.find(info);
-    return pluginRejections.evaluate(info, attempt, cycle.feasible());
+    return pluginRunner.evaluate(info, attempt, cycle.feasible());
   }
 
-  /** Counts pods nominated to nodes, of the same or higher priority, as if they were there. */
+  /** Finds a node for the pod. Nominated pods of equal or higher priority count as running on their nodes. */
   find(info: PodInfo): NodeInfo | undefined {
     return this.#options.nominator.withNominatedPods(info, this.#options.cache, () => this.#options.cycle.run([info], false)[0]);
   }
@@ -96,9 +96,9 @@ export class SchedulingAlgorithm {
       const pluginRejections = run?.evaluation.rejected;
       const limits = info.hasClaims ? this.#options.volumes.limits(info.pod, info.profile) : undefined;
       const diagnosis = diagnose(info, this.#options.cache, { volumes, limits, topology, pluginRejections });
-      // Upstream's DynamicResources has no cycle state then, and fails PostFilter with this error before preemption.
+      // After a PreFilter failure, upstream's DynamicResources has no cycle state, and fails PostFilter with this error.
       if (diagnosis.failedPreFilter && info.profile.on.postFilter.has(DEVICES))
-        return { ...diagnosis, postFilterMessage: "not found", keep: true };
+        return { ...diagnosis, postFilterMessage: "not found", keepsNomination: true };
       const otherFilters = (node: NodeInfo) =>
         limits?.(node) ??
         volumes?.rejection(node.node!) ??
@@ -148,7 +148,7 @@ export class SchedulingAlgorithm {
     if (nodes === 0 || !info.profile.on.postFilter.has("DefaultPreemption")) return {};
     if (this.#options.preemptions.isInProgress(info.key)) return { inProgress: true };
     const reason = ineligibleToPreempt(info, candidates);
-    if (reason) return { postFilterMessage: reason, keep: true };
+    if (reason) return { postFilterMessage: reason, keepsNomination: true };
     const found = findCandidates(info, candidates, this.#options.cache, this.#options.budgets.list(), otherFilters, this.#options.random);
     return typeof found === "string" ? { postFilterMessage: found } : { found };
   }

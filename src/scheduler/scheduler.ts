@@ -131,7 +131,7 @@ export class Scheduler implements Component {
       gates,
       clock: this.#clock,
       end: this.#end.signal,
-      announce: (pod, reason, message) =>
+      recordEvent: (pod, reason, message) =>
         recorders
           .get(pod.spec.schedulerName || "default-scheduler")
           ?.event(referenceTo(pod, podKind), "Normal", reason, message, { action: "Scheduling" }),

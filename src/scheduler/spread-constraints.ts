@@ -85,7 +85,7 @@ export function defaultSelector(pod: coreV1.Pod, listers: GroupListers): metaV1.
   return matchExpressions.length > 0 ? { matchExpressions } : undefined;
 }
 
-/** For pods without constraints of their own: those of the profile, or upstream's. */
+/** Returns the default constraints for a pod that has none: the profile's, or else upstream's system defaults. */
 export function defaultConstraints(
   pod: coreV1.Pod,
   when: WhenUnsatisfiable,

@@ -205,7 +205,7 @@ describe("PodTopologySpread", () => {
         "2 node(s) didn't match pod topology spread constraints. " +
         "no new claims to deallocate, preemption: 0/4 nodes are available: 1 Preemption is not helpful for scheduling, 3 No preemption victims found for incoming pod.",
     );
-    // One fewer in zone b does not help, one fewer in zone a does.
+    // Removing a pod from zone b would not help, but removing one from zone a does.
     await c.remove(`p${at.findIndex((n) => n !== "b1")}`);
     expect(await c.bound("sixth")).toStartWith("a");
   });

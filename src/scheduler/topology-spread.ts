@@ -149,20 +149,20 @@ export function spreadTerms(
 ): BatchTerm[] {
   const counted = (c: SpreadConstraint, keys: readonly string[]) => {
     const matcher = spreadMatcher(pod.metadata.namespace!, c.selector);
-    return { count: pods.of(matcher), scope: scopeOf(c, pod, keys, domains), isOne: matcher.matches(pod), all: domains.all(c.topologyKey) };
+    return { count: pods.of(matcher), scope: scopeOf(c, pod, keys, domains), matchesSelf: matcher.matches(pod), all: domains.all(c.topologyKey) };
   };
   const hardKeys = keysOf(hard);
   const softKeys = requireAllTopologies ? keysOf(soft) : [];
   return [
     ...hard.map((c): BatchTerm => {
-      const { count, scope, isOne: matchesSelf, all } = counted(c, hardKeys);
+      const { count, scope, matchesSelf, all } = counted(c, hardKeys);
       const selfMatch = labelMatcher(c.selector)(pod.metadata.labels) ? 1 : 0;
       const list = scope.present.length < c.minDomains ? [] : scope.present;
       const term = termOf(TERM_SPREAD, all, count.in(scope), matchesSelf, c.maxSkew - selfMatch);
       return { ...term, adds: matchesSelf ? scope.domainOf : undefined, list };
     }),
     ...soft.map((c): BatchTerm => {
-      const { count, scope, isOne: matchesSelf, all } = counted(c, softKeys);
+      const { count, scope, matchesSelf, all } = counted(c, softKeys);
       const term = termOf(TERM_SOFT_SPREAD, all, count.in(scope), matchesSelf, c.maxSkew - 1);
       if (c.topologyKey !== HOST) return { ...term, adds: matchesSelf ? scope.domainOf : undefined };
       const rows = all.domainOf.length;

@@ -33,7 +33,7 @@ export class VolumeBinding {
     );
   }
 
-  /** The controller sees the reference and completes the binding. */
+  /** Sets the PV's claimRef. The PV controller then completes the binding. */
   async #reserve(volume: core.PersistentVolume, { metadata }: core.PersistentVolumeClaim): Promise<void> {
     if (volume.spec.claimRef?.uid === metadata.uid) return;
     const { namespace, name, uid, resourceVersion } = metadata;

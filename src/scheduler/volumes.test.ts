@@ -86,7 +86,7 @@ test("a pod waits for its claim, and then follows the volume to its node", async
 test("a pod's WaitForFirstConsumer PVCs all get PVs on the same node", async () => {
   await using c = await cluster();
   await c.storageClass("disks", "kubernetes.io/no-provisioner");
-  // Only b has one for each; the small claim must not take the only large volume.
+  // Only node b has a PV for each claim, and the small claim must not take the only large PV.
   await c.volume("a-large", "a", "disks", "10Gi");
   await c.volume("b-large", "b", "disks", "10Gi");
   await c.volume("b-small", "b", "disks", "1Gi");

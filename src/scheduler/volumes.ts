@@ -153,7 +153,7 @@ export class Volumes {
     );
   }
 
-  /** Undefined where nothing limits the volumes of the pod. */
+  /** Returns the NodeVolumeLimits filter, or undefined if no limit applies to the pod's volumes. */
   limits(pod: core.Pod, { on, gates }: Profile): Limits | undefined {
     if (!on.filter.has("NodeVolumeLimits")) return undefined;
     const missing = gates.enabled("VolumeLimitScaling") ? missingDrivers(pod, this.#listers) : undefined;
@@ -173,7 +173,7 @@ export class Volumes {
 
 const sizeOf = (claim: Claim): number => toValue(claim.spec.resources?.requests?.storage ?? "0");
 
-/** Existing volumes count if there are any, else the capacity for new ones. */
+/** Computes the utilization of the matched PVs or, if there are none, of the capacity for provisioning. */
 function utilizationOf(chosen: readonly BindingInfo[]): ReturnType<VolumeNeeds["utilization"]> {
   const existing = chosen.filter(({ volume }) => volume);
   const counted = existing.length > 0 ? existing : chosen.filter(({ capacity }) => capacity !== undefined);

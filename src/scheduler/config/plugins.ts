@@ -10,7 +10,7 @@ interface BuiltIn {
 const filters = ["preFilter", "filter"] as const;
 const scores = ["preScore", "score"] as const;
 
-/** By upstream's names, in the order of its default profile. */
+/** The built-in plugins by upstream's names, in the order of upstream's default profile. */
 const builtInPlugins: Readonly<Record<string, BuiltIn>> = {
   SchedulingGates: { points: ["preEnqueue"] },
   PrioritySort: { points: ["queueSort"] },

@@ -124,7 +124,7 @@ function validatePlugins({ plugins: sets = {} }: ProfileConfig, path: string, ex
   const names = (point: ExtensionPoint) => new Set(of(point).map((p) => p.name));
   for (const [part, whole] of Object.entries(pairedPoints) as [ExtensionPoint, ExtensionPoint][]) {
     const [has, needs] = [names(part), names(whole)];
-    // Preparing a score that is not used changes nothing, and most configurations disable only `score`.
+    // PreScore without Score is harmless, and most configurations disable only `score`.
     for (const [name, { points: implemented }] of Object.entries(builtIn))
       if (
         implemented.includes(part) &&

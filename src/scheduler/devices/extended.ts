@@ -7,11 +7,11 @@ import { initAndRegularContainers, isSidecar } from "../../api/rules/pods.ts";
 import { podRequests } from "../../api/rules/resources.ts";
 import type { NodeState, Refused } from "../framework/plugin.ts";
 
-/** The DeviceClass of each resource, by the resource's name. */
+/** Maps the name of each extended resource to the DeviceClass that provides it. */
 export type Provided = ReadonlyMap<string, string>;
 
 export interface ExtendedClaim {
-  /** Has a placeholder for a name and a UID until it is created. */
+  /** The claim has a placeholder name and UID until it is created. */
   claim: resource.ResourceClaim;
   mappings: core.ContainerExtendedResourceRequest[];
 }

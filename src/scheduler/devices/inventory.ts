@@ -44,7 +44,7 @@ export class Inventory {
     return this.#features.extendedResources && classes.size > 0 ? providedTo(pod, classes.list()) : none;
   }
 
-  /** A driver has published other devices, or a DeviceTaintRule has changed. */
+  /** Call this when a ResourceSlice or a DeviceTaintRule changes. */
   slicesChanged(): void {
     this.#pools = undefined;
     this.#allocations.clear();

@@ -29,7 +29,7 @@ export interface Features {
   optionalNodeOperations?: boolean;
   /** DRAExtendedResource */
   extendedResources?: boolean;
-  /** Since 1.37, a result has each configuration once, and names no requests where it applies to all. */
+  /** Since 1.37, a result lists each configuration once, and omits `requests` if the configuration applies to all of them. */
   compactConfig?: boolean;
 }
 

@@ -38,10 +38,10 @@ export interface DynamicResourcesOptions {
   bindingTimeout: number;
   gates: FeatureGates;
   clock: Clock;
-  /** Ends the wait for devices. */
+  /** Aborting this signal stops the wait for binding conditions. */
   end?: AbortSignal | undefined;
   /** Records an event of type Normal for the pod. */
-  announce?(pod: core.Pod, reason: string, message: string): void;
+  recordEvent?(pod: core.Pod, reason: string, message: string): void;
   /** Set when explaining a pod: gives more detailed reasons than upstream, and writes nothing. */
   explains?: boolean;
   warn(message: string, error: unknown): void;
@@ -58,7 +58,7 @@ interface ClaimsToAllocate {
 
 /** The plugin's state for one scheduling attempt. */
 interface State {
-  /** In the pod's order. PreBind replaces each with its stored version. */
+  /** The pod's claims, in the order of its spec. PreBind replaces each with its stored version. */
   readonly claims: Claim[];
   readonly provided: Provided;
   toAllocateOn(node: core.Node): ClaimsToAllocate;
@@ -143,7 +143,7 @@ export class DynamicResources implements SchedulerPlugin {
     return undefined;
   }
 
-  /** The claim for extended resources fits one node only, so each attempt makes a new one. */
+  /** Deletes the extended resource claims of earlier attempts. Such a claim is specific to one node, so each attempt creates a new one. */
   async #discardLeftovers(pod: core.Pod): Promise<void> {
     const { claims } = this.#inventory;
     for (const claim of claims.inNamespace(pod.metadata.namespace).filter((one) => isExtendedClaimOf(one, pod))) {
@@ -152,7 +152,7 @@ export class DynamicResources implements SchedulerPlugin {
     }
   }
 
-  /** Nodes differ in which extended resources they have from device plugins. */
+  /** The claims to allocate depend on the node, because a node's device plugins may provide some of the extended resources. */
   #toAllocateOn(pod: core.Pod, own: readonly Claim[], provided: Provided): State["toAllocateOn"] {
     const byResources = new Map<string, ClaimsToAllocate>();
     return (node) => {
@@ -328,7 +328,7 @@ export class DynamicResources implements SchedulerPlugin {
     }
     if (extended) await this.#bindExtended(attempt.pod, state, extended);
     if (!this.#options.gates.enabled("DRADeviceBindingConditions") || !claims.some(hasBindingConditions)) return;
-    this.#options.announce?.(attempt.pod, "BindingConditionsPending", `waiting for binding conditions for device on node ${node}`);
+    this.#options.recordEvent?.(attempt.pod, "BindingConditionsPending", `waiting for binding conditions for device on node ${node}`);
     for (const claim of claims) await this.#untilReady(claim);
   }
 
@@ -407,7 +407,7 @@ const isAvailableOnNode = (allocation: resource.AllocationResult | undefined, no
   (!allocation?.nodeSelector || allocation.nodeSelector.nodeSelectorTerms.some((term) => matchesTerm(term, node))) &&
   (skipsNodeOperations(node) || !allocation?.devices?.results?.some((result) => result.skipNodeOperations?.length));
 
-/** Names of requests, each with its class. */
+/** Returns the name of each request and subrequest, with the name of its DeviceClass. */
 const classesOf = ({ spec }: Claim): [request: string, name: string][] =>
   (spec.devices?.requests ?? []).flatMap(({ name, exactly, firstAvailable = [] }) =>
     exactly

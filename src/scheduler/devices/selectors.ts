@@ -5,16 +5,16 @@ import type * as resource from "../../api/gen/resource/v1.ts";
 import { LruCache } from "../../platform/lru-cache.ts";
 import { AllocationError, type Candidate } from "./model.ts";
 
-/** A cluster has few distinct selectors; those of many claims are the same. */
+/** The size of the cache of compiled selectors. Many claims use the same selectors, so it can be small. */
 const MAX_CACHED = 256;
 
 export class Selectors {
   readonly #shared: boolean;
   readonly #compiled = new LruCache<Compiled | { error: string }>(MAX_CACHED);
-  /** Slices of different drivers share a device that is equal in both. */
+  /** The CEL value of each device. It records the driver, because slices of different drivers may share one device object. */
   readonly #values = new WeakMap<resource.Device, { driver: string; value: ReturnType<typeof deviceValue> }>();
 
-  /** `shared`: as for compileSelector. */
+  /** `shared` is passed on to `compileSelector`. */
   constructor(shared: boolean) {
     this.#shared = shared;
   }

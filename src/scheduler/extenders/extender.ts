@@ -7,7 +7,7 @@ import { trusting } from "../../platform/crypto/trust.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import type { ExtenderConfig } from "../config/types.ts";
 
-/** Extenders give 0 to 10, and plugins 0 to 100. */
+/** Scales an extender's score (0 to 10) to the range of a plugin's (0 to 100). */
 const SCALE = 10;
 
 /** The pods to preempt on one node. */

@@ -18,7 +18,7 @@ export interface Attempt {
 /** A filter's rejection of a node. */
 export interface Refused {
   reason: string;
-  /** Whether it could take the pod if pods of lower priority left it. Default false. */
+  /** Whether preempting pods of lower priority could make the node feasible. Default: false. */
   resolvable?: boolean;
 }
 
@@ -46,7 +46,7 @@ export interface SchedulerPlugin {
   postFilter?(attempt: Attempt, refused: ReadonlyMap<string, string>): string | undefined | Promise<string | undefined>;
   /** Runs once with the feasible nodes, before `score`. */
   preScore?(attempt: Attempt, feasible: readonly NodeState[]): void;
-  /** From 0 to 100, or any number if there is `normalize`. */
+  /** Scores a feasible node from 0 to 100. Any number is allowed if the plugin implements `normalize`. */
   score?(attempt: Attempt, nodeState: NodeState): number;
   /** Maps the feasible nodes' scores into the range from 0 to 100. */
   normalize?(attempt: Attempt, scores: readonly number[]): number[];
@@ -58,7 +58,7 @@ export interface SchedulerPlugin {
   permit?(attempt: Attempt, node: string): string | undefined | Promise<string | undefined>;
   /** Runs before the binding. Throwing fails the attempt. */
   preBind?(attempt: Attempt, node: string): Promise<void>;
-  /** Binds the pod itself; false leaves it to the next plugin. */
+  /** Binds the pod. Returns false to leave the binding to the next plugin. */
   bind?(attempt: Attempt, node: string): Promise<boolean>;
   postBind?(attempt: Attempt, node: string): void;
   /** A queueing hint: whether the change may help a pod that this plugin rejected. By default, every change may. */

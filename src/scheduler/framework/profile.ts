@@ -33,9 +33,9 @@ export interface FitScoring {
 export interface Profile {
   readonly schedulerName: string;
   readonly gates: FeatureGates;
-  /** Built-in plugins that filter, gate, preempt and bind. */
+  /** The enabled built-in plugins, by extension point. */
   readonly on: Readonly<Record<"preEnqueue" | "filter" | "postFilter" | "bind", ReadonlySet<string>>>;
-  /** Weights of the built-in plugins that score; 0 for those that don't. */
+  /** Returns a plugin's score weight, or 0 if the plugin does not score. */
   weight(plugin: string): number;
   /** Undefined for the kernel's built-in strategy: LeastAllocated, with equal weights for CPU and memory. */
   readonly fit: FitScoring | undefined;
@@ -45,7 +45,7 @@ export interface Profile {
   readonly scoresBalanceChange: boolean;
   /** How VolumeBinding scores the utilization of storage. Undefined without StorageCapacityScoring. */
   readonly storageShape: FitScoring["shape"] | undefined;
-  /** Extended resources that NodeResourcesFit does not look at. */
+  /** Whether NodeResourcesFit ignores the extended resource. */
   ignores(resource: string): boolean;
   readonly addedAffinity: core.NodeAffinity | undefined;
   /** Undefined for the system defaults. */
