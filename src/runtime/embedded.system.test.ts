@@ -310,7 +310,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     const first = await runPod(host);
     const pod = await until(async () => (seen.length > 0 ? first : undefined)).catch(() => first);
     const id = await startContainer(host, pod, "exit 0");
-    // The pod's own may still be on their way.
+    // The events of the first pod may still be arriving, so filter by ID.
     const own = () => seen.filter((s) => s.startsWith(id.slice(0, 6)));
     await ended(host, id);
     await until(() => (own().some((s) => s.includes("STOPPED")) ? true : undefined));

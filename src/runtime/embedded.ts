@@ -34,7 +34,7 @@ import { StreamingServer } from "./streaming/server.ts";
 export interface EmbeddedRuntimeOptions extends layout.RuntimePaths {
   /** Eight hex digits that identify the cluster's host resources. */
   clusterId: string;
-  /** At most 107 bytes. */
+  /** The path of the CRI socket, at most 107 bytes long. */
   socketPath: string;
   cniConfDir: string;
   cniBinDirs: readonly string[];

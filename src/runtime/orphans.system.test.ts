@@ -23,8 +23,8 @@ async function serveWithoutReaper(host: TestHost): Promise<AsyncDisposable> {
   };
 }
 
-/** The OCI runtime that leads a command into a container, once the command runs. */
-function leader(host: TestHost, id: string): number | undefined {
+/** Returns the PID of the OCI runtime's exec process, once its command runs. */
+function execProcess(host: TestHost, id: string): number | undefined {
   const dir = join(host.options.root, "containers", id);
   const session = readdirSync(dir).find((name) => name.startsWith("exec-"));
   if (session === undefined || !readdirSync(join(dir, session)).includes("pid")) return undefined;
@@ -48,7 +48,7 @@ test.skipIf(lacks(...containers))(
     const pod = await runPod(host);
     const containerId = await startContainer(host, pod, "sleep 600");
     const command = host.runtime.execSync({ containerId, cmd: ["sleep", "600"], timeout: 0n }).catch(() => {});
-    process.kill(await until(() => leader(host, containerId)), "SIGKILL");
+    process.kill(await until(() => execProcess(host, containerId)), "SIGKILL");
     await command;
     const stopped = host.runtime.stopContainer({ containerId, timeout: 0n }).then(() => "ended");
     expect(await Promise.race([stopped, Bun.sleep(5000).then(() => "runs")])).toBe("ended");

@@ -40,7 +40,7 @@ const CONMON_EXIT_TIMEOUT = 2000;
 
 const entries = (dir: string) => (existsSync(dir) ? readdirSync(dir) : []);
 
-/** What the last runtime with this root was started with. */
+/** Reads the settings with which the runtime last started in this root directory. */
 export function storedSettings(paths: layout.RuntimePaths): Partial<layout.Settings> {
   try {
     return readJson<layout.Settings>(layout.settingsFile(paths)) ?? {};
@@ -61,7 +61,10 @@ function monitors(paths: layout.RuntimePaths): ProcessId[] {
   return found;
 }
 
-/** Without its record a sandbox's plugins can't be called, and the kernel removes the links of a released namespace only some time later. */
+/**
+ * Deletes a pod's interface directly. Without the sandbox's record the CNI plugins cannot be called, and the kernel removes the links of a
+ * released namespace only after a delay.
+ */
 async function removeLink(netns: string): Promise<void> {
   if (existsSync(netns)) await new IpRoute(["nsenter", `--net=${netns}`, "--"]).apply("ip", ["link del eth0"]);
 }

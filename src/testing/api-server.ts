@@ -79,7 +79,7 @@ export async function startApiServer({
     return path;
   };
   const kubeconfig = write("admin", admin);
-  /** A custom resource has to name its type, which its CRD has. */
+  /** Adds apiVersion and kind to a custom resource that lacks them. The kind comes from its CRD. */
   async function typed(path: string, body: unknown): Promise<unknown> {
     const [, group = "", version, plural] = /^\/apis\/([^/]+)\/([^/]+)\/(?:namespaces\/[^/]+\/)?([^/?]+)/.exec(path) ?? [];
     if (!isObject(body) || (body.kind && body.apiVersion) || path.includes("/scale") || resourceKinds.some((kind) => kind.group === group))

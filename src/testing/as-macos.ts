@@ -3,13 +3,13 @@
 // KUBUN_TEST_SYNCS names a file that gets a line for each fsync, fdatasync and F_FULLFSYNC.
 import type { Pointer } from "bun:ffi";
 
-// Not imported: an import would freeze the exports before they are replaced.
+// These are not imported, because an import would freeze the exports before they are replaced.
 const fs = process.getBuiltinModule("node:fs");
 const ffi = process.getBuiltinModule("bun:ffi") as typeof import("bun:ffi");
 const { appendFileSync, readdirSync, readFileSync, readlinkSync, lstatSync } = fs;
 
 Object.defineProperty(process, "platform", { value: "darwin" });
-// Tests may run as root, which users of macOS are not.
+// Tests may run as root, but macOS users do not.
 if (process.getuid!() === 0) process.getuid = () => 501;
 
 const failure = (code: string, what: string): Error => Object.assign(new Error(`${code}: ${what}`), { code });

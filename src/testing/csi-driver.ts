@@ -18,7 +18,7 @@ import { createRpcServer, type RpcListener, service } from "../rpc/server.ts";
 interface Volume {
   id: string;
   size: bigint;
-  /** Nodes that it is attached to. */
+  /** The nodes to which the volume is attached. */
   nodes: Set<string>;
   staged: Set<string>;
   published: Set<string>;

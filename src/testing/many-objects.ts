@@ -5,7 +5,7 @@ import type { ApiTransport } from "../client/transport.ts";
 
 const BATCH = 32;
 
-/** About 10 KB of JSON. */
+/** Returns a CRD of about 10 KB of JSON. */
 function definition(i: number): KubeObject {
   const field = (n: number) => ({
     type: "object",

@@ -1,7 +1,6 @@
-// A small apiserver in memory, for tests of controllers: names, versions,
-// generations, conflicts, finalizers, merge patches and watches; no validation,
-// no defaults, no authorization. Events reach watches in a later task, so that
-// caches lag as they do across a wire.
+// A small in-memory API server for controller tests. It has resource versions, generations, conflicts, finalizers, merge patches and
+// watches, but no validation, defaulting or authorization. Watch events are delivered in a later task, so that caches lag as they do over a
+// network.
 import { copy, deepEqual, deepFreeze } from "../api/equal.ts";
 import type { GroupVersionResource, KubeList, KubeObject } from "../api/object.ts";
 import { parseLabelSelector } from "../api/rules/selectors.ts";

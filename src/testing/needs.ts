@@ -12,10 +12,10 @@ export type Need = string | readonly [what: string, isMet: boolean];
 /** What the embedded runtime needs to run a test's containers. */
 export const containers: readonly Need[] = ["root", "runc", "conmon", "/usr/lib/cni/bridge", "busybox"];
 
-/** The same for containerd. */
+/** What containerd needs to run a test's containers. */
 export const containerdContainers: readonly Need[] = ["root", "containerd", "runc", "/usr/lib/cni/bridge", "busybox"];
 
-/** What hosts made of network namespaces need. */
+/** What a test needs to simulate hosts with network namespaces. */
 export const hosts: readonly Need[] = ["root", "ip", "bridge", "nsenter", "busybox"];
 
 /** The line with which a test process reports why it skips tests. The runner collects these. */

@@ -12,15 +12,15 @@ import type { PortMapping } from "./invoke.ts";
 
 const log = logger("cri-runtime");
 
-/** The connection of a ready sandbox. */
+/** The network attachment of a ready sandbox. */
 export interface Attachment {
   sandboxId: string;
   addresses: readonly string[];
-  /** On the host, in the order of the CNI result: any bridge, and then the pod's veth. */
+  /** The host's interfaces, in the order of the CNI result: the bridge, if any, and then the pod's veth. */
   links: readonly string[];
   /** Whether one of kubun's pod networks made the links. Those of other plugins are left alone. */
   ownsLinks: boolean;
-  /** The host ports that kubun has opened. */
+  /** The host ports whose rules kubun manages. */
   hostPorts: readonly PortMapping[];
 }
 
@@ -36,7 +36,7 @@ const wiringOf = (attachments: readonly Attachment[]): Wiring => ({
 });
 
 export interface AttachmentSource {
-  /** A sandbox is left out from the moment that its teardown begins. */
+  /** Lists the attachments of ready sandboxes. A sandbox is omitted as soon as its teardown begins. */
   attachments(): readonly Attachment[];
   /** Makes a sandbox not ready, so that the kubelet replaces it. */
   disconnected(sandboxId: string): unknown;

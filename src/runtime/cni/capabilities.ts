@@ -1,13 +1,13 @@
-// What the runtime offers to CNI plugins that declare a capability (the CNI project's CONVENTIONS.md), as containerd does.
+// The runtime configuration for CNI plugins that declare a capability (CNI's CONVENTIONS.md), as containerd provides it.
 import { toBytes } from "../../api/quantity.ts";
 import type { PodSandboxConfig } from "../../rpc/gen/cri/runtime_pb.ts";
 
-/** Each is computed only for a plugin that asks for it, and is undefined where the pod has none. */
+/** A capability's value is computed only for a plugin that declares it, and is undefined if the pod does not use it. */
 export type Capabilities = Readonly<Record<string, () => unknown>>;
 
-/** Bits per second: upstream's bounds. */
+/** Upstream's bounds for a bandwidth limit, in bits per second. */
 const [MIN_RATE, MAX_RATE] = [1e3, 1e15];
-/** Bits. The annotations have no burst, and the bandwidth plugin requires one. */
+/** The burst size in bits. The annotations have no burst, but the bandwidth plugin requires one. */
 const BURST = 2 ** 32 - 1;
 
 function bandwidth(annotations: Readonly<Record<string, string>>): Record<string, number> | undefined {

@@ -6,7 +6,7 @@ import { readTextFile } from "../../platform/text-file.ts";
 
 export type { CniConfig, CniPlugin };
 
-/** The highest first. */
+/** The supported CNI versions, newest first. */
 const supportedVersions: readonly string[] = ["1.1.0", "1.0.0", "0.4.0", "0.3.1", "0.3.0", "0.2.0", "0.1.0"];
 
 export const isAtLeast = ({ cniVersion }: CniConfig, version: string): boolean =>
@@ -22,7 +22,7 @@ const filesIn = (dir: string, pattern: RegExp): string[] =>
 const pluginsIn = (dir: string): CniPlugin[] =>
   filesIn(dir, /\.conf$/).map((name) => JSON.parse(readTextFile(join(dir, name))) as CniPlugin);
 
-/** The first usable configuration of a directory, in the order of file names. @throws Error saying what is wrong. */
+/** Loads a directory's first valid configuration, in the order of file names. @throws Error if there is none. */
 export function loadConfig(dir: string): CniConfig {
   const names = filesIn(dir, /\.(conflist|conf|json)$/);
   if (names.length === 0) throw new Error(`no network config found in ${dir}`);
@@ -39,7 +39,7 @@ export function loadConfig(dir: string): CniConfig {
 
 /**
  * Parses a list, or a single plugin's configuration as a list of one.
- * @param pluginsOf those in the network's own directory, which follow the list's
+ * @param pluginsOf loads the plugins in the network's own directory, which run after those of the list
  */
 export function parseConfig(text: string, pluginsOf: (network: string) => CniPlugin[] = () => []): CniConfig {
   const value = JSON.parse(text) as Partial<CniConfig> & Partial<CniPlugin>;

@@ -7,7 +7,7 @@ import { type Attachment, endsOf } from "./attachments.ts";
 import { addHostPorts, removeHostPorts } from "./hostport.ts";
 import type { PortMapping } from "./invoke.ts";
 
-/** Go's plugins read names in any case, and containerd writes them with a capital. */
+/** Parses a port mapping case-insensitively, as Go plugins do. containerd capitalizes the field names. */
 function mappingOf(given: object): PortMapping {
   const fields = Object.fromEntries(Object.entries(given).map(([name, value]) => [name.toLowerCase(), value]));
   const { hostport = 0, containerport, protocol = "tcp", hostip } = fields;
@@ -17,7 +17,7 @@ function mappingOf(given: object): PortMapping {
 /** Appended to containerd's plugin chain to open and close host ports. */
 export const hostPortPlugin: CniPlugin = { type: "kubun-hostport", capabilities: { portMappings: true } };
 
-/** Attachments in a file that must not survive a reboot. */
+/** Stores attachments in a file, which must be on a file system that a reboot clears. */
 export class AttachmentFile {
   readonly #path: string;
   #all: readonly Attachment[];

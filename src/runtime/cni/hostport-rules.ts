@@ -34,7 +34,7 @@ export const portsOf = (pod: Address, ports: readonly HostPort[]): HostPort[] =>
 export function hostPortRules(name: string, pod: Address, ports: readonly HostPort[]): string {
   const v6 = pod.family === "IPv6";
   const [ip, podIp] = [v6 ? "ip6" : "ip", formatAddress(pod)];
-  // IPv6 cannot route from ::1. A client of "localhost" is refused there, and goes on to 127.0.0.1.
+  // IPv6 cannot route from ::1, so a connection to "localhost" is refused there, and the client falls back to 127.0.0.1.
   const local = v6 ? "ip6 daddr != ::1 fib daddr type local" : "fib daddr type local";
   const dnat = ports.map((p) => {
     const address = p.hostIP?.value ? `${ip} daddr ${formatAddress(p.hostIP)}` : local;
@@ -54,7 +54,7 @@ export function hostPortRules(name: string, pod: Address, ports: readonly HostPo
 `;
 }
 
-/** How many rules each chain of that table has. */
+/** The number of rules in each chain of the table that `hostPortRules` generates. */
 export const ruleCounts = ({ family }: Address, { length }: readonly HostPort[]): Record<string, number> => ({
   guard: family === "IPv4" ? 1 : 0,
   ports: length,

@@ -23,8 +23,8 @@ function table(clusterId: string, sandboxId: string): string {
 }
 
 /**
- * NAT is decided by the first packet of a flow, and each further one renews its conntrack entry. So a UDP client that
- * keeps its socket would stay with the old pod, or with none, forever.
+ * Deletes stale conntrack entries. NAT is decided by a flow's first packet, and later packets renew its entry, so a UDP client that keeps
+ * its socket would otherwise never reach the new pod.
  */
 async function forgetUdpFlows(ports: readonly Pick<PortMapping, "protocol" | "hostPort">[]): Promise<void> {
   const numbers = new Set(ports.filter((p) => p.protocol === "udp").map((p) => p.hostPort));
@@ -71,8 +71,8 @@ export function lacksHostPorts(clusterId: string, sandboxId: string, podIps: rea
 }
 
 /**
- * Opens the ports of a pod behind these links of the host, for its first address of each family. Idempotent.
- * @throws Error for an invalid port, or with what nft says.
+ * Opens a pod's host ports, for its first IP of each family. `links` are the pod's host-side interfaces. Idempotent. Throws if a port is
+ * invalid or nft fails.
  */
 export async function addHostPorts(
   clusterId: string,

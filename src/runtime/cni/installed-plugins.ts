@@ -42,9 +42,9 @@ function replaceLink(target: string, path: string): void {
 /** Keeps a link to one launcher script in `searchDir` for each installed plugin. */
 export class InstalledPlugins {
   readonly #options: InstalledPluginsOptions;
-  /** Not in `searchDir`, which may be on a file system that is mounted noexec. */
+  /** The launcher script's path. It is outside `searchDir`, which may be on a file system that is mounted noexec. */
   readonly #launcher: string;
-  /** By the plugin's name, the machine's plugin that its link pointed to before. */
+  /** The previous target of each link that now points to the launcher, by plugin name. */
   readonly #replaced = new Map<string, string | undefined>();
   #watcher: FSWatcher | undefined;
 
@@ -70,7 +70,7 @@ export class InstalledPlugins {
     this.#watcher?.close();
   }
 
-  /** Undefined for what is not a link. */
+  /** Returns the target of a link in `searchDir`, or undefined if the entry is not a link. */
   #target(name: string): string | undefined {
     const path = join(this.#options.searchDir, name);
     return lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() ? readlinkSync(path) : undefined;

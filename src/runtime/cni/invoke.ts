@@ -18,10 +18,10 @@ export interface PortMapping {
 
 export interface CniTarget {
   containerId: string;
-  /** Path of the namespace; empty for DEL when it is gone. */
+  /** The path of the network namespace. It is empty for a DEL if the namespace no longer exists. */
   netns: string;
   ifName: string;
-  /** K8S_POD_NAME and so on. */
+  /** The values of CNI_ARGS, such as K8S_POD_NAME. */
   args: Record<string, string>;
   portMappings: readonly PortMapping[];
   capabilities?: Capabilities;
@@ -47,7 +47,7 @@ function pluginPath(type: string, binDirs: readonly string[]): string {
   throw new Error(`failed to find plugin ${JSON.stringify(type)} in path [${binDirs.join(" ")}]`);
 }
 
-/** The parts of what the runtime offers that this plugin asked for. */
+/** Returns the runtimeConfig for the capabilities that the plugin declares. */
 function runtimeConfig(plugin: CniPlugin, target: CniTarget): Record<string, unknown> | undefined {
   const offered = { ...target.capabilities, portMappings: () => (target.portMappings.length > 0 ? target.portMappings : undefined) };
   const wanted = Object.entries(offered)
@@ -105,7 +105,7 @@ function failure(plugin: string, command: string, stdout: string, fallback: stri
     const { code, msg, details } = JSON.parse(stdout) as { code?: number; msg?: string; details?: string };
     return new CniError(plugin, command, code ?? 0, [msg, details].filter(Boolean).join("; ") || fallback.trim());
   } catch {
-    // Not the protocol's error object, so the raw output is all there is to show.
+    // The output is not a CNI error object, so report it as it is.
     return new CniError(plugin, command, 0, (stdout.trim() || fallback).trim());
   }
 }
@@ -181,6 +181,6 @@ export async function collectNetwork(
   sources: PluginSources,
   valid: readonly { containerID: string; ifname: string }[],
 ): Promise<void> {
-  // The specification has had both names.
+  // Versions of the specification differ in the name of this key, so send both.
   if (!config.disableGC) await executeAll("GC", config, sources, { "cni.dev/valid-attachments": valid, "cni.dev/attachments": valid });
 }

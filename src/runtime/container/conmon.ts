@@ -10,7 +10,7 @@ import { lastMessage, type OciRuntime } from "../oci/runtime.ts";
 
 export interface ConmonOptions {
   id: string;
-  /** Holds config.json; conmon's pipes and its attach socket go there too. */
+  /** The bundle directory, with config.json and conmon's pipes and attach socket. */
   bundle: string;
   exitDir: string;
   logPath?: string;

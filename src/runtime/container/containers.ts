@@ -59,7 +59,7 @@ interface Entry {
   record: ContainerRecord;
   /** The OCI create call, which CreateContainer starts in the background. */
   creating?: Promise<void>;
-  /** StartContainer is running and will check for an exit itself. */
+  /** Whether StartContainer is in progress. It checks for an exit itself. */
   starting?: boolean;
   /** Resolves when the container exits. */
   ended: PromiseWithResolvers<void>;
@@ -77,7 +77,7 @@ export class Containers {
   constructor(options: ContainersOptions) {
     this.#options = options;
     this.#apparmor = new AppArmor(profileName(options.clusterId), options.log);
-    this.#exits = new ExitWatcher(layout.exits(options), (id) => this.#sawExit(id));
+    this.#exits = new ExitWatcher(layout.exits(options), (id) => this.#onExit(id));
   }
 
   /** Adopts running containers and records missed exits. Sandboxes must be adopted first. */
@@ -95,7 +95,7 @@ export class Containers {
         this.#reconcile(entry);
       } catch (error) {
         this.#options.log.warn("Removing a partially created container", { containerID: id, err: message(error) });
-        await this.#removeTraces(id);
+        await this.#removeState(id);
       }
     }
   }
@@ -114,8 +114,8 @@ export class Containers {
   }
 
   /** Lists matching containers after checking them for exits. */
-  list(isMeant: (record: ContainerRecord) => boolean = () => true): ContainerRecord[] {
-    const matching = [...this.#all.values()].filter((e) => isMeant(e.record));
+  list(predicate: (record: ContainerRecord) => boolean = () => true): ContainerRecord[] {
+    const matching = [...this.#all.values()].filter((e) => predicate(e.record));
     for (const entry of matching) this.#reconcile(entry);
     return matching.map((e) => e.record);
   }
@@ -195,7 +195,7 @@ export class Containers {
       this.#emit(record, ContainerEventType.CONTAINER_CREATED_EVENT);
       return record;
     } catch (error) {
-      await this.#removeTraces(id);
+      await this.#removeState(id);
       throw error;
     }
   }
@@ -271,7 +271,7 @@ export class Containers {
     const { record } = entry;
     await this.stop(record.id, 0);
     await entry.reaping;
-    await this.#removeTraces(record.id);
+    await this.#removeState(record.id);
     this.#all.delete(record.id);
     this.#emit(record, ContainerEventType.CONTAINER_DELETED_EVENT);
   }
@@ -373,18 +373,18 @@ export class Containers {
     }
   }
 
-  #sawExit(id: string, again = false): void {
+  #onExit(id: string, again = false): void {
     const entry = this.#all.get(id);
     if (entry === undefined) return;
     try {
       this.#reconcile(entry);
     } catch (error) {
       if (!again) this.#options.log.error("Failed to read the container's exit status; will retry", error, { containerID: id });
-      setTimeout(() => this.#sawExit(id, true), EXIT_RETRY).unref();
+      setTimeout(() => this.#onExit(id, true), EXIT_RETRY).unref();
     }
   }
 
-  /** Finds out whether a container that counts as alive has ended. */
+  /** Checks whether a container that is recorded as running has exited. */
   #reconcile(entry: Entry): void {
     const { record } = entry;
     if (record.exit !== undefined || entry.starting) return;
@@ -464,7 +464,7 @@ export class Containers {
     return false;
   }
 
-  async #removeTraces(id: string): Promise<void> {
+  async #removeState(id: string): Promise<void> {
     const dir = this.#dir(id);
     await this.#options.oci.delete(id);
     closeRoot(id);

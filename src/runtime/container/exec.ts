@@ -23,16 +23,16 @@ export interface ExecTarget {
 }
 
 export interface Session {
-  /** Command line that runs it. */
+  /** The command line of the OCI runtime. */
   argv: string[];
   /** Kills the command itself, not just the OCI runtime. Never throws, because timers and abort handlers call it. */
   kill(): void;
-  /** Says whether the command could not be started at all, and why. */
+  /** Returns the error if the command could not be started. */
   failure(code: number): string | undefined;
   cleanup(): void;
 }
 
-/** Prepares a command: the container's own process, with other arguments. */
+/** Prepares an exec session. Its process spec is the container's, with `cmd` as the arguments. */
 export function prepareExec(target: ExecTarget, cmd: readonly string[], tty: boolean): Session {
   if (cmd.length === 0) throw new RpcError(Code.InvalidArgument, "exec needs a command");
   const dir = join(target.bundle, `exec-${newId().slice(0, 16)}`);

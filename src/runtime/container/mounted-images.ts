@@ -12,7 +12,7 @@ const mountsDir = (dir: string) => join(dir, "images");
 
 const isImage = (mount: Mount) => (mount.image?.image ?? "") !== "";
 
-/** The images of a container's mounts. Throws NotFound for one that isn't here. */
+/** Resolves the images of a container's image volumes. Throws NotFound if one is not present. */
 export function imagesOf(config: ContainerConfig, images: ImageStore): Map<Mount, ImageRecord> {
   return new Map(
     config.mounts.filter(isImage).map((mount) => {

@@ -68,7 +68,7 @@ export interface SpecParts {
   hostPathOf?: HostPathOf;
 }
 
-/** The OCI configuration. Makes host directories that mounts name and that don't exist. `pidOf` finds a running container's process. */
+/** Builds the OCI configuration, and creates mounts' missing host directories. `pidOf` returns a running container's PID. */
 export async function prepareSpec(parts: SpecParts, pidOf: (container: string) => number | undefined, log: Logger): Promise<OciSpec> {
   const { id, config, sandbox, sandboxDir, image, user, rootfs, cgroupPath } = parts;
   const security = config.linux?.securityContext;

@@ -2,9 +2,9 @@
 import { type Mounted, mountOf, mountTable } from "../../platform/linux/mount-table.ts";
 import { MountPropagation } from "../../rpc/gen/cri/runtime_pb.ts";
 
-const needed = new Map<MountPropagation, { any: readonly Mounted["propagation"][]; name: string }>([
-  [MountPropagation.PROPAGATION_HOST_TO_CONTAINER, { any: ["shared", "slave"], name: "shared or slave mount" }],
-  [MountPropagation.PROPAGATION_BIDIRECTIONAL, { any: ["shared"], name: "shared mount" }],
+const needed = new Map<MountPropagation, { modes: readonly Mounted["propagation"][]; name: string }>([
+  [MountPropagation.PROPAGATION_HOST_TO_CONTAINER, { modes: ["shared", "slave"], name: "shared or slave mount" }],
+  [MountPropagation.PROPAGATION_BIDIRECTIONAL, { modes: ["shared"], name: "shared mount" }],
 ]);
 
 /**
@@ -19,9 +19,9 @@ export function checkPropagation(
   if (propagating.length === 0) return;
   const mounted = table();
   for (const { hostPath, propagation } of propagating) {
-    const { any, name } = needed.get(propagation)!;
+    const { modes, name } = needed.get(propagation)!;
     const on = mountOf(hostPath, mounted);
-    if (on === undefined || any.includes(on.propagation)) continue;
+    if (on === undefined || modes.includes(on.propagation)) continue;
     throw new Error(`path "${hostPath}" is mounted on "${on.mountPoint}" but it is not a ${name}: run 'mount --make-rshared /'`);
   }
 }

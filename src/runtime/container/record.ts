@@ -32,7 +32,7 @@ export interface ContainerRecord {
   stopSignal: string;
   /** Whether the stop signal was sent. Many programs exit immediately on a second one. */
   asked?: boolean;
-  /** Its first process, once the OCI runtime has created it. */
+  /** The container's init process, once the OCI runtime has created it. */
   init?: ProcessId;
   exit?: Exit;
 }

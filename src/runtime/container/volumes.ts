@@ -14,7 +14,7 @@ export async function imageVolumes(declared: readonly string[], mounts: readonly
   for (const containerPath of paths) {
     const source = resolveInside(rootfs, containerPath);
     const stats = statSync(source, { throwIfNoEntry: false });
-    // No directory can be mounted on a file, nor on the whole root.
+    // A directory cannot be mounted over a file or over the root.
     if (source === rootfs || (stats !== undefined && !stats.isDirectory())) continue;
     const hostPath = join(dir, String(made.length));
     mkdirSync(hostPath, { recursive: true, mode: 0o755 });

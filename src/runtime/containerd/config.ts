@@ -8,11 +8,11 @@ import { standardFolders } from "../images/registry-hosts.ts";
 import type { ProgramsOptions } from "./programs.ts";
 
 export interface ContainerdPaths {
-  /** Images and snapshots; survives a boot. */
+  /** The directory for images and snapshots, which survives a reboot. */
   root: string;
-  /** Sockets, namespaces and bundles. */
+  /** The directory for sockets, namespaces and bundles. */
   state: string;
-  /** At most 107 bytes. */
+  /** The path of containerd's socket, at most 107 bytes long. */
   socket: string;
 }
 

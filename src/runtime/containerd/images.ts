@@ -14,7 +14,7 @@ import { architecture, digestOf, type ImageConfig, type Manifest, MediaType, typ
 import { end, paddingOf, tarHeader } from "../images/tar-writer.ts";
 import { pauseProgram } from "../sandbox/pause.ts";
 import { type ContainerdPaths, PAUSE_IMAGE } from "./config.ts";
-import { ContainerdStore, keeps } from "./store.ts";
+import { ContainerdStore, gcRefs } from "./store.ts";
 
 /** The size of each read in bytes. It is large because a file can have a hundred megabytes. */
 const CHUNK = 4 << 20;
@@ -37,7 +37,7 @@ async function* tarOf(root: string, under = ""): AsyncGenerator<Uint8Array> {
   if (under === "") yield end;
 }
 
-/** Writes a directory as a layer; returns the layer's digest and its bytes. */
+/** Writes a directory as a layer, and returns the layer's digest and size. */
 async function writeLayer(root: string, file: string): Promise<{ digest: string; size: number }> {
   const hash = createHash("sha256");
   await pipeline(hashed(tarOf(root), hash), createWriteStream(file, { highWaterMark: CHUNK }));
@@ -82,7 +82,7 @@ async function putImage(
     });
     const config: ImageConfig = { architecture, os: "linux", config: defaults, rootfs: { type: "layers", diff_ids: [layer] } };
     const configBytes = Buffer.from(JSON.stringify(config));
-    id = await store.putBytes(configBytes, keeps.snapshot(layer));
+    id = await store.putBytes(configBytes, gcRefs.snapshot(layer));
     const manifest: Manifest = {
       schemaVersion: 2,
       mediaType: MediaType.manifest,
@@ -90,23 +90,23 @@ async function putImage(
       layers: [{ mediaType: MediaType.layer, digest: layer, size }],
     };
     const manifestBytes = Buffer.from(JSON.stringify(manifest));
-    const digest = await store.putBytes(manifestBytes, keeps.content(id, layer));
+    const digest = await store.putBytes(manifestBytes, gcRefs.content(id, layer));
     await store.putImage(name, MediaType.manifest, digest, manifestBytes.length);
   });
   return { id, settled: flush(file).finally(() => rmSync(scratch, { recursive: true, force: true })) };
 }
 
 /** An image that is in containerd. */
-export interface MadeImage {
+export interface StoredImage {
   name: string;
-  /** Digest of its config, by which the CRI knows it. */
+  /** The digest of the image's config, which is its ID in the CRI. */
   id: string;
   /** Resolves once the image is durable. */
   settled: Promise<void>;
 }
 
 /** Stores the pause image: one program of a few hundred bytes. */
-export async function putPause(paths: ContainerdPaths, channel: Channel): Promise<MadeImage> {
+export async function putPause(paths: ContainerdPaths, channel: Channel): Promise<StoredImage> {
   const made = await putImage(paths, channel, PAUSE_IMAGE, (root) => {
     writeFileSync(join(root, "pause"), pauseProgram(), { mode: 0o755 });
     return { Entrypoint: ["/pause"] };
@@ -120,7 +120,7 @@ const bunMarker = (paths: ContainerdPaths) => join(paths.root, "kubun-bun-image"
 export const isBunCurrent = (paths: ContainerdPaths): boolean => readText(bunMarker(paths)) === bunFingerprint();
 
 /** Stores kubun.dev/bun, with the Bun that runs this process. */
-export async function putBun(paths: ContainerdPaths, channel: Channel): Promise<MadeImage> {
+export async function putBun(paths: ContainerdPaths, channel: Channel): Promise<StoredImage> {
   const fingerprint = bunFingerprint();
   const name = `${BUN_REPOSITORY}:latest`;
   const { id, settled } = await putImage(paths, channel, name, (root) => writeBunRoot(root).config ?? {});

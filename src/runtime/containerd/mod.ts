@@ -36,7 +36,7 @@ import { BUN_REPOSITORY } from "../images/bun.ts";
 import { message } from "../model/errors.ts";
 import { type ContainerdOptions, containerdConfig, PAUSE_IMAGE, rootFor } from "./config.ts";
 import { endedContainers } from "./events.ts";
-import { isBunCurrent, type MadeImage, putBun, putPause } from "./images.ts";
+import { isBunCurrent, type StoredImage, putBun, putPause } from "./images.ts";
 import { servePrograms } from "./programs.ts";
 
 export type { ContainerdOptions } from "./config.ts";
@@ -44,7 +44,7 @@ export type { ContainerdOptions } from "./config.ts";
 /** Milliseconds to wait for containerd to respond. */
 const START_TIMEOUT = 30_000;
 const STOP_TIMEOUT = 10_000;
-/** Milliseconds between tries to start it again. */
+/** Milliseconds between attempts to restart containerd. */
 const RESTART_PERIOD = 1000;
 
 const log = logger("containerd");
@@ -65,7 +65,7 @@ async function withClients<T>(o: ContainerdOptions, use: (clients: Clients) => P
   }
 }
 
-/** The containerd that an earlier start left, by its pid and command line. */
+/** Finds a running containerd by its PID file, and checks its command line. */
 function running(o: ContainerdOptions): ProcessId | undefined {
   const process = identify(Number(readText(pidFile(o)) ?? "NaN"));
   if (process === undefined) return undefined;
@@ -102,7 +102,7 @@ function failure(o: ContainerdOptions): string {
   return `containerd exited during startup: ${last} (log: ${logFile(o)})`;
 }
 
-async function answers(o: ContainerdOptions, process: ProcessId): Promise<void> {
+async function waitUntilReady(o: ContainerdOptions, process: ProcessId): Promise<void> {
   const status = async (): Promise<void> => {
     if (!existsSync(o.socket)) throw new Error(`containerd has no socket after ${START_TIMEOUT / 1000} s (log: ${logFile(o)})`);
     await withClients(o, ({ runtime }) => runtime.status({}, { timeout: 2000 })).catch((cause: unknown) => {
@@ -115,22 +115,22 @@ async function answers(o: ContainerdOptions, process: ProcessId): Promise<void> 
 }
 
 /** Stops a containerd with an outdated configuration, which it cannot reload. Containers keep running. */
-async function endOutdated(o: ContainerdOptions): Promise<void> {
+async function stopIfOutdated(o: ContainerdOptions): Promise<void> {
   const found = running(o);
-  if (found !== undefined && readText(configFile(o)) !== containerdConfig(o)) await end(found);
+  if (found !== undefined && readText(configFile(o)) !== containerdConfig(o)) await terminate(found);
 }
 
 async function launch(o: ContainerdOptions): Promise<void> {
   const found = running(o);
   if (found !== undefined) {
     try {
-      return await answers(o, found);
+      return await waitUntilReady(o, found);
     } catch (error) {
       // The old process may have been exiting.
       if (alive(found)) throw error;
     }
   }
-  await answers(o, spawn(o));
+  await waitUntilReady(o, spawn(o));
 }
 
 export class Containerd implements Component {
@@ -165,15 +165,16 @@ export class Containerd implements Component {
       if (o.ownPlugins) this.#plugins = servePrograms(o.ownPlugins, o.cniBinDirs);
       this.#installed = o.installedPlugins && new InstalledPlugins(o.installedPlugins);
       this.#installed?.start();
-      // Older versions leave their database, with each container's environment, and /dev/shm of pods open (CVE-2024-25621).
+      // Older containerd versions leave the database, with each container's environment, and pods' /dev/shm accessible to all users
+      // (CVE-2024-25621).
       for (const dir of [o.root, join(o.state, "io.containerd.grpc.v1.cri")]) makePrivateDirectory(dir);
       // With containerd 2 the root user of a pod with `hostUsers: false` has to reach its bundle.
       for (let dir = o.state; dir.startsWith("/run/"); dir = dirname(dir)) chmodSync(dir, statSync(dir).mode | 0o011);
-      await endOutdated(o);
+      await stopIfOutdated(o);
       await launch(o);
       await withClients(o, async ({ images, channel }) => {
         const idOf = async (name: string) => (await images.imageStatus({ image: { image: name } })).image?.id;
-        const put = async (image: Promise<MadeImage>) => {
+        const put = async (image: Promise<StoredImage>) => {
           const { name, id, settled } = await image;
           this.#settling.push(
             settled.catch((error) => log.error("Failed to persist a built-in image; it will be rebuilt on the next start", error)),
@@ -234,7 +235,7 @@ export class Containerd implements Component {
     await Promise.all([...this.#settling, this.#plugins?.stop()]);
   }
 
-  /** Removes every pod, ends containerd and takes its traces off the machine. Images stay. Idempotent. */
+  /** Removes all pods, stops containerd and deletes its runtime state. Images are kept. Idempotent. */
   static async removeAll(options: ContainerdOptions): Promise<void> {
     const o = resolved(options);
     const used = existsSync(o.state) && readdirSync(o.state).length > 0;
@@ -246,11 +247,11 @@ export class Containerd implements Component {
         log.warn("Failed to remove pods through containerd; killing its processes instead", { err: message(error) });
       }
       const daemon = running(o);
-      if (daemon !== undefined) await end(daemon);
-      await endShims(o);
+      if (daemon !== undefined) await terminate(daemon);
+      await stopShims(o);
     }
     detachAllUnder(o.state);
-    // Where containerd mounts images for a moment. The rest of its root may be the user's disk.
+    // containerd mounts images here temporarily. Other mounts below its root may be the user's disks.
     detachAllUnder(join(o.root, "tmpmounts"));
     await removeTree(o.state);
     rmSync(o.socket, { force: true });
@@ -290,13 +291,13 @@ async function removePods(o: ContainerdOptions): Promise<void> {
   });
 }
 
-async function end(process: ProcessId): Promise<void> {
+async function terminate(process: ProcessId): Promise<void> {
   signal(process, "SIGTERM");
   await killAfter([process], STOP_TIMEOUT);
 }
 
-/** Shims name their containerd's socket on the command line. */
-async function endShims(o: ContainerdOptions): Promise<void> {
+/** Stops this containerd's shims, which are recognized by its socket on their command line. */
+async function stopShims(o: ContainerdOptions): Promise<void> {
   const shims: ProcessId[] = [];
   for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
     const line = readText(`/proc/${pid}/cmdline`)?.split("\0") ?? [];
@@ -304,5 +305,5 @@ async function endShims(o: ContainerdOptions): Promise<void> {
     const process = identify(Number(pid));
     if (process) shims.push(process);
   }
-  await Promise.all(shims.map(end));
+  await Promise.all(shims.map(terminate));
 }

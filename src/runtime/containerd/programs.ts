@@ -20,7 +20,7 @@ const socketIn = (dir: string) => join(dir, "socket");
 /** containerd's CNI plugin directory. */
 export const programsDir = (dir: string): string => join(dir, "bin");
 
-/** Writes the programs, with links to the plugins of other directories, and answers their calls until it is stopped. */
+/** Writes the forwarding executables and links to the plugins in `binDirs`, and serves the calls until the server is stopped. */
 export function servePrograms({ dir, programs, command }: ProgramsOptions, binDirs: readonly string[]): HttpServer {
   const [bin, unix] = [programsDir(dir), socketIn(dir)];
   rmSync(dir, { recursive: true, force: true });

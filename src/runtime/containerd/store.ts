@@ -12,7 +12,7 @@ import { Code, RpcError } from "../../rpc/model/types.ts";
 import { digestOf, hex } from "../images/oci.ts";
 import type { ContainerdPaths } from "./config.ts";
 
-/** containerd's namespace for what the CRI sees. */
+/** The containerd namespace that the CRI plugin uses. */
 export const NAMESPACE = "k8s.io";
 
 const SNAPSHOTTER = "overlayfs";
@@ -135,8 +135,8 @@ export class ContainerdStore {
   }
 }
 
-/** The labels by which an image's parts keep each other from being collected. */
-export const keeps = {
+/** The gc.ref labels, which protect an image's config, layer and snapshot from garbage collection. */
+export const gcRefs = {
   content: (config: string, layer: string): Labels => ({
     "containerd.io/gc.ref.content.config": config,
     "containerd.io/gc.ref.content.l.0": layer,

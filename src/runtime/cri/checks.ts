@@ -33,7 +33,7 @@ export function checkSandbox(config: PodSandboxConfig): void {
   if (parent.split("/").includes("..")) throw refuse(`cgroup parent ${JSON.stringify(parent)} is outside its hierarchy`);
 }
 
-/** Throws RpcError InvalidArgument. `sandbox` is the pod as the caller describes it now. */
+/** Throws RpcError InvalidArgument if a container's config is invalid. `sandbox` is the sandbox config of the same request. */
 export function checkContainer(config: ContainerConfig, sandbox: PodSandboxConfig): void {
   const security = config.linux?.securityContext;
   if (security?.privileged && !sandbox.linux?.securityContext?.privileged) throw refuse("no privileged container allowed in sandbox");

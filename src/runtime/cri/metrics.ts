@@ -19,7 +19,7 @@ interface Family<S> {
   name: string;
   help: string;
   type: MetricType;
-  /** Undefined where there is none at the moment. */
+  /** Returns undefined if the stats have no value for this metric. */
   read(stats: S): Value;
 }
 

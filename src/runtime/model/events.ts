@@ -10,7 +10,7 @@ export interface ContainerEvent {
   at: bigint;
 }
 
-/** A listener that falls this far behind is cut off, and has to list again. */
+/** A subscriber with this many undelivered events is disconnected, and must relist. */
 const MAX_BACKLOG = 10_000;
 
 export class EventStream {

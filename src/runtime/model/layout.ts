@@ -2,9 +2,9 @@
 import { join } from "node:path";
 
 export interface RuntimePaths {
-  /** Survives a boot of the machine. */
+  /** The directory for state that survives a reboot. */
   root: string;
-  /** May vanish with a boot: sockets, pinned namespaces, the OCI runtime's state. */
+  /** The directory for state that a reboot may clear: sockets, pinned namespaces and the OCI runtime's state. */
   runDir: string;
 }
 
@@ -17,7 +17,7 @@ export const containerDir = (p: RuntimePaths, id: string): string => join(p.root
 export const exits = (p: RuntimePaths): string => join(p.root, "exits");
 export const runcRoot = (p: RuntimePaths): string => join(p.runDir, "oci");
 export const namespaceDir = (p: RuntimePaths, sandbox: string): string => join(p.runDir, "ns", sandbox);
-/** Pods see it at /var/run/netns. The names in it are those that containerd uses. */
+/** The directory of network namespaces, which pods see at /var/run/netns. Its entries are named as containerd names them. */
 export const netnsDir = (p: Pick<RuntimePaths, "runDir">): string => join(p.runDir, "netns");
 export const netnsFile = (p: RuntimePaths, sandbox: string): string => join(netnsDir(p), `cni-${sandbox}`);
 export const shmDir = (p: RuntimePaths, sandbox: string): string => join(p.runDir, "shm", sandbox);
@@ -25,7 +25,7 @@ export const shmDir = (p: RuntimePaths, sandbox: string): string => join(p.runDi
 export const privateDirs = (p: RuntimePaths): string[] => [images(p), sandboxes(p), containers(p), join(p.runDir, "shm")];
 /** The settings that `removeAll` needs when the runtime is down. */
 export const settingsFile = (p: RuntimePaths): string => join(p.root, "runtime.json");
-/** Held by the process that has the runtime open. */
+/** The file that the running runtime keeps locked. */
 export const lockFile = (p: RuntimePaths): string => join(p.root, "lock");
 
 export interface Settings {

@@ -1,7 +1,7 @@
 import { constants } from "node:os";
 import { Signal } from "../../rpc/gen/cri/runtime_pb.ts";
 
-/** A signal by the names that images and pods use: "SIGTERM", "TERM", "15", "SIGRTMIN+3". Undefined if there is no such. */
+/** Parses a signal such as "SIGTERM", "TERM", "15" or "SIGRTMIN+3". Returns undefined for an unknown signal. */
 export function signalNumber(name: string): number | undefined {
   if (/^\d+$/.test(name)) return Number(name) >= 1 && Number(name) <= 64 ? Number(name) : undefined;
   const full = name.toUpperCase().startsWith("SIG") ? name.toUpperCase() : `SIG${name.toUpperCase()}`;

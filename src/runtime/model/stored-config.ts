@@ -1,8 +1,8 @@
-// The CRI's configs as records on disk hold them: protobuf in base64.
+// Encodes CRI configs for on-disk records, as protobuf in base64.
 import type { DescMessage, JsonValue, MessageShape } from "@bufbuild/protobuf";
 import { fromBinary, protobufEs, toBinary } from "../../rpc/model/protobuf.ts";
 
-/** JSON in records of version 1. */
+/** Records of version 1 hold JSON instead of base64. */
 export type StoredConfig = string | JsonValue;
 
 export const encodeConfig = <D extends DescMessage>(schema: D, config: MessageShape<D>): StoredConfig =>

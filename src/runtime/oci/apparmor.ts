@@ -48,7 +48,7 @@ const parser = () => which("apparmor_parser", "/usr/sbin", "/sbin");
 const isEnabled = () =>
   readText("/sys/module/apparmor/parameters/enabled")?.trim() === "Y" && existsSync(APPARMOR_FS) && parser() !== undefined;
 
-/** What a cluster's default profile is called. */
+/** The name of a cluster's default profile. */
 export const profileName = (clusterId: string): string => `kubun-${clusterId}`;
 
 export class AppArmor {
@@ -71,14 +71,14 @@ export class AppArmor {
   }
 
   /** Returns the loaded profile for a container, if any. Rejects with containerd's message if the requested profile is unavailable. */
-  async profile(asked: SecurityProfile | undefined, privileged: boolean): Promise<string | undefined> {
-    if (asked?.profileType === Type.Unconfined) return undefined;
+  async profile(requested: SecurityProfile | undefined, privileged: boolean): Promise<string | undefined> {
+    if (requested?.profileType === Type.Unconfined) return undefined;
     if (!isEnabled()) {
-      if (asked) throw new Error("apparmor is not supported");
+      if (requested) throw new Error("apparmor is not supported");
       return undefined;
     }
-    if (asked?.profileType === Type.Localhost) {
-      const name = asked.localhostRef.replace(/^localhost\//, "");
+    if (requested?.profileType === Type.Localhost) {
+      const name = requested.localhostRef.replace(/^localhost\//, "");
       const loaded = readText(`${APPARMOR_FS}/profiles`);
       if (loaded !== undefined && !loaded.split("\n").some((line) => line.startsWith(`${name} (`)))
         throw new Error(`apparmor profile not found ${name}`);
@@ -91,7 +91,7 @@ export class AppArmor {
       return this.#name;
     } catch (error) {
       // Inside another container, the kernel may not allow loading profiles.
-      if (asked) throw error;
+      if (requested) throw error;
       if (!this.#isWarned)
         this.#log.warn("Failed to load the default AppArmor profile; containers run without it", { err: (error as Error).message });
       this.#isWarned = true;

@@ -10,7 +10,7 @@ BPF CHECKPOINT_RESTORE`
     .split(/\s+/)
     .map((name) => `CAP_${name}`);
 
-/** What every container may do unless capabilities are dropped; the set that containerd gives. */
+/** The default capabilities of a container, the same as containerd's. */
 const defaults = "CHOWN DAC_OVERRIDE FSETID FOWNER MKNOD NET_RAW SETGID SETUID SETFCAP SETPCAP NET_BIND_SERVICE SYS_CHROOT KILL AUDIT_WRITE"
   .split(" ")
   .map((name) => `CAP_${name}`);
@@ -32,20 +32,20 @@ export interface CapabilityRequest {
   ambient: readonly string[];
 }
 
-const full = (name: string) => (name.toUpperCase().startsWith("CAP_") ? name.toUpperCase() : `CAP_${name.toUpperCase()}`);
+const canonicalName = (name: string) => (name.toUpperCase().startsWith("CAP_") ? name.toUpperCase() : `CAP_${name.toUpperCase()}`);
 
-/** Works out a container's sets. @throws Error for a capability that doesn't exist. */
+/** Computes a container's capability sets. @throws Error for an unknown capability. */
 export function capabilitySets(request: CapabilityRequest, available: ReadonlySet<string> = ownCapabilities()): OciCapabilities {
   const known = new Set([...names, "CAP_ALL"]);
-  const wrong = [...request.add, ...request.drop, ...request.ambient].map(full).find((name) => !known.has(name));
+  const wrong = [...request.add, ...request.drop, ...request.ambient].map(canonicalName).find((name) => !known.has(name));
   if (wrong !== undefined) throw new Error(`unknown capability ${JSON.stringify(wrong)}`);
-  const add = request.add.map(full);
-  const drop = request.drop.map(full);
+  const add = request.add.map(canonicalName);
+  const drop = request.drop.map(canonicalName);
   const wanted = new Set(request.privileged || add.includes("CAP_ALL") ? names : defaults);
   if (drop.includes("CAP_ALL") && !request.privileged) wanted.clear();
   for (const name of add) wanted.add(name);
   if (!request.privileged) for (const name of drop) if (!add.includes(name)) wanted.delete(name);
   const set = names.filter((name) => wanted.has(name) && available.has(name));
-  const ambient = request.ambient.map(full).filter((name) => set.includes(name));
+  const ambient = request.ambient.map(canonicalName).filter((name) => set.includes(name));
   return { bounding: set, effective: set, permitted: set, ...(ambient.length > 0 ? { inheritable: ambient, ambient } : {}) };
 }

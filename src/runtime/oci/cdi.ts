@@ -92,7 +92,7 @@ async function devices(directories: readonly string[]): Promise<{ found: Map<str
   return { found, errors };
 }
 
-/** Where a path that a driver in a pod has named, such as one below /var/lib/kubelet, is on the machine. */
+/** Translates a path that a driver in a pod has named, such as one below /var/lib/kubelet, to its path on the host. */
 export type HostPathOf = (path: string) => string;
 
 function withHostPaths(edits: Edits, hostPathOf: HostPathOf): Edits {

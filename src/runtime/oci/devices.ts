@@ -1,4 +1,4 @@
-// Host devices for containers that get some or, privileged, all of them.
+// Finds the host devices for a container: the requested ones, or all of them if it is privileged.
 
 import { lstatSync, readdirSync, realpathSync, statSync } from "node:fs";
 import { isInUserNamespace } from "../../platform/linux/own-user-namespace.ts";

@@ -7,7 +7,7 @@ import { ownCapabilities } from "./capabilities.ts";
 
 let warned = false;
 
-/** The lowest value that containers can get; undefined if any. Warns once. */
+/** Returns the lowest oom_score_adj that containers can get, or undefined if there is no limit. Warns once. */
 export function oomScoreFloor(log: Logger): number | undefined {
   if (ownCapabilities().has("CAP_SYS_RESOURCE") && !isInUserNamespace()) return undefined;
   const own = Number(readFileSync("/proc/self/oom_score_adj", "utf8"));

@@ -1,4 +1,4 @@
-// Limits of the CRI as the OCI runtime takes them.
+// Converts the CRI's resource limits for the OCI runtime.
 import type { LinuxContainerResources } from "../../rpc/gen/cri/runtime_pb.ts";
 import type { OciResources } from "./types.ts";
 

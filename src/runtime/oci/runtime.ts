@@ -48,12 +48,12 @@ export class OciRuntime {
     return ["--root", this.root];
   }
 
-  /** Flags before a command that send the runtime's own messages to a file. crun reads what precedes a colon as the kind of log. */
+  /** The global flags that send the runtime's log to a file. crun needs "file:", because it parses a colon as the end of the log driver. */
   logTo(file: string): string[] {
     return ["--log", this.path.endsWith("/crun") ? `file:${file}` : file];
   }
 
-  /** Flags before `create`. Without a file runc logs to standard error, which is the container's. Errors go to both. */
+  /** The global flags for `create`. Without a log file, runc would log to the container's stderr. Errors go to both. */
   createGlobals(bundle: string): string[] {
     return [...this.globals, ...(this.#isRunc ? this.logTo(join(bundle, "runtime.log")) : [])];
   }
@@ -69,8 +69,8 @@ export class OciRuntime {
       await mustRun(this.command("start", id), { timeout: TIMEOUT });
       return;
     }
-    // `runc start` is no more than this: the container's first process waits in
-    // open(2) for a reader of the pipe, and writes a byte before it goes on.
+    // This is all that `runc start` does. The container's init process blocks in open(2) until the FIFO has a reader, and writes one byte
+    // before it continues.
     const fd = openSync(fifo, constants.O_RDONLY | constants.O_NONBLOCK);
     try {
       const byte = Buffer.alloc(1);

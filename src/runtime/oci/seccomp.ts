@@ -1,6 +1,5 @@
-// The seccomp profile behind `seccompProfile: RuntimeDefault`: system calls
-// that programs need, less those that reach beyond the container. What isn't
-// listed gets EPERM. Rows with a capability hold only with that capability.
+// The seccomp profile for `seccompProfile: RuntimeDefault`. It allows the system calls that ordinary programs need, except those that
+// affect the host, and others fail with EPERM. Those in `byCapability` are allowed only with that capability.
 import type { OciSeccomp } from "./types.ts";
 
 const always = `accept accept4 access adjtimex alarm bind brk cachestat capget capset chdir chmod chown chown32 clock_adjtime

@@ -39,7 +39,7 @@ export interface SpecInput {
   cgroupOptions?: readonly string[];
   /** Process of the container whose PID namespace is shared (NamespaceMode TARGET). */
   pidTarget?: number;
-  /** Lowest oom_score_adj that the kernel lets us give; undefined for any. */
+  /** The lowest oom_score_adj that the runtime may set. Undefined if there is no limit. */
   oomScoreFloor?: number;
   devices: readonly OciDevice[];
   /** The content of a Localhost profile. */

@@ -100,7 +100,7 @@ export interface OciSpec {
   hostname?: string;
   mounts: OciMount[];
   annotations?: Record<string, string>;
-  /** By the time at which they run: "createRuntime". */
+  /** The hooks by lifecycle stage, such as "createRuntime". */
   hooks?: Record<string, OciHook[]>;
   linux: {
     namespaces: OciNamespace[];

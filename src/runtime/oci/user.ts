@@ -42,7 +42,7 @@ function groups(text: string): { name: string; gid: number; members: string[] }[
     .map((f) => ({ name: f[0]!, gid: Number(f[2]), members: (f[3] ?? "").split(",").filter((m) => m !== "") }));
 }
 
-/** @throws Error if a name isn't in the files, in containerd's words. */
+/** @throws Error with containerd's message if the user or group name is not in the files. */
 export function resolveUser(request: UserRequest, passwdFile: string, groupFile: string): ResolvedUser {
   const users = passwd(passwdFile);
   const table = groups(groupFile);
@@ -60,6 +60,6 @@ export function resolveUser(request: UserRequest, passwdFile: string, groupFile:
     gid = group.gid;
   }
   const merged = request.mergeGroups && found !== undefined ? table.filter((g) => g.members.includes(found.name)).map((g) => g.gid) : [];
-  // In containerd's order, which the pod's status shows.
+  // The groups are in containerd's order, because the pod's status shows them.
   return { uid, gid, groups: [...new Set([gid, ...merged, ...request.supplementalGroups])] };
 }

@@ -22,7 +22,7 @@ export function resolvConf(config: PodSandboxConfig): string {
 /** The name that the pod's containers see. */
 export const podHostname = (config: PodSandboxConfig): string => config.hostname || hostname();
 
-/** @param owner the pod's root, where it is not the machine's */
+/** @param owner the host UID of the pod's root user, if the pod has a user namespace */
 export function writeSandboxFiles(dir: string, config: PodSandboxConfig, owner?: number): void {
   writeFileSync(resolvConfPath(dir), resolvConf(config), { mode: 0o644 });
   writeFileSync(hostnamePath(dir), `${podHostname(config)}\n`, { mode: 0o644 });

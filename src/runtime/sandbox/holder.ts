@@ -20,7 +20,7 @@ import { usersOf } from "./users.ts";
 
 /** The user of upstream's pause image: root in a container cannot trace its processes. */
 const PAUSE_USER = 65535;
-/** Below that of any container, because all of them die with this process. */
+/** This is lower than any container's score, because all containers of the pod die with this process. */
 const OOM_SCORE_ADJ = -998;
 
 const bundle = (dir: string) => join(dir, "holder");
@@ -68,7 +68,7 @@ export async function startHolder(
   writeFileSync(join(bundle(dir), "config.json"), JSON.stringify(spec));
   const pidFile = join(bundle(dir), "pid");
   const logFile = join(bundle(dir), "log");
-  if ((await created(runtime.command("create", "--bundle", bundle(dir), "--pid-file", pidFile, id), logFile)) !== 0) {
+  if ((await runToExit(runtime.command("create", "--bundle", bundle(dir), "--pid-file", pidFile, id), logFile)) !== 0) {
     throw new Error(`can't make the pod's PID namespace: ${lastMessage(readFileSync(logFile, "utf8"))}`);
   }
   const holder = identify(Number(readFileSync(pidFile, "utf8")));
@@ -78,7 +78,7 @@ export async function startHolder(
 }
 
 /** Returns the exit code. stderr is a file, because the container inherits it and would keep a pipe open. */
-function created(command: string[], log: string): Promise<number> {
+function runToExit(command: string[], log: string): Promise<number> {
   const stderr = openSync(log, "w");
   try {
     return spawnToFiles(command, { stderr }).exited;

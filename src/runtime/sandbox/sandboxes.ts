@@ -82,7 +82,7 @@ export class Sandboxes implements AttachmentSource {
   readonly #all = new Map<string, SandboxRecord>();
   /** Teardowns under way: a second one waits for the first. */
   readonly #stopping = new Map<string, Promise<void>>();
-  /** CNI's GC, which other calls of plugins have to wait for. */
+  /** The CNI garbage collection in progress. Other CNI calls must wait for it. */
   #collecting: Promise<void> | undefined;
 
   constructor(options: SandboxOptions) {
@@ -104,7 +104,7 @@ export class Sandboxes implements AttachmentSource {
       } catch (error) {
         this.#options.log.warn("Removing a partially created sandbox", { podSandboxID: id, err: message(error) });
         await this.#leaveNetwork(id);
-        await this.#removeTraces(id);
+        await this.#removeState(id);
       }
     }
     this.#collecting = this.#collectNetwork();
@@ -116,7 +116,7 @@ export class Sandboxes implements AttachmentSource {
     try {
       await collectNetwork(await this.#network(), this.#options, valid);
     } catch (error) {
-      // Routine on a node whose network is not installed yet.
+      // This is normal on a node whose CNI plugin is not installed yet.
       this.#options.log.info("Skipped the garbage collection of the CNI network", { err: message(error) }, 2);
     }
   }
@@ -216,7 +216,7 @@ export class Sandboxes implements AttachmentSource {
       } finally {
         await joined;
       }
-      // After the network is set up, because a parameter may name eth0.
+      // Set sysctls after the network is set up, because one may refer to eth0.
       await this.#setSysctls(record);
       record.ready = true;
       this.#save(record);
@@ -224,7 +224,7 @@ export class Sandboxes implements AttachmentSource {
       await this.#teardown(record).catch((cause: unknown) => {
         this.#options.log.error("Failed to clean up a sandbox that did not start", cause, { podSandboxID: id });
       });
-      await this.#removeTraces(id);
+      await this.#removeState(id);
       throw error;
     }
     this.#all.set(id, record);
@@ -253,7 +253,7 @@ export class Sandboxes implements AttachmentSource {
 
   async remove(record: SandboxRecord): Promise<void> {
     await this.stop(record);
-    await this.#removeTraces(record.id);
+    await this.#removeState(record.id);
     // The kubelet removes a parent cgroup that it named.
     if (!record.config.linux?.cgroupParent) await removeCgroup(this.cgroupParent(record));
     this.#all.delete(record.id);
@@ -336,7 +336,7 @@ export class Sandboxes implements AttachmentSource {
     }
   }
 
-  /** Gives back the addresses and ports of a sandbox of which only the ID is known. */
+  /** Releases the IPs and host ports of a sandbox whose record is lost. */
   async #leaveNetwork(id: string): Promise<void> {
     const net = layout.netnsFile(this.#options, id);
     const target = {
@@ -364,7 +364,7 @@ export class Sandboxes implements AttachmentSource {
     if (record.network !== undefined) {
       const { config, result } = record.network;
       const net = record.namespaces.net;
-      // Without the namespace the plugins still give the address back.
+      // The plugins release the IP even if the namespace is gone.
       const netns = net !== undefined && record.bootId === bootId() && existsSync(net) ? net : "";
       const ports = portMappings(record.config);
       if (ports.length > 0) await removeHostPorts(this.#options.clusterId, record.id, ports);
@@ -386,7 +386,7 @@ export class Sandboxes implements AttachmentSource {
     if (existsSync(this.dir(record))) this.#save(record);
   }
 
-  async #removeTraces(id: string): Promise<void> {
+  async #removeState(id: string): Promise<void> {
     await removeHolder(this.#options.oci, id, layout.sandboxDir(this.#options, id));
     await releaseKernelState(this.#options, id);
     await removeTree(layout.sandboxDir(this.#options, id));
@@ -411,7 +411,7 @@ export async function releaseKernelState(paths: layout.RuntimePaths, id: string)
   await removeTree(shm);
 }
 
-/** The ports of the host that lead into the pod. */
+/** Returns the pod's host port mappings. */
 export function portMappings(config: PodSandboxConfig): PortMapping[] {
   return config.portMappings
     .filter((p) => p.hostPort > 0)

@@ -19,12 +19,12 @@ function asHostGroups(range: string, { hostId, length }: IdRange): string {
   return range.replace(/\d+/g, (gid) => String(hostId + Math.min(Number(gid), length - 1)));
 }
 
-export function sandboxSysctls(asked: Readonly<Record<string, string>>, context: SysctlContext): Record<string, string> {
+export function sandboxSysctls(requested: Readonly<Record<string, string>>, context: SysctlContext): Record<string, string> {
   const { hasOwnNetwork, users, isNested } = context;
   const sysctls: Record<string, string> = {
     ...(hasOwnNetwork ? { "net.ipv4.ip_unprivileged_port_start": "0" } : {}),
     ...(hasOwnNetwork && !users && !isNested ? { [PING_GROUPS]: `0 ${MAX_GID}` } : {}),
-    ...Object.fromEntries(Object.entries(asked).map(([name, value]) => [dottedSysctl(name), value])),
+    ...Object.fromEntries(Object.entries(requested).map(([name, value]) => [dottedSysctl(name), value])),
   };
   if (users && sysctls[PING_GROUPS]) sysctls[PING_GROUPS] = asHostGroups(sysctls[PING_GROUPS], users);
   return sysctls;

@@ -21,7 +21,7 @@ export interface AttachRequest {
 const MAX_PACKET = 8192;
 const CONNECT_TIMEOUT = 30_000;
 
-/** conmon lets only a few connections wait. */
+/** conmon's attach socket has a small listen backlog. */
 const isBacklogFull = (error: unknown): boolean => error instanceof SystemError && error.errno === Errno.EAGAIN;
 
 /**
@@ -32,9 +32,9 @@ export async function serveAttach(client: ExecSession, request: AttachRequest): 
   try {
     const fd = await retry(() => connectAttach(request.bundle), { interval: 10, timeout: CONNECT_TIMEOUT, isRetriable: isBacklogFull });
     const socket = net.connect({ fd, allowHalfOpen: true } as unknown as net.NetConnectOpts);
-    const gone = () => socket.destroy();
-    if (client.signal.aborted) gone();
-    client.signal.addEventListener("abort", gone);
+    const onDisconnect = () => socket.destroy();
+    if (client.signal.aborted) onDisconnect();
+    client.signal.addEventListener("abort", onDisconnect);
     void pumpInput(client, socket, request.stdinOnce && !request.tty);
     void pumpSizes(client, request.bundle);
     try {
@@ -44,7 +44,7 @@ export async function serveAttach(client: ExecSession, request: AttachRequest): 
         await sink?.write(data.subarray(1));
       }
     } finally {
-      client.signal.removeEventListener("abort", gone);
+      client.signal.removeEventListener("abort", onDisconnect);
       socket.destroy();
     }
     client.finish(success);
@@ -53,7 +53,7 @@ export async function serveAttach(client: ExecSession, request: AttachRequest): 
   }
 }
 
-async function pumpInput(client: ExecSession, socket: net.Socket, stays: boolean): Promise<void> {
+async function pumpInput(client: ExecSession, socket: net.Socket, keepOutput: boolean): Promise<void> {
   if (client.stdin === undefined) return;
   for await (const chunk of client.stdin) {
     for (let at = 0; at < chunk.length && !socket.destroyed; at += MAX_PACKET) {
@@ -63,7 +63,7 @@ async function pumpInput(client: ExecSession, socket: net.Socket, stays: boolean
       });
     }
   }
-  if (stays) socket.end();
+  if (keepOutput) socket.end();
   else socket.destroy();
 }
 
@@ -73,7 +73,7 @@ async function pumpSizes(client: ExecSession, bundle: string): Promise<void> {
     try {
       resizeTerminal(bundle, height, width);
     } catch (error) {
-      // The container may be gone, with its conmon; the output's end says so.
+      // The container and its conmon may have exited. The end of the output reports that.
       if (["ENXIO", "ENOENT", "EPIPE"].includes((error as NodeJS.ErrnoException).code ?? "")) return;
       logger("cri-runtime").warn("Failed to resize the container's terminal", { bundle, err: error });
     }

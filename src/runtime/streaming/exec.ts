@@ -36,7 +36,7 @@ async function overPipes(client: ExecSession, session: Session): Promise<number>
         for await (const chunk of client.stdin!) await stdin.write(chunk);
         await stdin.end();
       } catch (error) {
-        // A command may close its input before the client is through with it.
+        // A command may close its stdin before the client has finished writing.
         if ((error as NodeJS.ErrnoException).code !== "EPIPE") client.finish(failureStatus(message(error)));
       }
     })();
@@ -54,11 +54,11 @@ async function inTerminal(client: ExecSession, session: Session): Promise<number
   const terminal = spawnInTerminal(session.argv, (data) => {
     sent = sent.then(() => client.stdout?.write(data));
   });
-  const gone = () => {
+  const onDisconnect = () => {
     session.kill();
     terminal.kill("SIGKILL");
   };
-  client.signal.addEventListener("abort", gone);
+  client.signal.addEventListener("abort", onDisconnect);
   void (async () => {
     for await (const { width, height } of client.resize ?? []) if (width > 0 && height > 0) terminal.resize(width, height);
   })().catch(() => terminal.close());
@@ -71,7 +71,7 @@ async function inTerminal(client: ExecSession, session: Session): Promise<number
     await sent;
     return code;
   } finally {
-    client.signal.removeEventListener("abort", gone);
+    client.signal.removeEventListener("abort", onDisconnect);
     terminal.close();
   }
 }

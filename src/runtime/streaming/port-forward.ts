@@ -3,7 +3,7 @@ import net from "node:net";
 import { connectLoopback } from "../../platform/linux/netns.ts";
 import type { acceptPortForward, ByteStream, Upgrade } from "../../rpc/remotecommand/mod.ts";
 
-/** How long a silent client keeps its half of a connection that the pod has ended; containerd allows the same. */
+/** How long a half-closed connection stays open while the client sends nothing, as in containerd. */
 const HALF_CLOSED_MS = 1000;
 
 export interface PortForwardRequest {

@@ -123,7 +123,7 @@ describe.skipIf(lacks(...containers))("streaming", () => {
     const [out, err, status] = await Promise.all([all(session.stdout), all(session.stderr), session.status]);
     expect([out, err, exitCode(status)]).toEqual(["got one\ngot err\nover\n", "oops\n", 0]);
     expect((await ended(host, id)).exitCode).toBe(5);
-    // Between the two streams there is no order.
+    // The order of lines between stdout and stderr is undefined.
     expect((await logOf(host, id)).split("\n").sort()).toEqual(["got err", "got one", "oops", "over"]);
   });
 

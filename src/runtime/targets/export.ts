@@ -1,5 +1,5 @@
-// Images that leave the embedded runtime. It keeps layers unpacked, so they are packed again, which changes their digests and the
-// image's ID. The copy's history records the ID of the original.
+// Exports images from the embedded runtime. It keeps layers unpacked, so they are repacked, which changes their digests and the image's ID.
+// The copy's history records the ID of the original.
 import { createHash, randomUUID } from "node:crypto";
 import { createWriteStream } from "node:fs";
 import { rename, rm } from "node:fs/promises";
@@ -12,7 +12,7 @@ import type { ExportOptions } from "./target.ts";
 
 const COPY_OF = "kubun: copy of ";
 
-/** The ID of the image that this one is a copy of, or else its own. */
+/** Returns the ID of the original if the image is an exported copy, and `id` otherwise. */
 export function originOf(id: string, { history }: ImageConfig): string {
   const last = history?.at(-1)?.created_by;
   return last?.startsWith(COPY_OF) ? last.slice(COPY_OF.length) : id;

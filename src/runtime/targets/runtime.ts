@@ -1,4 +1,4 @@
-// The images of whichever runtime a node uses, for the command line.
+// Gives the CLI access to a node's images, in the embedded runtime or in containerd.
 
 import { existsSync, mkdirSync } from "node:fs";
 import { tryLockFile } from "../../platform/file-lock.ts";
@@ -20,7 +20,7 @@ const TIMEOUT = 3_600_000;
 
 const OUTDATED = "the cluster was started by an older kubun: stop it and start it again";
 
-/** Whether every node makes the image itself. containerd does not report these as pinned. */
+/** Whether the image is one that each node builds for itself. containerd does not report these as pinned. */
 export const isBuiltIn = (name: string): boolean => /^kubun\.dev\/(bun|pause):/.test(name);
 
 /** A runtime behind a CRI socket: the embedded one, or containerd. */
@@ -119,7 +119,7 @@ export async function remoteTarget(socket: string): Promise<ImageTarget> {
   }
 }
 
-/** The embedded runtime's images while it isn't running. @throws Error if it is. */
+/** Opens the embedded runtime's image store directly. @throws Error if the runtime is running. */
 export async function localTarget(root: string): Promise<ImageTarget> {
   mkdirSync(root, { recursive: true, mode: 0o711 });
   const lock = tryLockFile(layout.lockFile({ root, runDir: "" }));

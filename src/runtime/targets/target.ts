@@ -4,13 +4,13 @@ import type { Transfer } from "../images/transfers.ts";
 export interface ListedImage {
   id: string;
   names: string[];
-  /** Bytes. */
+  /** The size in bytes. */
   size: number;
 }
 
 export interface FoundImage {
   id: string;
-  /** The ID of the image that it was exported from, or else its own. */
+  /** The ID of the original if this image is an exported copy, and otherwise the same as `id`. */
   origin: string;
   /** Absent from the response of a node that runs an earlier release. */
   architecture?: string;
@@ -29,7 +29,7 @@ export interface NodeImages extends AsyncDisposable {
   import(file: string, names: readonly string[]): Promise<string[]>;
   list(): Promise<ListedImage[]>;
   find(name: string): Promise<FoundImage | undefined>;
-  /** False if there is no such image. */
+  /** Removes an image. Returns false if it does not exist. */
   remove(name: string): Promise<boolean>;
   /** The IDs of the images that can be removed and that no container, running or exited, uses. */
   unused(): Promise<string[]>;

@@ -22,7 +22,7 @@ export function configOf(layers: readonly Buffer[], config: ProcessDefaults = {}
   return { architecture, os: "linux", config, rootfs: { type: "layers", diff_ids: layers.map((l) => digestOf(l)) } };
 }
 
-/** What `docker save` would write. */
+/** Builds an archive in the format of `docker save`. */
 export async function dockerArchive(name: string, layers: readonly Buffer[], config?: ProcessDefaults): Promise<Buffer> {
   const json = JSON.stringify(configOf(layers, config));
   const configName = `${digestOf(json).slice(7)}.json`;

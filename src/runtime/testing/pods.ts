@@ -1,4 +1,4 @@
-// Pods for tests, by way of the CRI.
+// Test helpers that run pods through the CRI.
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import {
   type ContainerConfigSchema,
@@ -73,7 +73,7 @@ export async function until<T>(probe: () => Promise<T | undefined> | T | undefin
   }
 }
 
-/** What a container has written, without the marks of the CRI log format. */
+/** Returns a container's output, without the prefixes of the CRI log format. */
 export async function logOf(host: TestHost, containerId: string): Promise<string> {
   const { logPath } = await statusOf(host, containerId);
   const text = await Bun.file(logPath).text();

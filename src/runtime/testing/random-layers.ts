@@ -90,7 +90,7 @@ export function randomLayers(random: () => number): RandomEntry[][] {
       made.set(name, entry);
       entries.push(entry);
       if (type === "symlink") links.add(name);
-      // containerd still looks into directories that this hides.
+      // Do not make a directory opaque if it has subdirectories in lower layers, because containerd still looks into those.
       const hides = known.some((directory) => directory.startsWith(`${name}/`));
       if (type === "directory" && !hides && random() < 0.3) entries.push({ name: `${name}/.wh..wh..opq`, type: "file" });
     }

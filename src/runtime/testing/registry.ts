@@ -19,7 +19,7 @@ export type Intercept = (request: Received) => Response | undefined | Promise<Re
 
 export class MockRegistry implements Disposable {
   readonly requests: Received[] = [];
-  /** By digest or tag; all repositories have the same. */
+  /** Blobs and manifests by digest or tag. All repositories share them. */
   readonly content = new Map<string, Buffer>();
   intercept: Intercept = () => undefined;
   readonly #server: Bun.Server<undefined>;
@@ -48,7 +48,7 @@ export class MockRegistry implements Disposable {
     return { digest: digestOf(bytes), size: bytes.length };
   }
 
-  /** Adds an image whose only file, "name", contains `name`. It belongs to the current user, who can so unpack it without root. */
+  /** Adds an image whose only file, "name", contains `name`. The current user owns the file, so that unpacking needs no root. */
   async putImage(name: string, tag?: string): Promise<Descriptor> {
     const parts = ociParts([
       await tarOf([{ name: "name", content: name, uid: process.getuid!(), gid: process.getgid!(), mtime: new Date(0) }]),

@@ -43,8 +43,8 @@ export class LocalAddresses {
     });
   }
 
-  #next(subnet: Network, place: number, owner: string): Address {
-    const last = join(this.#dir, `last_reserved_ip.${place}`);
+  #next(subnet: Network, rangeIndex: number, owner: string): Address {
+    const last = join(this.#dir, `last_reserved_ip.${rangeIndex}`);
     const before = parseAddress((readText(last) ?? "").trim());
     // The range excludes the network address, the gateway and the last address.
     const count = sizeOf(subnet) - 3n;
@@ -61,7 +61,7 @@ export class LocalAddresses {
       writeFileSync(last, name, { mode: 0o600 });
       return address;
     }
-    throw new Error(`failed to allocate for range ${place}: no IP addresses available in range set: ${formatNetwork(subnet)}`);
+    throw new Error(`failed to allocate for range ${rangeIndex}: no IP addresses available in range set: ${formatNetwork(subnet)}`);
   }
 
   #free(name: string): void {
@@ -71,9 +71,9 @@ export class LocalAddresses {
   /** @param known the container's IPs, if known; otherwise all allocations are searched */
   async release(container: string, ifName: string, known: readonly string[] = []): Promise<void> {
     const owner = ownerOf(container, ifName);
-    const isIts = (name: string) => readText(join(this.#dir, name))?.trim() === owner;
+    const isOwned = (name: string) => readText(join(this.#dir, name))?.trim() === owner;
     await this.#locked(() => {
-      const names = known.length > 0 && known.every(isIts) ? known : readdirSync(this.#dir).filter(isIts);
+      const names = known.length > 0 && known.every(isOwned) ? known : readdirSync(this.#dir).filter(isOwned);
       for (const name of names) this.#free(name);
     });
   }

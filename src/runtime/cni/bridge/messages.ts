@@ -42,7 +42,7 @@ function link({ index = 0, family = 0, up = false }: { index?: number; family?: 
 
 const mtuOf = (mtu: number | undefined) => (mtu ? [attribute(Ifla.mtu, u32(mtu))] : []);
 
-export const askForLink = (name: string): Request => ({
+export const getLink = (name: string): Request => ({
   type: RTM_GETLINK,
   flags: 0,
   body: Buffer.concat([link({}), attribute(Ifla.name, text(name))]),
@@ -50,7 +50,7 @@ export const askForLink = (name: string): Request => ({
 
 export interface Link {
   index: number;
-  /** As `ip link` writes it. */
+  /** The MAC address, formatted as in `ip link`. */
   mac: string;
   kind: string | undefined;
 }
@@ -64,7 +64,7 @@ function* attributesOf(bytes: Buffer): Generator<[type: number, value: Buffer]> 
   }
 }
 
-/** @param body of the answer to `askForLink` */
+/** @param body the payload of the kernel's response to `getLink` */
 export function decodeLink(body: Buffer): Link {
   const attributes = new Map(attributesOf(body.subarray(16)));
   const kind = new Map(attributesOf(attributes.get(Ifla.info) ?? Buffer.alloc(0))).get(InfoAttribute.kind);
@@ -92,7 +92,7 @@ export interface Pair {
   host: string;
   ifName: string;
   mac: Uint8Array;
-  /** An open file of the pod's network namespace. */
+  /** A file descriptor of the pod's network namespace. */
   namespace: number;
   /** Index of the bridge that the host's end belongs to. */
   bridge: number;
@@ -121,7 +121,7 @@ export const deleteLink = (name: string): Request => ({
 
 export const linkUp = (index: number): Request => ({ type: RTM_NEWLINK, flags: 0, body: link({ index, up: true }) });
 
-/** Lets frames leave by the port that they came from, so that a pod reaches itself by its Service. */
+/** Enables hairpin mode on a bridge port, so that a pod can reach itself through its Service. */
 export const hairpin = (index: number): Request => ({
   type: RTM_SETLINK,
   flags: 0,

@@ -18,13 +18,13 @@ interface Settings {
   mtu: number | undefined;
   subnets: readonly Network[];
   routes: readonly Network[];
-  /** Directory of this network's addresses. */
+  /** The directory in which IPAM stores this network's allocations. */
   addresses: string;
 }
 
 const HOST_LOCAL = "/var/lib/cni/networks";
-const ours = new Set(["type", "name", "cniVersion", "prevResult", "bridge", "isGateway", "hairpinMode", "mtu", "ipam"]);
-const oursOfIpam = new Set(["type", "dataDir", "ranges", "routes"]);
+const supportedFields = new Set(["type", "name", "cniVersion", "prevResult", "bridge", "isGateway", "hairpinMode", "mtu", "ipam"]);
+const supportedIpamFields = new Set(["type", "dataDir", "ranges", "routes"]);
 
 /** Whether all enabled fields of an object are among `names`. */
 const hasOnly = (value: object, names: ReadonlySet<string>) => Object.entries(value).every(([k, v]) => !v || names.has(k));
@@ -33,7 +33,7 @@ const hasOnly = (value: object, names: ReadonlySet<string>) => Object.entries(va
 function settingsOf(config: CniCall["config"]): Settings | undefined {
   const { type, name, bridge, ipam, mtu } = config;
   if (type !== "bridge" || ipam?.type !== "host-local" || typeof bridge !== "string" || !name) return undefined;
-  if (!hasOnly(config, ours) || !hasOnly(ipam, oursOfIpam)) return undefined;
+  if (!hasOnly(config, supportedFields) || !hasOnly(ipam, supportedIpamFields)) return undefined;
   const ranges = (ipam.ranges ?? []) as { subnet?: string }[][];
   const routes = (ipam.routes ?? []) as { dst?: string }[];
   if (ranges.length === 0 || !ranges.every((set) => set.length === 1 && hasOnly(set[0]!, new Set(["subnet"])))) return undefined;
@@ -65,20 +65,20 @@ export function ownBridge(config: CniCall["config"]): CniProgram | undefined {
   };
 }
 
-/** Applies netlink requests in order. Throws for the first error other than the errno `fine`. */
-function must(netlink: Netlink, what: string, requests: readonly Request[], fine?: number): void {
-  for (const [, why] of netlink.change(requests)) if (why !== fine) throw new SystemError(what, why);
+/** Applies netlink requests in order. Throws for the first error whose errno is not `ignoredErrno`. */
+function applyOrThrow(netlink: Netlink, what: string, requests: readonly Request[], ignoredErrno?: number): void {
+  for (const [, errno] of netlink.change(requests)) if (errno !== ignoredErrno) throw new SystemError(what, errno);
 }
 
 function find(netlink: Netlink, name: string): messages.Link | undefined {
-  const answer = netlink.get(messages.askForLink(name));
+  const answer = netlink.get(messages.getLink(name));
   return answer && messages.decodeLink(answer.body);
 }
 
 const randomBytes = (length: number) => crypto.getRandomValues(new Uint8Array(length));
 
 /** Sets a sysctl if it exists. The IPv6 ones may not. */
-function set(path: string, value: string): void {
+function setSysctl(path: string, value: string): void {
   const file = `/proc/sys/net/${path}`;
   if (existsSync(file) && readFileSync(file, "utf8").trim() !== value) writeFileSync(file, value);
 }
@@ -88,15 +88,15 @@ function ensureBridge(netlink: Netlink, { bridge, mtu, isGateway, subnets }: Set
   if (!link) {
     // A locally administered unicast MAC.
     const mac = randomBytes(6).map((byte, i) => (i === 0 ? (byte & 0xfc) | 2 : byte));
-    must(netlink, `creating bridge ${bridge}`, [messages.addBridge(bridge, mac, mtu)], Errno.EEXIST);
-    set(`ipv6/conf/${bridge}/accept_ra`, "0");
+    applyOrThrow(netlink, `creating bridge ${bridge}`, [messages.addBridge(bridge, mac, mtu)], Errno.EEXIST);
+    setSysctl(`ipv6/conf/${bridge}/accept_ra`, "0");
     link = find(netlink, bridge);
   }
   if (link?.kind !== "bridge") throw new Error(`${JSON.stringify(bridge)} already exists but is not a bridge`);
   const { index } = link;
   const gateways = isGateway ? subnets.map((subnet) => messages.addAddress(index, gatewayOf(subnet), subnet)) : [];
-  must(netlink, `setting up the bridge ${bridge}`, [messages.linkUp(index), ...gateways], Errno.EEXIST);
-  if (isGateway) for (const { family } of subnets) set(family === "IPv4" ? "ipv4/ip_forward" : "ipv6/conf/all/forwarding", "1");
+  applyOrThrow(netlink, `setting up the bridge ${bridge}`, [messages.linkUp(index), ...gateways], Errno.EEXIST);
+  if (isGateway) for (const { family } of subnets) setSysctl(family === "IPv4" ? "ipv4/ip_forward" : "ipv6/conf/all/forwarding", "1");
   return link;
 }
 
@@ -114,13 +114,13 @@ async function add(settings: Settings, { containerId, ifName, netns, config }: C
     const namespace = openSync(netns, "r");
     try {
       const mac = macOf(addresses[0]!);
-      must(netlink, `creating link ${ifName}`, [messages.addPair({ host, ifName, mac, namespace, bridge: bridge.index, mtu })]);
+      applyOrThrow(netlink, `creating link ${ifName}`, [messages.addPair({ host, ifName, mac, namespace, bridge: bridge.index, mtu })]);
     } finally {
       closeSync(namespace);
     }
     const hostEnd = find(netlink, host)!;
-    must(netlink, `connecting ${host}`, [...(hairpinMode ? [messages.hairpin(hostEnd.index)] : []), messages.linkUp(hostEnd.index)]);
-    const podEnd = inNamespace("net", netns, () => inside(ifName, addresses, subnets, routes));
+    applyOrThrow(netlink, `connecting ${host}`, [...(hairpinMode ? [messages.hairpin(hostEnd.index)] : []), messages.linkUp(hostEnd.index)]);
+    const podEnd = inNamespace("net", netns, () => configurePodLink(ifName, addresses, subnets, routes));
     return {
       cniVersion: config.cniVersion ?? "1.0.0",
       interfaces: [
@@ -145,16 +145,16 @@ async function add(settings: Settings, { containerId, ifName, netns, config }: C
 }
 
 /** Runs in the pod's network namespace. */
-function inside(ifName: string, addresses: readonly Address[], subnets: readonly Network[], routes: readonly Network[]): messages.Link {
+function configurePodLink(ifName: string, addresses: readonly Address[], subnets: readonly Network[], routes: readonly Network[]): messages.Link {
   using netlink = new Netlink();
   const link = find(netlink, ifName)!;
-  if (addresses.some(({ family }) => family === "IPv6")) for (const name of ["lo", ifName]) set(`ipv6/conf/${name}/disable_ipv6`, "0");
+  if (addresses.some(({ family }) => family === "IPv6")) for (const name of ["lo", ifName]) setSysctl(`ipv6/conf/${name}/disable_ipv6`, "0");
   // In hairpin mode, the pod would receive its own DAD probe.
-  set(`ipv6/conf/${ifName}/accept_dad`, "0");
-  // Neighbors may have cached the address for a pod that the bridge program gave another MAC.
-  set(`ipv4/conf/${ifName}/arp_notify`, "1");
+  setSysctl(`ipv6/conf/${ifName}/accept_dad`, "0");
+  // Sends a gratuitous ARP, because neighbors may have cached another MAC for this IP from a pod that the bridge executable set up.
+  setSysctl(`ipv4/conf/${ifName}/arp_notify`, "1");
   const gateway = (to: Network) => subnets.find(({ family }) => family === to.family);
-  must(netlink, `setting up ${ifName}`, [
+  applyOrThrow(netlink, `setting up ${ifName}`, [
     ...addresses.map((address, i) => messages.addAddress(link.index, address, subnets[i]!)),
     messages.linkUp(link.index),
     // Skip routes of an IP family that the pod does not have.
