@@ -52,7 +52,7 @@ export class ContainerLogLinks {
   /** Gives each started container of the pod a link, and removes the links of containers that are gone. */
   update(pod: RuntimePod): void {
     const before = this.#links.get(pod.uid) ?? new Map<string, string>();
-    // Oldest first: where a long name has lost its container ID, the link belongs to the newest.
+    // Process the oldest first, so that the newest container gets the link if truncation removes the container ID from its name.
     const started = pod.containers.filter((c) => c.logPath !== "" && c.state !== "created").reverse();
     const wanted = new Map(started.map((c) => [linkName(pod, c), this.#paths.usual(c.logPath)]));
     try {
@@ -67,7 +67,7 @@ export class ContainerLogLinks {
 
   #link(name: string, target: string): void {
     const link = join(this.#dir, name);
-    // After a restart of the kubelet the link stays, so that no collector reads the log again.
+    // Keep a correct link after a kubelet restart, so that log collectors do not read the log again.
     if (lstatSync(link, { throwIfNoEntry: false })?.isSymbolicLink() && readlinkSync(link) === target) return;
     mkdirSync(this.#dir, { recursive: true, mode: 0o755 });
     rmSync(link, { force: true });

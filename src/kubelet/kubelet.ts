@@ -382,7 +382,7 @@ export class Kubelet implements Component {
     return keeper;
   }
 
-  /** Waits for the runtime's socket: it may be starting beside us. */
+  /** Connects to the runtime, with retries, because it may still be starting. */
   async #connect() {
     const streamsLists = gatesOf(this.#options).enabled("CRIListStreaming");
     const cri = await dial(this.#options.containerRuntimeEndpoint, { streamsLists });
@@ -429,7 +429,7 @@ export class Kubelet implements Component {
     });
   }
 
-  /** A hint that the Node was deleted or changed: it is registered or updated now, not with the next period. */
+  /** Registers or updates the Node now rather than in the next period. Call it when the Node was deleted or changed. */
   syncNode(): void {
     if (this.#node?.node) void this.#node.update();
   }

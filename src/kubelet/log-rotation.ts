@@ -15,14 +15,14 @@ export interface LogRotationOptions {
   cri: Cri;
   pleg: Pleg;
   log: Logger;
-  /** Bytes. */
+  /** The size in bytes at which a log is rotated. */
   maxSize: number;
   maxFiles: number;
 }
 
 const stamp = (now: Date) => now.toISOString().replace(/[-:]/g, "").replace("T", "-").replace(/\..*$/, "");
 
-/** What to do with the rotated files of a log, oldest first. */
+/** Chooses which rotated files to remove and which to compress. `rotated` is sorted oldest first. */
 export function plan(rotated: readonly string[], maxFiles: number): { remove: string[]; compress: string[] } {
   // The current file and the one that is about to be rotated count too.
   const keep = Math.max(0, maxFiles - 2);
@@ -31,10 +31,10 @@ export function plan(rotated: readonly string[], maxFiles: number): { remove: st
 }
 
 async function compress(path: string): Promise<void> {
-  const half = `${path}.tmp`;
+  const temporary = `${path}.tmp`;
   // The flags prevent writing through a symbolic link that was put in its place.
-  await pipeline(createReadStream(path), createGzip(), createWriteStream(half, { flags: "wx", mode: 0o640 }));
-  await rename(half, `${path}.gz`);
+  await pipeline(createReadStream(path), createGzip(), createWriteStream(temporary, { flags: "wx", mode: 0o640 }));
+  await rename(temporary, `${path}.gz`);
   await rm(path);
 }
 
@@ -68,7 +68,7 @@ export class LogRotation {
               throw error;
             },
           );
-          // A kubelet that was killed within a rotation has left the runtime with the renamed file.
+          // The log is missing if a kubelet was killed during a rotation. The runtime then still writes to the renamed file.
           if (size === undefined) await this.#o.cri.runtime.reopenContainerLog({ containerId: c.id });
           else if (size >= this.#o.maxSize) await this.#rotate(c.id, c.logPath);
         } catch (error) {
@@ -94,7 +94,7 @@ export class LogRotation {
     try {
       await this.#o.cri.runtime.reopenContainerLog({ containerId });
     } catch (error) {
-      // The runtime still writes to the file that was renamed: it has to keep its name.
+      // The runtime still writes to the renamed file, so restore its name.
       await rename(rotated, path);
       throw error;
     }

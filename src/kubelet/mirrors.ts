@@ -58,12 +58,12 @@ export class MirrorKeeper {
     const mirror = this.#mirrors.get(name);
     const fits = pod && mirror && mirror.metadata.annotations?.[MIRROR_ANNOTATION] === pod.metadata.annotations?.[CONFIG_HASH_ANNOTATION];
     if (pod) this.#statuses.mirrored(pod, fits && !mirror.metadata.deletionTimestamp ? mirror : undefined);
-    if (mirror && (!fits || mirror.metadata.deletionTimestamp)) void this.#until(name, this.#api.delete(mirror));
-    else if (pod && !mirror) void this.#until(name, this.#api.create(pod, this.#nodeName));
+    if (mirror && (!fits || mirror.metadata.deletionTimestamp)) void this.#retryOnFailure(name, this.#api.delete(mirror));
+    else if (pod && !mirror) void this.#retryOnFailure(name, this.#api.create(pod, this.#nodeName));
   }
 
   /** Retries with backoff if the API call failed, because no event would trigger another attempt. */
-  async #until(name: string, done: Promise<boolean>): Promise<void> {
+  async #retryOnFailure(name: string, done: Promise<boolean>): Promise<void> {
     if (await done) {
       this.#backoffs.delete(name);
       return;

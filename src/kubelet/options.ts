@@ -26,11 +26,11 @@ export interface KubeletOptions extends Partial<Omit<KubeletSettings, Needed>>, 
   containerLogsDir?: string;
   /** For a node that keeps directories such as /var/lib/kubelet elsewhere on its machine. */
   paths?: NodePaths;
-  /** Where the node's volumes of the default StorageClass are, wherever they were created. */
+  /** The current directory of the default StorageClass's volumes. It may differ from the one in which they were created. */
   localVolumesDir?: string;
   serving?: Serving;
   /** Called before a missing Node is created. If it returns false, the Node gets no `podCIDR`, and the controller assigns another. */
   isPodCidrFree?: () => Promise<boolean>;
-  /** A pod's sandbox has its addresses; its containers start when this resolves. */
+  /** Called when a pod's sandbox has its IPs. The containers start when it resolves. */
   connected?: (pod: coreV1.Pod, addresses: readonly string[]) => Promise<void>;
 }

@@ -20,9 +20,9 @@ const FIRST_RETRY = 1000;
 
 export interface ClientCertificateOptions {
   nodeName: string;
-  /** Written after bootstrapping, if it is not there. */
+  /** The path of the kubeconfig. It is written after bootstrapping if it does not exist. */
   kubeconfig: string;
-  /** Used while there is no valid certificate; "" for none. */
+  /** The path of the kubeconfig that is used while there is no valid certificate. Empty if there is none. */
   bootstrapKubeconfig: string;
   certDir: string;
   /** Cancels pending requests and rotation. */
@@ -58,7 +58,7 @@ function kubeconfigText({ server, ca, insecureSkipTlsVerify, tlsServerName, prox
 
 export class ClientCertificate {
   readonly #o: ClientCertificateOptions;
-  /** Certificate and key in one, so that they change together. */
+  /** The file with both the certificate and the key, so that they are replaced atomically. */
   readonly #file: string;
   readonly #due = rotationFraction();
   #config!: RestConfig;

@@ -31,7 +31,7 @@ export class CertificateRefused extends Error {
   }
 }
 
-/** @param hosts names and addresses of the kubelet's API, for a certificate to serve with */
+/** @param hosts the node's names and addresses, for a serving certificate; omitted for a client certificate */
 export const kubeletRequest = (nodeName: string, hosts?: readonly string[]): CertificateRequest => ({
   subject: { commonName: `system:node:${nodeName}`, organizations: ["system:nodes"] },
   signerName: hosts ? "kubernetes.io/kubelet-serving" : "kubernetes.io/kube-apiserver-client-kubelet",

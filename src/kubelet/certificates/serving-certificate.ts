@@ -33,7 +33,7 @@ function coversHosts(cert: string, hosts: readonly string[]): boolean {
 
 export class ServingCertificate {
   readonly #o: ServingCertificateOptions;
-  /** Certificate and key in one, so that they change together. */
+  /** The file with both the certificate and the key, so that they are replaced atomically. */
   readonly #file: string;
   readonly #due = rotationFraction();
   #cert: string | undefined;

@@ -15,7 +15,7 @@ export interface PreparedDevice {
 
 export interface DriverState {
   Devices: readonly PreparedDevice[] | null;
-  /** The calls that none of the driver's devices in the claim needs. */
+  /** The gRPC calls to skip, because none of the driver's devices in the claim needs them. */
   skipNodeOperations?: readonly string[];
 }
 

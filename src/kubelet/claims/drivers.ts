@@ -27,7 +27,7 @@ function close(plugin: Plugin): void {
 export interface DriversOptions {
   transport: ApiTransport;
   nodeName: string;
-  /** Without it the health of devices is not watched. */
+  /** Called when a device's health changes. If it is omitted, health is not watched. */
   healthChanged?: (() => void) | undefined;
   log: Logger;
   /** Milliseconds that a driver may be down before its ResourceSlices are deleted. */
@@ -37,7 +37,7 @@ export interface DriversOptions {
 /** gRPC service names, as drivers register them. */
 const V1 = "v1.DRAPlugin";
 const V1BETA1 = "v1beta1.DRAPlugin";
-/** Long enough to replace a driver's pod. */
+/** The default of `wipingDelay`, which is long enough to replace a driver's pod. */
 const WIPING_DELAY = 30_000;
 const RETRY = 10_000;
 /** Milliseconds between checks of the drivers' connections. */
@@ -83,7 +83,7 @@ export class DeviceDrivers implements PluginHandler {
     const plugins = this.#plugins.get(name) ?? [];
     if (plugins.some((p) => p.endpoint === endpoint))
       throw new Error(`endpoint ${endpoint} already registered for DRA driver plugin ${name}`);
-    // Loaded with the first driver: most nodes have none.
+    // These modules are loaded when the first driver registers, because most nodes have none.
     const [{ connect, createClient }, { DRAPlugin: current }, { DRAPlugin: older }, { DriverHealth }] = await Promise.all([
       import("../../rpc/client.ts"),
       import("../../rpc/gen/kubelet/dra_pb.ts"),
@@ -122,17 +122,17 @@ export class DeviceDrivers implements PluginHandler {
     [...this.#plugins.values()].flat().forEach(close);
   }
 
-  /** A driver that was killed leaves its sockets behind. */
+  /** Schedules a wipe for each driver that does not respond. A killed driver leaves its sockets behind, so they prove nothing. */
   async #checkConnections(): Promise<void> {
-    const answers = ({ channel }: Plugin) =>
+    const isConnected = ({ channel }: Plugin) =>
       channel.ready(AbortSignal.timeout(CONNECTION_CHECK_PERIOD / 2)).then(
         () => true,
         () => false,
       );
     for (const [name, plugins] of this.#plugins) {
-      const there = await Promise.all(plugins.map(answers));
+      const connected = await Promise.all(plugins.map(isConnected));
       if (!this.#plugins.has(name)) continue;
-      if (!there.includes(true)) this.#scheduleWipe(name);
+      if (!connected.includes(true)) this.#scheduleWipe(name);
       else {
         clearTimeout(this.#pendingWipes.get(name));
         this.#pendingWipes.delete(name);

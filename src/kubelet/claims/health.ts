@@ -35,7 +35,10 @@ export class DriverHealth {
     return this.#reports.get(`${pool}/${device}`);
   }
 
-  /** @param services the gRPC services that the driver registered. A driver that names none may still have the older one. */
+  /**
+   * @param services the gRPC services that the driver registered. A driver that lists no health service may still implement the older
+   * version.
+   */
   async watch(channel: Channel, services: readonly string[]): Promise<void> {
     const { signal } = this.#stop;
     const client = services.includes(DRAResourceHealth.typeName)

@@ -24,7 +24,7 @@ export interface ClaimManagerOptions {
 const TIMEOUT = 45_000;
 
 const keyOf = (namespace: string | undefined, name: string) => `${namespace}/${name}`;
-const described = ({ Namespace: namespace, ClaimUID: uid, ClaimName: name }: PreparedClaim) => ({ namespace, uid, name });
+const toClaimRef = ({ Namespace: namespace, ClaimUID: uid, ClaimName: name }: PreparedClaim) => ({ namespace, uid, name });
 
 export class ClaimManager {
   readonly #o: ClaimManagerOptions;
@@ -32,7 +32,7 @@ export class ClaimManager {
   readonly #claims: Map<string, PreparedClaim>;
   /** Claims that were prepared since this kubelet started. */
   readonly #ready = new Set<string>();
-  /** By claim. */
+  /** Serializes the operations on each claim. */
   readonly #lock = new KeyedLock();
 
   /** Throws an Error for a damaged checkpoint. */
@@ -52,7 +52,7 @@ export class ClaimManager {
     }
   }
 
-  /** Whether the checkpoint has the devices of all its claims. */
+  /** Whether the checkpoint has the devices of all of the pod's claims. */
   isPrepared(pod: core.Pod): boolean {
     return claimsOf(pod).every(({ name }) => {
       const claim = this.#claims.get(keyOf(pod.metadata.namespace, name));
@@ -143,12 +143,12 @@ export class ClaimManager {
     }
     // Checkpoint first, so that after a crash the next kubelet knows what may be prepared.
     this.#save();
-    for (const [driver, mine] of byDriver(open, "NodePrepareResources")) {
-      const { claims } = await this.#o.drivers.get(driver).nodePrepareResources({ claims: mine.map(described) }, { timeout: TIMEOUT });
-      const results = checked("NodePrepareResources", mine, claims);
+    for (const [driver, driverClaims] of byDriver(open, "NodePrepareResources")) {
+      const { claims } = await this.#o.drivers.get(driver).nodePrepareResources({ claims: driverClaims.map(toClaimRef) }, { timeout: TIMEOUT });
+      const results = checkResults("NodePrepareResources", driverClaims, claims);
       for (const [i, { devices }] of results.entries())
-        mine[i]!.DriverState[driver] = {
-          ...mine[i]!.DriverState[driver],
+        driverClaims[i]!.DriverState[driver] = {
+          ...driverClaims[i]!.DriverState[driver],
           Devices: devices.map((d) => ({
             PoolName: d.poolName,
             DeviceName: d.deviceName,
@@ -178,9 +178,9 @@ export class ClaimManager {
   async #unprepare(pod: string): Promise<void> {
     const used = [...this.#claims.values()].filter((c) => pod in c.PodUIDs);
     const last = used.filter((c) => Object.keys(c.PodUIDs).length === 1);
-    for (const [driver, mine] of byDriver(last, "NodeUnprepareResources")) {
-      const { claims } = await this.#o.drivers.get(driver).nodeUnprepareResources({ claims: mine.map(described) }, { timeout: TIMEOUT });
-      checked("NodeUnprepareResources", mine, claims);
+    for (const [driver, driverClaims] of byDriver(last, "NodeUnprepareResources")) {
+      const { claims } = await this.#o.drivers.get(driver).nodeUnprepareResources({ claims: driverClaims.map(toClaimRef) }, { timeout: TIMEOUT });
+      checkResults("NodeUnprepareResources", driverClaims, claims);
     }
     for (const claim of used) delete claim.PodUIDs[pod];
     for (const claim of last) {
@@ -192,14 +192,14 @@ export class ClaimManager {
 }
 
 /** Validates a driver's result for each claim. Throws if one failed or is missing. */
-function checked<R extends { error: string }>(call: string, asked: readonly PreparedClaim[], answers: Readonly<Record<string, R>>): R[] {
-  const unknown = Object.keys(answers).find((uid) => !asked.some((c) => c.ClaimUID === uid));
+function checkResults<R extends { error: string }>(call: string, requested: readonly PreparedClaim[], results: Readonly<Record<string, R>>): R[] {
+  const unknown = Object.keys(results).find((uid) => !requested.some((c) => c.ClaimUID === uid));
   if (unknown !== undefined) throw new Error(`${call} returned result for unknown claim UID ${unknown}`);
-  const failed = asked.find((c) => answers[c.ClaimUID]?.error);
-  if (failed) throw new Error(`${call} failed for ResourceClaim ${failed.ClaimName}: ${answers[failed.ClaimUID]!.error}`);
-  const skipped = asked.length - Object.keys(answers).length;
+  const failed = requested.find((c) => results[c.ClaimUID]?.error);
+  if (failed) throw new Error(`${call} failed for ResourceClaim ${failed.ClaimName}: ${results[failed.ClaimUID]!.error}`);
+  const skipped = requested.length - Object.keys(results).length;
   if (skipped > 0) throw new Error(`${call} skipped ${skipped} ResourceClaims`);
-  return asked.map((c) => answers[c.ClaimUID]!);
+  return requested.map((c) => results[c.ClaimUID]!);
 }
 
 interface PodClaim {

@@ -29,7 +29,7 @@ export class ObjectCache {
     this.#changed = changed;
   }
 
-  /** Throws StatusError NotFound when there is none. */
+  /** Throws StatusError NotFound if the ConfigMap does not exist. */
   configMap(pod: coreV1.Pod, name: string): Promise<coreV1.ConfigMap> {
     return this.#get(configMaps, pod, name);
   }

@@ -34,7 +34,7 @@ interface State {
 
 const MINUTE = 60_000;
 const RETRY = 10_000;
-/** A request that the watch has not shown by then counts as deleted. */
+/** A request that the watch has not shown after this many milliseconds counts as deleted. */
 const ABANDON_AFTER = 10 * MINUTE;
 const OVERDUE_AFTER = 10 * MINUTE;
 /** Pods that started together should not all renew together. */
@@ -67,7 +67,7 @@ export class PodCertificates {
     try {
       if (!state.refusal) await this.#advance(pod, projection, state);
     } catch (error) {
-      // A renewal that fails leaves the pod its certificate.
+      // If a renewal fails, the pod keeps its current certificate.
       if (!state.issued) throw error;
       state.dueAt = this.#clock.now() + RETRY;
     }

@@ -23,14 +23,14 @@ import { CONFIG_HASH_ANNOTATION, CONFIG_SOURCE_ANNOTATION } from "../../pod/labe
 
 /** The file is read this often even when no change was noticed, in milliseconds. */
 const REREAD_PERIOD = 20_000;
-/** Editors write in several steps. */
+/** Milliseconds to wait after a change, because editors write a file in several steps. */
 const DEBOUNCE_DELAY = 20;
 
 /** Builds a static pod from a manifest. Throws if the manifest is not a valid pod. */
 export function staticPod(object: unknown, nodeName: string, file: string, gates: FeatureGates = defaultGates): coreV1.Pod {
   const kind = kindNamed("v1/Pod");
   const given = object as Partial<coreV1.Pod> | null;
-  // As the apiserver would decode it: a field of another type, such as the string "false", is an error.
+  // Decode as strictly as the API server: a field of the wrong type, such as the string "false", is an error.
   const pod = (given?.kind === "Pod" && given.apiVersion === "v1" ? decodeJson(kind.schema, given).object : {}) as Partial<coreV1.Pod>;
   if (!pod.metadata?.name || !pod.spec?.containers?.length)
     throw new Error(`${file} does not describe a v1 Pod with a name and containers`);
@@ -89,26 +89,26 @@ export class StaticPods {
   async start(): Promise<void> {
     await this.#read();
     try {
-      this.#watcher = watchDirectory(this.#o.path, () => this.#soon(DEBOUNCE_DELAY));
+      this.#watcher = watchDirectory(this.#o.path, () => this.#scheduleRead(DEBOUNCE_DELAY));
     } catch (error) {
       this.#o.log.warn("Failed to watch the static pod path; falling back to polling", { path: this.#o.path, err: error });
     }
-    this.#soon(REREAD_PERIOD);
+    this.#scheduleRead(REREAD_PERIOD);
   }
 
   stop(): void {
     clearTimeout(this.#timer);
     this.#watcher?.close();
-    this.#soon = () => {};
+    this.#scheduleRead = () => {};
   }
 
-  #soon = (ms: number): void => {
+  #scheduleRead = (ms: number): void => {
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => {
       this.#reading = this.#reading
         .then(() => this.#read())
         .catch((error: unknown) => this.#o.log.error("Failed to read the static pod path; will retry", error, { path: this.#o.path }))
-        .finally(() => this.#soon(REREAD_PERIOD));
+        .finally(() => this.#scheduleRead(REREAD_PERIOD));
     }, ms);
     this.#timer.unref?.();
   };

@@ -31,7 +31,7 @@ const timeouts: Record<string, TimeoutOf> = {
   getContainerEvents: () => undefined,
 };
 
-/** The label of a CRI method in upstream's metrics: its name in snake case, but for these. */
+/** The metric labels that are not simply the CRI method's name in snake case. */
 const operations: Record<string, string> = { updateContainerResources: "update_container" };
 const operationOf = (method: string): string =>
   operations[method] ?? method.replace("Sandbox", "sandbox").replace(/[A-Z]/g, (capital) => `_${capital.toLowerCase()}`);
@@ -85,7 +85,7 @@ export function ignoreNotFound(error: unknown): void {
   if (!isRpcNotFound(error)) throw error;
 }
 
-/** The text that a runtime gave, with the status code as upstream prints it. */
+/** Formats an error as upstream prints it, with the gRPC status code and the runtime's message. */
 export function rpcMessage(error: unknown): string {
   if (error instanceof RpcError) return `rpc error: code = ${Code[error.code]} desc = ${error.message}`;
   return error instanceof Error ? error.message : String(error);
@@ -142,7 +142,7 @@ export function toSandbox(status: pb.PodSandboxStatus): RuntimeSandbox {
   };
 }
 
-/** The pod that a sandbox or container belongs to, from its labels; undefined for foreign ones. */
+/** Identifies the pod of a sandbox or container by its labels. Returns undefined if no kubelet created it. */
 export function podOf(
   labels: Record<string, string>,
   annotations: Record<string, string> = {},

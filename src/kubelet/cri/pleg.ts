@@ -27,7 +27,7 @@ export interface PlegOptions {
   log: Logger;
   /** Called for each pod that changed. */
   changed(uid: string): void;
-  /** Called with every state that is read, also the empty one of a pod that is gone. */
+  /** Called with every pod state that is read, including the empty state of a removed pod. */
   observed?(pod: RuntimePod): void;
   /** Reports a runtime error, or undefined on recovery. */
   trouble(text: string | undefined): void;
@@ -49,7 +49,7 @@ const listedFingerprint = (sandboxes: readonly pb.PodSandbox[], containers: read
 const newestFirst = (containers: readonly RuntimeContainer[]): RuntimeContainer[] =>
   [...containers].sort((a, b) => b.createdAt - a.createdAt || b.restartCount - a.restartCount);
 
-/** Whether an event has the state of its whole pod. Some runtimes leave out the container that it is about. */
+/** Whether an event has the state of its whole pod. Some runtimes leave out the container that the event is about. */
 const hasFullPodStatus = ({ containerId, containerEventType, podSandboxStatus, containersStatuses }: pb.ContainerEventResponse): boolean =>
   podOf(podSandboxStatus?.labels ?? {}) !== undefined &&
   containerEventType !== ContainerEventType.CONTAINER_DELETED_EVENT &&
@@ -164,8 +164,8 @@ export class Pleg {
     const running = this.#reads.get(uid);
     if (!running) return this.#reading(uid, this.#fetch(uid));
     running.next ??= running.now.then(
-      () => this.#again(uid),
-      () => this.#again(uid),
+      () => this.#refreshAgain(uid),
+      () => this.#refreshAgain(uid),
     );
     return running.next;
   }
@@ -181,7 +181,7 @@ export class Pleg {
     return now;
   }
 
-  #again(uid: string): Promise<RuntimePod> {
+  #refreshAgain(uid: string): Promise<RuntimePod> {
     this.#reads.delete(uid);
     return this.refresh(uid);
   }
@@ -206,11 +206,11 @@ export class Pleg {
       sandboxes: present.map(toSandbox),
       containers: newestFirst(found.filter((c) => c !== undefined)),
     };
-    this.#keep(pod);
+    this.#updateCache(pod);
     return pod;
   }
 
-  #keep(pod: RuntimePod): void {
+  #updateCache(pod: RuntimePod): void {
     this.#options.observed?.(pod);
     if (pod.sandboxes.length === 0 && pod.containers.length === 0) {
       for (const c of this.#pods.get(pod.uid)?.containers ?? []) this.#exited.delete(c.id);
@@ -323,7 +323,7 @@ export class Pleg {
       sandboxes: [sandbox, ...known.sandboxes.filter((s) => s.id !== sandbox.id)].sort((a, b) => b.createdAt - a.createdAt),
       containers: newestFirst([...reported, ...known.containers.filter((c) => c.sandboxId !== sandbox.id)]),
     };
-    this.#keep(pod);
+    this.#updateCache(pod);
     return pod;
   }
 

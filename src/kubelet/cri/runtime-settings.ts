@@ -9,7 +9,7 @@ interface ContainerdConfig {
   containerd?: { defaultRuntimeName?: string; runtimes?: Record<string, { options?: { SystemdCgroup?: boolean } | null }> };
 }
 
-/** Undefined for other runtimes. */
+/** Returns containerd's configuration, or undefined if the runtime is not containerd. */
 async function containerdConfig({ runtime }: Pick<Cri, "runtime">): Promise<ContainerdConfig | undefined> {
   const { info } = await runtime.status({ verbose: true });
   const config = info.config?.startsWith("{") ? (JSON.parse(info.config) as ContainerdConfig) : undefined;

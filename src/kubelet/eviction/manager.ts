@@ -26,7 +26,7 @@ export interface EvictionOptions {
   active(): readonly coreV1.Pod[];
   /** Evicts a pod. */
   end(pod: coreV1.Pod, why: Ended): void;
-  /** Removes images and containers that nothing uses. */
+  /** Removes unused images and containers. */
   reclaimDisk(): Promise<void>;
   /** Called when the node's conditions change. */
   changed(): void;
@@ -81,11 +81,11 @@ export class EvictionManager {
 
   #next(ms: number): void {
     if (this.#stopped) return;
-    this.#timer = setTimeout(() => void this.#turn(), ms);
+    this.#timer = setTimeout(() => void this.#tick(), ms);
     this.#timer.unref?.();
   }
 
-  async #turn(): Promise<void> {
+  async #tick(): Promise<void> {
     const active = new Set(this.#o.active().map((pod) => pod.metadata.uid!));
     if (this.#ending.some((uid) => active.has(uid)) && performance.now() - this.#endedAt < GONE_TIMEOUT) return this.#next(GONE_PERIOD);
     const wereEnding = this.#ending.length > 0;
@@ -108,23 +108,23 @@ export class EvictionManager {
     const before = [...this.#conditions].sort().join();
     this.#conditions = verdict.conditions;
     if (before !== [...verdict.conditions].sort().join()) this.#o.changed();
-    if (this.#o.storageLimits && (await this.#holdToLimits(this.#images))) return;
+    if (this.#o.storageLimits && (await this.#enforceStorageLimits(this.#images))) return;
     await this.#reclaimOrEvict(verdict, seen, this.#images);
   }
 
-  async #holdToLimits(images: string): Promise<boolean> {
+  async #enforceStorageLimits(images: string): Promise<boolean> {
     const limited = this.#o.active().filter(hasStorageLimits);
     const begun = performance.now();
     if (begun < this.#nextScanAt) return false;
     const all = await storedBy(this.#o.context, images, limited);
     const now = performance.now();
     this.#nextScanAt = now + (now - begun) * SCAN_PAUSE_FACTOR;
-    let any = false;
+    let evictedAny = false;
     for (const [pod, stored] of all) {
       const excess = storageExcess(pod, stored, this.#o.context.node.gates);
-      if (excess && this.#evict(pod, { message: excess.message }, IMMEDIATE_GRACE_SECONDS, excess.signal)) any = true;
+      if (excess && this.#evict(pod, { message: excess.message }, IMMEDIATE_GRACE_SECONDS, excess.signal)) evictedAny = true;
     }
-    return any;
+    return evictedAny;
   }
 
   async #reclaimOrEvict({ due: [threshold] }: Verdict, seen: Observations, images: string): Promise<void> {
@@ -138,8 +138,8 @@ export class EvictionManager {
     }
     const uses = ranked(await usesOf(context, images, this.#o.active(), threshold.signal), threshold.signal);
     for (const use of uses) {
-      const promised = use.pod.spec.terminationGracePeriodSeconds ?? this.#o.maxGrace;
-      const grace = threshold.grace === 0 ? IMMEDIATE_GRACE_SECONDS : Math.min(this.#o.maxGrace, promised);
+      const podGrace = use.pod.spec.terminationGracePeriodSeconds ?? this.#o.maxGrace;
+      const grace = threshold.grace === 0 ? IMMEDIATE_GRACE_SECONDS : Math.min(this.#o.maxGrace, podGrace);
       if (this.#evict(use.pod, { ...evictionMessage(use, threshold, seen), disruption: true }, grace, threshold.signal)) return;
     }
     log.warn("Eviction manager: unable to evict any pods from the node", { resource });

@@ -8,7 +8,7 @@ import { amountOf, type Observations, type Signal, signals, type Threshold, writ
 /** A pod's resource usage. Unknown values are undefined. */
 export interface PodUse {
   pod: coreV1.Pod;
-  /** Bytes of its working set. */
+  /** The pod's working set, in bytes. */
   memory?: number;
   processes?: number;
   /** Usage of the file system that is under pressure. */
@@ -18,9 +18,9 @@ export interface PodUse {
 
 export interface ContainerUse {
   name: string;
-  /** Bytes. */
+  /** The container's working set, in bytes. */
   memory?: number;
-  /** Bytes of its layer and its logs. */
+  /** The size of the container's writable layer and logs, in bytes. */
   storage?: number;
 }
 

@@ -11,17 +11,17 @@ const PERIOD = 300_000;
 export interface Candidate {
   id: string;
   size: number;
-  /** Milliseconds since the epoch when it was last seen in use, or first seen. */
+  /** When the image was last in use or, failing that, first seen, in milliseconds since the epoch. */
   used: number;
 }
 
 export interface CollectorSettings {
-  /** Percent of the disk that are in use. */
+  /** The disk usage in percent above which images are deleted. */
   imageGCHighThresholdPercent: number;
   imageGCLowThresholdPercent: number;
-  /** Milliseconds. */
+  /** Milliseconds for which an image must be unused before it can be deleted. */
   imageMinimumGCAge: number;
-  /** 0 for no limit. */
+  /** Milliseconds after which an unused image is always deleted; 0 disables this. */
   imageMaximumGCAge: number;
 }
 

@@ -44,7 +44,7 @@ export function dockerConfig(secret: coreV1.Secret): DockerConfig | undefined {
     try {
       return JSON.parse(Buffer.from(data, "base64").toString("utf8"));
     } catch {
-      // No cause: the parser's message quotes the text.
+      // The error has no cause, because the parser's message would quote the credentials.
       throw new Error(`secret ${secret.metadata.namespace}/${secret.metadata.name}: ${key} is not JSON`);
     }
   };

@@ -11,7 +11,7 @@ import type { SandboxConfig } from "../model/runtime-config.ts";
 import { type Credential, credentialsFor, type DockerConfig } from "./credentials.ts";
 import type { PullRecords, SecretUse } from "./pull-records.ts";
 
-/** A container waits, with the reason that its status shows. */
+/** An error that keeps a container waiting. `reason` appears in the container's status. */
 export class WaitError extends Error {
   override name = "WaitError";
   readonly reason: string;
@@ -71,7 +71,7 @@ export interface Providers {
   credentialsFor(image: string): Promise<Credential[]>;
 }
 
-/** Runs a pull of an image, with whatever the node has to set up for it. */
+/** Wraps an image pull, so that the node can set up what the pull needs. */
 export type AroundPull = <T>(image: string, pull: () => Promise<T>) => Promise<T>;
 
 export class ImageManager {
@@ -94,7 +94,7 @@ export class ImageManager {
     this.records = records;
   }
 
-  /** Resolves with the image once it is there. Throws WaitError. */
+  /** Resolves with the image once it is present on the node. Throws WaitError. */
   async ensure(request: ImageRequest): Promise<ImageFound> {
     const { container, record } = request;
     const image = container.image ?? "";
@@ -175,7 +175,7 @@ export class ImageManager {
       this.records.begin(name);
       let pull = this.#pulls.get(key);
       if (!pull) {
-        pull = this.#aroundPull(name, () => this.#try(name, credentials, request)).finally(() => this.#pulls.delete(key));
+        pull = this.#aroundPull(name, () => this.#pullWithCredentials(name, credentials, request)).finally(() => this.#pulls.delete(key));
         this.#pulls.set(key, pull);
       }
       pulled = await pull;
@@ -186,7 +186,7 @@ export class ImageManager {
   }
 
   /** Tries the pod's credentials, then the node's. Pulls anonymously if there are none. */
-  async #try(name: string, ofPod: readonly Credential[], request: ImageRequest): Promise<Pulled> {
+  async #pullWithCredentials(name: string, ofPod: readonly Credential[], request: ImageRequest): Promise<Pulled> {
     const credentials = [...ofPod, ...((await this.#providers?.credentialsFor(name)) ?? [])];
     const image = { image: name, userSpecifiedImage: request.container.image ?? "", runtimeHandler: request.runtimeHandler };
     let failure: unknown;

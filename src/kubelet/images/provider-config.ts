@@ -18,7 +18,7 @@ export interface Provider {
   cacheDuration: number;
 }
 
-interface Written {
+interface ProviderEntry {
   name?: string;
   apiVersion?: string;
   matchImages?: string[];
@@ -42,8 +42,8 @@ const configShape: Shape = {
 
 const versions = ["v1", "v1beta1", "v1alpha1"].map((version) => `credentialprovider.kubelet.k8s.io/${version}`);
 
-function providerOf(written: Written, binDir: string): Provider {
-  const { name = "", apiVersion = "", matchImages, defaultCacheDuration, args, env, ...others } = written;
+function providerOf(entry: ProviderEntry, binDir: string): Provider {
+  const { name = "", apiVersion = "", matchImages, defaultCacheDuration, args, env, ...others } = entry;
   const wrong = (why: string) => new Error(`provider ${JSON.stringify(name)}: ${why}`);
   const [other] = Object.keys(others);
   if (other === "tokenAttributes") throw wrong("tokenAttributes are not supported: providers do not get service account tokens");
@@ -77,10 +77,10 @@ export function readProviders(path: string, binDir: string): Provider[] {
   return filesOf(path).flatMap((file) => {
     try {
       const document = parseDocument(readTextFile(file), { allowDuplicates: true }) ?? {};
-      const { kind, providers } = conform<{ kind?: string; providers?: Written[] }>(document, configShape, "ignore");
+      const { kind, providers } = conform<{ kind?: string; providers?: ProviderEntry[] }>(document, configShape, "ignore");
       if (kind !== "CredentialProviderConfig" || !Array.isArray(providers))
         throw new Error("not a CredentialProviderConfig with providers");
-      return providers.map((written) => providerOf(written, binDir));
+      return providers.map((entry) => providerOf(entry, binDir));
     } catch (error) {
       throw new UsageError(`--image-credential-provider-config: ${file}: ${(error as Error).message}`);
     }

@@ -11,7 +11,7 @@ const TIMEOUT = 60_000;
 
 type Registries = DockerConfig["registries"];
 
-interface Answer {
+interface ProviderResponse {
   kind?: string;
   apiVersion?: string;
   /** The scope in which the response is cached. */
@@ -20,13 +20,13 @@ interface Answer {
   auth?: Registries;
 }
 
-async function ask({ argv, env, apiVersion }: Provider, image: string): Promise<Answer> {
+async function execPlugin({ argv, env, apiVersion }: Provider, image: string): Promise<ProviderResponse> {
   const input = `${JSON.stringify({ kind: "CredentialProviderRequest", apiVersion, image })}\n`;
   const { code, stdout, stderr } = await run(argv, { input, env: { ...process.env, ...env }, timeout: TIMEOUT });
   if (code !== 0) throw new Error(`exit code ${code}: ${stderr.trim()}`);
-  let answer: Answer | null;
+  let answer: ProviderResponse | null;
   try {
-    answer = JSON.parse(stdout) as Answer | null;
+    answer = JSON.parse(stdout) as ProviderResponse | null;
   } catch {
     // The parser's message quotes the text, which may contain a password.
     throw new Error("response is not JSON");
@@ -65,7 +65,7 @@ export class CredentialProviders {
     const known = this.#answers.get(keys.Image) ?? this.#answers.get(keys.Registry) ?? this.#answers.get(keys.Global);
     if (known) return known.registries;
     try {
-      const { auth, cacheKeyType, cacheDuration } = await ask(provider, repository(reference));
+      const { auth, cacheKeyType, cacheDuration } = await execPlugin(provider, repository(reference));
       const registries = auth ?? {};
       const until = now + (cacheDuration ? parseDuration(cacheDuration) / 1e6 : provider.cacheDuration);
       this.#answers.set(keys[cacheKeyType], { registries, until });

@@ -17,7 +17,7 @@ export interface SecretUse {
 }
 
 interface Access {
-  /** It was pulled without a secret, so all pods of the node can have it. */
+  /** The image was pulled without a Secret, so all pods on the node may use it. */
   nodePodsAccessible?: boolean;
   kubernetesSecrets?: SecretUse[];
 }
@@ -54,7 +54,7 @@ function remove(directory: string, name: string): void {
 
 const isSame = (a: SecretUse, b: SecretUse) => a.uid === b.uid && a.namespace === b.namespace && a.name === b.name;
 
-/** Below a kubelet's root, as upstream has it. */
+/** The directory of the records, relative to the kubelet's root. The name is upstream's. */
 export const IMAGE_MANAGER_DIR = "image_manager";
 
 export interface VerificationSettings {
@@ -125,8 +125,8 @@ export class PullRecords {
   }
 
   /** Forgets images that were absent at the given time (milliseconds since the epoch), unless they were pulled since. */
-  prune(there: ReadonlySet<string>, at: number): void {
-    const kept = new Set([...there].map(fileName));
+  prune(presentImages: ReadonlySet<string>, at: number): void {
+    const kept = new Set([...presentImages].map(fileName));
     for (const name of existsSync(this.#pulled) ? readdirSync(this.#pulled) : []) {
       if (!kept.has(name) && statSync(join(this.#pulled, name)).mtimeMs < at) remove(this.#pulled, name);
     }

@@ -8,15 +8,15 @@ import { isCritical } from "../../pod/labels.ts";
 import { PAGE } from "../../pod/resources.ts";
 
 export interface NodeMemory {
-  /** Bytes. */
+  /** The node's memory, in bytes. */
   memory: number;
-  /** Bytes that pods may share; 0 where the node gives them none. */
+  /** The swap available to pods, in bytes; 0 if they may not swap. */
   swap: number;
   hugePages: HugePages;
   singleProcessOOMKill: boolean;
-  /** For memory.high (KEP-2570): where between request and limit it is, and the bytes that count as the limit without one. */
+  /** The inputs of memory.high (KEP-2570). `factor` places it between request and limit, and `allocatable` replaces a missing limit. */
   memoryThrottling?: { factor: number; allocatable: number } | undefined;
-  /** Whether cgroups of containers have such a file, which depends on their version and on how the kernel was built. */
+  /** Whether container cgroups have this file, which depends on the cgroup version and the kernel's configuration. */
   hasCgroupFile(name: string): boolean;
 }
 

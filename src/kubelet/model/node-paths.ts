@@ -14,7 +14,7 @@ export const isWithin = (path: string, dir: string): boolean => path === dir || 
 
 export class NodePaths {
   readonly #mappings: readonly PathMapping[];
-  /** Creates a usual directory on the machine, empty, so that a container can have the node's mounted over it. False if it cannot. */
+  /** Creates an empty host directory at a usual path, as a mount point for the node's directory in containers. Returns false on failure. */
   readonly ensureMountPoint: (usual: string) => boolean;
 
   /** Without mappings, every path is the machine's. */
@@ -31,20 +31,20 @@ export class NodePaths {
     return this.#mappings.find(({ usual }) => isWithin(clean, usual));
   }
 
-  /** Where a path that a pod has named is on the machine. */
+  /** Translates a path as pods name it to its location on the host. */
   actual(path: string): string {
     const mapping = this.mappingOf(path);
     return mapping ? join(mapping.actual, relative(mapping.usual, resolve("/", path))) : path;
   }
 
-  /** How pods name a path of the machine. */
+  /** Translates a host path to the path by which pods know it. */
   usual(path: string): string {
     // Sort the longest first, because the pod logs are inside the kubelet's directory.
     const [mapping] = this.#mappings.filter(({ actual }) => isWithin(path, actual)).sort((a, b) => b.actual.length - a.actual.length);
     return mapping ? join(mapping.usual, relative(mapping.actual, path)) : path;
   }
 
-  /** The mappings below a directory that is itself the machine's, such as /var/log. */
+  /** Returns the mappings whose usual path is below a host directory, such as /var/log. */
   below(dir: string): PathMapping[] {
     const clean = resolve("/", dir);
     return this.#mappings.filter(({ usual }) => usual !== clean && isWithin(usual, clean));

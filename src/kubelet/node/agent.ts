@@ -32,7 +32,7 @@ export interface NodeAgentOptions {
   log: Logger;
   machine: Machine;
   name: string;
-  /** Shared with the pods' statuses. */
+  /** The node's IP addresses. The pod workers share this array, for the pods' statuses. */
   ips: string[];
   /** Without --node-ip: replaces the first of `ips` before each update. */
   findIP?: ((before: string) => string) | undefined;
@@ -132,7 +132,7 @@ export class NodeAgent {
     next();
   }
 
-  /** The runtime's network may come a moment later than the runtime. */
+  /** Updates the status until the node is ready. The runtime's network may become ready a little later than the runtime. */
   async #untilReady(): Promise<void> {
     let wait = RETRY_FIRST;
     while (!this.#stop.signal.aborted) {

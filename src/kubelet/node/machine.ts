@@ -17,7 +17,7 @@ function read(path: string): string | undefined {
 
 export interface Machine {
   cpus: number;
-  /** Bytes. */
+  /** The total memory, in bytes. */
   memory: number;
   hugePages: HugePages;
   hostname: string;
@@ -66,7 +66,7 @@ export function machine(version: KubernetesVersion = DEFAULT_VERSION): Machine {
   };
 }
 
-/** Bytes of the file system that holds a path. */
+/** Returns the capacity and free space of the file system that holds a path. */
 export function fileSystem(path: string): { total: number; available: number; inodes: number; inodesFree: number } {
   const s = statfsSync(path);
   return { total: s.blocks * s.bsize, available: s.bavail * s.bsize, inodes: s.files, inodesFree: s.ffree };

@@ -10,9 +10,9 @@ type Reservable = (typeof reservable)[number];
 export type ResourceList = Readonly<Record<string, string>>;
 
 /** Eviction signals whose thresholds reduce allocatable. */
-const kept: Partial<Record<Threshold["signal"], Reservable>> = { "memory.available": "memory", "nodefs.available": "ephemeral-storage" };
+const resourceBySignal: Partial<Record<Threshold["signal"], Reservable>> = { "memory.available": "memory", "nodefs.available": "ephemeral-storage" };
 
-function less(capacity: ResourceList, name: Reservable, reserved: string): string {
+function minus(capacity: ResourceList, name: Reservable, reserved: string): string {
   const left = subtractQuantity(capacity[name]!, reserved);
   return compareQuantity(left, 0) < 0 ? "0" : left;
 }
@@ -30,7 +30,7 @@ export function forPods(capacity: ResourceList, reserved: readonly ResourceList[
       throw new Error(
         `invalid Node Allocatable configuration. Resource ${JSON.stringify(name)} has a reservation of ${sum} but capacity of ${capacity[name]}. Expected capacity >= reservation.`,
       );
-    if (compareQuantity(sum, 0) > 0) result[name] = less(capacity, name, sum);
+    if (compareQuantity(sum, 0) > 0) result[name] = minus(capacity, name, sum);
   }
   return result;
 }
@@ -43,12 +43,12 @@ export function allocatable(
 ): Record<string, string> {
   const result = forPods(capacity, reserved);
   for (const { signal, value, grace } of thresholds) {
-    const name = kept[signal];
+    const name = resourceBySignal[signal];
     if (!name || grace > 0) continue;
-    result[name] = less(result, name, fromValue(amountOf(value, toBytes(capacity[name]!)), "BinarySI"));
+    result[name] = minus(result, name, fromValue(amountOf(value, toBytes(capacity[name]!)), "BinarySI"));
   }
   // Preallocated huge pages are not available as memory.
   for (const [name, bytes] of Object.entries(capacity))
-    if (isHugePages(name) && bytes !== "0") result.memory = less(result, "memory", bytes);
+    if (isHugePages(name) && bytes !== "0") result.memory = minus(result, "memory", bytes);
   return result;
 }

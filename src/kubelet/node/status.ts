@@ -1,5 +1,4 @@
-// The Node object: labels, capacity, conditions (upstream's
-// pkg/kubelet/nodestatus). Pure; the shell gathers the facts.
+// The Node object: labels, capacity, conditions (upstream's pkg/kubelet/nodestatus). Pure: agent.ts collects the inputs.
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -18,7 +17,7 @@ export interface NodeInput {
   podCIDR?: string;
   maxPods: number;
   allocatable: Record<string, string>;
-  /** How many devices there are, by their resource. */
+  /** The number of devices, by resource name. */
   devices: Record<string, string>;
   port: number;
   /** Bytes of the root directory's file system. */

@@ -60,7 +60,7 @@ export class CsiDrivers implements PluginHandler {
   async register(plugin: PluginInfo): Promise<void> {
     const { name, endpoint } = plugin;
     const version = checkedVersion(plugin);
-    // Loaded with the first driver: most nodes have none.
+    // These modules are loaded when the first driver registers, because most nodes have none.
     const [{ connect, createClient }, { Node, NodeServiceCapability_RPC_Type: Capability }] = await Promise.all([
       import("../../rpc/client.ts"),
       import("../../rpc/gen/csi/v1_pb.ts"),
@@ -114,7 +114,7 @@ export class CsiDrivers implements PluginHandler {
     await this.#serialize(() => this.#updateNode(name, undefined, {}));
   }
 
-  /** All drivers share the Node's annotation and the CSINode. */
+  /** Runs writes one at a time, because all drivers share the Node's annotation and the CSINode. */
   #serialize(write: () => Promise<void>): Promise<void> {
     const written = this.#publishing.then(write);
     this.#publishing = written.catch(() => undefined);

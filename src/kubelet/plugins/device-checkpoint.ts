@@ -1,5 +1,5 @@
-// What the device manager keeps over a restart or a reboot. Without it, the resource of a plugin that has not
-// registered yet would look like one without devices, and containers would start without them.
+// The device manager's checkpoint, which survives restarts and reboots. Without it, the resource of a plugin that has not registered yet
+// would look like one without devices, and containers would start without them.
 import { join } from "node:path";
 import { readJson, writeDurable } from "../../platform/files.ts";
 
@@ -8,9 +8,9 @@ export interface Allocation {
   readonly pod: string;
   readonly container: string;
   readonly resource: string;
-  /** Empty while the container waits for the plugin. */
+  /** The device IDs. Empty while the container waits for the plugin. */
   ids: readonly string[];
-  /** The plugin's ContainerAllocateResponse for them, as base64 of the protobuf. */
+  /** The plugin's ContainerAllocateResponse for these devices, as protobuf in base64. */
   response?: string;
 }
 

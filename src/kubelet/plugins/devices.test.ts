@@ -20,7 +20,7 @@ const newManager = (): Devices =>
   new Devices({ rootDir: dir, isActive: (uid) => active.has(uid), changed: () => changes.resolve(), log: logger("devices-test") });
 const devices = newManager();
 /** The device lists that the plugin sends. */
-let say: (healths: string[]) => void;
+let sendDevices: (healths: string[]) => void;
 const queue: string[][] = [["Healthy", "Healthy", "Unhealthy"]];
 let listener: RpcListener;
 
@@ -41,7 +41,7 @@ beforeAll(async () => {
     getDevicePluginOptions: () => ({}),
     async *listAndWatch() {
       for (;;) {
-        const healths = queue.shift() ?? (await new Promise<string[]>((resolve) => (say = resolve)));
+        const healths = queue.shift() ?? (await new Promise<string[]>((resolve) => (sendDevices = resolve)));
         yield { devices: healths.map((health, i) => ({ ID: `lamp${i}`, health, topology: { nodes: [{ ID: BigInt(i % 2) }] } })) };
       }
     },
@@ -103,8 +103,8 @@ test.each([
 ])("after a reboot, a container waits for its plugin, and then %s", async (_, health, id, calls) => {
   await using cleanUp = new AsyncDisposableStack();
   const next = cleanUp.adopt(newManager(), (manager) => manager.stop());
-  cleanUp.adopt(say, (first) => {
-    say = first;
+  cleanUp.adopt(sendDevices, (first) => {
+    sendDevices = first;
   });
   next.restore([]);
   expect(next.resources().allocatable).toEqual({ [RESOURCE]: "0" });
@@ -125,7 +125,7 @@ test("an extended resource needs no plugin, unless a plugin provided it before",
 });
 
 test("recovered devices are allocatable again, and those of a stopped plugin are not", async () => {
-  await change(() => say(["Healthy", "Healthy", "Healthy"]));
+  await change(() => sendDevices(["Healthy", "Healthy", "Healthy"]));
   expect(devices.resources().allocatable).toEqual({ [RESOURCE]: "3" });
   expect(devices.byNodes()).toEqual({ [RESOURCE]: { 0: 2, 1: 1 } });
   active.clear();

@@ -22,10 +22,10 @@ import { candidates } from "./device-choice.ts";
 import type { PluginHandler, PluginInfo } from "./registry.ts";
 
 /** A plugin's Allocate response for one container. */
-export type Given = MessageInitShape<typeof ContainerAllocateResponseSchema>;
+export type AllocateResponse = MessageInitShape<typeof ContainerAllocateResponseSchema>;
 
 export interface DeviceGrant {
-  given: Given[];
+  given: AllocateResponse[];
   ids: DeviceIds;
 }
 
@@ -50,7 +50,7 @@ interface Plugin {
   channel: Channel;
   /** Whether the plugin has listed its devices at least once. */
   hasListed: boolean;
-  /** Whether each is healthy, by its ID. */
+  /** Whether each device is healthy, by device ID. */
   devices: Map<string, boolean>;
   /** NUMA nodes by device ID, where reported. */
   nodes: Map<string, number>;
@@ -81,7 +81,7 @@ export class Devices implements PluginHandler {
   #allocations: Allocation[] = [];
   /** The resources whose devices this kubelet has seen healthy. After a reboot, other devices may be gone. */
   readonly #verified = new WeakSet<Allocation>();
-  /** By resource, so that no two containers choose the same device. */
+  /** Serializes allocations per resource, so that no two containers choose the same device. */
   readonly #lock = new KeyedLock();
   #listener: RpcListener | undefined;
   #stopped = false;
@@ -276,7 +276,7 @@ export class Devices implements PluginHandler {
   }
 
   /**
-   * Allocates the devices of a new pod. Those of a plugin that has yet to register are left to `allocate`.
+   * Allocates the devices of a new pod. If a plugin has not registered yet, `allocate` allocates its devices later.
    * @param nodesOf the NUMA nodes that a container prefers
    * @returns undefined if the pod needs none; rejects if it cannot have them
    */
@@ -299,12 +299,13 @@ export class Devices implements PluginHandler {
   }
 
   /**
-   * The devices of a container that is about to be created; the same ones when it restarts. Throws while it cannot have them.
+   * Allocates the devices of a container that is about to be created. A restarted container gets the same ones. Throws if they are
+   * unavailable.
    * @param nodes the NUMA nodes whose devices it gets, where these have enough
    */
   async allocate(pod: coreV1.Pod, container: coreV1.Container, nodes: readonly number[] = []): Promise<DeviceGrant | undefined> {
     const ids: Record<string, string[]> = {};
-    const given: Given[] = [];
+    const given: AllocateResponse[] = [];
     for (const request of this.#requestsOf(pod, container)) {
       const { allocation } = request;
       const { resource } = allocation;
@@ -321,7 +322,7 @@ export class Devices implements PluginHandler {
     return given.length > 0 ? { given, ids } : undefined;
   }
 
-  /** Plugins count on one Allocate call for a container, so it is repeated only for other devices. */
+  /** Plugins expect one Allocate call per container, so it is repeated only if the devices change. */
   async #assign(request: Request, plugin: Plugin, nodes: readonly number[]): Promise<void> {
     const { allocation } = request;
     const devicesIds = await this.#choose(request, plugin, nodes);

@@ -104,22 +104,22 @@ export class PluginRegistry {
   }
 
   async #scan(): Promise<void> {
-    const there = new Map<string, string>();
+    const sockets = new Map<string, string>();
     for (const name of await readdir(this.#dir)) {
       const path = join(this.#dir, name);
       const found = await lstat(path).catch(() => undefined);
-      if (found?.isSocket()) there.set(path, `${found.ino} ${found.ctimeMs}`);
+      if (found?.isSocket()) sockets.set(path, `${found.ino} ${found.ctimeMs}`);
     }
     for (const [path, { identity, type, name, endpoint }] of this.#known) {
-      if (there.get(path) === identity) continue;
+      if (sockets.get(path) === identity) continue;
       this.#known.delete(path);
       if (type && name && endpoint) this.#o.handlers[type]!.gone?.(name, endpoint);
-      // Another registration may stand for the same plugin by now.
+      // The same plugin may have registered again through another socket.
       const isElsewhere = [...this.#known.values()].some((k) => k.type === type && k.name === name);
       if (type && name && !isElsewhere) await this.#o.handlers[type]!.unregister(name);
     }
     let isMissing = false;
-    for (const [path, identity] of there) {
+    for (const [path, identity] of sockets) {
       if (this.#known.has(path)) continue;
       if (!this.#registering.has(path)) await waitAtMost(this.#register(path, identity), MAX_DELAY);
       isMissing ||= !this.#known.has(path);
@@ -132,12 +132,12 @@ export class PluginRegistry {
 
   async #register(path: string, identity: string): Promise<void> {
     this.#registering.add(path);
-    const taken = await this.#take(path).finally(() => this.#registering.delete(path));
-    if (taken) this.#known.set(path, { identity, ...taken });
+    const registered = await this.#handshake(path).finally(() => this.#registering.delete(path));
+    if (registered) this.#known.set(path, { identity, ...registered });
   }
 
   /** Returns undefined if the registration should be retried. */
-  async #take(path: string): Promise<Omit<Known, "identity"> | undefined> {
+  async #handshake(path: string): Promise<Omit<Known, "identity"> | undefined> {
     const { connect, createClient } = await import("../../rpc/client.ts");
     const channel = connect({ unix: path });
     const client = createClient(Registration, channel);

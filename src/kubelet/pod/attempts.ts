@@ -52,7 +52,7 @@ export class Attempts {
     return { reason, after };
   }
 
-  /** Milliseconds until a container may be tried again; 0 or less for now. */
+  /** Milliseconds until a container may be tried again. 0 or less means now. */
   left(container: coreV1.Container): number {
     return (this.#due.get(container.name) ?? 0) - performance.now();
   }

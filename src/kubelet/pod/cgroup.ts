@@ -34,8 +34,8 @@ export class PodCgroups {
   readonly #log: Logger;
   /** Milli-CPUs that each Burstable pod requests, by UID. */
   readonly #burstable = new Map<string, number>();
-  /** Updates of the Burstable class, one at a time so that the last one wins. */
-  #weighing: Promise<void> = Promise.resolve();
+  /** The queue of updates to the Burstable cgroup's CPU shares. They run one at a time, so that the last one wins. */
+  #sharesUpdates: Promise<void> = Promise.resolve();
   #burstableShares: number | undefined;
   #warned = false;
 
@@ -64,17 +64,17 @@ export class PodCgroups {
     const request = podRequests(spec).get("cpu") ?? 0;
     if (this.#burstable.get(metadata.uid!) === request) return;
     this.#burstable.set(metadata.uid!, request);
-    await this.#weighBurstable();
+    await this.#updateBurstableShares();
   }
 
-  #weighBurstable(): Promise<void> {
-    this.#weighing = this.#weighing.then(async () => {
+  #updateBurstableShares(): Promise<void> {
+    this.#sharesUpdates = this.#sharesUpdates.then(async () => {
       const shares = cpuShares([...this.#burstable.values()].reduce((sum, request) => sum + request, 0));
       if (shares === this.#burstableShares) return;
       this.#burstableShares = shares;
       await this.#set(qosCgroup(this.#layout, "Burstable"), () => ({ cpuShares: shares }));
     });
-    return this.#weighing;
+    return this.#sharesUpdates;
   }
 
   /** Creates the cgroup of a pod. If the kernel refuses, only the limits of its containers apply. */
@@ -115,7 +115,7 @@ export class PodCgroups {
 
   async remove(pod: coreV1.Pod): Promise<void> {
     await this.#remove(podCgroup(this.#layout, pod));
-    if (this.#burstable.delete(pod.metadata.uid!)) await this.#weighBurstable();
+    if (this.#burstable.delete(pod.metadata.uid!)) await this.#updateBurstableShares();
   }
 
   async removeOrphaned(uid: string): Promise<void> {

@@ -2,7 +2,7 @@ import { isLive, type RuntimePod } from "../../pod/runtime-pod.ts";
 import { isRpcNotFound, rpcMessage } from "../cri/client.ts";
 import type { PodContext } from "./context.ts";
 
-/** Of each name the newest container is kept, and the one before it for its log. */
+/** How many instances of each container are kept: the newest, and the previous one for its log. */
 const KEEP = 2;
 
 /** Selects the dead containers and sandboxes to garbage collect. */
@@ -20,7 +20,7 @@ export function superfluous(rt: RuntimePod): { containers: string[]; sandboxes: 
   return { containers, sandboxes: sandboxes.map((s) => s.id) };
 }
 
-/** Removes them in the background. The next sync retries failures. */
+/** Removes a pod's dead containers and sandboxes in the background. The next sync retries failures. */
 export function collect(ctx: PodContext, rt: RuntimePod): void {
   const { runtime } = ctx.cri;
   const remove = async (id: string, removal: () => Promise<unknown>) => {

@@ -86,7 +86,7 @@ export function sandboxConfig(pod: coreV1.Pod, attempt: number, dns: DnsConfig, 
   };
 }
 
-/** All limits of a container, when it is made and when it is resized. */
+/** Computes a container's Linux resources, for its creation or a resize. */
 export function linuxResources(
   pod: coreV1.Pod,
   container: coreV1.Container,
@@ -108,7 +108,7 @@ export interface ContainerParts {
   env: Map<string, string>;
   mounts: MountConfig[];
   imageUser: ImageUser;
-  /** The block volumes that it uses. */
+  /** The container's raw block volumes. */
   blocks?: { containerPath: string; hostPath: string; permissions: string }[];
   /** Allocations from device plugins. */
   devices?: DeviceGrant;

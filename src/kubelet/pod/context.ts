@@ -29,13 +29,13 @@ export interface PodContext {
   pleg: Pleg;
   images: ImageManager;
   volumes: VolumeManager;
-  /** Only with the feature gate InPlacePodVerticalScalingMemoryBackedVolumes. */
+  /** Set only with the feature gate InPlacePodVerticalScalingMemoryBackedVolumes. */
   memoryVolumes?: MemoryVolumes | undefined;
   objects: ObjectCache;
   probes: ProbeManager;
   cgroups: PodCgroups;
   devices: Pick<Devices, "admit" | "allocate">;
-  /** Only with a policy of CPUs, memory or topology. */
+  /** Set only if a CPU, memory or topology manager policy is enabled. */
   topology?: TopologyManager;
   claims: Pick<ClaimManager, "prepare" | "isPrepared" | "unprepare" | "devicesOf" | "preparedFor" | "reconcile">;
   /** The allocatedResourcesStatus of a container. */

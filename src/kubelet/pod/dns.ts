@@ -34,14 +34,14 @@ export function parseResolvConf(text: string): DnsConfig {
  * /etc/resolv.conf may name a loopback stub that pods cannot reach. systemd-resolved and NetworkManager list the
  * upstream servers in the other files.
  */
-const places = ["/etc/resolv.conf", "/run/systemd/resolve/resolv.conf", "/run/NetworkManager/no-stub-resolv.conf"];
+const resolvConfPaths = ["/etc/resolv.conf", "/run/systemd/resolve/resolv.conf", "/run/NetworkManager/no-stub-resolv.conf"];
 
 export const onlyLocal = ({ servers }: DnsConfig): boolean =>
   servers.length > 0 && servers.every((ip) => /^(::ffff:)?127\./.test(ip) || ip === "::1");
 
 /** The resolver configuration that pods inherit. `read` gives a file's text, or undefined where there is none. */
 export function inheritedDns(read: (path: string) => string | undefined): DnsConfig {
-  const found = places.flatMap((path) => {
+  const found = resolvConfPaths.flatMap((path) => {
     const text = read(path);
     return text === undefined ? [] : [parseResolvConf(text)];
   });
@@ -110,7 +110,7 @@ export function podHostname(pod: coreV1.Pod, clusterDomain: string): { hostname:
 /** The kernel's host name length limit. */
 const MAX_HOSTNAME = 64;
 
-/** What `hostname` prints in the pod. Throws an Error, in upstream's words, where that is too long for the kernel. */
+/** Returns the pod's kernel hostname. Throws with upstream's message if it is too long. */
 export function kernelHostname(pod: coreV1.Pod, clusterDomain: string, nodeHostname: string): string {
   if (pod.spec.hostNetwork && !pod.spec.hostnameOverride) return nodeHostname;
   const { hostname, domain } = podHostname(pod, clusterDomain);

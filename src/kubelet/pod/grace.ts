@@ -10,7 +10,7 @@ export class Grace {
     this.#end = performance.now() + seconds * 1000;
   }
 
-  /** Seconds; 0 when time is up. */
+  /** The remaining seconds, or 0 if the period has expired. */
   get left(): number {
     return Math.max(0, this.#end - performance.now()) / 1000;
   }

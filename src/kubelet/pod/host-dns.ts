@@ -9,7 +9,7 @@ export function hostDns(resolvConf: string | undefined, log: Logger): () => DnsC
   let warned = false;
   return () => {
     try {
-      // Upstream's way to say that pods inherit nothing.
+      // As upstream, an empty path means that pods inherit no DNS configuration.
       if (resolvConf === "") return { servers: [], searches: [], options: [] };
       if (resolvConf !== undefined) return parseResolvConf(readFileSync(resolvConf, "utf8"));
       const dns = inheritedDns(readText);

@@ -20,8 +20,8 @@ export interface KillContext extends Pick<PodContext, "cri" | "events" | "hostIP
 
 /** Returns the grace period of the pod's deletion or spec, at least 1 second. */
 export function gracePeriod(pod: coreV1.Pod): number {
-  const promised = pod.spec.terminationGracePeriodSeconds ?? DEFAULT_GRACE;
-  return Math.max(1, pod.metadata.deletionTimestamp ? (pod.metadata.deletionGracePeriodSeconds ?? promised) : promised);
+  const specGrace = pod.spec.terminationGracePeriodSeconds ?? DEFAULT_GRACE;
+  return Math.max(1, pod.metadata.deletionTimestamp ? (pod.metadata.deletionGracePeriodSeconds ?? specGrace) : specGrace);
 }
 
 const findSpec = (pod: coreV1.Pod, name: string): coreV1.Container | undefined => allContainers(pod.spec).find((c) => c.name === name);
@@ -106,7 +106,7 @@ export async function killContainers(ctx: KillContext, pod: coreV1.Pod, rt: Runt
   const podIP = rt.sandboxes[0]?.ips[0];
   const kill = (container: RuntimeContainer, before?: Promise<unknown>) => killContainer(ctx, { pod, container, grace, podIP, before });
   const kills = live.filter((c) => !sidecars.includes(c.name)).map((c) => kill(c));
-  // The hooks of sidecars run at once; their stop signals wait for all that started after them.
+  // A sidecar's preStop hook runs immediately, but its stop signal waits until all containers that started after it have exited.
   for (const name of [...sidecars].reverse()) {
     const before = Promise.allSettled([...kills]);
     kills.push(...live.filter((c) => c.name === name).map((c) => kill(c, before)));

@@ -33,7 +33,7 @@ async function exec(action: coreV1.ExecAction, { cri, containerId, signal }: Hoo
   throw new Error(`command '${command.join(" ")}' exited with ${answer.exitCode}: ${text}, message: ${JSON.stringify(text)}`);
 }
 
-/** Any answer is a success, whatever its status. */
+/** Any HTTP response counts as success, whatever its status. */
 async function http(action: coreV1.HTTPGetAction, { container, podIP, version, record, signal }: HookInput): Promise<void> {
   const target = {
     action,

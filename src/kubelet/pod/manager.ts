@@ -34,7 +34,7 @@ export class PodManager {
   readonly #watchers = new Set<() => void>();
   readonly #allocations = new Allocations();
   /** Pods with a pending resize, with their desired resources. */
-  readonly #unsettled = new Map<string, coreV1.Pod>();
+  readonly #pendingResizes = new Map<string, coreV1.Pod>();
   #synced = false;
   /** Pods that await admission. */
   #waiting: PodWorker[] = [];
@@ -78,7 +78,7 @@ export class PodManager {
     this.#workers.get(pod.metadata.uid!)?.end(why);
   }
 
-  /** Resolves when nothing of a pod is left but its object. */
+  /** Resolves when the pod's containers, volumes and cgroup are gone. */
   async cleaned(pod: coreV1.Pod): Promise<void> {
     await this.#workers.get(pod.metadata.uid!)?.cleaned;
   }
@@ -99,18 +99,18 @@ export class PodManager {
     this.#changed();
     if (worker) {
       this.#o.context.statuses.observed(pod);
-      this.#settle(worker, pod);
+      this.#allocateResources(worker, pod);
       return this.#retryResizes(uid);
     }
     const taken = this.#allocations.take(pod, this.#o.context.memoryVolumes);
     const made = new PodWorker(
       this.#o.context,
       taken.pod,
-      (id) => this.#gone(id),
+      (id) => this.#forget(id),
       () => this.#changed(),
     );
     if (taken.pending) {
-      this.#unsettled.set(uid, pod);
+      this.#pendingResizes.set(uid, pod);
       made.pendingResize = taken.pending;
     }
     this.#workers.set(uid, made);
@@ -124,41 +124,41 @@ export class PodManager {
   }
 
   /** Allocates a pod's desired resources if they fit. */
-  #settle(worker: PodWorker, pod: coreV1.Pod): void {
+  #allocateResources(worker: PodWorker, pod: coreV1.Pod): void {
     const { context, place, node } = this.#o;
     const before = worker.pendingResize;
     const { pod: settled, pending, resized } = this.#allocations.settle(pod, this.#others(worker), { ...place, node: node.known });
     worker.pendingResize = pending;
     if (pending) {
-      const known = this.#unsettled.get(worker.uid)?.metadata.generation;
+      const known = this.#pendingResizes.get(worker.uid)?.metadata.generation;
       if (before?.reason !== pending.reason || known !== pod.metadata.generation)
         recorder(context, pod)(
           "Warning",
           `Resize${pending.reason}`,
           resizeMessage(pending.reason, pod, pending.message, context.node.gates),
         );
-      this.#unsettled.set(worker.uid, pod);
+      this.#pendingResizes.set(worker.uid, pod);
       if (this.#schedulerPreempts && this.#allocations.disputes(pod, pending)) worker.disputesEvaluation = true;
-    } else this.#unsettled.delete(worker.uid);
+    } else this.#pendingResizes.delete(worker.uid);
     if (resized) recorder(context, pod)("Normal", "ResizeStarted", resizeMessage("started", pod, undefined, context.node.gates));
     worker.update(settled);
   }
 
   /** Retries pending resizes after resources may have been freed. */
   #retryResizes(except?: string): void {
-    if (this.#unsettled.size === 0 || !this.#synced) return;
-    for (const pod of this.#allocations.inTurn(this.#unsettled.values(), this.#schedulerPreempts)) {
+    if (this.#pendingResizes.size === 0 || !this.#synced) return;
+    for (const pod of this.#allocations.inTurn(this.#pendingResizes.values(), this.#schedulerPreempts)) {
       const uid = pod.metadata.uid!;
       if (uid === except) continue;
       const worker = this.#workers.get(uid);
-      if (worker) this.#settle(worker, pod);
-      else this.#unsettled.delete(uid);
+      if (worker) this.#allocateResources(worker, pod);
+      else this.#pendingResizes.delete(uid);
     }
   }
 
-  #gone(uid: string): void {
+  #forget(uid: string): void {
     this.#workers.delete(uid);
-    this.#unsettled.delete(uid);
+    this.#pendingResizes.delete(uid);
     this.#allocations.forget(uid);
     this.#changed();
     this.#retryResizes();
@@ -248,7 +248,7 @@ export class PodManager {
     if (worker) {
       worker.runtimeChanged();
       if (!worker.active) this.#retryResizes(uid);
-    } else if (this.#synced) void this.#orphan(this.#o.context.pleg.get(uid));
+    } else if (this.#synced) void this.#removeOrphan(this.#o.context.pleg.get(uid));
   }
 
   /** Called once all desired pods are known, so that orphans can be removed. */
@@ -259,9 +259,9 @@ export class PodManager {
     const waiting = this.#waiting.sort((a, b) => created(a) - created(b));
     while (waiting.length > 0) this.#admit(waiting.shift()!);
     this.#retryResizes();
-    void this.#orphans();
+    void this.#removeOrphans();
     this.#timer = setInterval(() => {
-      void this.#orphans();
+      void this.#removeOrphans();
       if (!this.#schedulerPreempts) return;
       this.#allocations.forgetDisputes();
       this.#retryResizes();
@@ -275,18 +275,18 @@ export class PodManager {
     await Promise.all([...this.#workers.values()].map((w) => w.stop()));
   }
 
-  async #orphans(): Promise<void> {
+  async #removeOrphans(): Promise<void> {
     const { pleg } = this.#o.context;
-    await Promise.all([...pleg.all.values()].filter((rt) => !this.#workers.has(rt.uid)).map((rt) => this.#orphan(rt)));
+    await Promise.all([...pleg.all.values()].filter((rt) => !this.#workers.has(rt.uid)).map((rt) => this.#removeOrphan(rt)));
     await this.#o.context.claims.reconcile(new Set([...this.#workers.keys(), ...pleg.all.keys()]));
     try {
-      await this.#orphanedDirs();
+      await this.#removeOrphanedDirs();
     } catch (error) {
       this.#o.log.error("Failed to clean up orphaned pod directories", error);
     }
   }
 
-  async #orphanedDirs(): Promise<void> {
+  async #removeOrphanedDirs(): Promise<void> {
     const { pleg, volumes } = this.#o.context;
     for (const uid of await volumes.known()) {
       if (this.#workers.has(uid) || pleg.all.has(uid)) continue;
@@ -298,7 +298,7 @@ export class PodManager {
 
   readonly #ending = new Set<string>();
 
-  async #orphan(rt: RuntimePod): Promise<void> {
+  async #removeOrphan(rt: RuntimePod): Promise<void> {
     const ours = rt.owner !== undefined && isSamePath(rt.owner, this.#o.rootDir);
     if (!ours || this.#ending.has(rt.uid) || this.#workers.has(rt.uid)) return;
     this.#ending.add(rt.uid);

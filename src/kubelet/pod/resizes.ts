@@ -18,7 +18,7 @@ import { type PodContext, recorder } from "./context.ts";
 type ResizeContext = Pick<PodContext, "cri" | "cgroups" | "node" | "events">;
 
 export class Resizes extends ActuatedResources {
-  /** The containers may have their new resources, and the pod's cgroup not yet. */
+  /** True while the containers may already have their new resources, but the pod's cgroup does not. */
   #isApplying = false;
 
   readonly #volumes: Pick<MemoryVolumes, "due" | "resize"> | undefined;
@@ -44,9 +44,9 @@ export class Resizes extends ActuatedResources {
   async carryOut(ctx: ResizeContext, pod: coreV1.Pod, rt: RuntimePod): Promise<boolean> {
     const before = this.failure;
     try {
-      const any = await this.#carryOut(ctx, pod, rt);
+      const changed = await this.#carryOut(ctx, pod, rt);
       this.failure = undefined;
-      return any || before !== undefined;
+      return changed || before !== undefined;
     } catch (error) {
       this.failure = rpcMessage(error);
       if (this.failure !== before) recorder(ctx, pod)("Warning", "ResizeError", resizeMessage("error", pod, this.failure, ctx.node.gates));

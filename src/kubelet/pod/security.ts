@@ -47,7 +47,7 @@ function seccomp(profile: coreV1.SeccompProfile | undefined, root: string) {
   }
 }
 
-/** In both of the CRI's forms: older runtimes read only the name. */
+/** Sets both of the CRI's AppArmor fields, because older runtimes read only the profile name. */
 function apparmor(profile: coreV1.AppArmorProfile | undefined) {
   const { RuntimeDefault, Unconfined, Localhost } = SecurityProfile_ProfileType;
   switch (profile?.type) {
@@ -139,7 +139,7 @@ export function containerSecurity(
     ...(runAsGroup === undefined ? {} : { runAsGroup: int(runAsGroup) }),
     namespaceOptions: {
       ...shared,
-      // A pod whose containers share a PID namespace has no other to join.
+      // With a shared PID namespace, the target container has no separate namespace to join.
       ...(targetId && shared.pid === NamespaceMode.CONTAINER ? { pid: NamespaceMode.TARGET, targetId } : {}),
     },
     supplementalGroups: groups(pod.spec, volumeGroups),

@@ -32,7 +32,7 @@ export interface Sandbox {
   ips: string[];
 }
 
-/** The handler of a pod's RuntimeClass; "" for the runtime's own. */
+/** Returns the handler of a pod's RuntimeClass, or "" for the runtime's default. */
 export async function runtimeHandler(ctx: PodContext, pod: coreV1.Pod): Promise<string> {
   if (!pod.spec.runtimeClassName) return "";
   return (await ctx.runtimeClass(pod.spec.runtimeClassName)).handler;
@@ -235,7 +235,7 @@ async function create(ctx: PodContext, sandbox: Sandbox, config: ReturnType<type
 /** The same byte limit as for a ConfigMap. */
 const MAX_ENV_FILE = 2 ** 20;
 
-/** A file that a container left in a volume. */
+/** Reads an env file from a volume. Throws ConfigError. */
 async function fileIn(volume: string, path: string): Promise<string> {
   try {
     await checkResponsive(join(volume, path));

@@ -38,12 +38,12 @@ export class Starts {
     this.#o = options;
   }
 
-  /** In upstream's order: volumes, claimed devices, the sandbox, containers. True when something was done. */
+  /** Sets up volumes, DRA devices, the sandbox and the containers, in upstream's order. Returns whether it did anything. */
   async start(pod: coreV1.Pod, wanted: coreV1.Container[], actions: PodActions, rt: RuntimePod, signal: AbortSignal): Promise<boolean> {
     const { ctx, attempts, volumes } = this.#o;
     await unlessAborted(volumes.setUp(pod, signal), signal);
     this.#o.wakeForVolumes();
-    const candidates = wanted.filter((c) => !this.#held(c));
+    const candidates = wanted.filter((c) => !this.#isBackingOff(c));
     if (candidates.length === 0 && !actions.createSandbox) return false;
     if (actions.createSandbox) await checkNetworkReady(ctx, pod);
     if (actions.createSandbox || !ctx.claims.isPrepared(pod)) await prepareClaims(ctx, pod);
@@ -79,7 +79,7 @@ export class Starts {
     return started;
   }
 
-  /** The pod's sandbox, made if need be, with its addresses. */
+  /** Returns the pod's sandbox with its IPs, and creates it if necessary. */
   async #sandbox(pod: coreV1.Pod, actions: PodActions, config: Sandbox["config"], rt: RuntimePod): Promise<Sandbox> {
     const { ctx } = this.#o;
     const id = actions.createSandbox ? await createSandbox(ctx, pod, config) : actions.sandboxId!;
@@ -109,7 +109,7 @@ export class Starts {
   }
 
   /** Whether it is too soon to try a container again. */
-  #held(container: coreV1.Container): boolean {
+  #isBackingOff(container: coreV1.Container): boolean {
     const left = this.#o.attempts.left(container);
     if (left > 0) this.#o.wakeIn(left);
     return left > 0;

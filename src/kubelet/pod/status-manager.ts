@@ -120,7 +120,7 @@ export class StatusManager {
               status: patch,
             });
           } catch (error) {
-            // Gone, or another pod of the same name: there is nothing to write to.
+            // The pod was deleted, or replaced by another of the same name.
             if (isNotFound(error) || ((isConflict(error) || isForbidden(error)) && (await this.#replaced(entry)))) return;
             entry.dropsEvaluation ||= dropsEvaluation;
             this.#log.warn("Failed to update status for pod", { pod: `${entry.namespace}/${entry.name}`, err: error });

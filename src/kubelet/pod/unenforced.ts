@@ -1,4 +1,4 @@
-// What a pod asks for and this node cannot enforce. The pod runs, and an event says so.
+// Finds the pod settings that this node cannot enforce. The pod still runs, and an event reports them.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 
 export interface Enforcement {

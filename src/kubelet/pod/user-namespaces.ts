@@ -16,7 +16,7 @@ interface Mapping {
   length: number;
 }
 
-/** As upstream's kubelet writes it into a pod's directory. */
+/** The format of the `userns` file in a pod's directory, the same as upstream's. */
 interface Stored {
   uidMappings: Mapping[];
   gidMappings: Mapping[];

@@ -12,7 +12,7 @@ export class VolumesNotReady extends Error {
 
 export class PodVolumes {
   readonly #ctx: PodContext;
-  /** The names of those that this kubelet has set up. */
+  /** The names of the volumes that this kubelet has set up. */
   readonly #mounted = new Set<string>();
   /** A pod found running at start has volumes that may be out of date. */
   #stale = true;
@@ -31,7 +31,7 @@ export class PodVolumes {
     return this.#stale;
   }
 
-  /** Sets up those that are missing, and refreshes the others. Throws VolumesNotReady, or an AttachLimitError. */
+  /** Sets up missing volumes, and refreshes the others. Throws VolumesNotReady or AttachLimitError. */
   async setUp(pod: coreV1.Pod, signal: AbortSignal): Promise<void> {
     const { mounted = [], missing = [] } = Object.groupBy(usedVolumes(pod), ({ name }) =>
       this.#mounted.has(name) ? "mounted" : "missing",
@@ -49,7 +49,7 @@ export class PodVolumes {
     if (failed.size > 0) throw new VolumesNotReady(unmounted);
   }
 
-  /** Brings live volumes up to date if something they show may have changed. */
+  /** Refreshes the volumes that project API objects, if those objects may have changed. */
   async refresh(pod: coreV1.Pod, volumes: readonly coreV1.Volume[] = usedVolumes(pod)): Promise<void> {
     if (!this.#stale) return;
     this.#stale = false;

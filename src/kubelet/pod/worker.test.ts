@@ -93,7 +93,7 @@ test("tokens that expired during a suspend are renewed within a minute of the re
     worker.wake();
     await settled();
     renewed.length = 0;
-    // Timers stand still while the clock goes on.
+    // Advance the wall clock but not the timers, as a suspend does.
     jest.setSystemTime(Date.now() + 8 * 3_600_000);
     for (let seconds = 0; seconds < 62; seconds++) {
       jest.advanceTimersByTime(1000);

@@ -33,7 +33,7 @@ import { PodVolumes, VolumesNotReady } from "./volumes.ts";
 const retryBackoff = { initial: 500, max: 10_000 };
 /** Milliseconds to delay the status while a container is replaced. This matches upstream's relist period. */
 const REPLACED_WITHIN = 1000;
-/** Milliseconds between two restarts of all containers, which have no backoff. Upstream is as slow by polling its runtime. */
+/** The minimum milliseconds between restarts of all containers, which have no backoff. Upstream's relist period has the same effect. */
 const MIN_RESET_INTERVAL = 1000;
 /** Milliseconds between checks of wall-clock deadlines, like upstream's sync period. */
 const CLOCK_PERIOD = 60_000;
@@ -59,10 +59,10 @@ export class PodWorker {
   #status: coreV1.PodStatus | undefined;
   #ended: Ended | undefined;
   #stage: Stage = "running";
-  /** The last status has been published. */
+  /** Whether the final status has been published. */
   #isFinal = false;
   #removed = false;
-  /** Its status when the kubelet learned of its deletion. */
+  /** The pod's status when the kubelet learned of its deletion. */
   #statusAtDeletion: coreV1.PodStatus | undefined;
   /** The grace periods of containers that are being stopped. */
   readonly #graces = new Set<Grace>();
@@ -89,7 +89,7 @@ export class PodWorker {
   /** The next status asks the scheduler to evaluate the deferred resize again. */
   disputesEvaluation = false;
 
-  /** `done` is called when nothing of the pod is left, `published` when it has a new status. */
+  /** `done` is called when the pod is completely removed, and `published` when it has a new status. */
   constructor(ctx: PodContext, pod: coreV1.Pod, done: (uid: string) => void, published?: () => void) {
     this.#ctx = ctx;
     this.#pod = pod;
@@ -117,7 +117,7 @@ export class PodWorker {
     return this.#status ?? this.#pod.status;
   }
 
-  /** The pod changed in its source. */
+  /** Handles an update of the pod from the API server or a static manifest. */
   update(pod: coreV1.Pod): void {
     const before = this.#pod;
     this.#pod = pod;
@@ -134,7 +134,7 @@ export class PodWorker {
     this.wake();
   }
 
-  /** The pod is gone from its source. */
+  /** Handles the removal of the pod from the API server or of its static manifest. */
   remove(): void {
     this.#removed = true;
     this.#abort.abort();
@@ -165,7 +165,7 @@ export class PodWorker {
     );
   }
 
-  /** Resolves when its containers, volumes and cgroup are gone. */
+  /** Resolves when the pod's containers, volumes and cgroup are gone. */
   get cleaned(): Promise<void> {
     return this.#cleaned.promise;
   }
@@ -221,7 +221,7 @@ export class PodWorker {
     if (!this.#stopped) this.publish();
   }
 
-  /** Writes the status that follows from what is known now. */
+  /** Computes the pod's status from the current runtime state, and queues it for the API server. */
   publish(): coreV1.PodStatus {
     if (this.#isFinal) return this.#status!;
     const { probes, pleg, statuses } = this.#ctx;
@@ -291,7 +291,7 @@ export class PodWorker {
         } catch (error) {
           if (this.#stopped) return;
           if (error instanceof AttachLimitError) this.end({ reason: "VolumeAttachmentLimitExceeded", message: error.message });
-          // Routine while a pod's objects are still being created. Its events have the cause.
+          // This is normal while a pod's Secrets and ConfigMaps are still being created. The pod's events have the cause.
           if (error instanceof VolumesNotReady)
             this.#ctx.log.info("Waiting for the volumes of a pod", { pod: podTitle(this.#pod), err: error.message });
           else if (!this.#abort.signal.aborted || this.#stage !== "running")
@@ -349,7 +349,7 @@ export class PodWorker {
         if (this.#abort.signal.aborted) this.#abort = new AbortController();
         try {
           await ctx.cgroups.account(pod);
-          // Starting the pod runs into the same error, and reports it.
+          // An error is ignored here, because starting the pod gets the same one and reports it.
           if (initAndRegularContainers(pod.spec).some((c) => c.volumeMounts?.some(asksRecursiveReadOnly)))
             this.#supportsRecursiveReadOnly ??= await supportsRecursiveReadOnly(ctx, pod).catch(() => undefined);
           const labels = { operation_type: this.#syncType };

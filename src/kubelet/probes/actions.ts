@@ -89,7 +89,7 @@ export interface ProbeTarget {
   containerId: string;
   podIP: string;
   version?: KubernetesVersion;
-  /** Without it, a probe that asks for HTTP/2 uses HTTP/1.1. */
+  /** Whether probes may use h2c. Otherwise, a probe that asks for HTTP/2 uses HTTP/1.1. */
   allowsH2c?: boolean;
 }
 

@@ -29,7 +29,7 @@ function fieldsOf({ authority, path, headers }: H2cRequest): string[] {
 export function h2cGet(request: H2cRequest): Promise<H2cResponse> {
   const { host, port, signal } = request;
   const { promise, resolve, reject } = Promise.withResolvers<H2cResponse>();
-  // No data is given back to flow control: a probe reads less than one window.
+  // The flow control window is never replenished, because a probe reads less than one window.
   const body = new Readable({ read() {}, signal }).on("error", reject);
   const send = async (): Promise<void> => {
     const { connection, terminate } = await dial({ host, port });

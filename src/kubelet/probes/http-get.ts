@@ -45,7 +45,7 @@ const codeOf = (error: unknown) => (error as { code?: string } | undefined)?.cod
 export const isRefused = (error: unknown): boolean => codeOf(error) === "ECONNREFUSED";
 export const hostPort = (host: string, port: number): string => (host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`);
 
-/** As Go writes a header's name: X-Api-Key. */
+/** Canonicalizes a header name as Go does, such as X-Api-Key. */
 const canonical = (name: string) => name.toLowerCase().replace(/(^|-)[a-z]/g, (start) => start.toUpperCase());
 
 export function requestHeaders(
@@ -147,7 +147,7 @@ export interface HttpGet {
   purpose: "probe" | "lifecycle";
   /** HTTP/2 without TLS. */
   h2c?: boolean | undefined;
-  /** The kubelet's, for the User-Agent. */
+  /** The kubelet's version, for the User-Agent header. */
   version?: KubernetesVersion;
   /** Limits the whole request, including redirects. */
   signal?: AbortSignal;

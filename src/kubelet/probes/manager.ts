@@ -105,7 +105,7 @@ class Worker {
   }
 
   async #run(): Promise<void> {
-    // The startup probe's success kicks those that wait for it.
+    // This worker is kicked again when the startup probe succeeds.
     if (!this.#mayRun()) return;
     const begun = performance.now();
     this.#busy = true;

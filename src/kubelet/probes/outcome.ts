@@ -2,7 +2,7 @@ export interface Outcome {
   ok: boolean;
   /** The event message. */
   output: string;
-  /** The connection was refused, so the application has not seen the probe. */
+  /** Whether the connection was refused, so that the application has not seen the probe. */
   refused?: boolean;
   /** Set if the probe succeeded with a warning. */
   warning?: boolean;

@@ -172,20 +172,20 @@ class Attachment {
   async #attach(url: string, signal: AbortSignal): Promise<void> {
     try {
       const { dialExec } = await import("../../rpc/remotecommand/mod.ts");
-      const far = await dialExec({ url, signal }, { stdin: true, stdout: true, stderr: true, tty: false });
-      signal.addEventListener("abort", () => far.close(), { once: true });
-      if (signal.aborted) return far.close();
-      void this.#feed(far);
-      await Promise.all([this.#watch(far.stdout!, this.#outputs.stdout), this.#watch(far.stderr!, this.#outputs.stderr), far.status]);
-      far.close();
+      const remote = await dialExec({ url, signal }, { stdin: true, stdout: true, stderr: true, tty: false });
+      signal.addEventListener("abort", () => remote.close(), { once: true });
+      if (signal.aborted) return remote.close();
+      void this.#feed(remote);
+      await Promise.all([this.#watch(remote.stdout!, this.#outputs.stdout), this.#watch(remote.stderr!, this.#outputs.stderr), remote.status]);
+      remote.close();
     } catch (error) {
       if (!signal.aborted) this.#input.context.log.info("Attach stream from the container runtime failed", { err: error }, 2);
     }
   }
 
-  async #feed(far: RemoteCommand): Promise<void> {
-    for await (const chunk of this.#session.stdin ?? []) await far.stdin!.write(chunk);
-    far.stdin!.end();
+  async #feed(remote: RemoteCommand): Promise<void> {
+    for await (const chunk of this.#session.stdin ?? []) await remote.stdin!.write(chunk);
+    remote.stdin!.end();
   }
 
   async #watch(stream: AsyncIterable<Uint8Array>, output: AttachedOutput): Promise<void> {

@@ -106,16 +106,16 @@ const seconds = (ms: number | undefined) => ms && Math.floor(ms / 1000);
 /** Queries distinguish containers from aggregates by an empty `container` or `image`, so every series has every label. */
 const labelsOf = (id: string, more: Labels = {}): Labels => ({ container: "", id, image: "", name: "", namespace: "", pod: "", ...more });
 
-function ofContainer(context: PodContext, pod: coreV1.Pod, told: ContainerUsage, disks: readonly Disk[]): Group {
-  const { id: name, container, image, namespace } = told;
+function ofContainer(context: PodContext, pod: coreV1.Pod, reportedUsage: ContainerUsage, disks: readonly Disk[]): Group {
+  const { id: name, container, image, namespace } = reportedUsage;
   // Falls back to CRI stats if the runtime names its cgroups differently.
   const path = containerCgroup(podCgroup(context.node, pod), name);
   const own = groupUsage(path);
   const spec = [...pod.spec.containers, ...(pod.spec.initContainers ?? [])].find((c) => c.name === container);
   const limits = spec && containerResources(pod, spec, context.node.memory, context.node.cpuPeriod);
   return {
-    labels: labelsOf(path, { container, image, name, namespace, pod: told.pod }),
-    usage: { ...told, ...own },
+    labels: labelsOf(path, { container, image, name, namespace, pod: reportedUsage.pod }),
+    usage: { ...reportedUsage, ...own },
     limits,
     throttling: own && limits?.cpuQuota ? cgroupThrottling(path) : undefined,
     oomKills: own && Number(oomKills(path)),
@@ -145,7 +145,7 @@ async function ofPod(
   const labels = labelsOf(path, { namespace: pod.metadata.namespace ?? "", pod: pod.metadata.name ?? "" });
   const whole = usage && { labels, usage, oomKills: Number(oomKills(path)), disks: cgroupDisks(path, disks) };
   const own = whole ? [{ ...whole, network: await networkOf(context, pod, labels) }] : [];
-  return [...own, ...containers.map((told) => ofContainer(context, pod, told, disks))];
+  return [...own, ...containers.map((reportedUsage) => ofContainer(context, pod, reportedUsage, disks))];
 }
 
 /** One metric for each row, with a sample for each item that has a value. */
@@ -160,7 +160,7 @@ function families<T>(rows: readonly Row<T>[], items: readonly (readonly [Labels,
 }
 
 export async function cadvisorMetrics(context: PodContext, pods: readonly coreV1.Pod[]): Promise<string> {
-  const containers = Map.groupBy(await containerUsages(context), (told) => told.podUid);
+  const containers = Map.groupBy(await containerUsages(context), (reportedUsage) => reportedUsage.podUid);
   const all = podsCgroup(context.node);
   const usage = groupUsage(all);
   const disks = nodeDisks();

@@ -15,7 +15,7 @@ export class HttpError extends Error {
 /** The head of a request, as node:http has it. */
 export interface RequestHead {
   readonly method: string;
-  /** Path and query. */
+  /** The path and the query string. */
   readonly url: string;
   /** Values of one name joined by ", ". */
   readonly headers: Readonly<Record<string, string>>;

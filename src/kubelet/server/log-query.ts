@@ -7,12 +7,12 @@ import { systemLogs } from "./system-logs.ts";
 const MAX_SERVICES = 4;
 const MAX_NAME = 256;
 const MAX_TAIL_LINES = 100_000;
-/** Milliseconds. */
+/** The timeout of journalctl, in milliseconds. */
 const TIMEOUT = 30_000;
 
 export interface LogQuery {
   readonly services: readonly string[];
-  /** Below /var/log. */
+  /** The path of a log file, relative to /var/log. */
   readonly file: string | undefined;
   /** Arguments of journalctl. Each is one word with its flag, so that no value can be taken for a flag. */
   readonly options: readonly string[];
@@ -25,7 +25,10 @@ function throwIfAny({ list }: Errors, status: number): void {
 
 const journalTime = (ms: number) => `${new Date(ms).toISOString().slice(0, 19).replace("T", " ")} UTC`;
 
-/** Undefined without any of its parameters. Throws HttpError 400 for one that is malformed, 406 for values that are not allowed. */
+/**
+ * Parses a log query. Returns undefined if the request has none. Throws HttpError 400 for a malformed parameter, and 406 for a value that
+ * is not allowed.
+ */
 export function parseLogQuery(parameters: URLSearchParams): LogQuery | undefined {
   const errors = new Errors();
   const number = (name: string, format: RegExp, parse: (text: string) => number, why: string) => {
@@ -67,23 +70,23 @@ export function parseLogQuery(parameters: URLSearchParams): LogQuery | undefined
   return { services, file: files[0], options };
 }
 
-/** What journalctl prints, errors included; nothing where it is not installed. */
+/** Yields the output of journalctl, including its errors. Yields nothing if journalctl is not installed. */
 async function* journalctl(args: readonly string[], signal: AbortSignal): AsyncGenerator<Buffer> {
   const child = spawn("journalctl", args, { stdio: ["ignore", "pipe", "pipe"], signal, timeout: TIMEOUT });
-  const complaints: Buffer[] = [];
-  child.stderr.on("data", (chunk: Buffer) => complaints.push(chunk));
+  const stderr: Buffer[] = [];
+  child.stderr.on("data", (chunk: Buffer) => stderr.push(chunk));
   const closed = new Promise((resolve) => child.on("error", resolve).on("close", resolve));
   if (child.pid === undefined) return;
   yield* child.stdout;
   await closed;
-  yield* complaints;
+  yield* stderr;
 }
 
 type LogReply = Parameters<typeof systemLogs>[1];
 
 /** Appends the first of the service's usual files that exists. */
 async function serviceFile(service: string, reply: LogReply, directory: string): Promise<void> {
-  // The response has begun, and further services may follow. A directory is no log.
+  // The response has already begun, and other services may follow, so only a file's content is passed on.
   let isFile = false;
   const part = {
     signal: reply.signal,

@@ -8,9 +8,9 @@ import { parseLogLines } from "../cri/log-format.ts";
 
 export interface LogOptions {
   follow?: boolean;
-  /** Lines from the end. */
+  /** The number of lines to read from the end of the log. */
   tail?: number;
-  /** Milliseconds since the epoch. */
+  /** Lines before this time are skipped. In milliseconds since the epoch. */
   since?: number;
   timestamps?: boolean;
   limitBytes?: number;
@@ -38,7 +38,7 @@ export async function tailOffset(file: FileHandle, lines: number): Promise<numbe
     const start = Math.max(0, end - BLOCK);
     const { bytesRead } = await file.read(buffer, 0, end - start, start);
     for (let i = bytesRead - 1; i >= 0; i--) {
-      // The newline that ends the file ends its last line, and begins none.
+      // A trailing newline does not start another line.
       if (buffer[i] !== NEWLINE || start + i === size - 1) continue;
       if (--left === 0) return start + i + 1;
     }
@@ -117,7 +117,7 @@ export async function* logLines(
   const waker = options.follow ? new Waker(source, signal) : undefined;
   try {
     let offset = options.tail === undefined ? 0 : await tailOffset(file, options.tail);
-    // The container may write on while its last lines are read.
+    // Limit the lines, because the container may keep writing while the tail is read.
     let wanted = options.follow ? Number.POSITIVE_INFINITY : (options.tail ?? Number.POSITIVE_INFINITY);
     let rest: Buffer = Buffer.alloc(0);
     /** Whether the file has been rotated. */
@@ -139,7 +139,7 @@ export async function* logLines(
       }
       if (!waker) return;
       if (left || (await rotated(file, source.path))) {
-        // What came between the last read and the rename is still to be read.
+        // Read the old file once more, for output written between the last read and the rename.
         left = !left;
         if (left) continue;
         await file.close();
@@ -157,18 +157,18 @@ export async function* logLines(
   }
 }
 
-/** Returns the first `most` lines. Without a limit, lines are not counted. */
-function firstLines(data: Buffer, most: number): { data: Buffer; count: number } {
-  if (most === Number.POSITIVE_INFINITY) return { data, count: 0 };
+/** Returns the first `maxLines` lines. Without a limit, lines are not counted. */
+function firstLines(data: Buffer, maxLines: number): { data: Buffer; count: number } {
+  if (maxLines === Number.POSITIVE_INFINITY) return { data, count: 0 };
   let count = 0;
   let end = 0;
-  for (; count < most && end < data.length; count++) end = data.indexOf(NEWLINE, end) + 1;
+  for (; count < maxLines && end < data.length; count++) end = data.indexOf(NEWLINE, end) + 1;
   return { data: data.subarray(0, end), count };
 }
 
 async function rotated(file: FileHandle, path: string): Promise<boolean> {
-  const [held, there] = await Promise.all([file.stat(), stat(path).catch(() => undefined)]);
-  return there !== undefined && there.ino !== held.ino;
+  const [held, current] = await Promise.all([file.stat(), stat(path).catch(() => undefined)]);
+  return current !== undefined && current.ino !== held.ino;
 }
 
 /** Turns lines of the CRI's format into what the application wrote. */

@@ -3,7 +3,7 @@ import type { Exchange } from "../../rpc/model/exchange.ts";
 import type { StreamListener } from "../../rpc/model/stream.ts";
 import { HttpError } from "./http.ts";
 
-/** Bytes. */
+/** The maximum size of a body, in bytes. */
 const MAX_BODY = 1 << 20;
 
 /** Buffers the body and forwards other events to `rest`. The returned function resolves to the parsed JSON or throws HttpError. */

@@ -40,7 +40,7 @@ export interface KubeletServerOptions {
   described: Described;
   requests: RequestMeter;
   nativeHistograms?: readonly Histogram[] | undefined;
-  /** The number of evictions by signal. */
+  /** Returns the eviction counts and shutdown times for the metrics. */
   figures(): NodeFigures;
   /** What is wrong with the kubelet, if anything. */
   trouble(): string | undefined;
@@ -135,7 +135,7 @@ const debugging = new Set([...streams, "run", "containerLogs", "runningpods", "l
 const protocols = new Set(["websocket", "spdy/3.1"]);
 /** The header size limit in bytes. It is large because exec commands are in the URL. */
 const MAX_HEAD = 1024 * 1024;
-/** In milliseconds. */
+/** The TCP keep-alive period, in milliseconds. */
 const TCP_KEEP_ALIVE = 180_000;
 
 export class KubeletServer {

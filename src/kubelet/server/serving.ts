@@ -1,7 +1,7 @@
 import type { Http2Listener } from "../../rpc/transport/server.ts";
 
 export interface ServingTls {
-  /** PEM. */
+  /** The serving certificate, in PEM. */
   cert: string;
   key: string;
   /** The client CA in PEM. Without it, only tokens authenticate. */
@@ -11,7 +11,7 @@ export interface ServingTls {
 /** Where the kubelet's own API is served. */
 export interface Serving {
   host: string;
-  /** 0 picks one. */
+  /** With 0, the kernel picks a free port. */
   port: number;
   tls: ServingTls;
   /** Take another port when this one is in use. */

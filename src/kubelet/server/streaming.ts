@@ -21,7 +21,7 @@ function podOf(pods: PodManager, parts: string[], withContainer: boolean): { pod
   return { pod, container };
 }
 
-/** The container that runs under a name. Throws HttpError where none does. */
+/** Returns the running container that the path names. Throws HttpError if there is none. */
 export async function runningContainer(context: PodContext, pods: PodManager, parts: string[], verb = "exec"): Promise<RuntimeContainer> {
   const { pod, container } = podOf(pods, parts, true);
   const running = (rt: RuntimePod) => {
@@ -29,7 +29,7 @@ export async function runningContainer(context: PodContext, pods: PodManager, pa
     return found?.state === "running" ? found : undefined;
   };
   const uid = pod.metadata.uid!;
-  // It may have started a moment ago.
+  // Refresh on a miss, because the container may just have started.
   const found = running(context.pleg.get(uid)) ?? running(await context.pleg.refresh(uid));
   if (!found && verb === "attach")
     throw new HttpError(500, `container ${container} not found in pod ${pod.metadata.name}_${pod.metadata.namespace}`);

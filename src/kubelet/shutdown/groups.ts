@@ -9,9 +9,9 @@ export interface ShutdownGroup {
 }
 
 export interface ShutdownSettings {
-  /** Milliseconds. */
+  /** The total grace period, in milliseconds. */
   readonly shutdownGracePeriod: number;
-  /** The part of it, at its end, that is for critical pods alone. */
+  /** The final part of `shutdownGracePeriod`, which is reserved for critical pods. */
   readonly shutdownGracePeriodCriticalPods: number;
   readonly shutdownGracePeriodByPodPriority: readonly ShutdownGroup[];
 }
@@ -35,7 +35,7 @@ export function shutdownGroups(settings: ShutdownSettings): ShutdownGroup[] {
   ];
 }
 
-/** Each pod belongs to the last group whose priority it has; one that is below all of them to the first. */
+/** Puts each pod in the highest group whose priority it reaches, or in the first group if it reaches none. */
 export function inGroups(groups: readonly ShutdownGroup[], pods: readonly coreV1.Pod[]): [ShutdownGroup, coreV1.Pod[]][] {
   const found = groups.map((group): [ShutdownGroup, coreV1.Pod[]] => [group, []]);
   for (const pod of pods) {

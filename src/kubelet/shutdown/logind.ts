@@ -63,7 +63,7 @@ export class Logind implements Disposable {
     );
   }
 
-  /** Takes the lock, for which a shutdown waits. */
+  /** Takes the inhibitor lock, which delays a shutdown. */
   async lock(): Promise<void> {
     const why = ["shutdown", "kubelet", "Kubelet needs time to handle node shutdown", "delay"];
     const [lock] = await this.#bus.call({ ...login, interface: MANAGER, member: "Inhibit", signature: "ssss", arguments: why });
@@ -71,7 +71,7 @@ export class Logind implements Disposable {
     this.#lock = Number(lock);
   }
 
-  /** Lets a shutdown go on. */
+  /** Releases the inhibitor lock, so that a shutdown can proceed. */
   release(): void {
     if (this.#lock !== undefined) closeSync(this.#lock);
     this.#lock = undefined;

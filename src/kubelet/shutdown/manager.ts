@@ -17,7 +17,7 @@ export interface NodeShutdownOptions {
   rootDir: string;
   /** The pods that hold node resources. */
   active(): readonly coreV1.Pod[];
-  /** Resolves when nothing of the pod is left but its object. */
+  /** Terminates a pod, and resolves when its containers, volumes and cgroup are gone. */
   end(pod: coreV1.Pod, why: Ended): Promise<void>;
   /** Called when the node's readiness changes. */
   changed(): void;
@@ -115,7 +115,7 @@ export class NodeShutdown {
     this.#isShuttingDown = true;
     this.#o.changed();
     const startTime = new Date().toISOString();
-    this.#note({ startTime });
+    this.#saveTimes({ startTime });
     for (const [group, pods] of inGroups(groups, this.#o.active())) {
       if (pods.length === 0) continue;
       log.info("Shutdown manager terminating pods", { pods: pods.length, priority: group.priority, seconds: group.seconds });
@@ -123,10 +123,10 @@ export class NodeShutdown {
       const all = Promise.all(pods.map((pod) => this.#o.end(pod, why)));
       await waitAtMost(all, group.seconds * 1000);
     }
-    this.#note({ startTime, endTime: new Date().toISOString() });
+    this.#saveTimes({ startTime, endTime: new Date().toISOString() });
   }
 
-  #note(times: Times): void {
+  #saveTimes(times: Times): void {
     this.#times = times;
     try {
       writeAtomic(this.#file, JSON.stringify(times));

@@ -53,7 +53,7 @@ export function parseBlkio(operations: string, bytes: string): DiskIo[] {
 /** The node's block devices that have been used. */
 export const nodeDisks = (): Disk[] => parseDiskStats(readFileSync("/proc/diskstats", "utf8"));
 
-/** What a cgroup did on `disks`. Under cgroup v1, recent kernels count only devices for which a throttle was ever set. */
+/** Returns a cgroup's I/O on `disks`. Under cgroup v1, recent kernels count only devices for which a throttle was ever set. */
 export function cgroupDisks(path: string, disks: readonly Disk[]): Disk[] {
   const blkio = (name: string) => cgroupFile("blkio", path, `blkio.throttle.${name}_recursive`);
   const all =

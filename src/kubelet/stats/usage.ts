@@ -14,7 +14,7 @@ import type { Pressure, Stalls } from "./pressure.ts";
 export interface Usage {
   /** Seconds of CPU time. */
   cpu: number;
-  /** Bytes. */
+  /** The memory usage, in bytes. */
   memory: number;
   workingSet: number;
   rss: number;
@@ -41,7 +41,7 @@ export interface ContainerUsage extends Usage {
   startedAt: number;
   /** Usage of the writable layer. */
   rootfs?: DiskUsage;
-  /** As far as the runtime reports it. */
+  /** Pressure stall information, if the runtime reports it. */
   pressure?: Pressure;
 }
 
@@ -123,7 +123,7 @@ export function nodeUsage(): Usage {
   };
 }
 
-/** What the kubelet's process uses, with all else that runs in it. */
+/** The usage of the kubelet's process, including other components that run in it. */
 export function ownUsage(): Usage {
   const { userCPUTime, systemCPUTime, minorPageFault, majorPageFault } = process.resourceUsage();
   const rss = process.memoryUsage.rss();
@@ -140,7 +140,7 @@ export function ownUsage(): Usage {
 
 export const podUsage = ({ node }: Pick<PodContext, "node">, pod: coreV1.Pod): Usage | undefined => groupUsage(podCgroup(node, pod));
 
-/** Undefined for a cgroup that is not there. */
+/** Returns a cgroup's usage, or undefined if the cgroup does not exist. */
 export function groupUsage(path: string): Usage | undefined {
   const usage = cgroupUsage(path);
   if (!usage) return undefined;

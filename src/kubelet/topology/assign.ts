@@ -8,7 +8,7 @@ import { ofWholeCores, take, threadsPerCore } from "./cpus.ts";
 import type { Amounts, Cpu } from "./machine.ts";
 import type { TopologySettings } from "./settings.ts";
 
-/** One container's assignment. */
+/** The resources that are assigned to one container. */
 export interface Share {
   /** Exclusive CPUs; empty for the shared pool. */
   cpus: readonly number[];
@@ -20,7 +20,7 @@ export interface Share {
   holds: Amounts;
 }
 
-/** By the names of a pod's containers. */
+/** A pod's assigned resources, by container name. */
 export type Assignment = Readonly<Record<string, Share>>;
 
 /** The node's assignable resources. */
@@ -47,9 +47,9 @@ export class Unassignable extends Error {
   }
 }
 
-const short = (why: string) => new Unassignable("UnexpectedAdmissionError", `Allocate failed due to ${why}, which is unexpected`);
+const allocationFailed = (why: string) => new Unassignable("UnexpectedAdmissionError", `Allocate failed due to ${why}, which is unexpected`);
 
-/** How much of each resource; "cpu" counts whole CPUs. */
+/** The requested amount of each resource. "cpu" counts whole CPUs. */
 type Demand = ReadonlyMap<string, number>;
 
 /** Available resources. */
@@ -138,7 +138,7 @@ class Assigner {
       throw new Unassignable("SMTAlignmentError", `SMT Alignment Error: requested ${count} cpus not multiple cpus per core = ${threads}`);
     const [first, more] = [borrowed, this.#free.cpus].map((cpus) => cpus.filter((cpu) => nodes.includes(cpu.node))) as [Cpu[], Cpu[]];
     const available = first.length + more.length;
-    if (count > available) throw short(`not enough cpus available to satisfy request: requested=${count}, available=${available}`);
+    if (count > available) throw allocationFailed(`not enough cpus available to satisfy request: requested=${count}, available=${available}`);
     return [...take(first, Math.min(count, first.length)), ...take(more, Math.max(0, count - first.length))];
   }
 
@@ -146,7 +146,7 @@ class Assigner {
    * @param lenders containers that don't run at the same time, whose shares it may use
    * @param podNodes where the pod as a whole was aligned
    */
-  give(container: coreV1.Container, lenders: readonly string[], podNodes: number[] | undefined): void {
+  assignContainer(container: coreV1.Container, lenders: readonly string[], podNodes: number[] | undefined): void {
     const demand = this.demand(container);
     if (demand.size === 0) return;
     const lenderShares = lenders.flatMap((name) => this.given.get(name) ?? []);
@@ -160,7 +160,7 @@ class Assigner {
     const nodes = aligned ?? this.#supply.nodes;
     const memory = only(demand, isMemory);
     const memoryNodes = memory.size === 0 ? [] : (aligned ?? this.#fitting(memory, pool)[0]);
-    if (!memoryNodes) throw short("[memorymanager] failed to get the default NUMA affinity, no NUMA nodes with enough memory is available");
+    if (!memoryNodes) throw allocationFailed("[memorymanager] failed to get the default NUMA affinity, no NUMA nodes with enough memory is available");
     let holds: Amounts = {};
     for (const [resource, n] of only(demand, (name) => name !== "cpu")) {
       const from = isMemory(resource) ? memoryNodes : nodes;
@@ -184,9 +184,9 @@ export function assign(spec: coreV1.PodSpec, supply: Supply, others: readonly As
   const inits = (spec.initContainers ?? []).filter((container) => !together.includes(container));
   const peak = combine([combine(demands(spec.containers), sum), ...demands(inits)], Math.max);
   const podNodes = policies.topologyManagerScope === "pod" ? assigner.align(combine([peak, ...demands(sidecars)], sum)) : undefined;
-  for (const container of together) assigner.give(container, [], podNodes);
+  for (const container of together) assigner.assignContainer(container, [], podNodes);
   // Init containers run one after the other, and before those whose shares they borrow.
   const lenders = [...spec.containers, ...inits].map(({ name }) => name);
-  for (const container of inits) assigner.give(container, lenders, podNodes);
+  for (const container of inits) assigner.assignContainer(container, lenders, podNodes);
   return Object.fromEntries(assigner.given);
 }

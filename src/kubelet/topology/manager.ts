@@ -48,7 +48,7 @@ export class TopologyManager {
         options.log.warn(`Ignoring unsupported CPU manager policy option ${name}; supported options are ${cpuOptions.join(" and ")}`);
   }
 
-  /** What keeps guaranteed pods from being resized, as upstream's message names it. */
+  /** The policy that prevents resizing Guaranteed pods, as upstream's message names it. */
   get pinnedBy(): string | undefined {
     if (this.#o.cpuManagerPolicy === "static") return 'CPU Manager policy "static"';
     return this.#o.memoryManagerPolicy === "Static" ? 'Memory Manager policy "Static"' : undefined;
@@ -117,7 +117,7 @@ export class TopologyManager {
     const taken = new Set([...this.#assigned.values()].flatMap((assignment) => Object.values(assignment).flatMap((share) => share.cpus)));
     const shared = cpus.map(({ id }) => id).filter((id) => !taken.has(id));
     const unreserved = shared.filter((id) => !reserved.includes(id));
-    // An empty list would mean all of them.
+    // An empty cpuset would mean all CPUs.
     return (this.#o.cpuManagerPolicyOptions["strict-cpu-reservation"] && unreserved.length > 0 ? unreserved : shared).join();
   }
 

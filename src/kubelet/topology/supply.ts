@@ -15,7 +15,7 @@ const MAX_NUMA_NODES = 8;
 export interface SupplySettings extends TopologySettings {
   systemReserved: ResourceList;
   kubeReserved: ResourceList;
-  /** Bytes that reservations and the hard threshold keep from pods. */
+  /** The bytes of memory that reservations and the hard eviction threshold withhold from pods. */
   keptMemory: number;
 }
 

@@ -12,14 +12,14 @@ export interface FileContent {
   data: Buffer;
   /** Permission bits. */
   mode: number;
-  /** Owner, where it isn't root. */
+  /** The file's owner. Defaults to root. */
   uid?: number | undefined;
 }
 
 /** Files by relative path. */
 export type Payload = Map<string, FileContent>;
 
-/** Bytes of all files. An object has at most 1 MiB, but `items` can name each key any number of times. */
+/** The maximum total size of the files, in bytes. An object has at most 1 MiB, but `items` can name each key any number of times. */
 const MAX_PAYLOAD = 64 << 20;
 /** Milliseconds of writing before yielding to the event loop. */
 const SLICE = 4;

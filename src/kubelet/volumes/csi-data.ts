@@ -11,7 +11,7 @@ export interface VolumeData {
   specVolID?: string;
   nodeName?: string;
   attachmentID?: string;
-  /** The SELinux label in its mount options. */
+  /** The SELinux label in the volume's mount options. */
   seLinuxMountContext?: string | undefined;
   /** Set once the fsGroup has been applied. */
   fsGroup?: string;

@@ -25,7 +25,7 @@ import { fileSystemUsage, type VolumeUsage } from "./usage.ts";
 const TIMEOUT = 120_000;
 const ATTACH_PERIOD = 500;
 
-interface Found {
+interface CsiVolume {
   driver: CsiDriver;
   /** The CSIDriver object, if one exists. */
   object: storageV1.CSIDriver | undefined;
@@ -34,14 +34,14 @@ interface Found {
   fsType?: string;
   attributes: Record<string, string>;
   volume?: coreV1.PersistentVolume;
-  /** The SELinux label that it is mounted with. */
+  /** The SELinux label with which the volume is mounted. */
   label?: string | undefined;
 }
 
 /** Serializes calls per volume. */
 const lock = new KeyedLock();
 
-async function find(source: VolumeSource<"csi">, { pod, host, name, volume, readOnly }: VolumePlace): Promise<Found> {
+async function find(source: VolumeSource<"csi">, { pod, host, name, volume, readOnly }: VolumePlace): Promise<CsiVolume> {
   const persistent = volume?.spec.csi;
   const driver = host.csi.driver(source.driver);
   const object = await host.csi.object(source.driver);
@@ -68,7 +68,7 @@ const stagingPath = (host: VolumeHost, driver: string, handle: string): string =
   join(host.csi.rootDir, "plugins", "kubernetes.io", "csi", stagingDir(driver, handle), "globalmount");
 
 /** Waits for the VolumeAttachment, if the driver needs one, and returns its publish context. */
-async function attached({ driver, object, handle }: Found, { host, signal }: VolumePlace): Promise<Record<string, string>> {
+async function waitForAttachment({ driver, object, handle }: CsiVolume, { host, signal }: VolumePlace): Promise<Record<string, string>> {
   if (object?.spec.attachRequired === false) return {};
   const name = attachmentName(handle, driver.name, host.csi.nodeName);
   const metadata = async (): Promise<Record<string, string> | undefined> => {
@@ -95,8 +95,8 @@ async function secretOf(host: VolumeHost, ref: coreV1.SecretReference | undefine
   return Object.fromEntries(Object.entries(data).map(([key, value]) => [key, text(key, value)]));
 }
 
-/** Tokens of the pod's account that the driver asks for, as one attribute. */
-async function tokens({ object }: Found, { pod, host }: VolumePlace): Promise<Record<string, string>> {
+/** Returns the service account tokens that the driver requests, as one volume attribute. */
+async function tokens({ object }: CsiVolume, { pod, host }: VolumePlace): Promise<Record<string, string>> {
   const requests = object?.spec.tokenRequests ?? [];
   if (requests.length === 0) return {};
   const given = await Promise.all(
@@ -107,7 +107,7 @@ async function tokens({ object }: Found, { pod, host }: VolumePlace): Promise<Re
   return { "csi.storage.k8s.io/serviceAccount.tokens": JSON.stringify(Object.fromEntries(given)) };
 }
 
-const capabilityOf = ({ driver, volume, fsType, label }: Found, group: number | undefined) =>
+const capabilityOf = ({ driver, volume, fsType, label }: CsiVolume, group: number | undefined) =>
   capability({
     accessModes: volume?.spec.accessModes,
     volumeMode: volume?.spec.volumeMode,
@@ -117,7 +117,7 @@ const capabilityOf = ({ driver, volume, fsType, label }: Found, group: number | 
     supportsMultiWriter: driver.can("SINGLE_NODE_MULTI_WRITER"),
   });
 
-async function stage(found: Found, { pod, host }: VolumePlace, publishContext: Record<string, string>): Promise<string> {
+async function stage(found: CsiVolume, { pod, host }: VolumePlace, publishContext: Record<string, string>): Promise<string> {
   const { driver, handle, volume } = found;
   const path = stagingPath(host, driver.name, handle);
   await mkdir(path, { recursive: true, mode: 0o750 });
@@ -143,7 +143,7 @@ async function stage(found: Found, { pod, host }: VolumePlace, publishContext: R
 }
 
 /** Throws while the volume is mounted with another label: all mounts of a file system share one. */
-async function labelOf({ driver, object, handle, volume }: Found, { pod, name, host }: VolumePlace): Promise<string | undefined> {
+async function labelOf({ driver, object, handle, volume }: CsiVolume, { pod, name, host }: VolumePlace): Promise<string | undefined> {
   if (!host.labelsMounts || !volume) return undefined;
   const label = mountLabel(pod, name, object);
   const staged = await readData(stagingPath(host, driver.name, handle));
@@ -155,7 +155,7 @@ async function labelOf({ driver, object, handle, volume }: Found, { pod, name, h
 }
 
 /** Records the mount before calling the driver, so that teardown also finds a partial mount. */
-async function note(found: Found, place: VolumePlace): Promise<VolumeData> {
+async function recordMount(found: CsiVolume, place: VolumePlace): Promise<VolumeData> {
   const { driver, handle, volume } = found;
   const { name, path, host } = place;
   const before = await readData(path);
@@ -176,7 +176,7 @@ async function note(found: Found, place: VolumePlace): Promise<VolumeData> {
   return data;
 }
 
-async function publish(found: Found, place: VolumePlace, publishContext: Record<string, string>, staging: string): Promise<void> {
+async function publish(found: CsiVolume, place: VolumePlace, publishContext: Record<string, string>, staging: string): Promise<void> {
   const { driver, object, handle, volume } = found;
   const { pod, path, host } = place;
   const accountTokens = await tokens(found, place);
@@ -204,11 +204,11 @@ function inlineSecret({ pod, name }: VolumePlace): coreV1.SecretReference | unde
   return ref && { name: ref.name, namespace: pod.metadata.namespace };
 }
 
-async function mount(source: VolumeSource<"csi">, place: VolumePlace): Promise<Found> {
+async function mount(source: VolumeSource<"csi">, place: VolumePlace): Promise<CsiVolume> {
   const found = await find(source, place);
-  const context = found.volume ? await attached(found, place) : {};
+  const context = found.volume ? await waitForAttachment(found, place) : {};
   await lock.run([uniqueName(found.driver.name, found.handle)], async () => {
-    const { vacant, ...data } = await note(found, place);
+    const { vacant, ...data } = await recordMount(found, place);
     found.label = data.seLinuxMountContext;
     const staging = found.volume ? await stage(found, place, context) : "";
     if (vacant) writeData(place.path, data);
@@ -217,7 +217,7 @@ async function mount(source: VolumeSource<"csi">, place: VolumePlace): Promise<F
   return found;
 }
 
-/** A driver should have removed its target, but not all do. */
+/** Removes a target path and its data file. The driver should have removed the target, but not all drivers do. */
 async function removeTarget(path: string): Promise<void> {
   const gone = (error: NodeJS.ErrnoException) => {
     if (error.code !== "ENOENT") throw error;
@@ -255,7 +255,7 @@ export async function tearDown(path: string, host: VolumeHost): Promise<void> {
 }
 
 /** Expands the file system to the volume's size. */
-async function expand(found: Found, { path, host }: VolumePlace): Promise<void> {
+async function expand(found: CsiVolume, { path, host }: VolumePlace): Promise<void> {
   const { driver, handle, volume } = found;
   if (!volume || found.readOnly || !driver.can("EXPAND_VOLUME")) return;
   await expandIfDue(volume, host, async ({ spec }, size) => {
@@ -271,7 +271,7 @@ async function expand(found: Found, { path, host }: VolumePlace): Promise<void> 
   });
 }
 
-/** Milliseconds. The summary of the whole node waits for each volume. */
+/** The timeout of NodeGetVolumeStats, in milliseconds. It is short because the node's summary waits for every volume. */
 const STATS_TIMEOUT = 10_000;
 
 export async function usage(path: string, host: VolumeHost): Promise<VolumeUsage> {

@@ -1,6 +1,6 @@
 import type { MountPlugin } from "./plugin.ts";
 
-/** Loaded with the first volume of a driver: most nodes have none. */
+/** Loads the CSI code on first use, because most nodes have no CSI volumes. */
 const mounts = () => import("./csi-mounts.ts");
 
 export const csi: MountPlugin<"csi"> = {

@@ -23,9 +23,9 @@ async function isMount(path: string): Promise<boolean> {
 
 export interface TmpfsOptions {
   mode: number;
-  /** 0 where absent. */
+  /** The GID of the tmpfs root. Defaults to 0. */
   group?: number;
-  /** Bytes. */
+  /** The size of the tmpfs, in bytes. */
   size: number;
 }
 
@@ -36,7 +36,7 @@ export async function ensureTmpfs(path: string, { mode, group = 0, size }: Tmpfs
   mountTmpfs(path, 0, `mode=${mode.toString(8)},gid=${group},size=${size}`);
 }
 
-/** Throws a SystemError with EINVAL where it holds more than `size` bytes. */
+/** Resizes a tmpfs. Throws a SystemError with EINVAL if it holds more than `size` bytes. */
 export const resizeTmpfs = (path: string, size: number): void => mountTmpfs(path, MountFlag.REMOUNT, `size=${size}`);
 
 function mountTmpfs(path: string, flags: number, options: string): void {
@@ -44,17 +44,17 @@ function mountTmpfs(path: string, flags: number, options: string): void {
     // Swapping would write Secrets to disk.
     mount("tmpfs", path, "tmpfs", flags, `${options},noswap`);
   } catch (error) {
-    // Linux knows the option since 6.4, and only outside of user namespaces. A remount can neither add nor drop it.
+    // Linux supports noswap since 6.4, and only outside of user namespaces. A remount can neither add nor drop it.
     if (!(error instanceof SystemError && error.errno === Errno.EINVAL)) throw error;
     mount("tmpfs", path, "tmpfs", flags, options);
   }
 }
 
-/** Bytes of a page of a medium: "HugePages-2Mi", or "HugePages" for the one size that the pod asks for. */
+/** Returns the page size in bytes for a medium such as "HugePages-2Mi". For plain "HugePages", it is the one size that the pod requests. */
 export function hugePageSize({ spec }: coreV1.Pod, medium: string): number {
   const sizes = hugePagesOf(spec).map(pageSize);
   if (sizes.length === 0)
-    throw new VolumeError(`medium ${medium}: hugePages storage requested, but there is no resource request for huge pages`);
+    throw new VolumeError(`medium ${medium}: hugePages storage requested, but existing is no resource request for huge pages`);
   if (medium === "HugePages") {
     if (sizes.length > 1) throw new VolumeError(`medium: ${medium} can't be used if container requests multiple huge page sizes`);
     return sizes[0]!;
@@ -85,10 +85,10 @@ export const emptyDir: MountPlugin<"emptyDir"> = {
       return;
     }
     if (source.medium) throw new VolumeError(`emptyDir medium ${JSON.stringify(source.medium)} is not supported`);
-    const there = await stat(path).catch((error: NodeJS.ErrnoException) => {
+    const existing = await stat(path).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== "ENOENT") throw error;
     });
-    if (there) return;
+    if (existing) return;
     // This cannot collide with a volume, whose name has no dots.
     const fresh = `${path}.new`;
     await mkdir(fresh, { recursive: true });

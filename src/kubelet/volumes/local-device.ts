@@ -19,7 +19,7 @@ async function format(device: string, type: string, readOnly: boolean): Promise<
   if (found !== type) throw new VolumeError(`failed to mount ${device} as ${type}: it already contains ${found ?? "partitions"}`);
 }
 
-/** By device: two pods that start at once must not format one twice. */
+/** Serializes formatting per device, so that two pods that start at once do not both format it. */
 const lock = new KeyedLock();
 
 export const localDevice: MountPlugin<"localDevice"> = {

@@ -38,15 +38,15 @@ export interface VolumeOptions extends VolumeHost {
 
 /** A volume whose source has been resolved. */
 export interface Volume {
-  /** On the host. */
+  /** The volume's path on the host. */
   readonly path: string;
   /** For a host directory, the path in the pod spec. */
   readonly named?: string | undefined;
-  /** The name of the PersistentVolume behind it. */
+  /** The name of the bound PersistentVolume, if any. */
   readonly persistentVolume?: string | undefined;
   /** The content is projected from API objects and is read-only to containers. */
   readonly live: boolean;
-  /** No container may write to it. */
+  /** Whether the volume is read-only for all containers. */
   readonly readOnly: boolean;
   /** Whether it is a raw block device. */
   readonly block: boolean;
@@ -77,7 +77,7 @@ function checkMode({ spec }: coreV1.Pod, name: string, mode: string): void {
   if (wrong) throw new VolumeError(`volume ${name} has volumeMode ${mode}, but is specified in ${wrong}`);
 }
 
-/** Volumes of a pod that name the same claim share one mount. */
+/** Whether all of the pod's volumes that use the claim are read-only. They share one mount. */
 const onlyReads = (pod: coreV1.Pod, claim: string | undefined): boolean =>
   (pod.spec.volumes ?? []).every((volume) => claimOf(pod, volume) !== claim || volume.persistentVolumeClaim?.readOnly);
 
@@ -100,7 +100,7 @@ export class VolumeManager {
   readonly #work = new Map<string, Work>();
   /** The UID of the pod that holds each ReadWriteOncePod volume, by PersistentVolume name. */
   readonly #holders = new Map<string, string>();
-  /** By path. */
+  /** Serializes plugin calls per volume path. */
   readonly #lock = new KeyedLock();
 
   constructor(options: VolumeOptions) {
@@ -139,7 +139,7 @@ export class VolumeManager {
     if (known && !known.live) return;
     const found = await this.#resolve(pod, volume);
     if (found.live) await this.#setUp(pod, volume.name, found);
-    else this.#note(pod, volume.name, found);
+    else this.#markSetUp(pod, volume.name, found);
   }
 
   /** Returns the usage of a pod's volumes by name, except hostPath volumes. */
@@ -175,13 +175,13 @@ export class VolumeManager {
 
   async #setUp(pod: coreV1.Pod, name: string, found: Resolved): Promise<void> {
     await this.#call(found, async () => {
-      this.#hold(found.place);
-      // A driver gets its call in any case, because that may be what repairs the mount.
+      this.#claimExclusive(found.place);
+      // A CSI driver is called even if the mount is unresponsive, because the call may repair it.
       if (!found.plugin.tearDown) await checkResponsive(found.path);
       await measure(found.plugin, "volume_mount", () => found.plugin.setUp(found.source as never, found.place));
     });
     if (found.fsGroup && !found.place.signal?.aborted) await this.#giveToGroup(pod, name, found);
-    this.#note(pod, name, found);
+    this.#markSetUp(pod, name, found);
   }
 
   #workOf(uid: string): Work {
@@ -200,7 +200,7 @@ export class VolumeManager {
   }
 
   /** Enforces ReadWriteOncePod for pods that bypass the scheduler. */
-  #hold({ pod, volume }: VolumePlace): void {
+  #claimExclusive({ pod, volume }: VolumePlace): void {
     if (!volume?.spec.accessModes?.includes("ReadWriteOncePod")) return;
     const [name, uid] = [volume.metadata.name!, pod.metadata.uid!];
     if ((this.#holders.get(name) ?? uid) !== uid)
@@ -217,9 +217,9 @@ export class VolumeManager {
     await mkdir(done, { recursive: true });
   }
 
-  #note(pod: coreV1.Pod, name: string, found: Resolved): void {
+  #markSetUp(pod: coreV1.Pod, name: string, found: Resolved): void {
     if (found.place.signal?.aborted) return;
-    this.#hold(found.place);
+    this.#claimExclusive(found.place);
     const uid = pod.metadata.uid!;
     this.#found.set(uid, (this.#found.get(uid) ?? new Map()).set(name, found));
   }

@@ -38,7 +38,7 @@ export class MemoryVolumes {
     });
   }
 
-  /** Throws a VolumeError where the kernel refuses, as it does for a volume that holds more. */
+  /** Throws a VolumeError if the kernel refuses, as it does if the volume holds more than the new size. */
   resize(pod: coreV1.Pod, { name, to }: VolumeResize): void {
     try {
       resizeTmpfs(this.#path(pod, name), to);

@@ -24,7 +24,7 @@ const propagation: Record<string, MountPropagation> = {
   Bidirectional: MountPropagation.PROPAGATION_BIDIRECTIONAL,
 };
 
-/** What runtimes mount by themselves, as files. */
+/** The files that runtimes mount into every container. */
 const runtimeFiles = ["/etc/hostname", "/etc/resolv.conf"].map((containerPath) => ({ containerPath, hostPath: "/dev/null" }));
 
 type ContainerMount = MountConfig & Placed;
@@ -35,12 +35,12 @@ export interface MountInput {
   env: ReadonlyMap<string, string>;
   /** By the volume's name, the images that the container mounts. */
   images?: ReadonlyMap<string, NonNullable<MountConfig["image"]>>;
-  /** One of the pod's volumes, which are set up. */
+  /** Returns one of the pod's volumes, which must be set up. */
   volume(name: string): Volume;
   podDir: string;
   hostsFile: string;
   paths?: NodePaths | undefined;
-  /** Whether the pod's runtime handler can make mounts read-only with all that is mounted in them. */
+  /** Whether the pod's runtime handler supports recursive read-only mounts. */
   recursiveReadOnly(): Promise<boolean>;
 }
 
@@ -72,16 +72,19 @@ function checkSubPath(subPath: string): void {
   if (subPath.split("/").includes("..")) throw new ConfigError(`unable to provision SubPath \`${subPath}\`: must not contain '..'`);
 }
 
-/** The directory that a sub-path has to stay in, and the rest of it. The sub-path "pods" of /var/log is the node's own directory. */
+/**
+ * Returns the directory to which a subPath is confined, and the subPath relative to it. For example, the subPath "pods" of /var/log
+ * resolves to the node's own log directory.
+ */
 function subPathRoot({ path, named }: Volume, subPath: string, paths: NodePaths | undefined): [root: string, subPath: string] {
   const entered = named === path ? paths?.mappingOf(join(path, subPath)) : undefined;
   return entered ? [entered.actual, relative(entered.usual, join(path, subPath))] : [path, subPath];
 }
 
-/** A sub-path of a volume as a mount of its own, so that no link in it can lead outside. */
-async function subPathMount(input: MountInput, volume: string, asked: string, index: number): Promise<string> {
-  checkSubPath(asked);
-  const [root, subPath] = subPathRoot(input.volume(volume), asked, input.paths);
+/** Bind-mounts a volume's subPath, so that no symbolic link in it can lead outside the volume. Returns the mount point. */
+async function subPathMount(input: MountInput, volume: string, requested: string, index: number): Promise<string> {
+  checkSubPath(requested);
+  const [root, subPath] = subPathRoot(input.volume(volume), requested, input.paths);
   await orRefuse(input, volume, "reach subPath", () => checkResponsive(join(root, subPath)));
   if (!(await exists(join(root, subPath))))
     await orRefuse(input, volume, "create subPath directory", async () => mkdirInside(root, subPath));
@@ -127,7 +130,7 @@ export async function containerMounts(input: MountInput): Promise<ContainerMount
   const { pod, container } = input;
   const mounts: ContainerMount[] = [];
   /** The mounts of volumes that project API objects, which no container may change. */
-  const closed: ContainerMount[] = [];
+  const projectedMounts: ContainerMount[] = [];
   /** The mounts of the node's directories, with the path that the pod named. */
   const ofNode = new Map<ContainerMount, string>();
   for (const [index, m] of (container.volumeMounts ?? []).entries()) {
@@ -158,7 +161,7 @@ export async function containerMounts(input: MountInput): Promise<ContainerMount
       readonly: readOnly || (m.readOnly ?? false),
     };
     mounts.push(mount);
-    if (live) closed.push(mount);
+    if (live) projectedMounts.push(mount);
     if (named !== undefined) ofNode.set(mount, join(named, subPath));
   }
   const { paths } = input;
@@ -180,6 +183,6 @@ export async function containerMounts(input: MountInput): Promise<ContainerMount
   }
   // An image's mount point is always a directory.
   const places = mounts.map((mount) => (mount.image ? { ...mount, hostPath: "/" } : mount));
-  for (const mount of closed) await makeMountPoints(mount, [...places, ...runtimeFiles]);
+  for (const mount of projectedMounts) await makeMountPoints(mount, [...places, ...runtimeFiles]);
   return mounts;
 }

@@ -8,7 +8,7 @@ import { run } from "../../platform/process.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { VolumeError } from "./plugin.ts";
 
-/** Milliseconds. */
+/** The timeout of mount(8), in milliseconds. */
 const TIMEOUT = 130_000;
 
 interface Wanted {

@@ -7,7 +7,7 @@ import { isWithin, type NodePaths } from "../model/node-paths.ts";
 import type { MountConfig } from "../model/runtime-config.ts";
 import type { Placed } from "./mount-points.ts";
 
-/** A link such as /var/run leads elsewhere in a container. */
+/** Whether the path goes through a symbolic link. A link such as /var/run would resolve differently in a container. */
 function crossesLink(dir: string, path: string): boolean {
   const names = path.split("/");
   return names.some((_, i) => lstatSync(join(dir, ...names.slice(0, i + 1)), { throwIfNoEntry: false })?.isSymbolicLink());

@@ -41,7 +41,7 @@ export interface VolumeHost {
   tokens: Pick<TokenManager, "get">;
   /** Absent where the cluster has no ClusterTrustBundles. */
   trustBundles?: ObjectCache["trustBundles"] | undefined;
-  /** Absent where it has no PodCertificateRequests. */
+  /** Absent if the cluster does not serve PodCertificateRequests. */
   certificates?: PodCertificates | undefined;
   allocatable(): Allocatable;
   addresses(podUid: string): PodAddresses;
@@ -50,7 +50,7 @@ export interface VolumeHost {
   csi: CsiHost;
   /** Whether CSI volumes are mounted with the SELinux label of their pod. */
   labelsMounts?: boolean;
-  /** Without it, every path that a pod names is the machine's. */
+  /** Translates the paths that pods name. If it is omitted, they are host paths. */
   paths?: NodePaths | undefined;
   localVolumesDir?: string | undefined;
 }
@@ -81,7 +81,7 @@ export interface VolumePlace {
   readonly name: string;
   /** The PersistentVolume bound to the pod's PVC. */
   readonly volume?: coreV1.PersistentVolume;
-  /** The pod uses that claim only for reading. */
+  /** Whether the pod uses the PVC only for reading. */
   readonly readOnly?: boolean;
   readonly path: string;
   readonly host: VolumeHost;
@@ -121,7 +121,7 @@ export interface Claimed {
   /** The name of the PVC. */
   claim: string;
   volume?: coreV1.PersistentVolume;
-  /** No container may write to it. */
+  /** Whether the volume is read-only for all containers. */
   readOnly?: boolean;
   /** Whether the pod's fsGroup applies. */
   fsGroup?: boolean;

@@ -15,7 +15,7 @@ function commonUser({ spec }: coreV1.Pod): number | undefined {
   return users.size === 1 ? [...users][0] : undefined;
 }
 
-/** Files that only their owner or the pod's group may read, if there is one. Those without a path are left out. */
+/** Creates files that only their owner or the fsGroup may read, if the pod has either. Entries without a path are skipped. */
 function privateFiles(
   { pod, mode, user }: RenderInput,
   owner: number | undefined,

@@ -23,7 +23,7 @@ export interface RenderInput {
 export interface Rendering<T extends VolumeType> {
   type: T;
   dirName: string;
-  /** Its files must never reach a disk. */
+  /** Whether the volume needs a tmpfs, so that its files never reach a disk. */
   inMemory: boolean;
   files(source: VolumeSource<T>, input: RenderInput): Promise<Payload>;
 }

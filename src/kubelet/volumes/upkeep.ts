@@ -24,7 +24,7 @@ export class VolumeUpkeep {
 
   start(): void {
     if (this.#stopped) return;
-    this.#timer = setTimeout(() => void this.#turn().finally(() => this.start()), PERIOD);
+    this.#timer = setTimeout(() => void this.#tick().finally(() => this.start()), PERIOD);
     this.#timer.unref?.();
   }
 
@@ -33,7 +33,7 @@ export class VolumeUpkeep {
     clearTimeout(this.#timer);
   }
 
-  async #turn(): Promise<void> {
+  async #tick(): Promise<void> {
     for (const [{ metadata }, error] of await this.#volumes.upkeep())
       this.#log.warn("Periodic volume sync failed", { pod: `${metadata.namespace}/${metadata.name}`, err: rpcMessage(error) });
     await this.#drivers.upkeep().catch((error: unknown) => this.#log.warn("Failed to update the CSINode", { err: rpcMessage(error) }));

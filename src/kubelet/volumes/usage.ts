@@ -3,7 +3,7 @@
 import { type DiskUsage, diskUsage } from "../../platform/linux/disk-usage.ts";
 import { type FileSystemStats, fileSystemStats } from "../../platform/linux/remote-mounts.ts";
 
-/** Bytes and inodes: those of the volume, and what its file system has. */
+/** A volume's usage, with the free space and capacity of its file system. */
 export interface VolumeUsage {
   used: DiskUsage;
   free: DiskUsage;
