@@ -14,7 +14,7 @@ export class HealthStatus {
     for (const listener of [...this.#listeners]) listener();
   }
 
-  /** For createRpcServer. */
+  /** The Health service, to pass to createRpcServer. */
   get service(): Service {
     const statuses = this.#statuses;
     const changed = (signal: AbortSignal) => this.#changed(signal);

@@ -51,7 +51,7 @@ export class TunnelEnd {
     this.#channel.write(Buffer.from(`${line.replaceAll("\n", " ")}\n`));
   }
 
-  /** After the request, a heartbeat could end up among the connection's bytes. */
+  /** Call this once the connection is requested, or a heartbeat could end up among the connection's bytes. */
   stopHeartbeats(): void {
     clearInterval(this.#heartbeat);
   }

@@ -116,7 +116,7 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
     return stream.sendMessage(message, 0, end);
   }
 
-  // PendingCall
+  // The methods below implement PendingCall.
 
   open(open: (fields: readonly string[], end: boolean, listener: StreamListener) => Stream): void {
     let stream: Stream;
@@ -150,7 +150,7 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
     return fields;
   }
 
-  // StreamListener
+  // The methods below implement StreamListener.
 
   headers(fields: readonly string[], end: boolean): void {
     if (this.#status === "") {
@@ -188,7 +188,7 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
     if (end) this.#finish(new RpcError(Code.Internal, "the response ended without trailers"));
   }
 
-  // FrameListener
+  // This method implements FrameListener.
 
   frame(flags: number, data: Uint8Array, cost: number): void {
     if (this.#done) return;

@@ -71,7 +71,7 @@ class GrpcServerCall implements StreamListener, CallSink, FrameListener {
     if (end) this.#call.requestsEnd();
   }
 
-  // StreamListener
+  // The methods below implement StreamListener.
 
   headers(_fields: string[], end: boolean): void {
     if (end) this.#requestsEnd();
@@ -93,7 +93,7 @@ class GrpcServerCall implements StreamListener, CallSink, FrameListener {
     else this.#call.requestsEnd();
   }
 
-  // FrameListener
+  // This method implements FrameListener.
 
   frame(flags: number, data: Uint8Array, cost: number): void {
     this.#call.message(flags & 1 ? decompress(data, this.#head.encoding, this.#options.maxReceiveSize) : data, cost);
@@ -108,7 +108,7 @@ class GrpcServerCall implements StreamListener, CallSink, FrameListener {
     this.#call.cancel(new RpcError(Code.Canceled, "the client has canceled the call", { cause: error }));
   }
 
-  // CallSink
+  // The methods below implement CallSink.
 
   consume(bytes: number): void {
     this.#stream.consume(bytes);

@@ -156,7 +156,7 @@ export class Connection implements StreamOwner, FrameTarget {
     this.#sender.taken(bytes);
   }
 
-  // StreamOwner
+  // The methods below implement StreamOwner.
 
   writeHeaders(stream: Stream, fields: readonly string[], end: boolean): void {
     if (this.client || !isLarger(fields, this.#peerMaxHeaderListSize)) return this.#sender.headers(stream, fields, end);
@@ -185,7 +185,6 @@ export class Connection implements StreamOwner, FrameTarget {
     this.#inflow.consumed(stream, bytes);
   }
 
-  // Closing
 
   #localEnd(stream: Stream): void {
     stream.localEnded = true;
@@ -228,7 +227,7 @@ export class Connection implements StreamOwner, FrameTarget {
     stream.listener?.failed(failure);
   }
 
-  // FrameTarget
+  // The methods below implement FrameTarget.
 
   onIgnored(): void {
     if (!this.#floodLimiter.tryTake(this.#now())) throw new Http2Error(ErrorCode.ENHANCE_YOUR_CALM, "too many resets or empty frames");

@@ -31,7 +31,7 @@ export class Inflow {
     return this.#streamSize;
   }
 
-  /** Throws Http2Error for more than the connection's window. */
+  /** Counts received DATA. Throws Http2Error if it exceeds the connection's window. */
   received(length: number): void {
     this.#window -= length;
     if (this.#window < 0) throw new Http2Error(ErrorCode.FLOW_CONTROL_ERROR, "more data than the connection's window");

@@ -14,7 +14,7 @@ export interface ConnectionOptions {
   firstStreamId?: number;
   /** For servers: disconnect clients that ping too often. Default: no limit. */
   pings?: PingPolicy;
-  /** Milliseconds; for rate limits only. */
+  /** Returns the time in milliseconds. It is used only for rate limits. */
   now?: () => number;
 }
 
@@ -28,8 +28,8 @@ export interface ConnectionEvents {
   /** A SETTINGS frame has arrived. */
   settings?(): void;
   pong?(): void;
-  /** No stream may be started any more. `clean` when there was no error. */
+  /** No new streams may be opened. `clean` is true if there was no error. */
   goingAway?(clean: boolean, reason: string): void;
-  /** A stream has ended; `open` are left. */
+  /** A stream has ended. `open` is the number of streams that remain. */
   streamEnded?(open: number): void;
 }

@@ -188,7 +188,7 @@ export class Sender {
     this.#waiting.delete(stream);
   }
 
-  // The peer's settings and window updates
+  // The methods below apply the peer's settings and window updates.
 
   set tableSize(size: number) {
     this.#encoder.resize(size);

@@ -18,7 +18,7 @@ export const OUR_FRAME_SIZE = 65536;
 export interface OurSettings {
   /** Streams that a client may have open; a server opens none. */
   maxStreams: number;
-  /** Bytes. */
+  /** The initial window of each stream, in bytes. */
   streamWindow: number;
   connectionWindow: number;
   maxHeaderListSize: number;

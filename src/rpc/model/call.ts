@@ -281,7 +281,7 @@ export class Call implements HandlerContext, RawCall {
     this.finish(new RpcError(Code.Unknown, error instanceof Error ? error.message : String(error), { cause: error }));
   }
 
-  // RawCall
+  // The methods below implement RawCall.
 
   send(message: RawMessage): boolean {
     return this.#finished || this.#send(this.#fromBinary(message));
@@ -298,7 +298,7 @@ export class Call implements HandlerContext, RawCall {
     this.#failed(error);
   }
 
-  // HandlerContext
+  // The getters below implement HandlerContext.
 
   get signal(): AbortSignal {
     if (!this.#abort) {

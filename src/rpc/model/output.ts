@@ -1,6 +1,6 @@
 /** A larger buffer is released when it empties, so that a burst does not hold memory for the life of the connection. */
 const MAX_RETAINED = 64 * 1024;
-/** Enough for a burst: senders stop one frame past 256 KiB. */
+/** The size of a pooled buffer. It holds a whole burst, because senders stop one frame past 256 KiB. */
 const LARGE = 512 * 1024;
 const MAX_POOLED = 8;
 /** A pool of LARGE buffers, shared by all connections. */
@@ -8,7 +8,7 @@ const pool: Uint8Array[] = [];
 
 /** A connection's output buffer. */
 export class Output {
-  /** Valid from `start` to `end`; changes identity when it grows. */
+  /** The buffer, whose data runs from `start` to `end`. It is replaced when it grows. */
   bytes: Uint8Array;
   start = 0;
   end = 0;

@@ -11,7 +11,7 @@ import type { HandlerContext, RpcError } from "./types.ts";
  * ```
  */
 export class PreparedMessage {
-  /** Must not change afterwards. */
+  /** The encoded message. It must not be modified. */
   readonly bytes: Uint8Array;
   #framed: Uint8Array | undefined;
   #packed: Uint8Array | undefined;

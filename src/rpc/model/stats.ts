@@ -26,7 +26,7 @@ export class CallTimes {
   static readonly BOUNDS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10] as const;
   /** Non-cumulative counts. The last bucket is +Inf. */
   readonly counts = new Float64Array(CallTimes.BOUNDS.length + 1);
-  /** Seconds. */
+  /** The sum of all latencies, in seconds. */
   sum = 0;
 
   observe(seconds: number): void {

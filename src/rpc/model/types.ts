@@ -25,9 +25,9 @@ export enum Code {
 
 /** An entry of google.rpc.Status.details. */
 export interface ErrorDetail {
-  /** Such as "google.rpc.ErrorInfo". */
+  /** The message's full type name, such as "google.rpc.ErrorInfo". */
   readonly type: string;
-  /** In protobuf's binary form. */
+  /** The message, in binary protobuf. */
   readonly value: Uint8Array;
 }
 
@@ -117,7 +117,7 @@ export interface HandlerContext {
 export type Address = { unix: string } | { host: string; port: number };
 
 export interface TlsServerOptions {
-  /** PEM. */
+  /** The server's certificate, in PEM. */
   cert: string;
   key: string;
   /** The CA bundle that verifies client certificates, in PEM. */

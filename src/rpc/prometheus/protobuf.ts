@@ -15,7 +15,7 @@ const LABEL = /(\w+)="((?:[^"\\]|\\.)*)"/g;
 
 interface Sample {
   name: string;
-  /** As `labelText` writes them. */
+  /** The labels, in the format of `labelText`. */
   labels: string;
   value: number;
   timestamp: string | undefined;

@@ -7,7 +7,7 @@ const MESSAGE = "io.prometheus.client.MetricFamily";
 
 export interface MetricSource {
   text(): string;
-  /** Those of its histograms that have native buckets. Without this, only text is served. */
+  /** The source's histograms that have native buckets. If this is omitted, only the text format is served. */
   readonly native?: readonly Histogram[] | undefined;
 }
 
@@ -27,7 +27,8 @@ function prefersProtobuf(accept: string): boolean {
 export async function scrape(source: MetricSource, accept: string | null | undefined): Promise<Scrape> {
   if (!source.native || !prefersProtobuf(accept ?? "")) return { type: METRICS_CONTENT_TYPE, body: source.text() };
   const { toProtobuf } = await import("./protobuf.ts");
-  // Both are read in one turn of the event loop: Prometheus rejects a histogram whose buckets do not add up to its count.
+  // The text and the native buckets are read in one turn of the event loop, because Prometheus rejects a histogram whose buckets do not add
+  // up to its count.
   return { type: `${PROTOBUF}; proto=${MESSAGE}; encoding=delimited`, body: toProtobuf(source.text(), source.native) };
 }
 

@@ -5,7 +5,7 @@ import type * as metaV1 from "../../api/gen/meta/v1.ts";
 
 export type Status = metaV1.Status;
 
-/** Over SPDY, the newest first. v5 exists over WebSocket only. */
+/** The exec protocols over SPDY, newest first. v5 exists only over WebSocket. */
 export const spdyExecProtocols = ["v4.channel.k8s.io", "v3.channel.k8s.io", "v2.channel.k8s.io", "channel.k8s.io"];
 export const EXEC_V5 = "v5.channel.k8s.io";
 /** "" stands for a client that names no protocol. */
@@ -20,7 +20,7 @@ export const websocketExecProtocols = [
 export const PORT_FORWARD_PROTOCOL = "portforward.k8s.io";
 /** SPDY in the binary messages of a WebSocket. */
 export const PORT_FORWARD_TUNNEL = "SPDY/3.1+portforward.k8s.io";
-/** A pair of channels for each port of the query. */
+/** The WebSocket protocols that use a pair of channels for each port in the query. */
 export const portForwardChannels = ["v4.channel.k8s.io", "v4.base64.channel.k8s.io", ""];
 
 /** Milliseconds that a client has to open its streams. */

@@ -12,7 +12,7 @@ export interface ConnectionLimits {
   maxAgeGrace?: number;
   /** A connection is closed if a backlog above this size makes no progress for `stallTimeout`. Default 16 MiB. */
   stallBytes?: number;
-  /** Milliseconds. Default 60 000. */
+  /** The timeout for `stallBytes`, in milliseconds. Default 60 000. */
   stallTimeout?: number;
   /** Milliseconds for an ended connection to flush its last frames. Default 5,000. */
   lingerTimeout?: number;
