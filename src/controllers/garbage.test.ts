@@ -1,4 +1,4 @@
-// Garbage collection and namespaces, on the API in memory.
+// Tests the garbage collector and the namespace controller against the in-memory API.
 import { afterEach, describe, expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
@@ -52,7 +52,7 @@ const ref = (of: Collection, owner: KubeObject, block = true) => ({
   blockOwnerDeletion: block,
 });
 
-/** A Deployment, its ReplicaSet and that one's pod. */
+/** Creates a Deployment, its ReplicaSet and the ReplicaSet's pod. */
 async function family(api: MemoryApi) {
   const make = (of: Collection, name: string, owners: KubeObject["metadata"]["ownerReferences"] = [], finalizers: string[] = []) =>
     resource(api, of, "default").create({ metadata: { name, ownerReferences: owners, finalizers } });

@@ -55,7 +55,7 @@ export class ControllerManager implements Component {
   #controllers: Controller[] = [];
   #state: "stopped" | "syncing" | "running" = "stopped";
 
-  /** Throws a RangeError on a controller that does not exist. */
+  /** Throws a RangeError for an unknown controller name. */
   constructor(options: ControllerManagerOptions) {
     enabledControllers(options.controllers ?? ["*"]);
     this.described = describe("kube-controller-manager", managerOptions, options, [...healthPaths, "/metrics"]);
@@ -70,7 +70,7 @@ export class ControllerManager implements Component {
     return this.#informers?.trouble ?? (this.#state === "syncing" ? "waiting for the caches to sync" : undefined);
   }
 
-  /** Resolves once the caches are in sync and the controllers work. */
+  /** Resolves once the caches have synced and the controllers are running. */
   async start(): Promise<void> {
     this.#state = "syncing";
     const { transport, transportAs } = this.#options;

@@ -1,5 +1,4 @@
-// Deployments and ReplicaSets together, on the API in memory: each test plays
-// the kubelet and says which pods are ready.
+// Tests Deployments and ReplicaSets together against the in-memory API. Each test acts as the kubelet, and decides which pods are ready.
 import { afterEach, describe, expect, test } from "bun:test";
 import type * as appsV1 from "../api/gen/apps/v1.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";

@@ -7,11 +7,11 @@ import { unimplementedControllers } from "./unimplemented.ts";
 export interface ControllerDescriptor {
   /** Aliases that --controllers accepts. */
   readonly aliases?: readonly string[];
-  /** Its service account in kube-system; without one it works as kube-controller-manager itself. */
+  /** The controller's service account in kube-system. Without one, it acts as kube-controller-manager itself. */
   readonly account?: string;
-  /** Runs only when named. */
+  /** Whether the controller runs only if --controllers names it. */
   readonly isDisabledByDefault?: boolean;
-  /** Undefined when the settings give it nothing to do. */
+  /** Creates the controller. Returns undefined if the settings leave it nothing to do. */
   make(ctx: ControllerContext, settings: ManagerSettings): Promise<Controller | undefined>;
 }
 

@@ -27,7 +27,7 @@ export class Cluster {
   readonly api = new MemoryApi(this.clock);
   readonly #controllers: readonly string[];
   readonly #settings: Partial<ManagerSettings>;
-  /** Collections whose events are held back, by resource. */
+  /** The resources whose watch events are held back. */
   readonly #held = new Set<string>();
   readonly #check: (cluster: Cluster) => string | undefined;
   /** The messages that `check` returned. */
@@ -51,7 +51,7 @@ export class Cluster {
     this.#check = check;
   }
 
-  /** Starts the controllers, which die after that many writes. */
+  /** Starts the controllers, which crash after `lifetime` writes. */
   async start(lifetime = Number.POSITIVE_INFINITY): Promise<void> {
     this.#writesUntilCrash = lifetime;
     const incarnation = ++this.#incarnation;
@@ -93,7 +93,7 @@ export class Cluster {
     this.#held.clear();
   }
 
-  /** The next write fails: before it is stored, or after. */
+  /** Makes the next write fail, either before or after it is stored. */
   fail(fault: Fault): void {
     this.#faults.push(fault);
   }

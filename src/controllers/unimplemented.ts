@@ -3,7 +3,7 @@ export interface UnimplementedController {
   readonly aliases?: readonly string[];
   /** Completes the message "NAME is not running: …". */
   readonly why: string;
-  /** Feature gates without which upstream does not run it either. */
+  /** The feature gates that upstream requires for this controller. */
   readonly requiredFeatureGates?: readonly string[];
 }
 

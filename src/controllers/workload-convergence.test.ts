@@ -64,7 +64,7 @@ const noRestart = { restartPolicy: "Never" };
 
 const replicas = (o: { spec?: { replicas?: number } }) => o.spec?.replicas ?? 1;
 
-// biome-ignore lint/suspicious/noExplicitAny: each story has a kind of its own.
+// biome-ignore lint/suspicious/noExplicitAny: each scenario has its own kind.
 const scenarios: Record<string, Scenario<any>> = {
   "a ReplicaSet": {
     controllers: ["replicaset"],

@@ -1,4 +1,4 @@
-// StatefulSets, DaemonSets and Jobs on the API in memory; the test plays the kubelet.
+// Tests StatefulSets, DaemonSets and Jobs against the in-memory API. The test acts as the kubelet.
 import { afterEach, describe, expect, test } from "bun:test";
 import type * as appsV1 from "../api/gen/apps/v1.ts";
 import type * as batchV1 from "../api/gen/batch/v1.ts";
@@ -132,7 +132,7 @@ describe("a StatefulSet", () => {
     await until("its pod", async () => (await c.list()).length === 1);
     await c.set("db-0", "Running");
     await until("a status", async () => (await sets.get("db")).status?.readyReplicas === 1);
-    // As --cascade=orphan does it.
+    // Delete the StatefulSet as --cascade=orphan does.
     await c.api.delete({ ...statefulSets, namespace: "default", name: "db" });
     for (const of of [pods, controllerRevisions] as Collection[])
       for (const o of (await resource(c.api, of, "default").list()).items)

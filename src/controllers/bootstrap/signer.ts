@@ -21,8 +21,8 @@ function computeDetachedSignature(content: string, id: string, secret: string): 
     .digest("base64url")}`;
 }
 
-/** The id and the secret of each token that may sign. */
-const signingTokens = (tokens: readonly core.Secret[], now: number): [id: string, word: string][] =>
+/** Returns the ID and the secret of each token that may sign. */
+const signingTokens = (tokens: readonly core.Secret[], now: number): [id: string, secret: string][] =>
   tokens
     .filter((t) => bootstrapField(t, "usage-bootstrap-signing") === "true" && bootstrapEnd(t) > now)
     .filter((t) => t.metadata.name === `${BOOTSTRAP_PREFIX}${bootstrapField(t, "token-id")}`)

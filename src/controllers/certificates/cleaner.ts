@@ -8,7 +8,7 @@ import { type Controller, type ControllerContext, execute, queueOptions } from "
 import { remove } from "../framework/write.ts";
 import { isExpired } from "./core.ts";
 
-/** Milliseconds. */
+/** Milliseconds between checks of all CSRs. */
 const POLLING_INTERVAL = 3_600_000;
 
 export function certificateCleanerController(ctx: ControllerContext): Controller {

@@ -4,7 +4,7 @@ import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { remove } from "../framework/write.ts";
 
-/** Milliseconds. */
+/** The age in milliseconds at which a request is deleted. */
 const MAX_AGE = 15 * 60_000;
 
 export function podCertificateRequestCleaner(ctx: ControllerContext): Controller {

@@ -87,7 +87,7 @@ class CronJobController implements Controller {
     return plan.requeueAfter === undefined ? undefined : { requeueAfter: plan.requeueAfter };
   }
 
-  /** Either cache may be stale. If they disagree, this reads from the API server. */
+  /** Returns the CronJob and its Jobs. Either cache may be stale, so this reads from the API server if they disagree. */
   async #getCronJobAndJobs(key: string, cron: batchV1.CronJob): Promise<{ cron: batchV1.CronJob; owned: batchV1.Job[] }> {
     const owned = [...this.#jobs.lister.byIndex(byController.name, byController.of(cron))];
     for (const a of cron.status?.active ?? []) {

@@ -21,7 +21,7 @@ export interface CronPlan {
   status: batchV1.CronJobStatus;
   /** The Job to create. `withActiveJob` then adds it to the status. */
   start?: { job: Job; at: number };
-  /** Milliseconds from now. */
+  /** Milliseconds until the next sync. */
   requeueAfter?: number;
 }
 

@@ -25,7 +25,7 @@ const job = (name: string, state?: "Complete" | "Failed", startTime: string | un
     ...(state ? { conditions: [{ type: state, status: "True" }], completionTime: "2026-01-01T00:30:00Z" } : {}),
   },
 });
-/** As `kubectl create job --from` marks it. */
+/** Marks a Job as `kubectl create job --from` does. */
 const manual = (j: batchV1.Job): batchV1.Job => ({
   ...j,
   metadata: { ...j.metadata, annotations: { "cronjob.kubernetes.io/instantiate": "manual" } },

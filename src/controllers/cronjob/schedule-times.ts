@@ -11,7 +11,7 @@ const NEXT_SCHEDULE_DELTA = 100;
 interface PastSchedules {
   /** Where the search starts: the last schedule time, or the CronJob's creation. */
   earliest: number;
-  /** The latest start since then that is not in the future. */
+  /** The most recent schedule time after `earliest` that is not in the future. */
   due?: number;
   missed: number;
 }
@@ -23,7 +23,7 @@ export interface UnmetSchedule {
   tooMany: boolean;
 }
 
-/** Throws a RangeError on a schedule whose times never come. */
+/** Returns the most recent schedule time that has no Job yet. Throws a RangeError for a schedule that never fires. */
 export function nextScheduleTime(cron: batchV1.CronJob, schedule: Schedule, now: number): UnmetSchedule {
   const deadline = cron.spec.startingDeadlineSeconds;
   const { due, missed } = mostRecentScheduleTime(

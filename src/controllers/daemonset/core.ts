@@ -30,7 +30,7 @@ export interface DaemonPlan {
   status: appsV1.DaemonSetStatus;
 }
 
-/** One node, and the pods of the set that are on it or meant for it. */
+/** A node, with the DaemonSet's pods that are bound or pinned to it. */
 interface NodePods {
   name: string;
   shouldRun: boolean;
@@ -173,10 +173,10 @@ function nodesToSurge(nodePods: readonly NodePods[], rollout: Rollout, plan: Dae
   return [...unserved, ...served.slice(0, Math.max(0, rollout.surge - surging))];
 }
 
-/** Pods that have a node already come first. */
+/** Sorts scheduled pods first, then by age. */
 const byAssignedThenCreation = (a: coreV1.Pod, b: coreV1.Pod) => Number(!!b.spec.nodeName) - Number(!!a.spec.nodeName) || byCreation(a, b);
 
-/** How often the template has changed, which is less often than the spec. */
+/** The annotation that counts changes of the template, unlike metadata.generation, which counts all changes of the spec. */
 const TEMPLATE_GENERATION = "deprecated.daemonset.template.generation";
 
 function newPod(set: appsV1.DaemonSet, node: string, hash: string): coreV1.Pod {

@@ -6,7 +6,7 @@ import { matchesRequired } from "../../api/rules/node-affinity.ts";
 import { tolerates } from "../../api/rules/taints.ts";
 import { nodeTaints } from "../../api/rules/well-known.ts";
 
-/** Every daemon pod tolerates these; network-unavailable only with the host's network. */
+/** The tolerations of every daemon pod. Pods with hostNetwork also get `hostNetworkToleration`. */
 export const daemonTolerations: readonly coreV1.Toleration[] = [
   { key: nodeTaints.notReady, operator: "Exists", effect: "NoExecute" },
   { key: nodeTaints.unreachable, operator: "Exists", effect: "NoExecute" },

@@ -63,7 +63,7 @@ class World {
     this.#status(rs, replicasOf(rs), available);
   }
 
-  /** `n` more of its pods become available, or fewer when negative. */
+  /** Makes `n` more of the ReplicaSet's pods available, or fewer if `n` is negative. */
   ready(rs: ReplicaSet, n: number): void {
     const replicas = rs.status?.replicas ?? 0;
     this.#status(rs, replicas, Math.max(0, Math.min(replicas, (rs.status?.availableReplicas ?? 0) + n)));
@@ -122,7 +122,7 @@ function web(replicas: number, maxSurge: number | string = "25%", maxUnavailable
 const template = (image: string) => ({ metadata: { labels: { app: "web" } }, spec: { containers: [{ name: "c", image }] } });
 
 describe("a rolling update goes through these sizes", () => {
-  // Each step: every ReplicaSet has the pods it asks for, one more new pod is available, one reconcile.
+  // In each step, every ReplicaSet reaches its desired size, one more new pod becomes available, and the controller reconciles once.
   const cases: [name: string, replicas: number, surge: number | string, unavailable: number | string, sizes: string[]][] = [
     ["a surge of one", 3, 1, 0, ["v1:3 v2:1", "v1:2 v2:1", "v1:2 v2:2", "v1:1 v2:2", "v1:1 v2:3", "v1:0 v2:3"]],
     ["one unavailable", 3, 0, 1, ["v1:2 v2:0", "v1:2 v2:1", "v1:1 v2:1", "v1:1 v2:2", "v1:0 v2:2", "v1:0 v2:3"]],

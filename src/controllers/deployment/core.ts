@@ -48,9 +48,9 @@ import {
 
 export interface DeploymentInput {
   deployment: Deployment;
-  /** The ReplicaSets that it controls. */
+  /** The ReplicaSets that the Deployment controls. */
   sets: readonly ReplicaSet[];
-  /** Only the Recreate strategy calls this. */
+  /** Returns a ReplicaSet's pods. Only the Recreate strategy calls this. */
   podsOf(set: ReplicaSet): readonly coreV1.Pod[];
   /** Whether the status includes `terminatingReplicas`. */
   reportsTerminating: boolean;
@@ -194,7 +194,7 @@ class Rollout {
     let maxScaledDown = desiredReplicaCount(this.#all) - minAvailable - newUnavailable;
     if (maxScaledDown <= 0) return false;
     let changed = false;
-    // Unhealthy pods first: taking them away costs no availability, and they could block the rollout.
+    // Scale down unhealthy replicas first: that costs no availability, and they could block the rollout.
     for (const rs of [...this.#old].sort(byCreation)) {
       const unhealthy = replicasOf(rs) - (rs.status?.availableReplicas ?? 0);
       if (maxScaledDown <= 0) break;

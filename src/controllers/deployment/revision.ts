@@ -17,7 +17,7 @@ const annotationsToSkip: ReadonlySet<string> = new Set([
 /** Longest revision history, in characters. */
 const HISTORY_LIMIT = 2000;
 
-/** The set whose template is the deployment's; the oldest, should there be several. */
+/** Finds the ReplicaSet with the Deployment's template, or the oldest one if there are several. */
 export function findNewReplicaSet(d: Deployment, sets: readonly ReplicaSet[]): ReplicaSet | undefined {
   return [...sets].sort(byCreation).find((rs) => equalIgnoreHash(rs.spec.template, d.spec.template));
 }
@@ -34,7 +34,7 @@ export function withReplicasAnnotations(rs: ReplicaSet, d: Deployment): ReplicaS
   return withAnnotations(rs, next);
 }
 
-/** The set with the deployment's annotations and revision; the same object when nothing changes. */
+/** Returns the ReplicaSet with the Deployment's annotations and revision, or the same object if nothing changes. */
 export function withRevision(rs: ReplicaSet, d: Deployment, revision: bigint): ReplicaSet {
   const next: Record<string, string> = { ...rs.metadata.annotations };
   for (const [k, v] of Object.entries(d.metadata.annotations ?? {})) if (!annotationsToSkip.has(k)) next[k] = v;

@@ -49,7 +49,7 @@ export function withCondition(conditions: readonly Condition[], next: Condition)
   return [...withoutCondition(conditions, next.type), kept];
 }
 
-/** The counts, and the Available condition. */
+/** Computes the replica counts and the Available condition. */
 export function calculateStatus(
   d: Deployment,
   all: readonly ReplicaSet[],
@@ -112,7 +112,7 @@ function isTimedOut(d: Deployment, status: DeploymentStatus, now: number): boole
   return progressing.reason === reasons.timedOut || deadline(d, progressing) < now;
 }
 
-/** The status of a rollout under way: counts, Available, Progressing, ReplicaFailure. */
+/** Computes the status during a rollout: the replica counts, and the conditions Available, Progressing and ReplicaFailure. */
 export function rolloutStatus(
   d: Deployment,
   all: readonly ReplicaSet[],

@@ -38,7 +38,7 @@ class DeviceTaintEviction implements Controller {
   readonly #ruleQueue: WorkQueue;
   /** Each pod's state by UID, kept until it is deleted: the cache may still show an evicted pod as running. */
   readonly #states = new Map<string, "pending" | "evicted">();
-  /** How many pods each rule has had evicted, by its UID. */
+  /** The number of pods evicted because of each rule, by rule UID. */
   readonly #evicted = new Map<string, number>();
 
   constructor(ctx: ControllerContext, workers: number) {

@@ -31,7 +31,10 @@ export function currentDevices(slices: readonly resource.ResourceSlice[]): resou
   return slices.flatMap(({ spec }) => (spec.pool.generation === generation ? (spec.devices ?? []) : []));
 }
 
-/** Undefined if the taint never evicts a pod with these tolerations. Unlike for node taints, every matching toleration counts. */
+/**
+ * Returns when the taint evicts a pod with these tolerations, or undefined if it never does. Unlike for node taints, every matching
+ * toleration counts.
+ */
 function evictionTime(
   taint: resource.DeviceTaint,
   tolerations: readonly resource.DeviceToleration[],
@@ -46,7 +49,7 @@ function evictionTime(
   return (Date.parse(taint.timeAdded ?? "") || 0) + seconds * 1000;
 }
 
-/** Undefined for a pod that may stay, or is being deleted already. */
+/** Returns when and why a pod is evicted, or undefined if it may stay or is already being deleted. */
 export function evictionOf(pod: core.Pod, devices: Devices, gates: FeatureGates): Eviction | undefined {
   if (!pod.spec.nodeName || pod.metadata.deletionTimestamp) return undefined;
   const causes = devices
@@ -72,7 +75,7 @@ export interface Impact {
   readonly publishedDevices: number;
   readonly allocatedDevices: number;
   readonly pods: readonly core.Pod[];
-  /** Since the controller started. */
+  /** The number of pods that the rule has evicted since the controller started. */
   readonly evicted: number;
 }
 

@@ -49,7 +49,10 @@ const placeholderPod = (component: MonitoredComponent, podIP: string): coreV1.Po
   status: { phase: "Running", podIP, conditions: [{ type: "Ready", status: "True" }] },
 });
 
-/** A Service that has other ports too is for real pods, such as those of another DNS server, and gets only them. */
+/**
+ * Whether the Service selects the component. One that also has other ports is meant for real pods, such as those of another DNS server, and
+ * does not.
+ */
 function selects({ metadata, spec }: coreV1.Service, component: MonitoredComponent): boolean {
   if (metadata.namespace !== NAMESPACE || !spec?.ports?.length || !matchesLabels(spec.selector, table[component].labels)) return false;
   return spec.ports.every((port) => findPort(placeholderPod(component, ""), port) === metricsPorts[component]);

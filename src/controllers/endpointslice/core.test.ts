@@ -45,7 +45,7 @@ const pod = (name: string, o: PodOptions = {}): coreV1.Pod => ({
 
 const node = (): coreV1.Node => ({ metadata: { name: "node-1", labels: { "topology.kubernetes.io/zone": "z1" } }, spec: {} });
 
-/** What the apiserver holds after the writes. */
+/** Returns the slices that the API server holds after the writes. */
 function applied(slices: readonly Slice[], writes: readonly Write[], counter = { n: 0 }): Slice[] {
   const next = new Map(slices.map((s) => [s.metadata.name!, s]));
   for (const w of writes) {
@@ -126,7 +126,7 @@ test("a Service without pods keeps one empty slice, which the first pod turns in
   let slices = applied([], reconcile(service(), []));
   expect(slices).toMatchObject([{ endpoints: [], ports: [] }]);
   expect(reconcile(service(), [], slices)).toEqual([]);
-  // As the apiserver stores it.
+  // The API server stores empty lists as null.
   slices = slices.map((x) => ({ ...x, endpoints: null, ports: null }) as unknown as Slice);
   expect(reconcile(service(), [], slices)).toEqual([]);
   const writes = reconcile(service(), [pod("1")], slices);

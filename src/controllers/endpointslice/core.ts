@@ -27,7 +27,7 @@ type Endpoint = discoveryV1.Endpoint;
 
 export interface SliceInput {
   service: coreV1.Service;
-  /** Pods that its selector matches. */
+  /** The pods that the Service's selector matches. */
   pods: readonly coreV1.Pod[];
   /** The slices that this controller made for the Service. */
   slices: readonly Slice[];
@@ -220,7 +220,7 @@ class SlicePlan {
   }
 }
 
-/** The very same list, or both empty: the apiserver stores an empty list as null. */
+/** Whether both are the same array, or both are empty. The API server stores an empty list as null. */
 const isSameList = (a: readonly unknown[], b: readonly unknown[] | null | undefined) => a === b || (a.length === 0 && !b?.length);
 
 function sliceLabels(service: coreV1.Service): Record<string, string> {

@@ -1,5 +1,5 @@
-// From pods to endpoints: what the EndpointSlice and the Endpoints controllers
-// share (k8s.io/endpointslice and k8s.io/kubernetes/pkg/controller/endpoint).
+// Converts pods to endpoints, for both the EndpointSlice and the Endpoints controller (k8s.io/endpointslice and
+// k8s.io/kubernetes/pkg/controller/endpoint).
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
@@ -67,7 +67,7 @@ export function endpointPorts(service: coreV1.Service, pod: coreV1.Pod): discove
   return ports;
 }
 
-/** Equal for the same ports, in whichever order. */
+/** Returns a key that is equal for the same set of ports in any order. */
 export const portsKey = (ports: readonly discoveryV1.EndpointPort[]): string =>
   JSON.stringify(ports.map((p) => [p.name ?? "", p.protocol ?? "TCP", p.port ?? null, p.appProtocol ?? ""]).sort());
 
@@ -77,7 +77,7 @@ export function hostnameOf(pod: coreV1.Pod, service: coreV1.Service): string | u
   return hostname && subdomain === service.metadata.name && pod.metadata.namespace === service.metadata.namespace ? hostname : undefined;
 }
 
-/** Whether it stands in for a component that is not a pod (components.ts). */
+/** Whether the pod is a placeholder for a component that runs as a process (see components.ts). */
 export const isPlaceholderPod = (pod: coreV1.Pod): boolean => pod.metadata.name === undefined;
 
 export function targetOf(pod: coreV1.Pod): { targetRef?: coreV1.ObjectReference } {

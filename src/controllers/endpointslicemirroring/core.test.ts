@@ -11,7 +11,7 @@ const written = (subsets: coreV1.EndpointSubset[], metadata: object = {}): coreV
 });
 const port = { name: "sql", port: 5432, protocol: "TCP" as const };
 
-/** The slices after the writes, and the writes in a few words. */
+/** Returns the slices after the writes, and a summary of the writes. */
 function run(endpoints: coreV1.Endpoints, slices: discoveryV1.EndpointSlice[] = [], limit = 1000) {
   const writes = mirror({ endpoints, slices, limit });
   const after = slices.filter((s) => !writes.some((w) => w.op === "delete" && w.on === s));

@@ -19,7 +19,7 @@ const ownAnnotations: ReadonlySet<string> = new Set([
 
 export interface MirrorInput {
   endpoints: coreV1.Endpoints;
-  /** The slices that this controller made for them. */
+  /** The slices that this controller created for the Endpoints. */
   slices: readonly Slice[];
   /** The maximum number of addresses to mirror per subset. */
   limit: number;

@@ -39,7 +39,7 @@ export const byController = {
 };
 
 export interface Claimed<T> {
-  /** What the owner controls, or will once the writes are done. */
+  /** The objects that the owner controls, including those that it is about to adopt. */
   owned: T[];
   adopt: Write[];
   release: Write[];

@@ -18,7 +18,7 @@ export function compareVersions(a: string, b: string): number {
 const versionOf = (object: KubeObject): string => object.metadata.resourceVersion ?? "";
 const uidOf = (object: KubeObject): string => object.metadata.uid ?? "";
 
-/** An informer without a selector. */
+/** The view of an informer that expectations need. The informer must have no selector. */
 export interface Cache {
   readonly resourceVersion: string;
   readonly lister: { get(key: string): KubeObject | undefined };
@@ -61,12 +61,12 @@ export class Expectations {
     this.#groups.set(group, writes.set(uidOf(object), { object, deleted, since: this.#clock.elapsed() }));
   }
 
-  /** Only a refusal is known to have changed nothing: after any other error, the response may have been lost. */
+  /** Records a failed write. Only a 4xx response proves that nothing changed: after any other error, the write may have succeeded. */
   failed(group: string, error: unknown): void {
     if (!(error instanceof StatusError && error.code < 500)) this.#uncertainGroups.add(group);
   }
 
-  /** After such an error, asks the API server for the group's objects, and counts every difference from the cache as a write. */
+  /** After a write with an unknown outcome, lists the group's objects from the API server, and expects every difference from the cache. */
   async confirm(group: string, live: () => Promise<readonly KubeObject[]>, cached: () => readonly KubeObject[]): Promise<void> {
     if (!this.#uncertainGroups.has(group)) return;
     const before = cached();
@@ -77,7 +77,10 @@ export class Expectations {
     for (const object of before) if (!present.has(uidOf(object))) this.deleted(group, object);
   }
 
-  /** The written or deleted objects that the cache does not show yet. If there are none, whatever is read from it afterwards can be trusted. */
+  /**
+   * Returns the written or deleted objects that the cache does not show yet. If there are none, the cache is up to date with this group's
+   * writes.
+   */
   pending(group: string, cache: Cache): KubeObject[] {
     const writes = this.#groups.get(group);
     if (!writes) return [];

@@ -17,7 +17,7 @@ function canonical(value: unknown): string | undefined {
     const text = canonical((value as Record<string, unknown>)[key]);
     if (text !== undefined) members.push(`${JSON.stringify(key)}:${text}`);
   }
-  // An empty object can mean something: emptyDir: {}.
+  // Keep empty objects, because some have a meaning, such as `emptyDir: {}`.
   return `{${members.join(",")}}`;
 }
 

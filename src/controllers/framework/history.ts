@@ -44,7 +44,7 @@ export interface HistoryInput<T extends KubeObject> {
 export interface History {
   /** The revision of the current template. `writes` creates it, or gives it the highest number. */
   current: Revision;
-  /** All others, oldest first. */
+  /** The other revisions, oldest first. */
   old: Revision[];
   writes: Write[];
 }

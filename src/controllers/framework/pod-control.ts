@@ -13,10 +13,8 @@ import { Expectations } from "./expectations.ts";
 import { create, remove } from "./write.ts";
 
 /**
- * Calls `fn` `count` times in batches of `first`, twice as many, and so on, each batch at once, and
- * stops after the first batch with a failure: a template that the apiserver
- * refuses costs one request and not a thousand.
- * @returns The first failure, if there was one.
+ * Calls `fn` `count` times in concurrent batches that start at size `first` and double. Stops after the first batch with a failure, so a
+ * template that the API server rejects costs one request instead of a thousand. Returns the first failure, if any.
  */
 async function slowStartBatch(count: number, fn: (i: number) => Promise<void>, first = 1): Promise<{ error?: unknown }> {
   let done = 0;
@@ -40,7 +38,7 @@ export interface PodControlOptions<T extends KubeObject> {
   of: Collection<T>;
   events: EventSink;
   matcher(owner: T): LabelMatcher;
-  /** Put on pods that are adopted. */
+  /** The finalizer to add to adopted pods. */
   finalizer?: string;
   /** Whether pods that have finished are adopted too. */
   adoptsFinished?: boolean;
@@ -106,8 +104,8 @@ export class PodControl<T extends KubeObject> {
 
   #updated(before: coreV1.Pod, after: coreV1.Pod): void {
     const key = this.ownerKey(after);
-    const past = this.ownerKey(before);
-    if (past && past !== key) this.#options.enqueue(past, after);
+    const previousKey = this.ownerKey(before);
+    if (previousKey && previousKey !== key) this.#options.enqueue(previousKey, after);
     if (key) this.#options.enqueue(key, after);
     else if (!controllerOf(after) && !after.metadata.deletionTimestamp) this.#enqueueAdopters(after);
   }

@@ -110,7 +110,7 @@ export const managerOptions = {
 
 /** The Services that another controller gives LoadBalancer addresses, although they have no class. */
 export interface ServiceClaims {
-  /** Resolves once `has` can be asked. `changed` is called when its answers may have changed. */
+  /** Resolves once `has` is ready for use. `changed` is called whenever the results of `has` may have changed. */
   start(changed: () => void): Promise<void>;
   has(service: coreV1.Service): boolean;
   stop(): Promise<void>;

@@ -6,7 +6,7 @@ import type { DeleteOptions, PatchType } from "../../client/transport.ts";
 
 export type Write =
   | { op: "create"; of: Collection; object: KubeObject }
-  /** Refused as a conflict when the object has changed since it was read. */
+  /** Fails with a conflict if the object has changed since it was read. */
   | { op: "update"; of: Collection; object: KubeObject; subresource?: string }
   | { op: "patch"; of: Collection; on: KubeObject; type: PatchType; patch: unknown; subresource?: string }
   | { op: "delete"; of: Collection; on: KubeObject; options?: DeleteOptions }

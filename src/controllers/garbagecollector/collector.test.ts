@@ -51,7 +51,7 @@ async function find(api: MemoryApi, text: string): Promise<KubeObject | undefine
 
 type Owner = string | ((api: MemoryApi) => Promise<metaV1.OwnerReference>);
 
-/** The reference to an object that exists, with parts of it changed. */
+/** Builds a reference to an existing object, with some fields changed. */
 const alteredReference =
   (text: string, changes: Partial<metaV1.OwnerReference>): Owner =>
   async (api) => ({ ...(await referenceTo(api, text)), ...changes });
@@ -237,7 +237,7 @@ describe("garbage collection", () => {
     await settle(api);
     const second = await referenceTo(api, "cm g/second");
     const first = await referenceTo(api, "cm g/owner");
-    // Both reach the collector's cache after its own reading of the child.
+    // Both changes reach the collector's cache only after it has read the child from the API server.
     const deletion = api.delete(targetOf("cm g/owner"), { propagationPolicy: "Orphan" });
     const adoption = api.patch(targetOf("cm g/child"), "merge", { metadata: { ownerReferences: [first, second] } });
     await Promise.all([deletion, adoption]);

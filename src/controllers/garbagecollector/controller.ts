@@ -55,10 +55,10 @@ class GarbageCollector implements Controller {
   readonly #monitors = new Map<string, Monitor>();
   #timer: Timer | undefined;
   #syncTimer: Timer | undefined;
-  /** Whether `#timer` waits for the whole period. */
+  /** Whether `#timer` is set to the full discovery period. */
   #isIdle = false;
   #crdsChanged = false;
-  /** UIDs whose deletion waits for a kind that discovery did not have. */
+  /** The UIDs of objects whose deletion waits for a kind that is missing from discovery. */
   readonly #unresolved = new Set<string>();
   #stopped = false;
 

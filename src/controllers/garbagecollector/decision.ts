@@ -10,7 +10,7 @@ export type OwnerState = "solid" | "dangling" | "waiting";
 
 export type Decision =
   | { do: "nothing" }
-  /** Some owners are gone and others are not. These references are kept. */
+  /** Some owners are gone and others are not. `keep` has the references to those that exist. */
   | { do: "unlink"; keep: metaV1.OwnerReference[] }
   | { do: "delete"; policy: "Background" | "Foreground" | "Orphan"; unblock: boolean };
 

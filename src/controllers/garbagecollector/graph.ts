@@ -11,9 +11,9 @@ export interface GraphNode {
   owners: readonly metaV1.OwnerReference[];
   readonly dependents: Set<GraphNode>;
   beingDeleted: boolean;
-  /** Its deletion waits for the dependents that block it. */
+  /** Whether the object's deletion waits for its blocking dependents. */
   deletingDependents: boolean;
-  /** Its deletion waits until its dependents are orphaned. */
+  /** Whether the object's deletion waits until its dependents are orphaned. */
   orphaning: boolean;
   /** The node is known only from an owner reference, so its identity may be wrong. */
   virtual: boolean;
@@ -84,7 +84,7 @@ export class Graph {
     for (const b of before) {
       const now = owners.find((o) => o.uid === b.uid);
       if (!now) this.#nodes.get(b.uid)?.dependents.delete(node);
-      // A dependent that no longer blocks may be the last that its owner waited for.
+      // This dependent no longer blocks its owner's deletion, and may have been the last one that did.
       if (b.blockOwnerDeletion && !now?.blockOwnerDeletion) this.#enqueueWaitingOwner(b.uid, effects);
       // The reference has a new kind or name, so it may be dangling now.
       if (now && !isSame(ownerIdentity(b, undefined), ownerIdentity(now, undefined))) effects.attemptToDelete.add(node);

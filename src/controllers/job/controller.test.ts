@@ -24,7 +24,7 @@ async function start(spec: Partial<batchV1.JobSpec>): Promise<void> {
   await cluster.run(TASKS);
 }
 
-/** Ends the oldest active pod, and lets that many milliseconds pass. */
+/** Ends the oldest active pod, then advances the clock by `milliseconds`. */
 async function end(phase: coreV1.PodPhase, milliseconds: number): Promise<void> {
   // The pod's finish time is long ago, so no backoff delays its replacement.
   const conditions = [{ type: "Ready", status: "False", lastTransitionTime: "2020-01-01T00:00:00Z" } as const];

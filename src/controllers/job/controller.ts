@@ -97,7 +97,7 @@ class JobController implements Controller {
     this.#batchEnds.delete(key);
   }
 
-  /** A period is never extended, so a steady stream of failures does not stall the Job. */
+  /** Starts a batch period. A running period is never extended, so a steady stream of failures does not stall the Job. */
   #startBatch(pod: coreV1.Pod): void {
     const key = this.#control.ownerKey(pod);
     if (key === undefined || this.#batchEnds.has(key) || !hasTrackingFinalizer(pod)) return;

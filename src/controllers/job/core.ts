@@ -46,7 +46,7 @@ const findTrueCondition = (conditions: readonly Condition[] | undefined, ...type
 
 export const finishedCondition = (job: Job): Condition | undefined => findTrueCondition(job.status?.conditions, "Complete", "Failed");
 
-/** The Job must not be finished. */
+/** Plans one sync of a Job that has not finished. */
 export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: JobInput): JobPlan {
   const { status: present = {}, spec } = job;
   const active = pods.filter(isActive);
@@ -90,7 +90,7 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: Job
     if (spec.suspend) {
       plan.removeUncounted = active;
       if (!wasSuspended) plan.suspended = true;
-      // Without a start time, the scheduling directives of its template can be changed again.
+      // Clearing the start time makes the template's scheduling directives mutable again.
       if (!wasSuspended && gates?.enabled("MutableSchedulingDirectivesForSuspendedJobs")) startTime = undefined;
       conditions = withCondition(conditions, newCondition("Suspended", "JobSuspended", "Job suspended", now));
     } else {
@@ -134,7 +134,7 @@ function failureTarget(
 ): Condition | undefined {
   const { spec } = job;
   const failed = (reason: string, message: string) => newCondition("FailureTarget", reason, message, now);
-  // A pod that the Job stopped itself has lost its finalizer, and its exit code says nothing about the work.
+  // Skip pods without the finalizer: the Job stopped them itself, so their exit codes say nothing about the work.
   for (const pod of pods.filter(hasTrackingFinalizer)) {
     const message = isPodFailed(job, pod) ? matchPodFailurePolicy(job, pod).message : undefined;
     if (message) return failed("PodFailurePolicy", message);
@@ -176,8 +176,8 @@ function manageJob(
   plan.removeUncounted = activePodsForRemoval(job, active, active.length - desired, now).slice(0, MAX_POD_CREATE_DELETE_PER_SYNC);
   if (plan.removeUncounted.length > 0) return;
 
-  const waitedFor = onlyReplaceFailedPods(job) ? pods.filter(isTerminating) : [];
-  const missing = Math.min(MAX_POD_CREATE_DELETE_PER_SYNC, desired - active.length - waitedFor.length);
+  const terminatingPods = onlyReplaceFailedPods(job) ? pods.filter(isTerminating) : [];
+  const missing = Math.min(MAX_POD_CREATE_DELETE_PER_SYNC, desired - active.length - terminatingPods.length);
   if (missing <= 0) return;
   const wait = backoffLimitPerIndex === undefined ? getRemainingTime(plan.backoff, now) : 0;
   if (wait > 0) {
@@ -188,7 +188,7 @@ function manageJob(
     plan.create = Array.from({ length: missing }, () => newPod(job));
     return;
   }
-  const busy = [...active, ...waitedFor].map((p) => getCompletionIndex(p, completions ?? 0)).filter((i) => i !== undefined);
+  const busy = [...active, ...terminatingPods].map((p) => getCompletionIndex(p, completions ?? 0)).filter((i) => i !== undefined);
   for (const index of firstPendingIndexes(new Set([...busy, ...counts.completed, ...counts.failedIndexes]), missing, completions ?? 0)) {
     const before = counts.delayedDeletion.get(index);
     const pause = before ? getRemainingTime({ failures: absoluteFailureCount(before) + 1, lastFailure: finishedAt(before) }, now) : 0;

@@ -10,7 +10,9 @@ export function getCompletionIndex(pod: coreV1.Pod, completions: number): number
   return index < completions ? index : undefined;
 }
 
-/** "1,3-5,7" as ranges of numbers below `completions`, which may be billions. Throws a RangeError on anything else. */
+/**
+ * Parses "1,3-5,7" into ranges below `completions`, without expanding them, as they may hold billions. Throws a RangeError on invalid text.
+ */
 export function parseRanges(text: string | undefined, completions = Number.POSITIVE_INFINITY): [first: number, last: number][] {
   return (text ?? "")
     .split(",")

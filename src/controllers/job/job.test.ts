@@ -245,7 +245,7 @@ describe("failures", () => {
 
   test("of pods that a suspension stops do not match podFailurePolicy", () => {
     const c = new Cluster({ podFailurePolicy: { rules: [rule("FailJob", [137])] } }).spec({ suspend: true });
-    // Its kubelet has reported the exit, and has not removed it yet.
+    // The kubelet has reported the pod's exit, but has not removed the pod yet.
     c.pods = c.pods.map((p) => ({ ...p, metadata: { ...p.metadata, finalizers: ["example.com/kubelet"] } }));
     expect(c.end("j-0", "Failed", 137).spec({ suspend: false }).running).toEqual(["j-1"]);
     expect(c.end("j-1", "Failed", 137).status).toMatchObject({ failed: 1, end: "PodFailurePolicy" });

@@ -1,11 +1,11 @@
-// The pods that a Job makes.
+// Builds a Job's pods.
 import type * as batchV1 from "../../api/gen/batch/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { jobs } from "../../client/resources.ts";
 import { podFromTemplate } from "../framework/pods.ts";
 import { INDEX_KEY } from "./indexes.ts";
 
-/** Holds a pod until the Job has counted it. */
+/** The finalizer that keeps a pod until the Job has counted it. */
 export const TRACKING_FINALIZER = "batch.kubernetes.io/job-tracking";
 
 /** The API server truncates generateName to this length, which must not cut off the index. */

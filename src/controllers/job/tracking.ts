@@ -25,7 +25,7 @@ export interface PodCounts {
   succeeded: number;
   failed: number;
   completed: ReadonlySet<number>;
-  /** Indexes that have failed for good; only with backoffLimitPerIndex. */
+  /** Indexes that have failed permanently. Empty without backoffLimitPerIndex. */
   failedIndexes: ReadonlySet<number>;
   /** The last failed pod of each index. It is kept until its replacement has inherited the failure count. */
   delayedDeletion: ReadonlyMap<number, coreV1.Pod>;

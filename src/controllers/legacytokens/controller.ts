@@ -38,7 +38,7 @@ export function legacyTokenCleaner(ctx: ControllerContext, period: number): Cont
         const write =
           action === "mark" ? patch(secrets, secret, "merge", label) : remove(secrets, secret, { preconditions: { resourceVersion } });
         await execute(ctx.transport, sink, write).catch((error: unknown) => {
-          // It was used or changed since.
+          // A conflict means that the token has been used or changed since it was read.
           if (!isConflict(error) && !isNotFound(error)) throw error;
         });
       }

@@ -13,7 +13,7 @@ const isDay = (text: string | undefined): text is string =>
 export interface TokenInput {
   secret: core.Secret;
   account(name: string): core.ServiceAccount | undefined;
-  /** Whether a pod of the namespace uses it. */
+  /** Whether a pod in the namespace uses the Secret. */
   isMounted(): boolean;
   now: number;
   /** Milliseconds until an unused token is invalidated, and again until it is deleted. */

@@ -93,7 +93,7 @@ export function loadBalancerController(ctx: ControllerContext, ranges: string, n
         waiting.delete(key);
         return;
       } catch (error) {
-        // The apiserver gave it to a Service at the same time, or the Service has changed.
+        // The API server has just allocated the address as a cluster IP, or the Service has changed.
         if (isAlreadyExists(error) || isConflict(error)) return { requeueAfter: 50 };
         waiting.add(key);
         const service = all.lister.get(key);

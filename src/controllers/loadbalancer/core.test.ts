@@ -20,7 +20,7 @@ test("a Service gets the last free address of each of its families, and keeps it
   const dualStack = planOf(service({ ipFamilies: ["IPv6", "IPv4"] }));
   expect(dualStack).toEqual({ take: ["fd96::e", "10.96.0.14"], free: [], ingress: ingressOf("fd96::e", "10.96.0.14") });
   expect(planOf(service({}, "10.96.0.7"), ["10.96.0.7"])).toEqual({ take: [], free: [] });
-  // The object that held it was deleted by hand.
+  // The address's IPAddress object was deleted by hand.
   expect(planOf(service({}, "10.96.0.7"))).toEqual({ take: ["10.96.0.7"], free: [] });
 });
 

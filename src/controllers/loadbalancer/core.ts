@@ -11,12 +11,12 @@ export interface Input {
   /** The addresses that are already allocated to the Service. */
   held: readonly string[];
   isTaken(ip: string): boolean;
-  /** Whether another controller is to serve it. */
+  /** Whether another controller serves the Service. */
   isClaimed?: boolean | undefined;
-  /** One of each family at most. */
+  /** The CIDRs to allocate from, at most one per IP family. */
   networks: readonly Network[];
-  /** An address of a node, which Services share besides having their own. */
-  shared?: { ip: string /** The other Services that have it. */; users: readonly coreV1.Service[] } | undefined;
+  /** A node's address, which Services share in addition to their own addresses. */
+  shared?: { ip: string /** The other Services that use the address. */; users: readonly coreV1.Service[] } | undefined;
 }
 
 export interface Plan {
@@ -48,7 +48,7 @@ function lastFree(network: Network, isTaken: (ip: string) => boolean): string {
   throw new Error(`no addresses are left in ${formatNetwork(network)}`);
 }
 
-/** SSH, the API server and the kubelet: a Service on one of these would lock the administrator out. */
+/** The ports of SSH, the API server and the kubelet. A Service on one of them would lock the administrator out. */
 const reservedPorts = [22, 6443, 10250];
 
 const portsOf = ({ spec }: coreV1.Service): string[] => (spec?.ports ?? []).map(({ port, protocol = "TCP" }) => `${port}/${protocol}`);
@@ -59,10 +59,10 @@ export const hasAddress = (service: coreV1.Service, address: string): boolean =>
 
 /** Returns why a Service cannot use the shared address. A port's current user keeps it, and the older Service wins a tie. */
 function portConflict(service: coreV1.Service, { ip, users }: NonNullable<Input["shared"]>): string | undefined {
-  const rivals = hasAddress(service, ip) ? users.filter((other) => age(other) < age(service)) : users;
+  const competitors = hasAddress(service, ip) ? users.filter((other) => age(other) < age(service)) : users;
   for (const port of portsOf(service)) {
     if (reservedPorts.some((reserved) => port === `${reserved}/TCP`)) return `port ${port} of ${ip} is reserved for the node`;
-    const { namespace, name } = rivals.find((other) => portsOf(other).includes(port))?.metadata ?? {};
+    const { namespace, name } = competitors.find((other) => portsOf(other).includes(port))?.metadata ?? {};
     if (name) return `port ${port} of ${ip} is in use by Service ${namespace}/${name}`;
   }
   return undefined;

@@ -34,7 +34,7 @@ export function nodeIpamController(ctx: ControllerContext, settings: ManagerSett
     const cidrs = held.get(name) ?? [];
     held.delete(name);
     for (const text of cidrs) {
-      // A Node can register with the CIDR of another, and deleting one of them is the remedy.
+      // Two Nodes can register with the same CIDR, so release it only if no other Node has it.
       if (all.lister.byIndex("podCIDR", text).length === 0) for (const set of sets) set.release(parseNetwork(text));
     }
   };

@@ -14,7 +14,7 @@ export interface Purpose {
   node: string;
 }
 
-/** Undefined for a request that no kubun node makes. The signers check usages and kinds of names. */
+/** Classifies a CSR. Returns undefined for a request that no kubun node makes. The signers check the key usages and the types of SANs. */
 export function purposeOf({ signerName, username = "", groups = [] }: Spec, csr: Requested): Purpose | undefined {
   const hasSubject = (commonName: string, group: string) => csr.commonName === commonName && csr.organizations.join("\n") === group;
   const isClient = signerName === "kubernetes.io/kube-apiserver-client-kubelet";

@@ -1,4 +1,4 @@
-// Takes a node out of the API, so that its certificates can't bring it back.
+// Removes a node from the cluster, and keeps its certificates from registering it again.
 
 import type * as core from "../../api/gen/core/v1.ts";
 import { departedConfigMap, revokedBeforeKey } from "../../api/rules/node-join.ts";
@@ -26,9 +26,9 @@ export async function removeNode(api: ApiTransport, name: string): Promise<void>
   );
 }
 
-/** Lets a node of this name register again, but not with a certificate that was issued until now. */
+/** Lets a node with this name register again, but only with a certificate that is issued from now on. */
 export async function readmitNode(api: ApiTransport, name: string, now: number = Date.now()): Promise<void> {
-  // Certificates have whole seconds.
+  // Certificate times have a precision of one second.
   const cutoff = new Date(now - BACKDATE).toISOString().replace(/\.\d+/, "");
   await resource(api, configMaps, departedConfigMap.namespace)
     .patch(departedConfigMap.name, "merge", { data: { [name]: null, [revokedBeforeKey(name)]: cutoff } })

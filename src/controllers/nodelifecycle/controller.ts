@@ -18,7 +18,7 @@ export function nodeLifecycleController(ctx: ControllerContext, settings: Manage
   const allPods = ctx.informers.for(pods).addIndex(podsByNode.name, podsByNode.values);
   const nodeLeases = ctx.informers.for<coordinationV1.Lease>(leases, { namespace: "kube-node-lease" });
   const states = new Map<string, Omit<State, "limiter">>();
-  /** By zone. */
+  /** The eviction rate limiters, by zone. */
   const zoneLimiters = new Map<string, EvictionLimiter>();
 
   // Use monotonic time, so that neither a suspend nor a clock change counts as missed heartbeats.
@@ -36,7 +36,7 @@ export function nodeLifecycleController(ctx: ControllerContext, settings: Manage
     });
   };
 
-  /** A lagging watch would make every node seem unreachable, and evict its pods. */
+  /** Checks the cached Lease against the API server. A lagging watch would make every node seem unreachable, and evict its pods. */
   async function isLeaseStale(name: string): Promise<boolean> {
     if (!ctx.gates.enabled("NodeControllerLeaseCircuitBreaker")) return false;
     const known = states.get(name)?.health?.lease;

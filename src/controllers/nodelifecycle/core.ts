@@ -18,13 +18,13 @@ const conditionTaints: readonly [type: string, status: string, key: string][] = 
   ["NetworkUnavailable", "True", nodeTaints.network],
   ["PIDPressure", "True", nodeTaints.pid],
 ];
-const owned: ReadonlySet<string> = new Set(Object.values(nodeTaints));
+const managedTaintKeys: ReadonlySet<string> = new Set(Object.values(nodeTaints));
 
 export const conditionOf = (node: Node, type: string): Condition | undefined => node.status?.conditions?.find((c) => c.type === type);
 export const readiness = (node: Node): "True" | "False" | "Unknown" =>
   (conditionOf(node, "Ready")?.status as "True" | "False" | undefined) ?? "Unknown";
 
-/** A node's last heartbeat. `at` is by this controller's clock. */
+/** A node's last heartbeat. `at` is measured by this controller's clock. */
 export interface NodeHealth {
   at: number;
   /** A change of `status` or `lease` counts as a heartbeat. */
@@ -100,7 +100,7 @@ export function nextTaints(node: Node, evict: "now" | "later" | "never", now: nu
     const marked = present.some((t) => t.effect === "NoExecute" && (t.key === key || t.key === other));
     if (evict === "now" || (evict === "later" && marked)) desired.push({ key, effect: "NoExecute" });
   }
-  const managed = (t: Taint) => owned.has(t.key) && (t.effect === "NoSchedule" || (t.effect === "NoExecute" && isReadiness(t.key)));
+  const managed = (t: Taint) => managedTaintKeys.has(t.key) && (t.effect === "NoSchedule" || (t.effect === "NoExecute" && isReadiness(t.key)));
   const kept = present.filter((t) => {
     if (!managed(t)) return true;
     // The not-ready taint from the node's registration stays until its first status report.
@@ -118,7 +118,7 @@ const isReadiness = (key: string) => key === nodeTaints.notReady || key === node
 
 export type ZoneState = "Normal" | "PartialDisruption" | "FullDisruption";
 
-/** If many nodes of a zone fail at once, a network partition is the likelier cause. */
+/** Classifies a zone's health. If many of its nodes fail at once, a network partition is the likelier cause. */
 export function computeZoneState(ready: number, notReady: number, unhealthyThreshold = 0.55): ZoneState {
   if (ready === 0 && notReady > 0) return "FullDisruption";
   return notReady > 2 && notReady / (notReady + ready) >= unhealthyThreshold ? "PartialDisruption" : "Normal";
@@ -130,7 +130,7 @@ export function evictionRate(state: ZoneState, size: number, rate: number, secon
   return rate;
 }
 
-/** "region:zone" of a node. */
+/** Returns the key of a node's zone, built from its region and zone labels. */
 export function zoneOf(node: Node): string {
   const l = node.metadata.labels ?? {};
   const region = l[REGION_LABEL] ?? "";
@@ -143,6 +143,6 @@ const betaLabels = { "kubernetes.io/os": "beta.kubernetes.io/os", "kubernetes.io
 
 /** Returns the beta labels that are missing or differ from the stable ones, or undefined. */
 export function reconcileBetaLabels({ metadata: { labels = {} } }: Node): Record<string, string> | undefined {
-  const wrong = Object.entries(betaLabels).filter(([now, then]) => labels[now] !== undefined && labels[now] !== labels[then]);
-  return wrong.length === 0 ? undefined : Object.fromEntries(wrong.map(([now, then]) => [then, labels[now]!]));
+  const wrong = Object.entries(betaLabels).filter(([stable, beta]) => labels[stable] !== undefined && labels[stable] !== labels[beta]);
+  return wrong.length === 0 ? undefined : Object.fromEntries(wrong.map(([stable, beta]) => [beta, labels[stable]!]));
 }

@@ -81,7 +81,7 @@ function tryAccept(limiter: EvictionLimiter | undefined, rate: number, now: numb
 }
 
 /** Decides the `evict` argument of `nextTaints`. */
-function mayEvict(state: State, input: NodeInput, usualRate: number): { evict: "now" | "later" | "never"; state: State } {
+function mayEvict(state: State, input: NodeInput, normalRate: number): { evict: "now" | "later" | "never"; state: State } {
   const never = { evict: "never", state: { ...state, evictionAllowed: false } } as const;
   if (readiness(input.node) === "True") return never;
   const zones = countZones(input.allNodes());
@@ -90,7 +90,7 @@ function mayEvict(state: State, input: NodeInput, usualRate: number): { evict: "
   const { ready, notReady } = zones.get(zoneOf(input.node)) ?? { ready: 0, notReady: 1 };
   const size = ready + notReady;
   if (state.evictionAllowed) return { evict: "now", state };
-  const rate = evictionRate(computeZoneState(ready, notReady), size, usualRate);
+  const rate = evictionRate(computeZoneState(ready, notReady), size, normalRate);
   if (rate === 0) return { evict: "later", state };
   // A zone with a single node needs no rate limit.
   if (size === 1) return { evict: "now", state: { ...state, evictionAllowed: true } };
@@ -98,7 +98,7 @@ function mayEvict(state: State, input: NodeInput, usualRate: number): { evict: "
   return { evict: taken ? "now" : "later", state: { ...state, evictionAllowed: taken, limiter } };
 }
 
-/** This removes the pod from its Services' endpoints. */
+/** Marks a pod as not ready, which removes it from its Services' endpoints. */
 function markPodNotReady(pod: coreV1.Pod, time: number): Write[] {
   const conditions = [{ type: "Ready", status: "False", lastTransitionTime: timestamp(time) }];
   return [

@@ -116,7 +116,7 @@ test("deleting a hostPath PV removes its directory only below /tmp", async () =>
       (await api.list<core.Event>(coreEvents)).items.find((e) => e.reason === "VolumeFailedDelete"),
     );
     expect(reported.message).toBe("host_path deleter only supports /tmp/.+ but received provided /nosuch/folder");
-    // The provisioner of its driver deletes that volume.
+    // The CSI driver's provisioner deletes that volume, so it is only released here.
     await until("the release of the CSI volume", async () => (await phase("csi")) === "Released");
   } finally {
     rmSync(directory, { recursive: true, force: true });

@@ -17,7 +17,7 @@ export interface ClaimInput {
 
 const DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class";
 
-/** As upstream, the newest wins if several are marked as the default. */
+/** Returns the default StorageClass. As upstream, the newest wins if several are marked as the default. */
 export const defaultStorageClass = (classes: readonly storage.StorageClass[]): storage.StorageClass | undefined =>
   classes
     .filter((c) => c.metadata.annotations?.[DEFAULT_CLASS] === "true")
@@ -79,7 +79,7 @@ function syncUnboundClaim({ claim, volumes, classes, pods }: ClaimInput): Write[
   return provisionClaim(claim, storageClass.provisioner);
 }
 
-/** External provisioners watch for the annotation. */
+/** Annotates the PVC with its provisioner. External provisioners watch for that annotation. */
 function provisionClaim(claim: core.PersistentVolumeClaim, provisioner: string): Write[] {
   // This StorageClass has only manually created PVs.
   if (provisioner === "kubernetes.io/no-provisioner") return pending(claim);

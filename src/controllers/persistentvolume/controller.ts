@@ -31,7 +31,7 @@ export function persistentVolumeBinder(ctx: ControllerContext): Controller {
     p.spec.nodeName ? [] : Array.from(claimsOf(p), (name) => `${p.metadata.namespace}/${name}`),
   );
 
-  // Without these, the next PVC could choose a PV that was just bound.
+  // Without expectations, the next PVC could choose a PV that was just bound.
   const expectations = new Expectations(ctx.clock);
   const latest = <T extends KubeObject>(cached: T): T => expectations.latest(cached.metadata.uid!, cached);
   const executeWrites = async (key: string, writes: readonly Write[]) => {

@@ -125,10 +125,10 @@ export class History {
       const changed = (events: readonly TimestampedReplicas[]) => events.filter((e) => e.at > since).reduce((n, e) => n + e.replicas, 0);
       const start = current - changed(this.#scaleUpEvents) + changed(this.#scaleDownEvents);
       if (type === "Pods") return start + direction * value;
-      // Rounded up, so that a small share of few pods still adds one.
+      // Round up, so that a small percentage of a few pods still adds one.
       return direction > 0 ? Math.ceil(start * (1 + value / 100)) : Math.trunc(start * (1 - value / 100));
     });
-    // Going down, the largest change is the smallest size.
+    // In a scale-down, the largest change gives the smallest size.
     return (selectPolicy === "Min") === direction > 0 ? Math.min(...sizes) : Math.max(...sizes);
   }
 }

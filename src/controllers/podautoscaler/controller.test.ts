@@ -11,11 +11,11 @@ import { MemoryApi } from "../../testing/memory-api.ts";
 import { until } from "../../testing/until.ts";
 import { ControllerManager } from "../mod.ts";
 
-/** The API in memory, with scales of Deployments and metrics of pods. */
+/** The in-memory API, plus the scale subresource of Deployments and pod metrics. */
 class ScalingApi extends MemoryApi {
-  /** By pod. */
+  /** Resource usage by pod name. */
   readonly usage = new Map<string, Record<string, string>>();
-  /** By path. */
+  /** Custom metrics responses by path. */
   readonly custom = new Map<string, unknown>();
   scaledTo: number[] = [];
   /** The number of scale updates that will fail with a conflict. */

@@ -13,7 +13,7 @@ import type { Sample } from "./replica-calculator.ts";
 const podMetrics = { group: "metrics.k8s.io", version: "v1beta1", resource: "pods" };
 
 interface CustomValues {
-  /** What v1beta2 calls windowSeconds is window in v1beta1. */
+  /** The field `windowSeconds` of v1beta2 is called `window` in v1beta1. */
   items?: { describedObject?: { name?: string }; value: string; timestamp?: string; windowSeconds?: number; window?: number }[];
 }
 interface Groups {
@@ -21,7 +21,7 @@ interface Groups {
 }
 
 const CUSTOM = "custom.metrics.k8s.io";
-/** An adapter serves one or both of these. */
+/** The versions of the custom metrics API. An adapter serves one or both. */
 const customVersions = ["v1beta2", "v1beta1"];
 interface ExternalValues {
   items?: { value: string }[];

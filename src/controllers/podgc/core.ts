@@ -22,7 +22,7 @@ export interface PodToDelete {
   reason: "orphaned" | "terminated" | "unscheduled" | "out-of-service";
 }
 
-/** The pods to delete. `check` lists nodes whose absence the apiserver itself must confirm. */
+/** Selects the pods to delete. `check` lists the nodes whose absence must first be confirmed with the API server. */
 export function collect(input: PodGcInput): { toDelete: PodToDelete[]; check: string[] } {
   const toDelete = new Map<coreV1.Pod, PodToDelete>();
   const nodes = new Map(input.nodes.map((n) => [n.metadata.name ?? "", n]));

@@ -100,7 +100,7 @@ export function calculateStatus(
   };
 }
 
-/** The conditions with ReplicaFailure set or gone; the same array when nothing changes. */
+/** Sets or removes the ReplicaFailure condition. Returns the same array if nothing changes. */
 function failureCondition(
   present: appsV1.ReplicaSetCondition[] | undefined,
   failure: Failure | undefined,

@@ -1,4 +1,4 @@
-// ResourceClaims on the API in memory; the test plays the scheduler.
+// Tests ResourceClaims against the in-memory API. The test acts as the scheduler.
 import { afterEach, expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as dra from "../../api/gen/resource/v1.ts";

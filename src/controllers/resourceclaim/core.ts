@@ -11,7 +11,7 @@ export const POD_CLAIM = "resource.kubernetes.io/pod-claim-name";
 /** Protects a claim while it is allocated. */
 export const FINALIZER = "resource.kubernetes.io/delete-protection";
 const RESERVED_FOR_MAX_SIZE = 256;
-/** Leaves space for a hyphen and five random characters within 63. */
+/** Leaves room for a hyphen and five random characters within the limit of 63. */
 const MAX_BASE_LENGTH = 57;
 
 /** The name of the ResourceClaim: undefined if it has not been created yet, and null if none is needed. */
@@ -57,9 +57,9 @@ export function reserveForPod(claim: resource.ResourceClaim, { metadata }: core.
 export function removeConsumers(claim: resource.ResourceClaim, finished: ReadonlySet<string>): resource.ResourceClaim | undefined {
   const { reservedFor = [], ...status } = claim.status ?? {};
   const staying = reservedFor.filter((r) => !finished.has(r.uid));
-  const isKept = claim.metadata.finalizers?.includes(FINALIZER);
+  const isProtected = claim.metadata.finalizers?.includes(FINALIZER);
   const deallocates =
-    !!status.allocation && staying.length === 0 && isKept && (reservedFor.length > 0 || !!claim.metadata.deletionTimestamp);
+    !!status.allocation && staying.length === 0 && isProtected && (reservedFor.length > 0 || !!claim.metadata.deletionTimestamp);
   if (staying.length === reservedFor.length && !deallocates) return undefined;
   const { allocation: _, ...without } = status;
   return { ...claim, status: { ...(deallocates ? without : status), ...(staying.length > 0 ? { reservedFor: staying } : {}) } };

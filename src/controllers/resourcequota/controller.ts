@@ -35,7 +35,7 @@ class ResourceQuotaController implements Controller {
   readonly #ctx: ControllerContext;
   readonly #period: number;
   readonly #queue: WorkQueue;
-  /** By countName. */
+  /** The watched resources, by `countName`. */
   readonly #watched = new Map<string, { informer: Informer<KubeObject>; off: () => void }>();
   /** The resources from the last discovery, by countName. */
   #served: Promise<Map<string, Collection>> | undefined;

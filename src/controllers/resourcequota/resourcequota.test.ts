@@ -112,7 +112,7 @@ test("custom resources are counted", async () => {
 test("concurrent creates and deletes through two API servers never exceed a quota, and the final usage is exact", async () => {
   const next = seeded();
   const random = (below: number) => Math.floor(next() * below);
-  // Two quotas at once: neither is charged for what the other refuses.
+  // There are two quotas, and neither may be charged for an object that the other rejects.
   const { at, uses, status } = await limited("many", { hard: { pods: "7", "requests.cpu": "2" } });
   await uses({ pods: "0", "requests.cpu": "0" });
   await call("POST", `${at}/resourcequotas`, { metadata: { name: "small" }, spec: { hard: { "count/pods": "6" } } });
@@ -133,7 +133,7 @@ test("concurrent creates and deletes through two API servers never exceed a quot
         const { code } = await server.call("DELETE", `${at}/pods/${own.pop()}?gracePeriodSeconds=0`);
         expect(code).toBe(200);
       } else {
-        // Some names are taken.
+        // Some creates reuse an existing name.
         const name = own.length > 0 && random(4) === 0 ? own[0]! : `p${id}-${i}`;
         const resources = { requests: { cpu: `${100 * (1 + random(6))}m` } };
         const { code } = await server.call("POST", `${at}/pods`, {

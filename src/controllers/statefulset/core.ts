@@ -32,7 +32,7 @@ export interface StatefulPlan {
 
 export const POD_NAME_LABEL = "statefulset.kubernetes.io/pod-name";
 
-/** The labels that select this one pod. */
+/** The labels that identify a single pod of the set. */
 export const identityLabels = (set: StatefulSet, pod: Pick<coreV1.Pod, "metadata">): Record<string, string> => ({
   [POD_NAME_LABEL]: pod.metadata.name ?? "",
   "apps.kubernetes.io/pod-index": String(ordinalOf(set, pod)),
@@ -141,7 +141,7 @@ function rollingUpdate(input: StatefulInput, replicas: Replicas, plan: StatefulP
   const healthy = [...replicas].filter(([index, pod]) => index >= lowest && isHealthy(input, pod)).length;
   const allowed = Math.max(1, scaledValueFromIntOrPercent(maxUnavailable, counted, false)) - (counted - healthy);
   const outdated = highestFirst.map(([, pod]) => pod).filter(needsUpdate);
-  // Replacing an unavailable pod costs no availability. An ordered set gets here only while it has none.
+  // Replacing an unavailable pod costs no availability. With OrderedReady, this code is reached only if all pods are available.
   plan.remove.push(
     ...outdated.filter((pod) => !isHealthy(input, pod)),
     ...outdated.filter((pod) => isHealthy(input, pod)).slice(0, Math.max(0, allowed)),

@@ -57,8 +57,8 @@ function protectionController<T extends KubeObject>(
 export function pvcProtectionController(ctx: ControllerContext): Controller {
   const running = ctx.informers.for(pods);
   running.addIndex("kept claims", protectedClaims);
-  const marksUnused = ctx.gates.enabled("PersistentVolumeClaimUnusedSinceTime");
-  const usedBy = marksUnused ? claimsInUse : () => [];
+  const reportsUnused = ctx.gates.enabled("PersistentVolumeClaimUnusedSinceTime");
+  const usedBy = reportsUnused ? claimsInUse : () => [];
   running.addIndex("used claims", usedBy);
   return protectionController<core.PersistentVolumeClaim>(ctx, {
     name: "persistentvolumeclaim-protection-controller",
@@ -72,7 +72,7 @@ export function pvcProtectionController(ctx: ControllerContext): Controller {
       return items.some((pod) => protectedClaims(pod).includes(key));
     },
     withStatus: (claim) =>
-      marksUnused ? withUnused(claim, running.lister.byIndex("used claims", keyOf(claim)).length > 0, ctx.clock.now()) : undefined,
+      reportsUnused ? withUnused(claim, running.lister.byIndex("used claims", keyOf(claim)).length > 0, ctx.clock.now()) : undefined,
     onRelease(enqueue) {
       const changed = (pod: core.Pod) => enqueue([...protectedClaims(pod), ...usedBy(pod)]);
       running.on({ add: (pod) => enqueue(usedBy(pod)), update: changed, delete: changed });

@@ -22,7 +22,7 @@ class PermanentError extends Error {}
 
 export function storageVersionMigrator(ctx: ControllerContext, workers: number): Controller {
   const { transport, clock, gates } = ctx;
-  // The two versions have the same fields.
+  // The two API versions have the same fields, so the cast is safe.
   const migrations = (
     gates.has("StorageVersionMigrationV1") ? storageVersionMigrationsV1 : storageVersionMigrations
   ) as typeof storageVersionMigrationsV1;
@@ -36,7 +36,7 @@ export function storageVersionMigrator(ctx: ControllerContext, workers: number):
       writeOptions,
     );
 
-  /** Records a state in the resource's CRD, if it has one. This precedes the migration's own status, since it can be repeated. */
+  /** Records the state in the resource's CRD, if it has one. This is idempotent, so it is done before the migration's own status update. */
   async function updateCrdStatus(migration: StorageVersionMigration, state: "Running" | "Succeeded" | "Failed"): Promise<void> {
     const { group, resource } = migration.spec.resource;
     if (!group || !gates.has("MigrationUpdatesCRD")) return;
@@ -63,7 +63,7 @@ export function storageVersionMigrator(ctx: ControllerContext, workers: number):
     }
   }
 
-  /** If the continue token expires, the retry lists again and skips the objects that are migrated. */
+  /** Rewrites all objects. If the continue token expires, the retry lists again and skips those that are already migrated. */
   async function rewriteAll(of: ApiResource, startVersion: string, shouldContinue: () => boolean): Promise<boolean> {
     let next: string | undefined;
     do {

@@ -29,11 +29,11 @@ export function withCondition(
   failure = "",
 ): StorageVersionMigration {
   const lastTransitionTime = timestamp(now);
-  const cause = gates.has("MigrationConditionMessages") ? explanations : {};
+  const details = gates.has("MigrationConditionMessages") ? explanations : {};
   const before = (migration.status?.conditions ?? []).filter((c) => c.type !== type);
   const conditions = [
-    ...before.map((c) => (c.type === "Running" ? { ...c, status: "False", lastTransitionTime, ...cause.Ended } : c)),
-    { type, status: "True", lastTransitionTime, reason: reasons[type], message: failure, ...cause[type] },
+    ...before.map((c) => (c.type === "Running" ? { ...c, status: "False", lastTransitionTime, ...details.Ended } : c)),
+    { type, status: "True", lastTransitionTime, reason: reasons[type], message: failure, ...details[type] },
   ];
   return { ...migration, status: { ...migration.status, conditions } } as StorageVersionMigration;
 }
@@ -45,8 +45,8 @@ export const isOlder = (resourceVersion: string | undefined, startVersion: strin
 const MIGRATING = "StorageMigrating";
 
 /**
- * The fields of a CRD's status that change when a migration of its objects starts or ends; undefined if none do.
- * Old versions leave storedVersions only if this migration has seen the CRD unchanged from start to end.
+ * Returns the changes to a CRD's status when a migration of its objects starts or ends, or undefined if there are none. Old versions are
+ * removed from storedVersions only if the CRD did not change during the migration.
  */
 export function crdStatus(
   { metadata: { generation }, spec, status }: CustomResourceDefinition,

@@ -35,7 +35,7 @@ describe("a NoExecute taint", () => {
     expect(seconds(first, pod("p", for300), [old], 200)).toBe(300);
     expect(seconds(first, pod("p", for300, { ...for300, key: "b" }), [taint("b")], 200)).toBe(300);
     expect(seconds(first, pod("p", for300, { ...for300, key: "b", tolerationSeconds: 10 }), [old, taint("b")], 200)).toBe(300);
-    // Only a taint that is not tolerated brings it forward.
+    // Only a taint that is not tolerated makes the eviction earlier.
     expect(seconds(first, pod("p", for300), [old, taint("b")], 200)).toBe(200);
     // The period restarts for a recreated pod.
     expect(seconds(first, pod("q", for300), [old], 200)).toBe(500);

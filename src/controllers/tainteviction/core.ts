@@ -9,7 +9,7 @@ import { event, type Plan, patch, remove } from "../framework/write.ts";
 export interface Eviction {
   /** The pod's UID, because it may be recreated under the same name. */
   readonly uid: string;
-  /** By the clock's elapsed time, in milliseconds. */
+  /** When the pod is evicted, in milliseconds of the clock's elapsed time. */
   readonly at: number;
 }
 
@@ -41,7 +41,7 @@ export function nextEviction(
 export interface PodInput {
   readonly pod: coreV1.Pod | undefined;
   readonly node: coreV1.Node | undefined;
-  /** By the clock's elapsed time, in milliseconds. */
+  /** The clock's elapsed time, in milliseconds. */
   readonly elapsed: number;
   /** Wall-clock time for timestamps, in milliseconds since the epoch. */
   readonly now: number;
@@ -49,7 +49,10 @@ export interface PodInput {
 
 const REASON = "DeletionByTaintManager";
 
-/** A pod that terminates for another reason still gets the condition, which a Job's `podFailurePolicy` may match. */
+/**
+ * Whether this controller has evicted the pod. One that terminates for another reason still gets the condition, which a Job's
+ * `podFailurePolicy` may match.
+ */
 const isEvicted = ({ metadata, status }: coreV1.Pod): boolean =>
   !!metadata.deletionTimestamp && !!status?.conditions?.some((c) => c.type === "DisruptionTarget" && c.reason === REASON);
 
