@@ -185,7 +185,7 @@ class PodAutoscaler implements Controller {
         "SucceededRescale",
         `the HPA controller was able to update the target scale to ${decided.replicas}`,
       );
-      if (!this.#marksZero) conditions.remove("ScaledToZero");
+      if (!this.#reportsScaledToZero) conditions.remove("ScaledToZero");
       else if (decided.replicas === 0)
         conditions.set("ScaledToZero", true, "ScaledToZero", "the HPA controller scaled the workload to zero");
       else conditions.set("ScaledToZero", false, "NotScaledToZero", "the HPA controller did not scale the workload to zero");
@@ -197,7 +197,7 @@ class PodAutoscaler implements Controller {
   }
 
   /** Since 1.36, a condition distinguishes a target that the autoscaler scaled to zero from one that a user did. */
-  get #marksZero(): boolean {
+  get #reportsScaledToZero(): boolean {
     return this.#ctx.gates.enabled("HPAScaleToZero") && this.#ctx.gates.has("HPAScaledToZeroCondition");
   }
 
@@ -212,10 +212,10 @@ class PodAutoscaler implements Controller {
     const { minReplicas: min = 1, maxReplicas: max, behavior } = autoscaler.spec;
     const current = scale.spec?.replicas ?? 0;
     const scalesFromZero = this.#ctx.gates.has("HPAScaledToZeroCondition")
-      ? this.#marksZero && conditions.isTrue("ScaledToZero")
+      ? this.#reportsScaledToZero && conditions.isTrue("ScaledToZero")
       : min === 0;
     if (current === 0 && !scalesFromZero) {
-      if (!this.#marksZero) conditions.remove("ScaledToZero");
+      if (!this.#reportsScaledToZero) conditions.remove("ScaledToZero");
       conditions.set("ScalingActive", false, "ScalingDisabled", "scaling is disabled since the replica count of the target is zero");
       return { replicas: 0, reason: "" };
     }
