@@ -110,7 +110,8 @@ const queueingHints: Record<Plugin, QueueingHint> = {
     (pod, node) => undeclared(featuresToRun(pod.spec), node.status?.declaredFeatures).length === 0,
   ),
   NodePorts: (pod, event) =>
-    onNode(["added"], anyNode)(pod, event) || (event.resource === "pod" && event.change === "removed" && hostPorts(event.pod.spec).length > 0),
+    onNode(["added"], anyNode)(pod, event) ||
+    (event.resource === "pod" && event.change === "removed" && hostPorts(event.pod.spec).length > 0),
   DeferredPodScheduling: onNode(["added", "allows resize preemption"], (_, node) => !disablesResizePreemption(node)),
   VolumeBinding: (pod, event) =>
     onNode(["added", "labels"], anyNode)(pod, event) ||

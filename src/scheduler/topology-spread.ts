@@ -149,7 +149,12 @@ export function spreadTerms(
 ): BatchTerm[] {
   const counted = (c: SpreadConstraint, keys: readonly string[]) => {
     const matcher = spreadMatcher(pod.metadata.namespace!, c.selector);
-    return { count: pods.of(matcher), scope: scopeOf(c, pod, keys, domains), matchesSelf: matcher.matches(pod), all: domains.all(c.topologyKey) };
+    return {
+      count: pods.of(matcher),
+      scope: scopeOf(c, pod, keys, domains),
+      matchesSelf: matcher.matches(pod),
+      all: domains.all(c.topologyKey),
+    };
   };
   const hardKeys = keysOf(hard);
   const softKeys = requireAllTopologies ? keysOf(soft) : [];

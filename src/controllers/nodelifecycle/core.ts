@@ -100,7 +100,8 @@ export function nextTaints(node: Node, evict: "now" | "later" | "never", now: nu
     const marked = present.some((t) => t.effect === "NoExecute" && (t.key === key || t.key === other));
     if (evict === "now" || (evict === "later" && marked)) desired.push({ key, effect: "NoExecute" });
   }
-  const managed = (t: Taint) => managedTaintKeys.has(t.key) && (t.effect === "NoSchedule" || (t.effect === "NoExecute" && isReadiness(t.key)));
+  const managed = (t: Taint) =>
+    managedTaintKeys.has(t.key) && (t.effect === "NoSchedule" || (t.effect === "NoExecute" && isReadiness(t.key)));
   const kept = present.filter((t) => {
     if (!managed(t)) return true;
     // The not-ready taint from the node's registration stays until its first status report.

@@ -144,7 +144,9 @@ export class ClaimManager {
     // Checkpoint first, so that after a crash the next kubelet knows what may be prepared.
     this.#save();
     for (const [driver, driverClaims] of byDriver(open, "NodePrepareResources")) {
-      const { claims } = await this.#o.drivers.get(driver).nodePrepareResources({ claims: driverClaims.map(toClaimRef) }, { timeout: TIMEOUT });
+      const { claims } = await this.#o.drivers
+        .get(driver)
+        .nodePrepareResources({ claims: driverClaims.map(toClaimRef) }, { timeout: TIMEOUT });
       const results = checkResults("NodePrepareResources", driverClaims, claims);
       for (const [i, { devices }] of results.entries())
         driverClaims[i]!.DriverState[driver] = {
@@ -179,7 +181,9 @@ export class ClaimManager {
     const used = [...this.#claims.values()].filter((c) => pod in c.PodUIDs);
     const last = used.filter((c) => Object.keys(c.PodUIDs).length === 1);
     for (const [driver, driverClaims] of byDriver(last, "NodeUnprepareResources")) {
-      const { claims } = await this.#o.drivers.get(driver).nodeUnprepareResources({ claims: driverClaims.map(toClaimRef) }, { timeout: TIMEOUT });
+      const { claims } = await this.#o.drivers
+        .get(driver)
+        .nodeUnprepareResources({ claims: driverClaims.map(toClaimRef) }, { timeout: TIMEOUT });
       checkResults("NodeUnprepareResources", driverClaims, claims);
     }
     for (const claim of used) delete claim.PodUIDs[pod];
@@ -192,7 +196,11 @@ export class ClaimManager {
 }
 
 /** Validates a driver's result for each claim. Throws if one failed or is missing. */
-function checkResults<R extends { error: string }>(call: string, requested: readonly PreparedClaim[], results: Readonly<Record<string, R>>): R[] {
+function checkResults<R extends { error: string }>(
+  call: string,
+  requested: readonly PreparedClaim[],
+  results: Readonly<Record<string, R>>,
+): R[] {
   const unknown = Object.keys(results).find((uid) => !requested.some((c) => c.ClaimUID === uid));
   if (unknown !== undefined) throw new Error(`${call} returned result for unknown claim UID ${unknown}`);
   const failed = requested.find((c) => results[c.ClaimUID]?.error);

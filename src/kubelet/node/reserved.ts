@@ -10,7 +10,10 @@ type Reservable = (typeof reservable)[number];
 export type ResourceList = Readonly<Record<string, string>>;
 
 /** Eviction signals whose thresholds reduce allocatable. */
-const resourceBySignal: Partial<Record<Threshold["signal"], Reservable>> = { "memory.available": "memory", "nodefs.available": "ephemeral-storage" };
+const resourceBySignal: Partial<Record<Threshold["signal"], Reservable>> = {
+  "memory.available": "memory",
+  "nodefs.available": "ephemeral-storage",
+};
 
 function minus(capacity: ResourceList, name: Reservable, reserved: string): string {
   const left = subtractQuantity(capacity[name]!, reserved);

@@ -176,7 +176,11 @@ class Attachment {
       signal.addEventListener("abort", () => remote.close(), { once: true });
       if (signal.aborted) return remote.close();
       void this.#feed(remote);
-      await Promise.all([this.#watch(remote.stdout!, this.#outputs.stdout), this.#watch(remote.stderr!, this.#outputs.stderr), remote.status]);
+      await Promise.all([
+        this.#watch(remote.stdout!, this.#outputs.stdout),
+        this.#watch(remote.stderr!, this.#outputs.stderr),
+        remote.status,
+      ]);
       remote.close();
     } catch (error) {
       if (!signal.aborted) this.#input.context.log.info("Attach stream from the container runtime failed", { err: error }, 2);

@@ -47,7 +47,8 @@ export class Unassignable extends Error {
   }
 }
 
-const allocationFailed = (why: string) => new Unassignable("UnexpectedAdmissionError", `Allocate failed due to ${why}, which is unexpected`);
+const allocationFailed = (why: string) =>
+  new Unassignable("UnexpectedAdmissionError", `Allocate failed due to ${why}, which is unexpected`);
 
 /** The requested amount of each resource. "cpu" counts whole CPUs. */
 type Demand = ReadonlyMap<string, number>;
@@ -138,7 +139,8 @@ class Assigner {
       throw new Unassignable("SMTAlignmentError", `SMT Alignment Error: requested ${count} cpus not multiple cpus per core = ${threads}`);
     const [first, more] = [borrowed, this.#free.cpus].map((cpus) => cpus.filter((cpu) => nodes.includes(cpu.node))) as [Cpu[], Cpu[]];
     const available = first.length + more.length;
-    if (count > available) throw allocationFailed(`not enough cpus available to satisfy request: requested=${count}, available=${available}`);
+    if (count > available)
+      throw allocationFailed(`not enough cpus available to satisfy request: requested=${count}, available=${available}`);
     return [...take(first, Math.min(count, first.length)), ...take(more, Math.max(0, count - first.length))];
   }
 
@@ -160,7 +162,8 @@ class Assigner {
     const nodes = aligned ?? this.#supply.nodes;
     const memory = only(demand, isMemory);
     const memoryNodes = memory.size === 0 ? [] : (aligned ?? this.#fitting(memory, pool)[0]);
-    if (!memoryNodes) throw allocationFailed("[memorymanager] failed to get the default NUMA affinity, no NUMA nodes with enough memory is available");
+    if (!memoryNodes)
+      throw allocationFailed("[memorymanager] failed to get the default NUMA affinity, no NUMA nodes with enough memory is available");
     let holds: Amounts = {};
     for (const [resource, n] of only(demand, (name) => name !== "cpu")) {
       const from = isMemory(resource) ? memoryNodes : nodes;

@@ -54,7 +54,7 @@ function mountTmpfs(path: string, flags: number, options: string): void {
 export function hugePageSize({ spec }: coreV1.Pod, medium: string): number {
   const sizes = hugePagesOf(spec).map(pageSize);
   if (sizes.length === 0)
-    throw new VolumeError(`medium ${medium}: hugePages storage requested, but existing is no resource request for huge pages`);
+    throw new VolumeError(`medium ${medium}: hugePages storage requested, but there is no resource request for huge pages`);
   if (medium === "HugePages") {
     if (sizes.length > 1) throw new VolumeError(`medium: ${medium} can't be used if container requests multiple huge page sizes`);
     return sizes[0]!;

@@ -185,7 +185,6 @@ export class Connection implements StreamOwner, FrameTarget {
     this.#inflow.consumed(stream, bytes);
   }
 
-
   #localEnd(stream: Stream): void {
     stream.localEnded = true;
     if (stream.remoteEnded) this.#remove(stream, "ended");

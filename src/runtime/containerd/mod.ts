@@ -36,7 +36,7 @@ import { BUN_REPOSITORY } from "../images/bun.ts";
 import { message } from "../model/errors.ts";
 import { type ContainerdOptions, containerdConfig, PAUSE_IMAGE, rootFor } from "./config.ts";
 import { endedContainers } from "./events.ts";
-import { isBunCurrent, type StoredImage, putBun, putPause } from "./images.ts";
+import { isBunCurrent, putBun, putPause, type StoredImage } from "./images.ts";
 import { servePrograms } from "./programs.ts";
 
 export type { ContainerdOptions } from "./config.ts";

@@ -119,7 +119,10 @@ async function add(settings: Settings, { containerId, ifName, netns, config }: C
       closeSync(namespace);
     }
     const hostEnd = find(netlink, host)!;
-    applyOrThrow(netlink, `connecting ${host}`, [...(hairpinMode ? [messages.hairpin(hostEnd.index)] : []), messages.linkUp(hostEnd.index)]);
+    applyOrThrow(netlink, `connecting ${host}`, [
+      ...(hairpinMode ? [messages.hairpin(hostEnd.index)] : []),
+      messages.linkUp(hostEnd.index),
+    ]);
     const podEnd = inNamespace("net", netns, () => configurePodLink(ifName, addresses, subnets, routes));
     return {
       cniVersion: config.cniVersion ?? "1.0.0",
@@ -145,10 +148,16 @@ async function add(settings: Settings, { containerId, ifName, netns, config }: C
 }
 
 /** Runs in the pod's network namespace. */
-function configurePodLink(ifName: string, addresses: readonly Address[], subnets: readonly Network[], routes: readonly Network[]): messages.Link {
+function configurePodLink(
+  ifName: string,
+  addresses: readonly Address[],
+  subnets: readonly Network[],
+  routes: readonly Network[],
+): messages.Link {
   using netlink = new Netlink();
   const link = find(netlink, ifName)!;
-  if (addresses.some(({ family }) => family === "IPv6")) for (const name of ["lo", ifName]) setSysctl(`ipv6/conf/${name}/disable_ipv6`, "0");
+  if (addresses.some(({ family }) => family === "IPv6"))
+    for (const name of ["lo", ifName]) setSysctl(`ipv6/conf/${name}/disable_ipv6`, "0");
   // In hairpin mode, the pod would receive its own DAD probe.
   setSysctl(`ipv6/conf/${ifName}/accept_dad`, "0");
   // Sends a gratuitous ARP, because neighbors may have cached another MAC for this IP from a pod that the bridge executable set up.
