@@ -11,9 +11,9 @@ import { readableNames } from "./model/state-dir.ts";
 /** What the rest of a cluster would lose with one machine. */
 export interface Loss {
   machine: string;
-  /** The control plane machines that would go on counting it as a member. */
+  /** The control plane machines that would still count this machine as a member. */
   peers: readonly string[];
-  /** The PersistentVolumes whose only data it has. */
+  /** The PersistentVolumes whose data exists only on this machine. */
   volumes: readonly string[];
 }
 

@@ -31,7 +31,7 @@ export interface MainProcess {
   /** The command of the detached process. */
   command: "up" | "join";
   plan: StartPlan;
-  /** Called once it is ready. */
+  /** Called once the cluster or node is ready. */
   onReady(): Promise<void>;
 }
 
@@ -44,7 +44,7 @@ const ANSWER_TIMEOUT = 10_000;
 /** Whether the running cluster answers; false once its process, which may be dying, has ended. */
 export async function answers(cluster: ClusterFile): Promise<boolean> {
   const deadline = performance.now() + ANSWER_TIMEOUT;
-  // A process that has replaced itself finds its own ID on record.
+  // A process that has re-executed itself finds its own PID in cluster.json.
   while (isRunning(cluster) && cluster.pid !== process.pid) {
     const status = await fetchStatus(cluster.runDir).catch(() => undefined);
     if (status && !status.starting) return true;
@@ -57,7 +57,10 @@ export async function answers(cluster: ClusterFile): Promise<boolean> {
   return false;
 }
 
-/** The command names only the directory. The plan follows on standard input, and a restart by the supervisor uses the saved spec. */
+/**
+ * The command line of the detached process. It has no settings: the plan follows on standard input, and a restart by the supervisor uses
+ * the saved spec.
+ */
 const detachedCommand = (command: string, dir: DataDir, verbosity: number): string[] =>
   selfCommand(command, `--data-dir=${dir.path}`, `--v=${verbosity}`, "--detached-child");
 
@@ -164,7 +167,7 @@ export async function detach({ dir, command, plan, onReady }: MainProcess, prelo
 }
 
 /** Resolves with the first signal that asks this process to end. */
-function ended(): Promise<NodeJS.Signals> {
+function untilStopSignal(): Promise<NodeJS.Signals> {
   return new Promise((done) => {
     for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => done(signal));
   });
@@ -188,7 +191,7 @@ function replaceProcess({ command, dir, plan }: MainProcess, isDetached: boolean
 
 async function runUntilSignal(main: MainProcess, progress: Progress): Promise<number> {
   interpretUntilReady();
-  const stop = ended();
+  const stop = untilStopSignal();
   const interrupt = new AbortController();
   void stop.then((signal) => {
     logger("kubun").info("Received a signal; stopping", { signal });

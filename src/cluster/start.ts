@@ -99,7 +99,7 @@ async function startMonitored(
 }
 
 /**
- * If it fails, the machine is left as `kubun down` leaves it, unless pods of an earlier start are still running.
+ * Starts this machine's part of a cluster. A failure cleans up as `kubun down` does, unless pods of an earlier start are still running.
  *
  * @param interrupt fails the start once a step is reported as waiting; a start that makes progress runs to its end
  */

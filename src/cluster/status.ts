@@ -70,7 +70,7 @@ async function rowsOf(components: readonly Component[], node: string): Promise<C
   return (await Promise.all(components.map((c, i) => c.rows?.() ?? own[i]!))).flat();
 }
 
-/** `ready` is about components and nodes; `examineRunning` adds the problems to it. */
+/** Collects the cluster's status. `ready` covers components and nodes; `examineRunning` also takes the problems into account. */
 export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
   const [machines, { nodes, problems }, ...rows] = await Promise.all([
     s.members(),

@@ -25,7 +25,7 @@ import { endGroup } from "./processes/process-group.ts";
 import { endMainProcess } from "./processes/supervisor.ts";
 import { takeDownInside } from "./rootless/namespaces.ts";
 
-/** Returns false where there is no cluster. */
+/** Stops the cluster and removes its resources from the machine. Returns false if `dir` has no cluster. */
 export async function takeDown(dir: DataDir, ending: PodStopOptions = {}): Promise<boolean> {
   const cluster = dir.readActive();
   if (!cluster) return false;

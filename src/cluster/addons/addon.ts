@@ -15,9 +15,9 @@ export interface PlaneContext extends PlaneStart {
   hostPorts?: HostPorts | undefined;
   /** The CRI socket of this machine's first node, unless its runtime is external. */
   runtimeSocket: string | undefined;
-  /** Shows a component in `status`, and stops it with the cluster. */
+  /** Adds a component to the cluster, which stops it on shutdown and lists it in `status`. */
   adopt(component: Component): void;
-  /** Stops a component with the cluster, without showing it. */
+  /** Like `adopt`, but `status` does not list the component. */
   keep(component: Component): void;
   /** Runs idempotent writes to the API. If the API refuses one, resolves to false and retries in the background. */
   setup(name: string, work: () => Promise<unknown>): Promise<boolean>;
@@ -34,7 +34,7 @@ export interface NodeContext {
 
 /** Each function loads its code with `import()`, so that a disabled add-on costs nothing. */
 export interface Addon {
-  /** The machines on which its control plane part runs; all by default. */
+  /** The machine roles on which the add-on's control plane part runs. Defaults to all. */
   roles?: readonly Role[];
   /** Runs once the API server is serving, while the first node starts. */
   withControlPlane?(context: PlaneContext): Promise<unknown> | undefined;

@@ -54,7 +54,7 @@ export async function createOnce(api: ApiTransport, kind: Kind): Promise<void> {
   await record(api, kind, true);
 }
 
-/** Leaves a class of the same name that names another provisioner or handler. Volumes are not affected. */
+/** Deletes the class, unless it has another provisioner or handler and so is the user's. Volumes are not affected. */
 export async function removeClass(api: ApiTransport, kind: Kind): Promise<void> {
   if (!(await wasCreated(api, kind))) return;
   const { target, object } = kind === "RuntimeClass" ? runtimeClass : storageClass(false);

@@ -29,7 +29,7 @@ const dnsService = (clusterIP: string): AddonObject => ({
   },
 });
 
-/** The DNS server's port changes with every start. */
+/** Creates or updates the EndpointSlice, because the DNS server's port changes with every start. */
 async function writeSlice(api: ApiTransport, { target, object }: AddonObject, live: Body | undefined): Promise<void> {
   if (live === undefined) return createIfMissing(api, { target, object });
   const { endpoints, ports } = object;

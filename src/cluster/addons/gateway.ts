@@ -61,7 +61,7 @@ async function removeClass(api: ApiTransport, of: Collection<{ spec?: { controll
   }
 }
 
-/** The CRDs stay: deleting them would delete the user's Gateways and routes. */
+/** Deletes the gateway's classes and Services. The CRDs stay, because deleting them would delete the user's Gateways and routes. */
 export async function removeGateway(api: ApiTransport): Promise<void> {
   await Promise.all([removeClass(api, ingressClasses), removeClass(api, gatewayClasses)]);
   const { items } = await resource(api, services).list({ labelSelector: SERVICE_LABEL });

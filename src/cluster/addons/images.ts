@@ -14,7 +14,7 @@ import { announce } from "./registry-hosting.ts";
 
 const FIRST_PORT = 5000;
 
-/** Admission may have refused the settings, in which case no other machine has joined. */
+/** Whether this machine created the cluster. If admission rejected the published settings, no other machine can have joined. */
 const isFirstMachine = ({ api, cluster }: PlaneContext): Promise<boolean> =>
   fetchSettings(api).then(
     ({ firstNode }) => firstNode === nodeName(cluster, 0),

@@ -35,7 +35,7 @@ const ranks: Readonly<Record<string, number>> = {
 };
 
 interface ManifestFile {
-  /** Changes with the content. */
+  /** The file's inode, size and ctime, which change with its content. */
   version: string;
   /** Objects that are not applied yet, with the reason if they were refused. */
   pending: Map<KubeObject, string | undefined>;

@@ -30,7 +30,7 @@ const portOf = (live: Body | undefined): number | undefined => Number(live?.meta
 /** The port of the cluster's own registry, if it has one. */
 export const announcedPort = async (api: ApiTransport): Promise<number | undefined> => portOf(await find(api, configMap));
 
-/** Resolves to false if the user has a ConfigMap of that name, which stays. */
+/** Publishes the registry's port. Resolves to false, and changes nothing, if the user has a ConfigMap of that name. */
 export async function announce(api: ApiTransport, port: number): Promise<boolean> {
   const live = await find(api, configMap);
   if (live && portOf(live) === undefined) return false;

@@ -88,7 +88,7 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
       await schedule.start();
     },
   },
-  // These two are parts of the controller manager and of the API server, where `controlPlane` leaves them out.
+  // These two run inside the controller manager and the API server. `controlPlane` checks whether they are enabled.
   "load-balancers": {},
   console: {},
 };

@@ -17,7 +17,7 @@ const ROLE_LABELED = "kubun.dev/role-labeled";
 const DNS_CREATED = "kubun.dev/dns-objects-created";
 const SERVICES_CREATED = "kubun.dev/metrics-services-created";
 
-/** A kubelet may not give its own node a role. */
+/** Adds the control plane role label to a Node, because NodeRestriction does not let the kubelet set it. */
 export function labelControlPlane(api: ApiTransport, name: string): Promise<void> {
   const node = { ...nodes, name };
   return once(api, node, ROLE_LABELED, async () => {

@@ -1,4 +1,4 @@
-// Fits the record of a backed-up cluster to the machine that it is restored on.
+// Adapts the cluster.json of a backup to the machine on which it is restored.
 
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -35,7 +35,7 @@ export function copyOf(original: ClusterFile, name: string | undefined, note: (l
   let copy: ClusterFile = { ...newIdentity(), ...spec, name, createdAt: original.createdAt, restoredFrom: original.id, rootless };
   if (etcd) {
     note(`The objects are now in the built-in etcd; the one at ${etcd.servers.join(",")} is not used.`);
-    // An encrypted value is bound to its key.
+    // Keep the prefix, because an encrypted value is authenticated with its etcd key.
     if (etcd.prefix !== "/registry") copy.storePrefix = etcd.prefix;
   }
   if (copy.nodeIp !== undefined && !isOwnAddress(copy.nodeIp)) {

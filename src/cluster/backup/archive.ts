@@ -97,7 +97,7 @@ class ByteReader implements AsyncDisposable {
 }
 
 /**
- * Only a stream that is read to its end is known to be whole.
+ * Decodes a backup file into its parts. The file is known to be complete only after the caller has read the last part.
  *
  * @param name of the file, for messages
  * @throws NotABackup, or an Error for a file that is damaged, truncated or of a newer format

@@ -1,4 +1,4 @@
-// The settings of a copy on its original's machine, where the two must not share a port, a file or a runtime.
+// The settings for a copy of a cluster on the same machine as the original. The two must not share a port, a file or a runtime.
 import { basename, isAbsolute } from "node:path";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { pickSpec, withSpec } from "../model/spec-values.ts";

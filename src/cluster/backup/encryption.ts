@@ -5,7 +5,7 @@ import { locatePath } from "../components/model/paths.ts";
 import { type ClusterSpec, ENCRYPTION_FILE, ownEncryptionConfig } from "../model/spec.ts";
 import { pathOf, prefixOf, type StoredObject } from "./state.ts";
 
-/** Undefined for a cluster that encrypts nothing. The caller closes it. */
+/** Opens the cluster's encryption providers, which the caller must close. Returns undefined if encryption at rest is off. */
 export async function encryptionOf(spec: ClusterSpec, dataDir: string): Promise<Encryption | undefined> {
   const file = spec.encryptionKey ? ENCRYPTION_FILE : ownEncryptionConfig(spec);
   if (!file) return undefined;

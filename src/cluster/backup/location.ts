@@ -100,7 +100,7 @@ export function openLocation(text: string, s3Config: string | undefined, creates
   return { location: directory(dirname(path)), name: basename(path) };
 }
 
-/** Sorts by time among a cluster's backups. */
+/** The file name of a backup. The names of one cluster's backups sort by time. */
 export const backupName = ({ name = "kubun", id }: ClusterFile, now: Date): string =>
   `${name}-${id}-${now.toISOString().replace(/[-:]|\.\d+/g, "")}.backup`;
 

@@ -29,7 +29,7 @@ const stored = ({ key, value, createRevision, modRevision, version, lease }: Key
   isLeased: BigInt(lease) !== 0n,
 });
 
-/** The first read is linearizable, so the pages have every write that was acknowledged before. */
+/** Reads all keys under the prefix in pages. The first read is linearizable, so every acknowledged write is included. */
 export async function* readPages(store: StoreReader, prefix: string): AsyncGenerator<Objects> {
   const end = prefixEnd(prefix);
   let [key, limit, revision]: [Uint8Array, number, number] = [Buffer.from(prefix), FIRST_PAGE, 0];

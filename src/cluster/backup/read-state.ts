@@ -31,7 +31,7 @@ export function* readFiles(root: string, volumes: boolean): Generator<Entry | Da
   for (const name of names) yield* reader.read(Buffer.from(`${root}/${name}`), Buffer.from(name));
 }
 
-/** Objects come first, so that every volume they refer to exists by the time volumes are read. */
+/** Streams the cluster's state. Objects are read first, so that every volume they refer to exists by the time volumes are read. */
 export async function* readState(dir: DataDir, cluster: ClusterFile, { volumes, note }: ReadOptions): AsyncGenerator<Part> {
   yield headerOf(cluster, volumes);
   // Read all pages first: during a slow upload, the store could compact the revision before the last page.

@@ -12,7 +12,7 @@ const CHUNK_SIZE = 2 ** 20;
 
 const below = (dir: Uint8Array | string, name: Uint8Array): Buffer => Buffer.concat([Buffer.from(dir), Buffer.from("/"), name]);
 
-/** Deleted or replaced since it was listed. */
+/** Whether the error means that the file was deleted or replaced after its directory was listed. */
 const isGone = ({ code = "", syscall }: NodeJS.ErrnoException): boolean =>
   (["ENOENT", "ELOOP", "ENXIO"].includes(code) && syscall !== "read") || (code === "EINVAL" && syscall === "readlink");
 
@@ -33,13 +33,13 @@ function* readData(fd: number, size: number): Generator<Data> {
   }
 }
 
-/** SELinux labels belong to the machine's policy. */
+/** Reads the extended attributes, except the SELinux label, which depends on the machine's policy. */
 function xattrsOf(path: Uint8Array): Entry["xattrs"] {
   const names = listXattrs(path).filter((name) => name !== "security.selinux");
   return names.map((name) => [name, getXattr(path, name) ?? new Uint8Array(0)]);
 }
 
-/** Undefined for a socket, which is of no use without its server. */
+/** Describes a symlink, FIFO or device. Returns undefined for a socket, which is useless without its server. */
 function specialContent(place: Buffer, stats: BigIntStats): EntryContent | undefined {
   if (stats.isSymbolicLink()) return { kind: "symlink", target: readlinkSync(place, "buffer") };
   if (stats.isFIFO()) return { kind: "fifo" };

@@ -13,7 +13,7 @@ import {
 import { protobufForm } from "../../apiserver/stored-form.ts";
 import type { StoredObject } from "./state.ts";
 
-/** From a CIDR to another of the same family. */
+/** A change from one CIDR to another of the same IP family. */
 export type Move = readonly [from: string, to: string];
 
 /** Keys, relative to the store's prefix, of the resources that contain IP addresses or select by them. */

@@ -31,7 +31,7 @@ function clusterAt(path: string): DataDir | undefined {
   return [path, root].map((candidate) => new DataDir(candidate)).find((dir) => existsSync(dir.file("cluster.json")));
 }
 
-/** A member that forgets what it acknowledged or voted for could make the others lose writes. */
+/** Refuses to repair one of several members. A member that loses its acknowledged entries or its vote could make the others lose writes. */
 function checkAlone({ state, headLost }: Salvaged, dir: DataDir | undefined, path: string): void {
   const { size } = state.membership;
   const mayHavePeers = headLost && (dir === undefined || existsSync(dir.file("membership.json")));
@@ -81,7 +81,7 @@ async function repairReplicas(dir: DataDir, paths: readonly string[]): Promise<R
 }
 
 /**
- * Undefined if nothing is damaged.
+ * Repairs the etcd data at `path`. Returns undefined if nothing is damaged.
  *
  * @param path a cluster's data directory, or an etcd member's
  * @throws DirectoryLocked while a member runs

@@ -1,4 +1,4 @@
-// What a restore changes: the cluster becomes a new generation, and leaves its original alone.
+// Adjusts a restored cluster: it gets a new generation, and is kept from interfering with the original.
 
 import { join } from "node:path";
 import { nextGeneration } from "../../api/rules/generation.ts";
@@ -35,14 +35,14 @@ function findOriginal(dir: DataDir, { id }: ClusterFile): string | undefined {
   return readable.find((known) => known.id === id || (ca !== undefined && caOf(known.path) === ca))?.path;
 }
 
-/** @param dir has the backup's files */
+/** Returns the cluster.json of a restored cluster. `dir` already has the backup's files. */
 export function restoredCluster(original: ClusterFile, dir: DataDir, name: string | undefined, note: Note): ClusterFile {
-  const beside = findOriginal(dir, original);
-  if (beside)
-    note(`The cluster in ${beside} is still on this machine and keeps its ports, clients and machines; this copy gets free ports.`);
+  const originalPath = findOriginal(dir, original);
+  if (originalPath)
+    note(`The cluster in ${originalPath} is still on this machine and keeps its ports, clients and machines; this copy gets free ports.`);
   // Backups are named after each cluster's ID, and manifests are only read.
   const { backupSchedule, manifests } = original;
-  const settings = beside ? { ...settingsBeside(original, note), backupSchedule, manifests } : original;
+  const settings = originalPath ? { ...settingsBeside(original, note), backupSchedule, manifests } : original;
   return { ...copyOf(settings, name, note), generation: nextGeneration(original.generation ?? 0, Date.now()) };
 }
 

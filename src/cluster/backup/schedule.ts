@@ -49,7 +49,7 @@ export class BackupSchedule implements Component {
     this.#tick();
   }
 
-  /** A failure is a warning in `status`: the cluster itself works. */
+  /** A failed backup does not make the cluster unready. `status` shows it as a warning. */
   notReady(): undefined {}
 
   async rows(): Promise<ComponentStatus[]> {

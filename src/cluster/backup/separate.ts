@@ -12,7 +12,7 @@ interface SnapshotContent {
   spec: { deletionPolicy: string };
 }
 
-/** @param change returns undefined to leave it as it is */
+/** Applies `change` to the decoded object. If `change` returns undefined, the object is left as it is. */
 export function edited<T>(object: StoredObject, change: (stored: T) => T | undefined): StoredObject {
   try {
     const changed = change(JSON.parse(jsonOf("", object.value)) as T);
@@ -23,7 +23,7 @@ export function edited<T>(object: StoredObject, change: (stored: T) => T | undef
   }
 }
 
-/** A node looks for a volume of the default StorageClass only in its own data directory. */
+/** Sets the Retain policy, except on volumes of the default StorageClass, which each cluster has in its own data directory. */
 function retainedVolume(volume: core.PersistentVolume): core.PersistentVolume | undefined {
   const isOwn = volume.metadata.annotations?.[volumeAnnotations.provisionedBy] === LOCAL_PROVISIONER;
   if (isOwn || volume.spec.persistentVolumeReclaimPolicy === "Retain") return undefined;

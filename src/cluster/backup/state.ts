@@ -23,7 +23,7 @@ export interface StoredObject {
   createRevision: number;
   modRevision: number;
   version: number;
-  /** Whether it expires, as Events do. */
+  /** Whether the key has an etcd lease, as Events do. */
   isLeased: boolean;
 }
 

@@ -58,7 +58,7 @@ export interface Draft extends Pick<WriteOptions, "podCidr" | "serviceCidr" | "n
   cluster: ClusterFile;
   objects: StoredObject[];
   revision: number;
-  /** Whether any of those files still has to reach the disk. */
+  /** Whether files that were written to the directory still need to be synced to disk. */
   hasUnsyncedFiles: boolean;
   /** Clusters whose CIDRs are avoided even if they are stopped. */
   reserved?(): Neighbour[];
@@ -87,7 +87,7 @@ function moveNetworks({ cluster, objects, ...options }: Draft): [ClusterFile, St
   }
 }
 
-/** A machine that had joined becomes the cluster's first, whose node has the first part of the pod network. */
+/** If the source was a joined machine, gives its node the first pod CIDR, because it becomes the copy's first machine. */
 export function asFirstMachine(cluster: ClusterFile, objects: StoredObject[]): StoredObject[] {
   if (roleOf(cluster) === "first") return objects;
   const first = [podCidrOf(cluster.podCidr, 0), ...(cluster.ipv6?.podCidr ? [nodeV6(cluster.ipv6.podCidr, 0).podCidr] : [])];
@@ -97,7 +97,7 @@ export function asFirstMachine(cluster: ClusterFile, objects: StoredObject[]): S
 /** Writes the store, and then cluster.json, which makes the directory a cluster. */
 async function complete(dir: DataDir, draft: Draft): Promise<ClusterFile> {
   // Until the cluster's record is saved, another cluster could choose the same CIDRs.
-  using _alone = draft.cluster.runtime === "none" ? undefined : lockChoices();
+  using _lock = draft.cluster.runtime === "none" ? undefined : lockChoices();
   const [cluster, moved] = moveNetworks(draft);
   const objects = (await draft.encrypt?.(moved)) ?? moved;
   await createStore(dir.file("etcd"), stateOfObjects(objects, draft.revision), clusterOfOne("kubun"));
@@ -115,7 +115,7 @@ async function removeUnfinished(dir: DataDir): Promise<void> {
 }
 
 /**
- * A failure leaves the directory as it was. After a kill it holds no cluster, and the next attempt removes what is there.
+ * Creates a cluster in `dir`. A failure leaves the directory as it was. If the process is killed, the next attempt removes the leftovers.
  *
  * @param prepare writes the cluster's files into the directory
  * @throws UsageError if the directory holds anything
@@ -171,6 +171,6 @@ async function unpack(parts: AsyncIterable<Part>, dir: DataDir, options: WriteOp
   };
 }
 
-/** The directory becomes a cluster only after the last part has been read. */
+/** Restores a stream of parts into `dir`. cluster.json is written only after the last part has been read. */
 export const writeState = (parts: AsyncIterable<Part>, dir: DataDir, options: WriteOptions): Promise<ClusterFile> =>
   createCluster(dir, () => unpack(parts, dir, options));

@@ -34,7 +34,7 @@ export class TreeWriter implements Disposable {
     const hasParent = slash < 0 || this.#directories.length > 0;
     if (!hasParent || !this.#accepts(path) || /^\.{0,2}$/.test(path.slice(slash + 1)))
       throw new Error(`the backup has an unexpected path: ${JSON.stringify(path)}`);
-    const place = this.#placeOf(entry.path);
+    const place = this.#absolutePath(entry.path);
     switch (entry.kind) {
       case "directory":
         // A clone writes a node's volumes and its images one after the other.
@@ -46,9 +46,9 @@ export class TreeWriter implements Disposable {
         return ftruncateSync(this.#file.fd, entry.size);
       case "hardlink":
         if (!this.#files.has(latin1(entry.target))) throw new Error(`the backup has an unexpected link: ${JSON.stringify(path)}`);
-        return linkSync(this.#placeOf(entry.target), place);
+        return linkSync(this.#absolutePath(entry.target), place);
       case "symlink":
-        // Keys and settings are read by root, and later written.
+        // Symlinks are allowed only in volumes and image layers, because root reads and writes the other files.
         if (!isForeign(path)) throw new Error(`the backup has an unexpected link: ${JSON.stringify(path)}`);
         symlinkSync(Buffer.from(entry.target), place);
         break;
@@ -74,7 +74,7 @@ export class TreeWriter implements Disposable {
 
   /** Hard-links a file of another tree. Returns false for a directory, across file systems, and at the link limit. */
   link(source: Buffer, path: Uint8Array): boolean {
-    const [from, to] = [cstring(source), cstring(this.#placeOf(path))];
+    const [from, to] = [cstring(source), cstring(this.#absolutePath(path))];
     return libc().link(ptr(from), ptr(to)) === 0;
   }
 
@@ -88,7 +88,7 @@ export class TreeWriter implements Disposable {
     this.#file = undefined;
   }
 
-  #placeOf(path: Uint8Array): Buffer {
+  #absolutePath(path: Uint8Array): Buffer {
     return Buffer.concat([this.#root, path]);
   }
 
@@ -99,9 +99,9 @@ export class TreeWriter implements Disposable {
     while (this.#directories.length > 0 && latin1(this.#directories.at(-1)!.path) !== parent) this.#setMetadata(this.#directories.pop()!);
   }
 
-  /** In this order, because a change of owner clears setuid bits and file capabilities. */
+  /** Sets the owner before the mode and extended attributes, because chown clears setuid bits and file capabilities. */
   #setMetadata({ path, kind, uid, gid, mode, modified, xattrs }: Entry): void {
-    const place = this.#placeOf(path);
+    const place = this.#absolutePath(path);
     // Keys and settings belong to whoever restores them.
     if (/\/(volumes|layers)\//.test(latin1(path))) lchownSync(place, uid, gid);
     if (kind !== "symlink") chmodSync(place, mode);

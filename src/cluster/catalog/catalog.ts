@@ -30,19 +30,19 @@ export interface KnownCluster {
    * "unknown": this user may not read it, or its cluster.json is damaged.
    */
   state: "running" | "stopped" | "orphaned" | "unknown";
-  /** Absent where the state is unknown. */
+  /** The content of cluster.json. Absent if the state is "unknown". */
   cluster?: ClusterFile;
 }
 
 const clusterIn = (path: string): ClusterFile | undefined => readableJson<ClusterFile>(join(path, "cluster.json"));
 
 /** Whether the directory exists but this user cannot read it. */
-const isClosed = (path: string): boolean => existsSync(path) && !existsSync(`${path}/.`);
+const isUnreadableDir = (path: string): boolean => existsSync(path) && !existsSync(`${path}/.`);
 
 function atPath(path: string, name?: string): KnownCluster[] {
   const cluster = clusterIn(path);
   if (cluster) return [{ path, name: name ?? cluster.name, id: cluster.id, state: isRunning(cluster) ? "running" : "stopped", cluster }];
-  return existsSync(join(path, "cluster.json")) || isClosed(path) ? [{ path, name, state: "unknown" }] : [];
+  return existsSync(join(path, "cluster.json")) || isUnreadableDir(path) ? [{ path, name, state: "unknown" }] : [];
 }
 
 const namedClusters = (): KnownCluster[] =>
@@ -80,7 +80,7 @@ function ofNeighbours(): KnownCluster[] {
   });
 }
 
-/** With KUBUN_HOME set, only the clusters of that directory. */
+/** Lists the clusters of this machine. If KUBUN_HOME is set, lists only those of that directory. */
 export function knownClusters(): KnownCluster[] {
   const unindexed = process.env.KUBUN_HOME ? [] : [...atPath(realPath(INSTALLED_CLUSTER)), ...ofNeighbours()];
   const all = [...namedClusters(), ...readIndex().flatMap(ofIndexEntry), ...unindexed];

@@ -13,17 +13,17 @@ export const flagFor = ({ name, path, state, id }: KnownCluster): string =>
 
 const isUp = ({ state }: KnownCluster): boolean => state === "running" || state === "orphaned";
 
-/** A newer cluster takes precedence over an orphan with the same name. */
+/** Finds a cluster by name or ID. A newer cluster takes precedence over an orphan with the same name. */
 export function byName(known: readonly KnownCluster[], name: string): KnownCluster | undefined {
   const named = known.filter((c) => c.name === name);
   return named.find((c) => c.state !== "orphaned") ?? named[0] ?? known.find((c) => c.id === name);
 }
 
-/** By the name of its context in kubeconfigs, such as "kubun-dev". */
+/** Finds a cluster by the name of its kubeconfig context, such as "kubun-dev". */
 export const byContextName = (known: readonly KnownCluster[], context: string): KnownCluster | undefined =>
   known.find((c) => c.state !== "orphaned" && contextName(c.path, c.name) === context);
 
-/** By the name that `up` wrote, or else by the address of a running cluster. */
+/** Finds the cluster of a kubeconfig context, by the name that `up` wrote or else by the URL of a running cluster. */
 export function byContext(known: readonly KnownCluster[], context: CurrentContext | undefined): KnownCluster | undefined {
   if (!context) return undefined;
   const named = known.filter((c) => contextName(c.path, c.name) === context.cluster);
@@ -33,7 +33,7 @@ export function byContext(known: readonly KnownCluster[], context: CurrentContex
 }
 
 /**
- * The cluster for a command that was given none, outside a directory with one.
+ * Infers the cluster for a command that names none, when the working directory has none either.
  * @param preferred is chosen before the only running one
  * @throws UsageError if several run and none is preferred
  */

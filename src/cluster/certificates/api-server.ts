@@ -9,7 +9,7 @@ import { type PlanePki, PROXY_NAME } from "./plane-pki.ts";
 import type { Renewal } from "./renewal.ts";
 
 export const ADMIN = "system:masters";
-/** With an RSA key, as kubeadm's: fabric8 6 cannot load an EC key without BouncyCastle. */
+/** The admin certificate. It has an RSA key, as in kubeadm, because fabric8 6 cannot load an EC key without BouncyCastle. */
 export const adminSpec: LeafSpec = { name: "admin", commonName: "kubernetes-admin", organizations: [ADMIN], rsa: true };
 
 /** The front proxy has its own CA, because no other client certificate may assert a user's identity. */

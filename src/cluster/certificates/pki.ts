@@ -49,10 +49,10 @@ export const CROSS_SIGNED_FILE = "cross-signed.pem";
 /** Milliseconds before its expiry at which a certificate is renewed. */
 export const RENEW_BEFORE = 30 * DAY;
 
-/** Milliseconds since the epoch. Throws for a damaged certificate. */
+/** Returns a certificate's expiry in milliseconds since the epoch. Throws if the certificate is damaged. */
 export const expiryOf = (cert: string): number => Date.parse(new X509Certificate(cert).validTo);
 
-/** Backdated by a day, because NTP may set a clock that ran in local time back by hours. */
+/** The validity period of a new certificate. It is backdated by a day, because NTP may set a clock that ran in local time back by hours. */
 const lifetime = (days: number) => ({ notBefore: new Date(Date.now() - DAY), notAfter: new Date(Date.now() + days * DAY) });
 
 /** Linux allows any bytes in a hostname, and Go clients reject a whole certificate for one name that is not valid. */
@@ -66,19 +66,19 @@ export function isPair({ cert, key }: KeyPair): boolean {
     // They differ if a start was killed between writing the key and the certificate.
     return new X509Certificate(cert).checkPrivateKey(createPrivateKey(key));
   } catch {
-    // Empty after a power cut.
+    // A file can be empty after a power failure.
     return false;
   }
 }
 
-/** The certificate of a key, in a ca.crt that has several during a rotation. */
+/** Finds the certificate that matches a key. During a rotation, ca.crt is a bundle of several. */
 export function pairIn(bundle: string, key: string): KeyPair | undefined {
   return certificatesIn(bundle)
     .map((cert) => ({ cert: `${cert}\n`, key }))
     .find(isPair);
 }
 
-/** Changes with each stage of a rotation. */
+/** A hash of the CA's files, which changes with each stage of a rotation. */
 export const caFingerprint = (dir: string): string => hash("sha256", ["ca.crt", "ca.key"].map((name) => readText(join(dir, name))).join());
 
 /** A CA and the certificates that it signed, in one directory. */

@@ -13,11 +13,11 @@ export interface PlanePki {
   ca: KeyPair;
   /** PEM of the CAs that are accepted; by default `ca`. */
   trusted?: string;
-  /** PEM. They sign and verify service account tokens. */
+  /** The key pair that signs and verifies service account tokens, as PEM. */
   serviceAccountKeys: { privateKey: string; publicKey: string };
-  /** Absent for an API server without sockets. */
+  /** The serving certificate. Absent for an in-process API server. */
   serving?: RenewedPair;
-  /** Absent without real kubelets. */
+  /** The client certificate for kubelets. Absent if the cluster has no real kubelets. */
   kubeletClient?: RenewedPair;
   /** For extension API servers. `ca` is a certificate in PEM. */
   frontProxy?: { ca: string; client: RenewedPair };

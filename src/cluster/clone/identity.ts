@@ -5,7 +5,7 @@ import { edited, retainSharedData } from "../backup/separate.ts";
 import { isOfControlPlanes, pathOf, type StoredObject } from "../backup/state.ts";
 
 /** Objects that are dropped. The clone's components recreate them with its own CA and address, except for join tokens and their keys. */
-const ofSource: readonly RegExp[] = [
+const sourceOnlyPaths: readonly RegExp[] = [
   /^configmaps\/[^/]+\/kube-root-ca\.crt$/,
   /^configmaps\/(kube-system\/(extension-apiserver-authentication|kubun-cluster)|kube-public\/cluster-info)$/,
   /^secrets\/kube-system\/(bootstrap-token|kubun-control-plane)-[a-z0-9]{6}$/,
@@ -13,7 +13,7 @@ const ofSource: readonly RegExp[] = [
   /^leases\/kube-system\/apiserver-[a-z0-9]{26}$/,
 ];
 
-/** The token controller fills in a new one. */
+/** Removes the token from a service account token Secret, so that the token controller issues a new one. */
 function withoutToken(secret: core.Secret): core.Secret | undefined {
   if (secret.type !== "kubernetes.io/service-account-token") return undefined;
   const { token, "ca.crt": ca, ...data } = secret.data ?? {};
@@ -35,7 +35,7 @@ function notReady(pod: core.Pod): core.Pod | undefined {
 export function withoutIdentity(objects: readonly StoredObject[], prefix: string, ownNodes: ReadonlySet<string>): StoredObject[] {
   return retainSharedData(objects, prefix).flatMap((object) => {
     const path = pathOf(object, prefix);
-    if (isOfControlPlanes(path) || ofSource.some((pattern) => pattern.test(path))) return [];
+    if (isOfControlPlanes(path) || sourceOnlyPaths.some((pattern) => pattern.test(path))) return [];
     if (path.startsWith("secrets/")) return edited(object, withoutToken);
     if (ownNodes.size === 0 || !path.startsWith("pods/")) return object;
     return edited<core.Pod>(object, (pod) => (ownNodes.has(pod.spec.nodeName ?? "") ? notReady(pod) : undefined));

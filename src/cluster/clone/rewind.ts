@@ -9,7 +9,7 @@ import { remedy } from "../model/remedy.ts";
 import { SpecError } from "../model/spec-error.ts";
 
 /** Milliseconds that a running control plane gets to write its last block. */
-const CATCH_UP = 10_000;
+const CATCH_UP_TIMEOUT = 10_000;
 const POLL_INTERVAL = 50;
 
 export interface Snapshot {
@@ -60,7 +60,7 @@ export async function rewind(snapshot: Snapshot, time: number, dirs: readonly st
   if (time > Date.now()) throw new UsageError(`${iso(time)} is in the future`);
   if (dirs.length === 0)
     throw new SpecError("the cluster has no history: it is recorded from the next start on, unless {apiServer.historySize} is 0");
-  // A delete leaves no object, but the key with its author has that revision.
+  // A delete leaves no object behind, but it writes the key that records its author at the same revision.
   const last = snapshot.objects.reduce((max, o) => (hasHistory(pathOf(o, snapshot.prefix)) ? Math.max(max, o.modRevision) : max), 0);
   let refusal: unknown;
   const waiting = new Set(dirs);
@@ -77,7 +77,7 @@ export async function rewind(snapshot: Snapshot, time: number, dirs: readonly st
     // null ends the polling: every history has refused.
     return waiting.size === 0 ? null : undefined;
   };
-  const rewound = await pollUntil(tryCaughtUp, { interval: POLL_INTERVAL, timeout: isRunning ? CATCH_UP : 0 });
+  const rewound = await pollUntil(tryCaughtUp, { interval: POLL_INTERVAL, timeout: isRunning ? CATCH_UP_TIMEOUT : 0 });
   if (rewound) return rewound;
   const advice = isRunning ? `${remedy("logs")} shows why` : "start the cluster, which records them, and try again";
   throw refusal ?? new UsageError(`the history lacks the cluster's last changes: ${advice}`);

@@ -53,7 +53,7 @@ interface Target extends Backend {
   ready: boolean;
   /** Consecutive failed probes, weighted. */
   failures: number;
-  /** Whether it has sent data to a client since the last probe began. */
+  /** Whether the backend has sent data to a client since the last probe began. */
   hasSentData: boolean;
   /** The close function of each open connection. */
   connections: Set<() => void>;
@@ -126,23 +126,23 @@ export class Balancer implements Component {
     if (!backend || client.destroyed) return void client.destroy();
     const { host, port } = backend;
     const upstream = connect({ host, port, lookup });
-    let joined = false;
-    let over = false;
+    let isConnected = false;
+    let hasEnded = false;
     const end = () => {
-      if (over) return;
-      over = true;
-      clearTimeout(late);
+      if (hasEnded) return;
+      hasEnded = true;
+      clearTimeout(connectTimer);
       backend.connections.delete(end);
       upstream.destroy();
-      if (joined) client.destroy();
+      if (isConnected) client.destroy();
       else this.#forward(client, others);
     };
-    const late = setTimeout(end, CONNECT_TIMEOUT);
+    const connectTimer = setTimeout(end, CONNECT_TIMEOUT);
     backend.connections.add(end);
     upstream.on("error", end).on("close", end);
     upstream.once("connect", () => {
-      clearTimeout(late);
-      joined = true;
+      clearTimeout(connectTimer);
+      isConnected = true;
       upstream.setNoDelay(true);
       client.once("close", end);
       if (client.destroyed) return end();
@@ -154,7 +154,7 @@ export class Balancer implements Component {
   }
 
   #closeConnections(backend: Target): void {
-    for (const cut of [...backend.connections]) cut();
+    for (const close of [...backend.connections]) close();
   }
 
   async #watch(backend: Target): Promise<void> {

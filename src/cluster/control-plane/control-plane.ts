@@ -36,7 +36,7 @@ export interface Placement extends Files {
   clock?: Clock | undefined;
   /** Only for a cluster that was started for testing. */
   testing?: ApiServerOptions["testing"];
-  /** Where the API server keeps the history of objects. It keeps none without it. */
+  /** The directory for the object history. Without it, no history is recorded. */
   historyDir?: string;
   /** Whether the controller manager and the scheduler serve their metrics on upstream's ports. */
   monitored?: boolean;
@@ -56,7 +56,7 @@ export interface RunningPlane {
   api: ApiServer;
   /** Returns an in-process transport that acts as this user. */
   transport(user: string, ...groups: string[]): ApiTransport;
-  /** For a control plane that started alone: from then on, the controllers and the scheduler run only while they hold their leases. */
+  /** Enables leader election on a control plane that started without it. The controllers and the scheduler then run only as leaders. */
   standForElection(identity: string): Promise<void>;
 }
 

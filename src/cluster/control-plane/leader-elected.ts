@@ -37,7 +37,7 @@ export class LeaderElected implements Component {
     return this.#leading ? "leader" : "standby";
   }
 
-  /** A candidate does not wait to be elected. */
+  /** Starts the component. With leader election, resolves without waiting for the lease. */
   async start(): Promise<void> {
     const { identity, make } = this.#options;
     if (identity !== undefined) return this.standForElection(identity);

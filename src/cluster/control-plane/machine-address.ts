@@ -24,14 +24,14 @@ export interface Followed {
   address: string;
   /** The addresses that the API server's certificate needs now. */
   ips(): readonly string[];
-  /** A member's start lasts until there is a quorum, which may need its new address. */
+  /** Resolves when the control plane has started. An etcd member waits for a quorum, which may require its new address. */
   plane: Promise<ControlPlane>;
   syncListeners(): unknown;
 }
 
 /**
- * etcd's ports and the address of load balancers move by a restart. A control plane without them, as on a laptop that
- * changes networks, only gets a new certificate. Returns a function that ends this.
+ * Watches the machine's address, and returns a function that stops watching. A change restarts the process if etcd or load balancers use
+ * the address. Otherwise, as on a laptop that changes networks, the API server only gets a new certificate.
  */
 export function followAddress(
   { dir, cluster, renewal }: PlaneStart,

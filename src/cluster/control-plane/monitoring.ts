@@ -24,12 +24,12 @@ interface Place {
 }
 
 /** The address at which pods reach this control plane, if it listens there. */
-const podFacing = ({ monitored, listen, advertiseAddress }: Place): string | undefined =>
+const podFacingAddress = ({ monitored, listen, advertiseAddress }: Place): string | undefined =>
   monitored && listen.some(({ host }) => isWildcard(host) || host === advertiseAddress) ? advertiseAddress : undefined;
 
 /** The components that pods can scrape. */
 export function monitoredComponents(spec: ClusterSpec, place: Place): MonitoredComponent[] {
-  if (podFacing(place) === undefined) return [];
+  if (podFacingAddress(place) === undefined) return [];
   const others = ["kube-controller-manager", "kube-scheduler", "kube-proxy"] as const;
   return ["kube-dns", ...(isEnabled(spec, "metrics-endpoints") ? others : [])];
 }
@@ -59,7 +59,7 @@ export class Monitoring {
   ): Promise<Component[]> {
     if (!place.monitored || !serving || !isEnabled(spec, "metrics-endpoints")) return [];
     const { MetricsPort } = await import("./metrics-port.ts");
-    const hosts = [...new Set(["127.0.0.1", podFacing(place) ?? "127.0.0.1"])];
+    const hosts = [...new Set(["127.0.0.1", podFacingAddress(place) ?? "127.0.0.1"])];
     const hasArguments = spec.schedulerArgs?.length || spec.controllerManagerArgs?.length;
     const settings = hasArguments ? await (await import("../components/plane.ts")).portSettingsOf(spec, place) : undefined;
     return Array.from(this.#current.keys(), (name) => {

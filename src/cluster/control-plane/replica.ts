@@ -28,7 +28,7 @@ const PEER_PORT = 2380;
 
 export const memberUrl = (host: string) => `https://${host}:${PEER_PORT}`;
 
-/** This plane's member, started; `grown` settles when the members that were still missing have been added. */
+/** This replica's running etcd member. `grown` settles when the missing members have been added. */
 interface OpenMember {
   store: Component & { client(): StoreClient; readonly member?: { onBroken(error: Error): void } };
   grown?: Promise<void>;

@@ -32,11 +32,11 @@ export const planeFile = (cluster: Pick<ClusterFile, "runDir">, index: number) =
 /** The settings of a replica's process. */
 export interface PlaneFile extends Features {
   index: number;
-  /** Addresses of all planes, in order. */
+  /** The addresses of all replicas, in order. */
   hosts: string[];
   /** The port of every API server and of the load balancer. */
   port: number;
-  /** A process that outlived the main one is replaced if this has changed. */
+  /** A replica that outlived the main process is restarted if the spec has changed. */
   spec: ClusterSpec;
 }
 
@@ -48,8 +48,8 @@ class ControlPlanes implements Component {
   #unwatch: (() => Promise<void>) | undefined;
   readonly #indexes: readonly number[];
 
-  constructor(front: BalancerProcess, group: ProcessGroup, indexes: readonly number[], hosts: () => Promise<Wiring>) {
-    this.#balancer = front;
+  constructor(balancer: BalancerProcess, group: ProcessGroup, indexes: readonly number[], hosts: () => Promise<Wiring>) {
+    this.#balancer = balancer;
     this.#group = group;
     this.#indexes = indexes;
     this.#hosts = hosts;
@@ -109,7 +109,7 @@ export async function startControlPlanes(
       dir.write({ ...dir.read()!, controlPlanes: cluster.controlPlanes, testing: cluster.testing });
     }
     if (!cluster.etcd) takeOver(dir, planeDir(0));
-    const front = new BalancerProcess(
+    const balancer = new BalancerProcess(
       verbosity,
       dir,
       cluster,
@@ -130,14 +130,14 @@ export async function startControlPlanes(
         content: {
           index,
           hosts,
-          port: front.port,
+          port: balancer.port,
           ...featuresOf(cluster),
-          spec: pickSpec({ ...cluster, port: front.port }, ({ scope }) => scope === "cluster"),
+          spec: pickSpec({ ...cluster, port: balancer.port }, ({ scope }) => scope === "cluster"),
         } satisfies PlaneFile,
       }),
       prepare: (index) => void mkdirSync(dir.file(planeDir(index)), { recursive: true, mode: 0o700 }),
     });
-    const planes = new ControlPlanes(front, group, indexes, () =>
+    const planes = new ControlPlanes(balancer, group, indexes, () =>
       makeHosts(
         cluster,
         net,
@@ -150,9 +150,9 @@ export async function startControlPlanes(
     ]);
     await Promise.all([
       progress.run(
-        front.name,
-        () => front.start(),
-        () => front.address,
+        balancer.name,
+        () => balancer.start(),
+        () => balancer.address,
       ),
       ...indexes.map((i) =>
         progress.run(
@@ -163,12 +163,12 @@ export async function startControlPlanes(
           },
           (rows) => {
             const memory = rows[0]?.memory ?? 0;
-            return `https://${hosts[i]}:${front.port}  ${Math.round(memory / 1024 / 1024)} MiB`;
+            return `https://${hosts[i]}:${balancer.port}  ${Math.round(memory / 1024 / 1024)} MiB`;
           },
         ),
       ),
     ]);
-    const server = front.address;
+    const server = balancer.address;
     await keepKubeconfigs(dir, kubeconfig, { server, caPem: pki.trusted }, admin);
     // Nodes and add-ons have their own certificates, so this process always acts as the administrator.
     const api = transportWith(admin, server, pki.trusted);

@@ -5,15 +5,15 @@ import type { StoreClient } from "../../client/etcd.ts";
 import { OffsetClock } from "../../client/offset-clock.ts";
 
 export interface TestParts {
-  /** To be used in place of the store that was given. */
+  /** The store client that the control plane must use instead of the original. */
   store: StoreClient;
   clock: OffsetClock | undefined;
   testing: TestControls;
 }
 
 /**
- * For a store on disk or behind a socket. The clock waits for the store between two timers:
- * otherwise a node's lease would run out while its renewal is still being written.
+ * Creates the test controls for a store on disk or behind a socket. The clock waits for pending store calls between timers, because
+ * otherwise a node's lease would expire while its renewal is still being written.
  */
 export function testParts(store: StoreClient, { hasRealNodes }: { hasRealNodes: boolean }): TestParts {
   const faults = new FaultInjector();

@@ -29,7 +29,7 @@ export interface NodeNeeds {
   dualStack: boolean;
 }
 
-/** An error is undefined where the probe succeeded, or was not run. */
+/** The results of the probes. An error field is undefined if its probe succeeded or was not run. */
 export interface NodeFacts {
   root: boolean;
   /** Whether the data directory holds a cluster already. */
@@ -56,7 +56,7 @@ export interface NodeFacts {
 const nearestDirectory = (path: string): string =>
   existsSync(path) && statSync(path).isDirectory() ? path : nearestDirectory(dirname(path));
 
-/** The probes run concurrently. */
+/** Runs all probes concurrently. */
 export async function gatherNodeFacts(dir: DataDir, { runtime, dualStack }: NodeNeeds): Promise<NodeFacts> {
   const root = isRoot();
   const directory = nearestDirectory(dir.path);

@@ -9,7 +9,7 @@ import { ctrNames, runtimeOptions } from "../../runtime/settings.ts";
 import { findPackageManager, type ManagerName, type PackageManager } from "./package-managers.ts";
 
 export interface SystemPackage {
-  /** Its name in Debian, and wherever `names` has no other. */
+  /** The package's name in Debian, and in every distribution for which `names` has no entry. */
   name: string;
   names?: Partial<Record<ManagerName, string>>;
   /** Replaces `names` on a machine with cgroup v2. */
@@ -119,7 +119,7 @@ function failureOf(program: string, args: readonly string[]): string | undefined
   }
 }
 
-/** Installs those that are missing, and leaves none of their services enabled. Throws UsageError without root or a package manager. */
+/** Installs the missing packages, and disables the services that they add. Throws UsageError without root or a package manager. */
 export function installPackages(packages: readonly SystemPackage[]): void {
   const missing = missingOf(packages);
   if (missing.length === 0) return;

@@ -125,7 +125,7 @@ export async function probeCniPlugins(binDirs: readonly string[] = runtimeOption
   return (await Promise.all(problems)).find((problem) => problem !== undefined);
 }
 
-/** The module is not loaded here, because it makes the firewall filter all bridges of the machine. */
+/** Checks whether br_netfilter is available. It does not load the module, which makes the firewall filter all bridges of the machine. */
 export async function probeBridgeNetfilter(): Promise<"loaded" | "loadable" | "unknown" | "absent"> {
   if (existsSync("/proc/sys/net/bridge/bridge-nf-call-iptables")) return "loaded";
   const release = readFileSync("/proc/sys/kernel/osrelease", "utf8").trim();

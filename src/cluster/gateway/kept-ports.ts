@@ -7,7 +7,7 @@ import type { DataDir } from "../model/data-dir.ts";
 import { type IngressPorts, ingressPortsFile, readIngressPorts } from "../model/ingress-ports.ts";
 import type { ClusterSpec } from "../model/spec.ts";
 
-/** A port that the user asked for comes first, and then the cluster's last one. Those of stopped clusters come last. */
+/** Sorts candidate ports: first the requested port, then the cluster's previous one, and last those that other clusters had. */
 export function inKeptOrder(
   { dir, cluster }: { dir: DataDir; cluster: ClusterSpec },
   scheme: Scheme,

@@ -1,4 +1,4 @@
-// The gateway as the main process keeps it: its process starts with the first Ingress or Gateway.
+// Supervises the gateway from the main process. The gateway's process starts when the first Ingress or Gateway is created.
 
 import { pods, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -41,7 +41,7 @@ export class OnDemandGateway implements Component {
     this.#classes = new ClassController(options.transport, options.settings.ingressClass, () => void this.#activate());
   }
 
-  /** The URLs that it has, or will have. */
+  /** The URLs on which the gateway listens, or will listen once it starts. */
   get address(): string {
     const { ingressAddress } = this.#options.settings;
     const urls = (["http", "https"] as const).flatMap((scheme) =>
@@ -71,7 +71,7 @@ export class OnDemandGateway implements Component {
     for (const claim of Object.values(this.#claims)) claim.release();
   }
 
-  /** Whether it has a process, which may be one that outlived the last main process. */
+  /** Whether a gateway process is running. It may have outlived the previous main process. */
   get #isRunning(): boolean {
     return processesOf(this.#options.dir, `addon ${this.name}`).length > 0;
   }
@@ -89,7 +89,7 @@ export class OnDemandGateway implements Component {
     const { transport, settings, dir, runDir, hostPorts } = this.#options;
     const { http, https } = this.#claims;
     const before = readSettings<GatewayProgramSettings>(addonSettingsFile(runDir, this.name));
-    // Its own ports would look taken.
+    // The ports of a running gateway would appear to be in use, so keep them without probing.
     if (before && this.#isRunning) return void [http.take(before.ingressHttpPort), https.take(before.ingressHttpsPort)];
     const { items } = await resource(transport, pods).list({ fieldSelector: `spec.nodeName=${settings.nodeName}`, resourceVersion: "0" });
     const addresses = await usableAddresses(settings.ingressAddress);

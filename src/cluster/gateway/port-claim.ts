@@ -4,13 +4,13 @@ import { isTaken, probe } from "../../gateway/model/host-ports.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
 
 export class PortClaim {
-  /** 0 while it holds none. */
+  /** The claimed port, or 0 if there is none. */
   port = 0;
   /** An abstract Unix socket: like a port it belongs to the network namespace, and it ends with the process. */
   #lock: { stop(now: boolean): void } | undefined;
 
   /**
-   * Takes the first candidate that is free, preferring the one that it has.
+   * Claims the first free candidate, preferring the port that is already claimed.
    * @param publish for a rootless cluster, opens the port on the machine; false if that fails
    */
   async choose(candidates: readonly number[], addresses: readonly string[], publish?: (port: number) => Promise<boolean>): Promise<void> {
@@ -21,7 +21,7 @@ export class PortClaim {
     this.release();
   }
 
-  /** Returns false if another cluster has it. */
+  /** Claims a port. Returns false if another cluster has claimed it. */
   take(port: number): boolean {
     if (port === this.port) return true;
     try {

@@ -1,4 +1,4 @@
-// How scheduled backups have gone, as recorded in the data directory.
+// The results of scheduled backups, as recorded in the data directory.
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { type Problem, problem } from "../model/problems.ts";

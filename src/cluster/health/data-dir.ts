@@ -60,7 +60,7 @@ function serviceAccountKeyProblems(dir: string, isRunning: boolean): Problem[] {
   return isKeyPair(key ?? "", pub ?? "") ? [] : [problem("ServiceAccountKeyDamaged", dir)];
 }
 
-/** A directory in etcd's own layout counts: the store refuses that with a message of its own. */
+/** Whether a member has a write-ahead log. Upstream etcd's layout counts too, because the store rejects it with a clearer message. */
 const hasLog = (store: string): boolean =>
   existsSync(join(store, "member")) || (existsSync(join(store, "wal")) && readdirSync(join(store, "wal")).some((f) => f.endsWith(".wal")));
 

@@ -59,7 +59,7 @@ export async function examineRunning(dir: DataDir, cluster: ClusterFile & RunSta
   return { ...status, ready: status.ready && !problems.some(isError), problems };
 }
 
-/** Reads the whole store, so only for a cluster that was stopped or failed to start. */
+/** Checks etcd's files for damage. This reads the whole store, so a running cluster is skipped. */
 function damageProblems(dir: DataDir, cluster: ClusterFile): Problem[] {
   if (isRunning(cluster)) return [];
   return memberDirs(dir).flatMap((member) => {

@@ -19,7 +19,7 @@ export interface Faults {
   shaped: Record<number, Shaping>;
 }
 
-/** Stores the active faults. Absent without any. */
+/** The file that stores the active faults. It exists only while there are any. */
 export const faultsFile = ({ runDir }: { runDir: string }) => join(runDir, "faults.json");
 
 export const none: Faults = { cuts: [], shaped: {} };
@@ -92,7 +92,7 @@ const units = [
   [1, "bit"],
 ] as const;
 
-/** As tc writes it: "10mbit". */
+/** Formats a rate as tc does: "10mbit". */
 export function formatRate(rate: number): string {
   const [size, unit] = units.find(([n]) => rate >= n && (rate / n) * 1000 === Math.round((rate / n) * 1000)) ?? [1, "bit"];
   return `${rate / size}${unit}`;

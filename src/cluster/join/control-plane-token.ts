@@ -1,4 +1,4 @@
-// The part of `kubun token create --control-plane` that a worker's token lacks.
+// The extra steps of `kubun token create --control-plane`: prepares the cluster for peers, and collects the bundle of keys.
 
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -64,7 +64,7 @@ function filesBelow(dir: DataDir, name: string): string[] {
   return paths.filter((path) => statSync(dir.file(path)).isFile());
 }
 
-/** Call this after `prepareForPeers`, which creates etcd's CA. */
+/** Collects the keys and the spec for a joining machine. Call this after `prepareForPeers`, which creates etcd's CA. */
 export function bundleOf(dir: DataDir, cluster: ClusterFile, port: number): Bundle {
   const paths = [...sharedKeys.map((name) => `pki/${name}`), ENCRYPTION_FILE, ...filesBelow(dir, COPIES)];
   const sources = new Map(paths.map((path) => [path, dir.file(path)] as const).filter(([, source]) => existsSync(source)));

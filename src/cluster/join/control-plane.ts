@@ -95,7 +95,7 @@ async function prepare(dir: DataDir, { server, token, found }: Invitation, choic
   return { bundle, settings: { ...spec, ...choices, etcd, nodeName: name, joinedControlPlane, port, generation } };
 }
 
-/** Changes nothing. Throws a UsageError if the node's name is taken. */
+/** Builds the membership record without changing anything. Throws a UsageError if the node's name is taken. */
 async function membershipIn(api: ApiTransport, server: string, name: string, mayReplaceNode: boolean): Promise<Membership> {
   const records = await readRecords(api);
   if (records.has(name) || (!mayReplaceNode && (await resource(api, nodes).get(name).catch(ignoreMissing)))) {
@@ -109,7 +109,10 @@ async function membershipIn(api: ApiTransport, server: string, name: string, may
   return { ...newMembership(), joinedBy: server, joining: { server, endpoints } };
 }
 
-/** Changes nothing in the cluster but the list of removed nodes. If it fails, nothing new is left on the machine. */
+/**
+ * Creates the data directory of a joining control plane machine. In the cluster, it changes only the list of removed nodes. If it fails,
+ * nothing new is left on the machine.
+ */
 export async function enrollControlPlane(dir: DataDir, invitation: Invitation, choices: WorkerChoices): Promise<void> {
   const { server, found } = invitation;
   const { bundle, settings } = await prepare(dir, invitation, choices);

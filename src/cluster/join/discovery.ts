@@ -97,7 +97,10 @@ export async function fetchNodeSettings(api: ApiTransport): Promise<ClusterSetti
   return { ...settings, kubernetesVersion: nearestVersion(minorOf(gitVersion) < minorOf(published) ? gitVersion : published) };
 }
 
-/** Changes nothing. Throws an error that names the cause if this machine can't join with this token. */
+/**
+ * Verifies the server's CA and the token, and fetches the cluster's settings. Throws an error that names the cause if this machine can't
+ * join.
+ */
 export async function discover(server: string, token: JoinToken): Promise<Discovered> {
   const { ca, now } = await fetchCa(server, token);
   const skew = clockProblem(Date.now(), now);

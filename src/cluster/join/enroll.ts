@@ -88,7 +88,7 @@ export function checkSameCluster({ worker, server, formerCas }: WorkerFile, toke
 }
 
 /**
- * For a machine that has joined before. The token is only used if the node's certificate is missing or has expired, or
+ * Repeats the join of a machine that has joined before. The token is used only if the node's certificate is missing or has expired, or
  * the node was removed, so the command that `token create` printed keeps working.
  */
 export async function enrollAgain(dir: DataDir, cluster: WorkerFile, token: JoinToken): Promise<void> {

@@ -28,7 +28,7 @@ const log = logger("kubun");
 const INTERVAL = 2000;
 /** Milliseconds that the control plane has to issue a certificate, which includes a leader election. */
 const ISSUE_TIMEOUT = 60_000;
-/** Each refusal leaves a CertificateSigningRequest for an hour. */
+/** Failed renewals back off, because each rejected CertificateSigningRequest stays in the cluster for an hour. */
 const retries = { initial: 250, max: 20_000, factor: 1.5, jitter: 0.25 } as const;
 
 /** A certificate and its key in one file, so that they change together. */
@@ -38,8 +38,8 @@ class RequestedCertificate implements RenewedCertificate {
   readonly #consumers: ((pair: KeyPair) => unknown)[] = [];
   readonly #rotationFraction = rotationFraction();
   /**
-   * Such a certificate is used until it is replaced. The cluster may refuse a new one until other nodes have published
-   * their new addresses.
+   * Whether the certificate was issued for an earlier address of the node. It stays in use until it is replaced, because the cluster may
+   * reject a new one until other nodes have published their new addresses.
    */
   #isForOtherAddress: boolean;
   #state: { pair: KeyPair; from: number; due: number; expiry: number } | undefined;
@@ -153,7 +153,10 @@ export class NodeIdentity implements NodeCredentials, Component {
     return [this.kubeletCertificate, this.agentCertificate, this.serving];
   }
 
-  /** Needs the API server only if a certificate is missing. Throws a UsageError if the cluster refuses one. */
+  /**
+   * Obtains missing certificates and starts renewing. Needs the API server only if one is missing. Throws a UsageError if the cluster
+   * rejects a request.
+   */
   async start(): Promise<void> {
     const renewed = this.#renew((certificate) => !certificate.exists || certificate.expiry <= this.#clock.now());
     await (this.certificates.every(({ exists }) => exists) && !this.#bootstrap ? orStored<unknown>(renewed, null) : renewed);

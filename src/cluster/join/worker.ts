@@ -51,12 +51,12 @@ const STATUS_TIMEOUT = 3000;
 export interface RunningWorker {
   server: string;
   status(): Promise<ClusterStatus>;
-  /** Containers keep running. */
+  /** Stops the node's components. Containers keep running. */
   stop(): Promise<void>;
 }
 
 /** Reports progress until the command returns. The start may continue after that. */
-class Observed extends Progress {
+class DetachableProgress extends Progress {
   observer: Progress | undefined;
 
   step(event: StepEvent): void {
@@ -68,7 +68,7 @@ class Observed extends Progress {
 const currentAddress = async ({ nodeIp, server, podCidr, worker }: WorkerFile): Promise<string | undefined> =>
   nodeIp ? (await uplinkWith(nodeIp))?.address : chooseAddress(server, familyOf(podCidr), worker.address);
 
-/** The machine may have another address than at its last start, and its DHCP server may still be booting too. */
+/** Records the start with the machine's current address. Waits for an address, because the DHCP server may still be booting too. */
 async function recordStart(dir: DataDir, stored: WorkerFile, progress: Progress): Promise<WorkerFile> {
   const waitForAddress = async (): Promise<string> =>
     (await pollUntil(() => currentAddress(stored), { interval: 500, timeout: ADDRESS_TIMEOUT })) ??
@@ -181,7 +181,7 @@ export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Pr
     session.servers.follow(identity.agent);
     await group.start(new ApiTunnel({ pool: session.servers.pool, ca: identity.ca, certificate: () => identity.agentCertificate.current }));
     monitor = new ApiMonitor([identity.agent, identity.kubelet], session.servers.pool, end.signal);
-    const reporter = new Observed();
+    const reporter = new DetachableProgress();
     reporter.observer = progress;
     const current = await orStored(fetchNodeSettings(identity.agent), null);
     if (current) cluster = withSettings(cluster, current);

@@ -16,7 +16,7 @@ const LOCK_TIMEOUT = 3000;
 
 const codeOf = (error: unknown): string | undefined => (error as NodeJS.ErrnoException).code;
 
-/** Whether the file is as kubun creates one. Links, a mount or another mode show that a user has set it up. */
+/** Whether the file looks as if kubun created it. A link, a mount or another mode means that a user has set it up. */
 function isPlain(path: string): boolean {
   const stats = lstatSync(path);
   const isMounted = isLinux && mountOf(realPath(path))?.mountPoint === realPath(path);

@@ -43,7 +43,7 @@ async function prepare(dir: DataDir, stored: ClusterFile | undefined, spec: Reso
   return reserve(dir, dir.read(), { bindAddress: LOCAL, ...spec, port: spec.port || (await freePort("127.0.0.1", 0)) }, request).port;
 }
 
-/** Throws UsageError if another `up` is doing this, or has just done it. */
+/** Locks the creation of the namespaces. Throws UsageError if another `up` is creating them, or has just done so. */
 function lockCreation(dir: DataDir): Disposable {
   const lock = tryLockDirectory(dir.path);
   if (lock && !hasNamespaces(dir.read()!)) return lock;

@@ -18,11 +18,11 @@ export async function peersOf(dir: DataDir, cluster: ClusterFile): Promise<PeerV
   return versions;
 }
 
-/** Waits for a process that is stopping, as after `kill PID`: this start replaces that one. */
+/** Whether the main process is running and responds. If it is stopping, as after `kill PID`, waits for its exit and returns false. */
 export const keepsRunning = async (cluster: ClusterFile): Promise<boolean> =>
   isRunning(cluster) && !isRestarting(cluster) && (await answers(cluster));
 
-/** The record after any start that is in progress, such as that of a command which was killed: only then does it have the spec. */
+/** Reads cluster.json after waiting for a start in progress, such as that of a killed command. The spec is saved only when a start ends. */
 export async function readAfterStart(dir: DataDir): Promise<ClusterFile | undefined> {
   const cluster = dir.read();
   if (!cluster || !existsSync(startFileOf(cluster.runDir))) return cluster;

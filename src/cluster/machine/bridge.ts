@@ -46,7 +46,7 @@ export function bridgeWiring({ id, serviceCidr, ipv6, network }: Cluster, { addr
   };
 }
 
-/** Idempotent. */
+/** Creates the pod bridge with its addresses, routes and rules. Idempotent. */
 export async function makeBridge(cluster: Cluster, node: BridgedNode): Promise<void> {
   const { routes = [], ...rest } = bridgeWiring(cluster, node);
   // A route of an earlier start may have another source address.

@@ -6,7 +6,7 @@ import { writeAtomic } from "../../platform/files.ts";
 
 export const SHARED_DIR = "/run/kubun";
 
-/** Original values by setting. */
+/** A file that records the original value of each changed setting. */
 export interface Notes {
   read(): Record<string, string>;
   /** Never overwrites a recorded value, since the first is the original. */

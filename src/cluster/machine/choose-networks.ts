@@ -22,9 +22,9 @@ interface Range {
   bits: number;
 }
 
-interface Source {
+interface CidrPool {
   what: string;
-  usual: string;
+  defaultCidr: string;
   /** The index in a range at which the search begins. */
   first: number;
   ranges: readonly Range[];
@@ -36,10 +36,10 @@ const range = (within: string, bits: number): Range => ({ within: parseCidr(with
  * Default CIDRs and fallback ranges (RFC 1918, RFC 2544, RFC 6598). Docker avoids routed networks such as the pod CIDR
  * but not the Service CIDR, so Services try Docker's ranges last.
  */
-const networkKinds: Record<Kind, Source> = {
+const networkKinds: Record<Kind, CidrPool> = {
   podCidr: {
     what: "pods",
-    usual: defaultNetworks.podCidr,
+    defaultCidr: defaultNetworks.podCidr,
     first: 245,
     ranges: [
       range("10.0.0.0/8", 16),
@@ -51,7 +51,7 @@ const networkKinds: Record<Kind, Source> = {
   },
   serviceCidr: {
     what: "services",
-    usual: defaultNetworks.serviceCidr,
+    defaultCidr: defaultNetworks.serviceCidr,
     first: 112,
     ranges: [
       range("10.0.0.0/8", 16),
@@ -65,16 +65,16 @@ const networkKinds: Record<Kind, Source> = {
 };
 
 /** Unique local addresses (RFC 4193). */
-const networkKindsV6: Record<Kind, Source> = {
+const networkKindsV6: Record<Kind, CidrPool> = {
   podCidr: {
     ...networkKinds.podCidr,
-    usual: defaultNetworksV6.podCidr,
+    defaultCidr: defaultNetworksV6.podCidr,
     first: 0,
     ranges: [range("fd00:10:245::/48", 56), range("fd6b:7562:6e01::/48", 56)],
   },
   serviceCidr: {
     ...networkKinds.serviceCidr,
-    usual: defaultNetworksV6.serviceCidr,
+    defaultCidr: defaultNetworksV6.serviceCidr,
     first: 0,
     ranges: [range("fd00:10:97::/104", 112), range("fd6b:7562:6e02::/104", 112)],
   },
@@ -89,9 +89,9 @@ function describeOverlap(cidr: Network, { cidr: other, by }: Claim): string {
 }
 
 /** The default CIDR or a free alternative, if any. */
-function freeNetwork({ usual, first, ranges }: Source, claims: readonly Claim[]): string | undefined {
-  const wanted = parseCidr(usual);
-  if (!clashOf(wanted, claims)) return usual;
+function freeNetwork({ defaultCidr, first, ranges }: CidrPool, claims: readonly Claim[]): string | undefined {
+  const wanted = parseCidr(defaultCidr);
+  if (!clashOf(wanted, claims)) return defaultCidr;
   // A corporate network may use more of a range than this machine's routes show. Other clusters' claims are complete.
   const foreign = claims.filter((c) => c.cluster === undefined && overlaps(c.cidr, wanted));
   const untouched = ranges.filter(({ within }) => !foreign.some((c) => overlaps(c.cidr, within)));
@@ -135,13 +135,13 @@ export function chooseNetworks(given: Partial<Networks>, claims: readonly Claim[
     take(kind, text);
   }
   for (const kind of kinds.filter((k) => given[k] === undefined)) {
-    const { what, usual } = sources[kind];
+    const { what, defaultCidr } = sources[kind];
     const text = freeNetwork(sources[kind], taken);
     if (text === undefined)
       throw new SpecError(`no private network is free for ${what}: set ${fieldOf(kind)} to a CIDR that this machine does not need`);
-    if (text !== usual) {
-      const cidr = parseCidr(usual);
-      notes.push(`${what} get ${text}, because ${usual} ${describeOverlap(cidr, clashOf(cidr, taken)!)}`);
+    if (text !== defaultCidr) {
+      const cidr = parseCidr(defaultCidr);
+      notes.push(`${what} get ${text}, because ${defaultCidr} ${describeOverlap(cidr, clashOf(cidr, taken)!)}`);
     }
     take(kind, text);
   }

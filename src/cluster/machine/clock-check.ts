@@ -32,7 +32,7 @@ export function validitiesOf(dir: string): Validity[] {
       const { validFrom, validTo } = new X509Certificate(readFileSync(join(dir, file)));
       return [{ from: Date.parse(validFrom), to: Date.parse(validTo) }];
     } catch {
-      // Empty after a power cut.
+      // A file can be empty after a power failure.
       return [];
     }
   });

@@ -20,7 +20,7 @@ function create(path: string): void {
   chmodSync(path, 0o755);
 }
 
-/** False where the directory cannot be created, as on a read-only file system. */
+/** Creates a mount point. Returns false if that fails, as on a read-only file system. */
 export function ensureMountPoint(path: string): boolean {
   try {
     create(path);
@@ -34,7 +34,7 @@ export function ensureMountPoint(path: string): boolean {
   }
 }
 
-/** Leaves those that are no longer empty. */
+/** Removes the mount points that were created, except those that are no longer empty. */
 export function removeMountPoints(): void {
   const deepestFirst = (readText(createdFile) ?? "").split("\n").sort((a, b) => b.length - a.length);
   for (const path of deepestFirst) if (existsSync(path)) removeEmpty(path);

@@ -1,5 +1,5 @@
-// The MTU of a cluster's links. With more than the machine's uplink has, large
-// downloads hang in pods wherever ICMP "fragmentation needed" is dropped on the way.
+// The MTU of a cluster's links. If it exceeds the uplink's MTU, large downloads in pods hang wherever ICMP "fragmentation needed" is
+// dropped.
 
 import { removeCniConfig } from "../../network/cni.ts";
 import { IpRoute } from "../../network/iproute.ts";

@@ -68,7 +68,7 @@ export function neighbours(): Neighbour[] {
 const LOCK_EX = 2;
 const LOCK_FILE = "lock";
 
-/** Returns undefined for a user without a home directory. */
+/** The directory of the lock file. Returns undefined for a user without a home directory. */
 function lockedDir(): string | undefined {
   if (!isMachineRoot()) return tryMakeStateDir();
   mkdirSync(SHARED_DIR, { recursive: true });

@@ -26,7 +26,7 @@ type Cluster = Pick<ClusterFile, "id" | "runDir">;
 const shutdownUnit = ({ id }: Cluster): string => `kubun-${id}-shutdown.service`;
 const shutdownScript = ({ runDir }: Cluster): string => join(runDir, "shutdown.sh");
 
-/** PID 1 has to be systemd: in another PID namespace, our PID would mean another process to it. */
+/** Whether this process can create systemd units. PID 1 must be systemd: from another PID namespace, it would misread our PID. */
 const canManageUnits = (): boolean => isRoot() && existsSync("/run/systemd/system") && readText("/proc/1/comm")?.trim() === "systemd";
 
 /** Moves this process, and so all that it starts later, out of the login session. Logs a failure. */

@@ -14,7 +14,7 @@ export interface ClusterConfig extends ClusterSpec {
   path?: string;
   /** Eight hex digits that label every resource created on the machine. */
   id: string;
-  /** Set if it was restored or cloned: the ID of the original, which may still exist, and after a restore has the same CA. */
+  /** For a restored or cloned cluster, the ID of the original. The original may still exist, and after a restore it has the same CA. */
   restoredFrom?: string;
   /** Hashes of the CAs that this machine had before rotations. Kubeconfigs, and the token of its `join` line, may still have them. */
   formerCas?: string[];
@@ -72,5 +72,5 @@ export const roleOf = (cluster: Member | undefined): Role =>
 /** The node's address on a machine that joined as a control plane. */
 export const joinedAddress = (cluster: Member): string | undefined => cluster.joinedControlPlane?.address;
 
-/** Whether it has a node, or control planes in network namespaces. */
+/** Whether the cluster needs root, because it has a node or control plane replicas in network namespaces. */
 export const needsRootToRun = ({ runtime, controlPlanes = 1 }: ClusterFile): boolean => runtime !== "none" || controlPlanes > 1;

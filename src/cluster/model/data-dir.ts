@@ -33,10 +33,10 @@ import { readableJson, readableNames, StateSubdir, SYSTEM_STATE_DIR } from "./st
 import { addToIndex, removeFromIndex } from "./state-index.ts";
 import { checkSupported } from "./upgrade.ts";
 
-/** In bytes. The kernel's limit for a full path is 4095. */
+/** The maximum length of a data directory's path in bytes. The kernel's limit for a full path is 4095. */
 const MAX_PATH = 3072;
 
-/** Begins the name of a directory in which `up` or `doctor` tests the file system for a moment. */
+/** The name prefix of the temporary directories in which `up` and `doctor` probe the file system. */
 export const PROBE_PREFIX = ".kubun-probe-";
 
 /** Keeps private keys out of a repository that the data directory is in. */
@@ -45,7 +45,7 @@ const GITIGNORE = "# Created by kubun: this directory holds private keys.\n*\n";
 /** A copy of cluster.json, by which a running cluster is stopped after its data directory was deleted. */
 export const runCopyOf = (runDir: string): string => join(runDir, "cluster.json");
 
-/** The record with the spec of a start that has not succeeded yet. It is deleted with all else that `down` undoes. */
+/** The file that holds the spec of a start that has not succeeded yet. `down` deletes it with the run directory. */
 export const startFileOf = (runDir: string): string => join(runDir, "starting.json");
 
 /** Rewrites the paths that point into the data directory's previous location. */
@@ -56,7 +56,7 @@ function afterMove(cluster: ClusterFile, now: string): ClusterFile {
   return { ...cluster, kubeconfig: kubeconfig && moved(kubeconfig), kubeconfigs: kubeconfigs?.map(moved) };
 }
 
-/** Clock ticks after boot. Undefined once the process has exited and closed its files. */
+/** A process's start time in clock ticks after boot. Undefined once the process has exited and closed its files. */
 export const processStartTime = (pid: number): string | undefined => identify(pid)?.start;
 
 export class DataDir {

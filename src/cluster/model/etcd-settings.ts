@@ -24,7 +24,7 @@ export const etcdSettings = {
     ...text("PREFIX", "/registry", "prefix of all keys in the built-in etcd or in --etcd-servers"),
     parse: (prefix) => `/${prefix.replace(/^\/+|\/+$/g, "")}`,
   }),
-  // An external etcd gets upstream's form, since kube-apiserver may use it one day.
+  // An external etcd defaults to upstream's protobuf encoding, so that kube-apiserver can use its data later.
   storageMediaType: clusterSetting<StorageMediaType | undefined>("apiServer.storageMediaType", "explicit", {
     ...storageMediaType,
     fallback: undefined,

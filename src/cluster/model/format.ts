@@ -9,7 +9,7 @@ import { needsVersionedFormat } from "./upgrade.ts";
 /** The newest format that this release reads. */
 export const FORMAT = 5;
 
-/** The rows that releases with format 1 honor, or can safely ignore. */
+/** The settings that releases with format 1 honor, or can safely ignore. */
 const inFormat1 =
   /^(name|(pod|service)Cidr|clusterDomain|network|flannelBackend|loadBalancers|featureGates|controlPlane.*|nodes|nodeName|simulatedNodes|runtime|containerRuntimeEndpoint|port|etcd.*|storageMediaType|backup.*|historySize)$/;
 

@@ -1,7 +1,7 @@
 // What a data directory holds. `down --purge` deletes these entries; all else there is the user's.
 
 interface Entry {
-  /** Whether a backup has it. */
+  /** Whether a backup includes the entry. */
   backup?: boolean;
   /** Whether a clone gets a copy. */
   clone?: boolean;
@@ -43,7 +43,7 @@ const exactly = (pattern: string): RegExp => new RegExp(`^${pattern}$`);
 
 const rows = Object.entries(layout).map(([path, entry]) => ({ ...entry, parts: path.split("/").map(exactly) }));
 
-/** Also true for the temporary file of an atomic write. */
+/** Whether kubun creates a top-level entry of this name. The temporary files of atomic writes count. */
 export const isClusterFile = (name: string): boolean => rows.some(({ parts }) => parts[0]!.test(name.replace(/\.\d+\.\d+\.tmp$/, "")));
 
 export const isNodeDir = (name: string): boolean => exactly(NODE_DIR).test(name);

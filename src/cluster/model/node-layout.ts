@@ -12,7 +12,7 @@ import { SpecError } from "./spec-error.ts";
 /** The data directory. */
 interface Directory {
   readonly path: string;
-  /** The path of something in it. */
+  /** Returns a path inside the data directory. */
   file(...parts: string[]): string;
 }
 

@@ -16,18 +16,18 @@ import { isMachineRoot, sudoUser } from "./user.ts";
 
 /** The cluster that a command is about. */
 export interface Subject {
-  /** Its data directory. */
+  /** The cluster's data directory. */
   readonly path: string;
-  /** Its name or ID, if the directory does not hold it yet, or any more. */
+  /** The cluster's name or ID, for when the data directory does not hold the cluster yet, or no longer does. */
   readonly name?: string | undefined;
-  /** Set if the command line did not name it, so that the same line under sudo could find another. */
+  /** Set if the cluster was inferred. The same command line under sudo could then infer another cluster. */
   readonly isImplicit?: boolean;
 }
 
 /** The commands that the owner of a root-run cluster can use without sudo. */
-const OWNER_MAY = /^(status|logs|image|console|config|kubeconfig|kubectl|history|flows|fault|clock|(token|machines) list)\b/;
+const OWNER_COMMANDS = /^(status|logs|image|console|config|kubeconfig|kubectl|history|flows|fault|clock|(token|machines) list)\b/;
 /** The commands that have no --name flag. */
-const BY_DIRECTORY = /^(join|leave)\b/;
+const DATA_DIR_COMMANDS = /^(join|leave)\b/;
 
 let current: Subject | undefined;
 
@@ -77,7 +77,7 @@ function needsSudo(command: string, cluster: ClusterFile | undefined): boolean {
   const readerIsRoot = isMachineRoot() && !sudoUser() && !(cluster?.owner && which("sudo"));
   if (readerIsRoot) return false;
   if (!cluster) return isMachineRoot();
-  return runsAsRoot(cluster) && !(cluster.owner && OWNER_MAY.test(command));
+  return runsAsRoot(cluster) && !(cluster.owner && OWNER_COMMANDS.test(command));
 }
 
 /**
@@ -90,7 +90,7 @@ export function remedy(command: string | readonly string[], subject: Subject | u
   const words = typeof command === "string" ? command.split(" ") : command;
   const text = words.map(shellWord).join(" ");
   if (!subject) return `'kubun ${text}'`;
-  const selector = BY_DIRECTORY.test(text) ? ["--data-dir", subject.path] : selectorOf(subject);
+  const selector = DATA_DIR_COMMANDS.test(text) ? ["--data-dir", subject.path] : selectorOf(subject);
   // What follows the first of kubectl's own arguments is passed on to it.
   const args = words.toSpliced(words[0] === "kubectl" ? 1 : words.length, 0, ...selector);
   return `'${commandLine(args, needsSudo(text, storedCluster(subject)))}'`;

@@ -3,7 +3,7 @@
 import type { Option } from "../../api/options/option.ts";
 
 export interface Setting<T> extends Option<T> {
-  /** Its place in a ClusterSpec file: "apiServer.tlsSANs". */
+  /** The field's path in a ClusterSpec file: "apiServer.tlsSANs". */
   readonly field: string;
   /** "cluster" is the same on all control plane machines, and one that joins gets it. "machine" is each machine's own. */
   readonly scope: "cluster" | "machine";
@@ -34,6 +34,6 @@ const inScope =
     change,
   });
 
-/** The option's values are stored as JSON. */
+/** Defines a cluster-wide setting. Its values must be serializable as JSON. */
 export const clusterSetting = inScope("cluster");
 export const machineSetting = inScope("machine");

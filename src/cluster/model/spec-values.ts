@@ -14,7 +14,7 @@ export const portOf = (cluster: { port?: number; server?: string } | undefined):
 const withoutUndefined = <T extends object>(object: T): T =>
   Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as T;
 
-/** Has no value for a row that the spec leaves at its default. */
+/** Converts a spec to values by setting. Settings that the spec leaves at their defaults are omitted. */
 export function valuesOf(spec: ClusterSpec): SpecValues {
   const { network, runtime, etcd } = spec;
   const values: SpecValues = {

@@ -55,7 +55,7 @@ export function readableNames(dir: string): string[] {
   }
 }
 
-/** Undefined for a file that is missing, another user's, or empty after a power cut. */
+/** Parses a JSON file. Returns undefined if it is missing, unreadable for this user, or empty after a power failure. */
 export function readableJson<T>(file: string): T | undefined {
   try {
     return JSON.parse(readText(file) ?? "") as T;

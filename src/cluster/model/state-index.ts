@@ -32,7 +32,7 @@ export function addToIndex({ id, path, runDir }: IndexEntry): void {
   }
 }
 
-/** Also removes kubun's directories if nothing is left in them. */
+/** Removes a cluster from the index, and removes the state directories if they become empty. */
 export function removeFromIndex(id: string): void {
   for (const state of stateDirs()) {
     const steps = [

@@ -1,4 +1,4 @@
-// Who runs this command.
+// Identifies the user who runs this command, also under sudo and in a rootless cluster.
 import { homedir } from "node:os";
 import { readText } from "../../platform/files.ts";
 import { runSync } from "../../platform/process.ts";

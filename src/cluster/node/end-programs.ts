@@ -18,7 +18,7 @@ export interface PodStopOptions {
   waiting?(text: string): void;
 }
 
-/** The node's runtime exited with the cluster's process, so this starts it temporarily. */
+/** Stops one node's pods. The node's runtime exited with the cluster's process, so this starts it temporarily. */
 async function stopNodePods(home: NodeHome, cluster: ClusterFile, ending: PodStopOptions): Promise<void> {
   const rootDir = join(home.dir, "kubelet");
   const pods = join(rootDir, "pods");

@@ -1,4 +1,4 @@
-// Where a node runs.
+// The host of a node: the first machine, a machine that joined, or a network namespace.
 
 import { openSync, writeFileSync } from "node:fs";
 import type { PodNetwork, Uplink } from "../../network/pod-network.ts";
@@ -39,7 +39,7 @@ export interface Host extends NodeHome {
   readonly machineNetns?: string;
   /** Sets a kernel setting, by its path below /proc/sys, so that `down` can restore it. */
   setSysctl(key: string, value: string): void;
-  /** Idempotent. Returns components, not yet started, that keep the host prepared. */
+  /** Prepares the host for the node's pods. Idempotent. Returns components, not yet started, that keep the host prepared. */
   prepare(node: HostedNode): Promise<Component[]>;
 }
 

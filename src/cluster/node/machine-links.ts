@@ -144,7 +144,7 @@ export class MachineLinks implements Component {
       this.#peers = peers;
       if (this.#resync) this.#resync.now();
       // A first machine that is alone starts no loop, unless it had peers at its last start.
-      else if (peers.length === 0 && !this.#own && this.#uplink.address === undefined) this.#known.resolve();
+      else if (peers.length === 0 && !this.#ownNode && this.#uplink.address === undefined) this.#known.resolve();
       else this.#startSyncing();
     };
     this.#informer.on({ add: onChange, update: onChange, delete: onChange });
@@ -164,7 +164,7 @@ export class MachineLinks implements Component {
     return this.#problem ?? this.#probe.problem;
   }
 
-  /** Routes and firewall rules stay, as pods do. */
+  /** Stops syncing. Routes and firewall rules stay in place, because pods keep running. */
   async stop(): Promise<void> {
     this.#end.abort();
     this.#known.resolve();
@@ -172,7 +172,7 @@ export class MachineLinks implements Component {
     await Promise.all([this.#informer.stop(), this.#settings?.stop(), this.#resync?.ended, this.#unwatch?.()]);
   }
 
-  get #own(): core.Node | undefined {
+  get #ownNode(): core.Node | undefined {
     return this.#informer.lister.get(this.#options.nodeName);
   }
 

@@ -42,7 +42,7 @@ export class NetworkProbe {
     return existsSync(this.#marker);
   }
 
-  /** Idempotent. */
+  /** Starts probing. Idempotent. */
   start(): void {
     if (this.#first) return;
     this.#first = Promise.withResolvers();

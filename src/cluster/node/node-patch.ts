@@ -14,7 +14,7 @@ export interface UserMetadata {
   annotations: Entries;
 }
 
-const NOT_USERS = /(^|\.)(kubernetes\.io|k8s\.io|kubun\.dev)\//;
+const RESERVED_LABEL_PREFIX = /(^|\.)(kubernetes\.io|k8s\.io|kubun\.dev)\//;
 const NETWORK_SETTINGS =
   /^projectcalico\.org\/(ASNumber|RouteReflectorClusterID)$|^flannel\.alpha\.coreos\.com\/(node-public-ip|.*-overwrite$)/;
 
@@ -24,7 +24,7 @@ const pick = (entries: Entries | undefined, keep: (key: string) => boolean): Ent
 /** @param flagged the labels of --node-label, which a new Node gets only while the flag has them */
 export const userMetadataOf = ({ metadata }: core.Node, flagged: Entries = {}): UserMetadata => ({
   uid: metadata.uid,
-  labels: pick(metadata.labels, (key) => !NOT_USERS.test(key) && !Object.hasOwn(flagged, key)),
+  labels: pick(metadata.labels, (key) => !RESERVED_LABEL_PREFIX.test(key) && !Object.hasOwn(flagged, key)),
   annotations: pick(metadata.annotations, (key) => NETWORK_SETTINGS.test(key)),
 });
 

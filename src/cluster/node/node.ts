@@ -47,7 +47,7 @@ export interface RunningNode {
   readonly components: Component[];
   /** Resolves once the pod network is seen to lead to the other machines, or with why it does not. */
   checkNetwork(): Promise<string | undefined>;
-  /** Containers keep running. */
+  /** Stops the node's components. Containers keep running. */
   stop(): Promise<void>;
 }
 
@@ -124,9 +124,9 @@ async function startComponents(
   const cniConfDir = cniConfDirOf(host);
   const connectPods = (uplink?: Uplink) => writeCniConfig(cniConfDir, [...network.plugins(uplink), ...ports]);
   // Without a built-in pod network, the user's plugin writes the CNI configuration and enforces policies.
-  const isOurs = cluster.network?.name !== "none";
-  if (isOurs && !network.daemon) connectPods();
-  const own = await argumentsOf(settings);
+  const isBuiltInNetwork = cluster.network?.name !== "none";
+  if (isBuiltInNetwork && !network.daemon) connectPods();
+  const overrides = await argumentsOf(settings);
   const [{ Kubelet }, { Felix, failsafePortsFor, ownAddresses }, addons, runtime] = await Promise.all([
     import("../../kubelet/mod.ts"),
     import("../../calico/felix/mod.ts"),
@@ -156,12 +156,12 @@ async function startComponents(
     setSysctl: kernel.setSysctl,
     ...(agent.host ? failsafePortsFor(agent.host, ownAddresses()) : {}),
   });
-  const nodeLabels = { ...own?.kubelet.options.nodeLabels, ...settings.labels };
+  const nodeLabels = { ...overrides?.kubelet.options.nodeLabels, ...settings.labels };
   const kubelet: InstanceType<typeof Kubelet> = new Kubelet({
     transport: credentials.kubelet,
     nodeName,
     // The pod bridge has an IPv6 address from the start. Other networks' links appear later, or have none.
-    nodeIP: podCidrV6 && isOurs && !network.daemon ? `${host.address},${addressIn(podCidrV6, 1)}` : host.address,
+    nodeIP: podCidrV6 && isBuiltInNetwork && !network.daemon ? `${host.address},${addressIn(podCidrV6, 1)}` : host.address,
     podCIDR: podCidrs.join(),
     isPodCidrFree: isMovable ? () => isPodCidrFree(agent, podCidrs) : undefined,
     registerWithTaints: [...(settings.taints ?? [])],
@@ -170,7 +170,7 @@ async function startComponents(
     ...imageHooks(credentials, host, cluster.firstNode, runtime.endpoint),
     serving: {
       host: host.address,
-      port: own?.kubelet.port ?? 10250,
+      port: overrides?.kubelet.port ?? 10250,
       tls: { ...serving.current, clientCa: ca },
       fallbackToFreePort: true,
       listening: (_, listener) => serving.onRenewed((pair) => listener.useCertificate(pair)),
@@ -182,9 +182,9 @@ async function startComponents(
     // The user may keep the disk as full as they like, so disk pressure neither evicts pods nor deletes images.
     evictionHard: { "memory.available": "100Mi" },
     imageGCHighThresholdPercent: 100,
-    connected: isOurs ? admit : undefined,
-    listFlows: isOurs ? (request) => flows.list(request) : undefined,
-    ...own?.kubelet.options,
+    connected: isBuiltInNetwork ? admit : undefined,
+    listFlows: isBuiltInNetwork ? (request) => flows.list(request) : undefined,
+    ...overrides?.kubelet.options,
     nodeLabels,
   });
   const metricsHosts = ["127.0.0.1", ...(isEnabled(cluster, "metrics-endpoints") ? [host.address] : [])];
@@ -207,7 +207,7 @@ async function startComponents(
       status: metricsHosts.map((host) => ({ host, port: metricsPorts["kube-proxy"] })),
     },
   };
-  const proxy = new KubeProxy(own?.proxy(proxyOptions) ?? proxyOptions);
+  const proxy = new KubeProxy(overrides?.proxy(proxyOptions) ?? proxyOptions);
   const between = host.uplinkTo && podNet.betweenMachines;
   const kubeletPort = () => Number(URL.parse(kubelet.address ?? "")?.port ?? 10250);
   const links: MachineLinks | undefined =
@@ -241,7 +241,7 @@ async function startComponents(
   };
   await Promise.all([
     startRuntime().then(() => group.start(kubelet)),
-    ...[...keepers, proxy, ...(isOurs ? [felix] : []), ...addons].map((component) => group.start(component)),
+    ...[...keepers, proxy, ...(isBuiltInNetwork ? [felix] : []), ...addons].map((component) => group.start(component)),
     // This waits for the Node that the kubelet registers.
     daemon && group.start(daemon),
   ]);

@@ -13,8 +13,8 @@ const cniBinDir = (home: NodeHome): string => join(home.dir, "cni/bin");
 
 const mapping = (usual: string, actual: string): PathMapping => ({ usual, actual: realPath(actual) });
 
-/** Pods with a hostPath of the usual directory expect it to exist. */
-function created(mappings: readonly PathMapping[]): readonly PathMapping[] {
+/** Creates the mapped directories, because pods that mount the standard path as a hostPath expect it to exist. */
+function withDirectories(mappings: readonly PathMapping[]): readonly PathMapping[] {
   for (const { actual } of mappings) mkdirSync(actual, { recursive: true, mode: 0o755 });
   return mappings;
 }
@@ -37,7 +37,7 @@ export function kubeletPaths(
       mapping("/run/netns", netnsDir),
       mapping("/var/run/netns", netnsDir),
     );
-  return { rootDir, paths: new NodePaths(created(own), ensureMountPoint), localVolumesDir: join(home.dir, "volumes") };
+  return { rootDir, paths: new NodePaths(withDirectories(own), ensureMountPoint), localVolumesDir: join(home.dir, "volumes") };
 }
 
 /** How the runtime finds and runs the plugins that pods install. */
@@ -51,6 +51,6 @@ export function installedPlugins(home: NodeHome, searchDir: string, netnsDir: st
     installDir: realPath(cniBinDir(home)),
     searchDir,
     netnsDir: realPath(netnsDir),
-    mounts: () => created(mounts).filter(({ usual }) => ensureMountPoint(usual)),
+    mounts: () => withDirectories(mounts).filter(({ usual }) => ensureMountPoint(usual)),
   };
 }

@@ -18,7 +18,7 @@ export interface Peer extends PeerMachine {
 const byAge = ({ metadata: a }: core.Node, { metadata: b }: core.Node): number =>
   `${a.creationTimestamp} ${a.name}` < `${b.creationTimestamp} ${b.name}` ? -1 : 1;
 
-/** A node writes its annotation itself, so only what parses is used. */
+/** Parses a node's address annotation. The node writes it itself, so invalid entries are ignored. */
 function addressesOf({ metadata }: core.Node): Partial<Record<"IPv4" | "IPv6", string>> {
   const addresses = (metadata.annotations?.[MACHINE_ADDRESS] ?? "").split(",").flatMap((text) => parseAddress(text) ?? []);
   return Object.fromEntries(addresses.map((address) => [address.family, formatAddress(address)]));

@@ -23,7 +23,7 @@ export interface Launch {
   logFile: string;
 }
 
-/** The process's standard output is a pipe. */
+/** Spawns a child process. Its standard output is a pipe, and its standard error goes to the log. */
 export function launch({ dir, command, index, verbosity, inside, logFile }: Launch): ChildProcess {
   const [program, ...args] = [
     ...inside,

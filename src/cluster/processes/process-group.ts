@@ -146,7 +146,7 @@ export class ProcessGroup {
     return true;
   }
 
-  /** Polls, because the kernel only reports the exit of a child. */
+  /** Waits for an adopted process to exit. It polls, because the kernel reports only the exit of a child. */
   async #follow(index: number, child: Child, process: ProcessId): Promise<void> {
     while (isRunning(process)) await delay(POLL_INTERVAL);
     this.#ended(index, child, "ended");

@@ -4,10 +4,10 @@ import { logger } from "../../platform/log.ts";
 
 const requested = Promise.withResolvers<string>();
 
-/** The main process's runner waits for this. */
+/** Resolves when a restart is requested. The code that runs the main process waits for it. */
 export const restartRequested: Promise<void> = requested.promise.then((reason) =>
   logger("kubun").info("Restarting this process", { reason }),
 );
 
-/** Works at any time, also during the start. */
+/** Requests a restart of this process. It can be called at any time, also during startup. */
 export const requestRestart: (reason: string) => void = requested.resolve;

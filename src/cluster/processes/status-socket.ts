@@ -31,7 +31,7 @@ export interface MemberStatus {
   etcd: "leader" | "follower" | "learner" | "external";
   /** The client URL of that member. */
   etcdUrl: string;
-  /** Whether it responds to this machine. */
+  /** Whether that machine responds to this one. */
   healthy: boolean;
   message: string;
 }
@@ -110,7 +110,7 @@ export function serveControl(
   };
 }
 
-async function ask(runDir: string, timeout: number, path = "status"): Promise<unknown> {
+async function getFromSocket(runDir: string, timeout: number, path = "status"): Promise<unknown> {
   const response = await directFetch(`http://kubun/${path}`, {
     unix: controlSocket(runDir),
     signal: AbortSignal.timeout(timeout),
@@ -120,12 +120,12 @@ async function ask(runDir: string, timeout: number, path = "status"): Promise<un
   return response.json();
 }
 
-/** Throws if no process is listening. */
-export const fetchStatus = async (runDir: string, timeout = 5000) => (await ask(runDir, timeout)) as ClusterStatus;
+/** Fetches the cluster's status from the main process. Throws if no process is listening. */
+export const fetchStatus = async (runDir: string, timeout = 5000) => (await getFromSocket(runDir, timeout)) as ClusterStatus;
 
 /** Fetches the component statuses of a child process. Throws if no process is listening. */
-export const fetchComponents = async (runDir: string, timeout = 2000) => (await ask(runDir, timeout)) as ComponentStatus[];
+export const fetchComponents = async (runDir: string, timeout = 2000) => (await getFromSocket(runDir, timeout)) as ComponentStatus[];
 
 /** Like `fetchComponents`, but first notifies the process that the API server is back. */
 export const reconnectComponents = async (runDir: string, timeout: number) =>
-  (await ask(runDir, timeout, "reconnect")) as ComponentStatus[];
+  (await getFromSocket(runDir, timeout, "reconnect")) as ComponentStatus[];

@@ -21,7 +21,7 @@ const GRACE = 15_000;
 /** The shell's $0. */
 const NAME = "kubun-supervisor";
 
-/** The delays are those of `restartDelay`. A cluster whose directories were deleted is not started again. */
+/** The supervisor's script. Its delays match `restartDelay`. It does not restart a cluster whose directories were deleted. */
 const script = [
   "run=$1 record=$2 n=0; shift 2",
   'wanted() { [ -d "$run" ] && [ -e "$record" ]; }',
@@ -70,7 +70,7 @@ export interface SuperviseOptions extends Cluster {
 }
 
 export interface Supervised extends Disposable {
-  /** Exits, which does not count towards a crash loop. */
+  /** Exits so that the supervisor restarts the process. This does not count toward a crash loop. */
   restart(): never;
 }
 

@@ -21,7 +21,7 @@ const helpers: Readonly<Record<string, (pid: string) => string[]>> = {
   ],
 };
 
-/** Undefined if neither is installed. */
+/** Returns the first installed network helper, or undefined if there is none. */
 export const findUplinkHelper = (): string | undefined => Object.keys(helpers).find((name) => which(name));
 
 export const uplinkCommand = (helper: string, pid: number): string[] => [helper, ...helpers[helper]!(String(pid))];

@@ -42,7 +42,7 @@ export interface Order {
   keys?: { sender: string; sealed: string } | undefined;
 }
 
-/** Undefined for a missing or malformed message. */
+/** Parses a message. Returns undefined if it is missing or malformed. */
 export function parseMessage<T>(text: string | undefined): T | undefined {
   try {
     return JSON.parse(text ?? "") ?? undefined;
@@ -56,7 +56,7 @@ export function signMessage(message: Order | Report, caKey: string): string {
   return `${sign("sha256", Buffer.from(text), caKey).toString("base64")} ${text}`;
 }
 
-/** Undefined unless one of the CAs in `trusted` has signed it. */
+/** Parses a signed message. Returns undefined unless one of the CAs in `trusted` has signed it. */
 export function verifyMessage<T extends Order | Report>(signed: string | undefined, trusted: string): T | undefined {
   const [, signature = "", text = ""] = /^(\S+) (.*)$/s.exec(signed ?? "") ?? [];
   const isSigner = (ca: string) => verify("sha256", Buffer.from(text), new X509Certificate(ca).publicKey, Buffer.from(signature, "base64"));

@@ -31,7 +31,7 @@ export async function revokeJoinTokens(api: ApiTransport): Promise<void> {
   for (const isLocal of [false, true]) for (const { id } of await listTokens(api, isLocal)) await revokeToken(api, id);
 }
 
-/** The token controller fills in new ones. */
+/** Clears the tokens of service account token Secrets, so that the token controller issues new ones. */
 export async function resetLegacyTokens(api: ApiTransport): Promise<void> {
   for (const { metadata } of (await legacyTokens(api)).filter(({ immutable }) => !immutable))
     await resource(api, secrets, metadata.namespace)

@@ -29,7 +29,7 @@ function stagesDone({ trusted, issuer }: KeyState, newCa: string): number {
 }
 
 /**
- * Undefined when the rotation is complete. Control planes restart one at a time, for etcd's quorum, and before
+ * Returns the next step, or undefined when the rotation is complete. Control planes restart one at a time, for etcd's quorum, and before
  * the workers, whose certificates and tokens they sign.
  */
 export function nextStep<M extends MachineState>(machines: readonly M[], newCa: string): { stage: Stage; machines: M[] } | undefined {

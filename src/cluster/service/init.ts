@@ -20,7 +20,7 @@ export interface Init {
   /** Resolves once the unit is ready. Rejects if it exits instead. */
   restart(unit: string): Promise<void>;
   stop(unit: string): void;
-  /** False if its program has exited since the unit was started. */
+  /** Whether the unit is running. False if its program has exited since the unit was started. */
   runs(unit: string): boolean;
   /** The unit's last error, and the command that prints its log. */
   why(unit: string): string;

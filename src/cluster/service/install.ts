@@ -22,7 +22,7 @@ export interface Unit extends Service {
   settings?: string | undefined;
   /** The data directory of an `up` or `join` service that is started. */
   dir?: DataDir | undefined;
-  /** Whether it is started or restarted now. */
+  /** Whether the installation starts or restarts the service. */
   starts: boolean;
 }
 
@@ -46,7 +46,7 @@ function writeSettings(file: string, text: string, undo: Undo): void {
   undo.push(() => (before === undefined ? rmSync(file) : editFile(file, before)));
 }
 
-/** Puts this version where services run it. */
+/** Installs this version's executable at the path that the services run. */
 async function replaceProgram({ root, copyProgram }: Installation, undo: Undo): Promise<void> {
   const program = at(root, PROGRAM);
   if (process.execPath === program) return;
@@ -150,7 +150,7 @@ async function rollBack({ root, init }: Installation, started: readonly Started[
   return `The installation was undone${states.join("")}.`;
 }
 
-/** A detached cluster is taken over with its pods. Throws an error that also says what runs afterwards. */
+/** Installs and starts the units. A service takes over a detached cluster with its pods. An error also says what is running afterwards. */
 export async function install(installation: Installation, progress: Progress): Promise<void> {
   const { root, init, units } = installation;
   const toStart = units.filter(({ starts }) => starts).map((unit) => ({ ...unit, before: stateOf(installation, unit) }));

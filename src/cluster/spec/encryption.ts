@@ -39,7 +39,7 @@ export const newEncryptionKey = (): EncryptionKey => ({
   secret: randomBytes(32).toString("base64"),
 });
 
-/** Does nothing in a cluster that has never encrypted. Idempotent. */
+/** Adds a key to the EncryptionConfiguration. Idempotent. Does nothing in a cluster that has never encrypted Secrets. */
 export function addEncryptionKey(dir: DataDir, key: EncryptionKey, writes: boolean): void {
   const { keys, encrypts } = readConfiguration(dir);
   const others = keys.filter(({ name }) => name !== key.name);
@@ -102,7 +102,7 @@ export async function rewriteSecrets(api: ApiTransport, dir: DataDir): Promise<v
   rmSync(dir.file(PENDING));
 }
 
-/** An update without a change stores a Secret with the current key. */
+/** Re-encrypts all Secrets: an update without a change stores a Secret with the current key. */
 export async function updateSecrets(api: ApiTransport): Promise<void> {
   const secrets = { group: "", version: "v1", resource: "secrets" };
   const { items } = await api.list(secrets);

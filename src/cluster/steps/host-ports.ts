@@ -7,7 +7,7 @@ import { HostPorts } from "../rootless/host-ports.ts";
 import type { Machine } from "./machine.ts";
 import type { Start } from "./start.ts";
 
-/** Undefined for a cluster whose ports are the machine's own. */
+/** Forwards a rootless cluster's ports from the machine. Returns undefined for any other cluster. */
 export async function publishPorts(start: Start, { nodeIp }: Machine, plane: ControlPlane): Promise<HostPorts | undefined> {
   if (!isRootless()) return undefined;
   const { runDir, bindAddress = "" } = start.cluster;

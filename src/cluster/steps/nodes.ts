@@ -61,7 +61,7 @@ export async function prepareNodes(start: Start, machine: Machine, plane: Contro
   );
 }
 
-/** Call this only after the API server has started with the new spec, because it deletes the nodes' data. */
+/** Removes the nodes beyond the spec's count, with their data. Call this only after the API server has started with the new spec. */
 async function removeSurplusNodes({ dir, cluster, progress }: Start, api: ApiTransport, setup: Setup): Promise<void> {
   const surplus = nodeHomes(dir, cluster).filter(({ index }) => index >= cluster.nodes);
   if (surplus.length === 0) return;

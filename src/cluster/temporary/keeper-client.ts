@@ -1,4 +1,4 @@
-// The keeper (keeper.ts), as `kubun run` sees it.
+// The client through which `kubun run` controls the process that starts and deletes its cluster (keeper.ts).
 import { type ChildProcessByStdio, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";

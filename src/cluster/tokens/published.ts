@@ -24,7 +24,7 @@ export const clusterInfo = { namespace: "kube-public", name: "cluster-info" } as
 
 const RBAC = "rbac.authorization.k8s.io";
 
-/** Writes only what differs, since every start of a cluster comes here. */
+/** Creates or patches an object. It skips the write if nothing differs, because this runs at every start. */
 async function apply(
   api: ApiTransport,
   of: Collection<KubeObject>,
@@ -43,7 +43,7 @@ const namesIn = (certificate: string): string =>
     .map((name) => name.replace(/^(DNS|IP Address):/, ""))
     .join();
 
-/** After the machine has got another address, its old one is free for a node. */
+/** Publishes the names in the API server's certificate, which nodes may not use. An address that the machine has lost becomes free. */
 export async function publishApiNames(api: ApiTransport, apiCertificate: string): Promise<void> {
   const data = { [API_NAMES_KEY]: namesIn(apiCertificate) };
   await resource(api, configMaps, settingsConfigMap.namespace).patch(settingsConfigMap.name, "merge", { data }).catch(ignoreMissing);

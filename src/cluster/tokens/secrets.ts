@@ -76,7 +76,7 @@ export async function listTokens(api: ApiTransport, isLocal = false): Promise<St
   return items.map(read).filter(({ groups }) => groups.includes(JOIN_GROUP));
 }
 
-/** False if there is no such token. Nodes that joined with it stay. */
+/** Deletes a token. Returns false if there is no such token. Nodes that joined with it are not affected. */
 export const revokeToken = async (api: ApiTransport, id: string): Promise<boolean> =>
   (await inSystem(api)
     .delete(BOOTSTRAP_PREFIX + id)

@@ -11,7 +11,9 @@ export type ApiServerBase = Pick<
   "kubernetesVersion" | "featureGates" | "serviceAccount" | "enabledAdmission" | "bootstrapTokens"
 >;
 
-/** The API server closes what this opens. Throws a UsageError that names the argument. */
+/**
+ * Converts --apiserver-arg to options. The API server closes the providers that this opens. Throws a UsageError that names the argument.
+ */
 export function configureApiServer(base: ApiServerBase, args: readonly string[], warn: Warn): Promise<Partial<ApiServerOptions>> {
   return withFieldInErrors(apiServerFlags, async () => {
     const { values, given, settings } = await resolveArguments(apiServerFlags, args, base, warn);

@@ -13,7 +13,7 @@ export const encryptionFlags = {
   "encryption-provider-config-automatic-reload": bool(false, "reload --encryption-provider-config when it changes"),
 };
 
-/** Undefined where nothing is encrypted. Throws a UsageError for a file that can't be used. */
+/** Opens the EncryptionConfiguration, or returns undefined if there is none. Throws a UsageError for an invalid file. */
 export async function openEncryption(o: Settings<typeof encryptionFlags>): Promise<Encryption | undefined> {
   const { "encryption-provider-config": path, "encryption-provider-config-automatic-reload": reload } = o;
   if (!path) {

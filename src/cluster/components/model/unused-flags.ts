@@ -1,6 +1,5 @@
-// Upstream's flags that kubun does not implement. One that only tunes is ignored with a warning.
-// One that restricts access, lifetime or cryptography is refused or, if a release has accepted it,
-// a problem in `status`.
+// Upstream's flags that kubun does not implement. Tuning flags are ignored with a warning. Flags that restrict access, lifetimes or
+// cryptography are rejected or, if an earlier release accepted them, reported as a problem in `status`.
 import type { Option } from "../../../api/options/option.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
 

@@ -20,7 +20,7 @@ const RBAC = "rbac.authorization.k8s.io";
 export const CONTROL_PLANE_GROUP = "system:bootstrappers:kubun:control-plane";
 
 export interface Bundle {
-  /** Its paths are relative to the data directory. */
+  /** The cluster's spec, with paths relative to the data directory. */
   spec: ClusterSpec;
   /** The port of every API server. */
   port: number;
@@ -31,12 +31,12 @@ export interface Bundle {
 /** Returns a random key in hexadecimal. */
 export const newBundleKey = (): string => randomBytes(KEY_BYTES).toString("hex");
 
-/** An earlier kubun would join with an API server of the wrong version, so it must not find the bundle. */
+/** The bundle's key in the Secret. It is versioned so that an earlier kubun cannot join with an API server of the wrong version. */
 const keyOf = ({ spec }: Bundle): string => (needsVersionedFormat(spec) ? "bundle-v2" : "bundle");
 
 const nameOf = (tokenId: string): string => `kubun-control-plane-${tokenId}`;
 
-/** Stores it for the holder of one bootstrap token. The garbage collector deletes it with that token. */
+/** Stores the bundle for the holder of one bootstrap token. The garbage collector deletes it with that token. */
 export async function uploadBundle(api: ApiTransport, tokenId: string, bundle: Bundle, key: string): Promise<void> {
   const token = await api.get<core.Secret>({ ...secrets, namespace: NAMESPACE, name: BOOTSTRAP_PREFIX + tokenId });
   const name = nameOf(tokenId);

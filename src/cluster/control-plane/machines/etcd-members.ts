@@ -34,7 +34,7 @@ export class EtcdMembers {
     await this.#call((c) => c.memberUpdate({ ID: id, peerURLs: [peerUrl] }, options));
   }
 
-  /** Also succeeds if the member is already gone. */
+  /** Removes a member. Succeeds if the member is already gone. */
   async remove(id: bigint): Promise<void> {
     await this.#call((c) => c.memberRemove({ ID: id }, options)).catch((error: unknown) => {
       if (!(error instanceof RpcError && error.code === Code.NotFound)) throw error;

@@ -41,7 +41,7 @@ export async function checkVoters(api: MembersApi, members: readonly EtcdMember[
 }
 
 /**
- * For a member without data. Resumes where an earlier call was interrupted.
+ * Adds a member that has no data yet as a learner. Resumes where an earlier call was interrupted.
  * @returns all members, with the new one
  */
 export async function addLearner(api: MembersApi, joiner: Joiner, signal: AbortSignal, clock: Clock = realClock): Promise<EtcdMember[]> {

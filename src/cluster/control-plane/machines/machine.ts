@@ -35,9 +35,9 @@ const STATUS_TIMEOUT = 3000;
 const WITHDRAW_TIMEOUT = 1000;
 
 export interface MachineOptions extends MemberPlace {
-  /** Whether it joined the cluster, rather than created it. */
+  /** Whether this machine joined the cluster, rather than created it. */
   hasJoined: boolean;
-  /** Of the API server. */
+  /** The API server's port. */
   port: number;
   /** The API server's address among the endpoints of the `kubernetes` Service. */
   endpoint: string;
@@ -46,7 +46,7 @@ export interface MachineOptions extends MemberPlace {
   /** The API, with administrator credentials. */
   api: ApiTransport;
   client: StoreClient;
-  /** A built-in etcd that started alone, or one that started as a member. Neither with an external etcd. */
+  /** The built-in etcd: `alone` if it started standalone, `member` if it started with peers. Both are absent with an external etcd. */
   store: { alone?: Store; member?: StoreMember };
   fence: Fence;
   /** The Kubernetes version. */
@@ -69,7 +69,7 @@ export class ControlPlaneMachine implements Component {
     this.#member = options.store.member;
   }
 
-  /** Changes the machine's address. Allowed only while it is dormant. */
+  /** Changes the machine's address. Allowed only while the machine does not admit peers. */
   useAddress(address: string): void {
     this.#options = { ...this.#options, address };
   }
@@ -108,7 +108,7 @@ export class ControlPlaneMachine implements Component {
     return this.#stopping;
   }
 
-  /** Undefined while it is the only control plane machine and expects no other. */
+  /** Returns the status of all control plane machines, or undefined while this is the only one and expects no other. */
   async status(): Promise<{ members: MemberStatus[]; problems: Problem[] } | undefined> {
     if (!this.#keeper) return undefined;
     const hasQuorum = Promise.race([

@@ -26,13 +26,13 @@ export interface Membership {
   ports?: { client: number; peer: number };
   /** The other control plane machines as last seen: the URLs of their API servers, by name. Absent until this one is listed with them. */
   peers?: Record<string, string>;
-  /** The URL that it joined by. */
+  /** The URL through which this machine joined. */
   joinedBy?: string;
   /** The URL of an API server of a newer generation of the cluster. Once it is set, this machine no longer serves. */
   supersededBy?: string;
   /** Set until the join is complete, and the etcd member votes. */
   joining?: {
-    /** The URL of the API server that it joins through. */
+    /** The URL of the API server through which this machine joins. */
     server: string;
     /** The client URLs of the members that existed before the join. */
     endpoints: string[];

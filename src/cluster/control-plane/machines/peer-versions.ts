@@ -11,7 +11,7 @@ import { SERVERS_FILE, storedServers } from "./server-list.ts";
 
 /** Milliseconds. A machine that is down must not delay the start of the others for long. */
 const TIMEOUT = 2000;
-/** Milliseconds for a second request to a server that accepts connections, which its kernel does however busy it is. */
+/** The timeout in milliseconds of a second request, for a server that accepts connections and may only be busy. */
 const SLOW_TIMEOUT = 15_000;
 
 export interface Peers {
@@ -27,7 +27,7 @@ interface PeerAccess {
 
 export async function askPeers(servers: readonly string[], access: PeerAccess): Promise<Peers> {
   const versions = new Map<string, string>();
-  const ask = async (server: string, timeout: number): Promise<boolean> => {
+  const fetchVersion = async (server: string, timeout: number): Promise<boolean> => {
     try {
       versions.set(server, await access.version(server, timeout));
     } catch (error) {
@@ -36,8 +36,8 @@ export async function askPeers(servers: readonly string[], access: PeerAccess): 
     return versions.has(server);
   };
   const silent = servers.map(async (server) => {
-    const [answered, isListening] = await Promise.all([ask(server, TIMEOUT), access.isListening(server)]);
-    return answered || !isListening || (await ask(server, SLOW_TIMEOUT)) ? [] : [server];
+    const [answered, isListening] = await Promise.all([fetchVersion(server, TIMEOUT), access.isListening(server)]);
+    return answered || !isListening || (await fetchVersion(server, SLOW_TIMEOUT)) ? [] : [server];
   });
   return { silent: (await Promise.all(silent)).flat(), versions };
 }

@@ -51,11 +51,14 @@ const ignoreNotFound = (error: unknown): undefined => {
   if (!isNotFound(error)) throw error;
 };
 
-/** Empty in a cluster that has only ever had one control plane machine. */
+/** Reads the records. There are none in a cluster that has only ever had one control plane machine. */
 export const readRecords = async (api: ApiTransport): Promise<MachineRecords> =>
   recordsIn(await api.get<core.ConfigMap>(target).catch(ignoreNotFound));
 
-/** Whether a control plane machine's API server accepts connections. One without a record is the only one, and has just answered. */
+/**
+ * Whether a control plane machine's API server accepts connections. Without any records, that machine is the only one, and it has just
+ * served this request.
+ */
 export async function isControlPlaneUp(api: ApiTransport, name: string): Promise<boolean> {
   const records = await readRecords(api).catch(() => undefined);
   const url = URL.parse(records?.get(name)?.server ?? "");

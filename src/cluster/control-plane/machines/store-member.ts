@@ -87,7 +87,7 @@ export class StoreMember implements Component {
     return this.#store;
   }
 
-  /** Its client URL. */
+  /** The member's client URL. */
   get address(): string | undefined {
     return this.#network?.advertiseClientUrls[0];
   }
@@ -103,8 +103,8 @@ export class StoreMember implements Component {
     else await this.#open();
     this.#certificate!.onRenewed((pair) => this.store.useCertificate(pair));
     const { dir, progress } = this.#place;
-    const meet = () => this.#updatePeerUrl().then(() => this.#waitForQuorum());
-    await (progress && !readMembership(dir)!.joining ? progress.run(QUORUM_STEP, meet) : meet());
+    const joinQuorum = () => this.#updatePeerUrl().then(() => this.#waitForQuorum());
+    await (progress && !readMembership(dir)!.joining ? progress.run(QUORUM_STEP, joinQuorum) : joinQuorum());
   }
 
   /** Gives the learner its vote. Never gives up, as a process that exits after an unconfirmed promotion could cost the quorum. */
@@ -181,7 +181,7 @@ export class StoreMember implements Component {
     return new EtcdMembers(endpoints, this.#network.peer.clientTls!);
   }
 
-  /** A store that started alone has a placeholder, and a machine may have another address after a restart. */
+  /** Updates this member's peer URL. A standalone store has a placeholder URL, and a machine's address may change between starts. */
   async #updatePeerUrl(): Promise<void> {
     const { member } = this.store;
     const { membership } = member.state;
