@@ -4,7 +4,7 @@ import { addonRunDir, addonSettingsFile } from "../cluster/processes/addon-proce
 import { componentRows, serveControl } from "../cluster/processes/status-socket.ts";
 import type { Component } from "../platform/component.ts";
 import { UsageError } from "./model/flags.ts";
-import { partCommand } from "./part.ts";
+import { subprocessCommand } from "./subprocess.ts";
 
 /** Makes the add-on's component from the settings of its `AddonProcess`. */
 type Program = (settings: never) => Component | Promise<Component>;
@@ -21,7 +21,7 @@ function load([name = ""]: readonly string[]): Promise<{ default: Program }> {
   return addonPrograms[name]!();
 }
 
-export default partCommand({
+export default subprocessCommand({
   name: "addon",
   summary: "Runs an add-on of a cluster, such as DNS (used by up)",
   argument: { usage: "NAME", example: "dns" },

@@ -89,9 +89,9 @@ export default componentCommand({
       throw new UsageError("--service-account-signing-key-file is a required flag");
     if (signerSocket && (o["service-account-signing-key-file"] || o["service-account-key-file"].length > 0))
       throw new UsageError("--service-account-signing-endpoint excludes --service-account-signing-key-file and --service-account-key-file");
-    pair("etcd-certfile", o["etcd-certfile"], "etcd-keyfile", o["etcd-keyfile"]);
-    pair("proxy-client-cert-file", o["proxy-client-cert-file"], "proxy-client-key-file", o["proxy-client-key-file"]);
-    pair("kubelet-client-certificate", o["kubelet-client-certificate"], "kubelet-client-key", o["kubelet-client-key"]);
+    checkSetTogether("etcd-certfile", o["etcd-certfile"], "etcd-keyfile", o["etcd-keyfile"]);
+    checkSetTogether("proxy-client-cert-file", o["proxy-client-cert-file"], "proxy-client-key-file", o["proxy-client-key-file"]);
+    checkSetTogether("kubelet-client-certificate", o["kubelet-client-certificate"], "kubelet-client-key", o["kubelet-client-key"]);
     const file = (flag: keyof typeof o & string): string | undefined => {
       const path = o[flag] as string | undefined;
       return path ? readFlagFile(flag, path) : undefined;
@@ -188,7 +188,7 @@ async function openSigner(socket: string): Promise<ExternalSigner> {
   });
 }
 
-function pair(a: string, first: string | undefined, b: string, second: string | undefined): void {
+function checkSetTogether(a: string, first: string | undefined, b: string, second: string | undefined): void {
   if (!first !== !second) throw new UsageError(`--${a} and --${b} must be set together`);
 }
 

@@ -8,9 +8,9 @@ import { componentRows, serveControl } from "../cluster/processes/status-socket.
 import { trusting } from "../platform/crypto/trust.ts";
 import { isBusy } from "../platform/process.ts";
 import { directFetch } from "../platform/runtime/direct-fetch.ts";
-import { partCommand } from "./part.ts";
+import { subprocessCommand } from "./subprocess.ts";
 
-export default partCommand({
+export default subprocessCommand({
   name: "balancer",
   summary: "Runs the load balancer of a high-availability control plane (used by up --control-planes)",
   index: [0, "index of the load balancer; always 0", [0, 0]],

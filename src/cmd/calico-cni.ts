@@ -63,7 +63,7 @@ function callOf(env: NodeJS.ProcessEnv, config: Config): CniCall {
 }
 
 /** Delegates the request to another kubun process. */
-async function handOver(socket: string, call: CniCall): Promise<object | undefined> {
+async function forwardCall(socket: string, call: CniCall): Promise<object | undefined> {
   try {
     const response = await directFetch("http://kubun/", { unix: socket, method: "POST", body: JSON.stringify(call) });
     const { result, error } = (await response.json()) as { result?: object; error?: string };
@@ -71,19 +71,19 @@ async function handOver(socket: string, call: CniCall): Promise<object | undefin
     return result;
   } catch (error) {
     if (error instanceof Failure || call.command !== "DEL") throw error;
-    // The cluster is down. The pod's link goes with its namespace, and its address is taken back when the cluster runs again.
+    // The cluster is down. The pod's link is deleted with its namespace, and its address is released when the cluster runs again.
     return undefined;
   }
 }
 
-async function answer(type: string, socket: string): Promise<object | undefined> {
+async function handleCall(type: string, socket: string): Promise<object | undefined> {
   const config = parseConfig(readFileSync(0, "utf8"));
   const { cniVersion = "0.2.0" } = config;
   if (process.env.CNI_COMMAND === "VERSION") return { cniVersion: versions.at(-1), supportedVersions: versions };
   if (!versions.includes(cniVersion))
     throw new Failure("version", `cniVersion ${cniVersion} is not supported: use one of ${versions.join(", ")}`);
   const call = callOf(process.env, config);
-  if (socket !== "") return handOver(socket, call);
+  if (socket !== "") return forwardCall(socket, call);
   const kubeconfig = config.kubernetes?.kubeconfig;
   if (!kubeconfig)
     throw new Failure("input", "the network configuration has no kubernetes.kubeconfig, which is needed to reach the API server");
@@ -110,7 +110,7 @@ export default command({
       );
     const printJson = (value: object) => process.stdout.write(`${JSON.stringify(value)}\n`);
     try {
-      const result = await answer(which === "ipam" ? "calico-ipam" : "calico", socket);
+      const result = await handleCall(which === "ipam" ? "calico-ipam" : "calico", socket);
       if (result) printJson(result);
       return 0;
     } catch (error) {

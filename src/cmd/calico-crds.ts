@@ -1,4 +1,4 @@
-// `kubun calico crds | kubectl apply -f -`: gives a cluster Calico's resources.
+// `kubun calico crds | kubectl apply -f -`: installs Calico's CRDs in a cluster.
 import { allDefinitions } from "../calico/resources/all.ts";
 import { command } from "./model/flags.ts";
 

@@ -24,12 +24,12 @@ import { runComponent } from "./run-component.ts";
 async function bridgeOf(podNetworks: readonly string[]): Promise<string | undefined> {
   const [bridges] = await new IpRoute().list<{ ifname: string }>("ip", ["link show type bridge"]);
   const networks = podNetworks.map(parseNetwork);
-  const isOurs = (text: string) => {
+  const isInPodNetwork = (text: string) => {
     const address = parseAddress(text);
     return address !== undefined && networks.some((n) => contains(n, address));
   };
   return Object.entries(networkInterfaces()).find(
-    ([name, list]) => bridges!.rows.some((b) => b.ifname === name) && list?.some((a) => isOurs(a.address)),
+    ([name, list]) => bridges!.rows.some((b) => b.ifname === name) && list?.some((a) => isInPodNetwork(a.address)),
   )?.[0];
 }
 

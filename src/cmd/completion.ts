@@ -1,4 +1,4 @@
-// `kubun completion`: has a shell complete commands, flags and names.
+// `kubun completion`: prints a shell script that completes commands, flags and names.
 import { scripts } from "./completion/scripts.ts";
 import { command, UsageError } from "./model/flags.ts";
 

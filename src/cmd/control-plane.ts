@@ -4,9 +4,9 @@ import { readFileSync } from "node:fs";
 import { startPlane } from "../cluster/control-plane/replica.ts";
 import { type PlaneFile, planeFile, planeRunDir } from "../cluster/control-plane/several.ts";
 import { serveControl } from "../cluster/processes/status-socket.ts";
-import { partCommand } from "./part.ts";
+import { subprocessCommand } from "./subprocess.ts";
 
-export default partCommand({
+export default subprocessCommand({
   name: "control-plane",
   summary: "Runs one replica of a high-availability control plane (used by up --control-planes)",
   index: [0, "index of the control plane replica, from 0", [0, 6]],

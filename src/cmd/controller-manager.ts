@@ -13,7 +13,7 @@ import { managerOptions } from "../controllers/framework/settings.ts";
 import { ControllerManager } from "../controllers/mod.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
 import { componentCommand } from "./component-command.ts";
-import { leaderFlags, runAsLeader } from "./lead.ts";
+import { leaderFlags, runAsLeader } from "./leader-election.ts";
 import { bool, optionalText, UsageError, verbosity } from "./model/flags.ts";
 import { clientFlags } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";

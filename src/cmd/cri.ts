@@ -15,14 +15,14 @@ import { bool, command, type Flag, optionalText, text, UsageError, verbosity } f
 import { runComponent } from "./run-component.ts";
 
 /** The kernel's limit on a socket's path, in bytes. */
-const SOCKET_PATH = 107;
+const MAX_SOCKET_PATH = 107;
 
 const address: Flag<string> = {
   ...text("SOCKET", "/run/kubun-cri/cri.sock", "Unix socket to serve the CRI on"),
   parse: (s) => {
     const path = s.replace(/^unix:\/\//, "");
     if (!path.startsWith("/")) throw new Error("must be an absolute path, optionally prefixed with unix://");
-    if (Buffer.byteLength(path) > SOCKET_PATH) throw new Error(`a socket path may be at most ${SOCKET_PATH} bytes long`);
+    if (Buffer.byteLength(path) > MAX_SOCKET_PATH) throw new Error(`a socket path may be at most ${MAX_SOCKET_PATH} bytes long`);
     return path;
   },
 };

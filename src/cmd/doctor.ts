@@ -21,7 +21,7 @@ async function clusterProblems(dir: DataDir): Promise<Problem[]> {
   return (await examineRunning(dir, cluster))?.problems ?? [problem("NotResponding", String(cluster.pid)), ...examineFiles(dir, cluster)];
 }
 
-/** "missing" keeps its meaning: no cluster can start. */
+/** Converts a cluster's problem to a check. Its state is "missing" only if the problem prevents a start. */
 const asCheck = (found: Problem): Check => ({
   name: "cluster",
   state: preventsStart(found) ? "missing" : "warning",

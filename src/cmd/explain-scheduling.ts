@@ -36,15 +36,15 @@ async function fromFile(api: ApiTransport, file: string, given: string | undefin
   return api.create<coreV1.Pod>({ ...pods, namespace }, dryRunPod, { dryRun: true });
 }
 
-function shown(e: Explanation): string {
-  const left = e.nodes.filter((n) => n.total !== undefined);
-  const best = left[0]?.total;
-  const ties = left.filter((n) => n.total === best).map((n) => n.name);
+function formatExplanation(e: Explanation): string {
+  const feasible = e.nodes.filter((n) => n.total !== undefined);
+  const best = feasible[0]?.total;
+  const ties = feasible.filter((n) => n.total === best).map((n) => n.name);
   const about = e.nowhere
     ? `fits no node: ${e.nowhere}`
-    : left.length === 0
+    : feasible.length === 0
       ? `fits none of ${e.nodes.length} nodes`
-      : `fits ${left.length} of ${e.nodes.length} nodes; the best is ${ties.slice(0, 3).join(" or ")}${ties.length > 3 ? ` or one of ${ties.length - 3} more` : ""}`;
+      : `fits ${feasible.length} of ${e.nodes.length} nodes; the best is ${ties.slice(0, 3).join(" or ")}${ties.length > 3 ? ` or one of ${ties.length - 3} more` : ""}`;
   const plugins = Object.keys(e.weights);
   const heads = plugins.map((name) => `${name}${e.weights[name] === 1 ? "" : ` ×${e.weights[name]}`}`);
   const rows = e.nodes.map((n) => [
@@ -78,7 +78,7 @@ export default command({
     output,
   },
   async run(o, [word]) {
-    // As this command and `status` print it: "shop/web".
+    // Accept NAMESPACE/NAME, the form that this command and `status` print.
     const [, ofPod, name = word] = /^([^/]+)\/([^/]+)$/.exec(word ?? "") ?? [];
     if (name === undefined && !o.filename) throw new UsageError("explain-scheduling needs a pod: kubun explain-scheduling web, or -f FILE");
     const config = await anyClusterConfig(o.kubeconfig, o);
@@ -93,7 +93,7 @@ export default command({
     const configuration = o.config ? await parseConfig(o.config, schedulerConfig) : {};
     try {
       const explanation = await explainPod(pod, { configuration, plugins: await loadPlugins(o.plugin), transport: api });
-      process.stdout.write(o.output === "json" ? `${JSON.stringify(explanation, null, 2)}\n` : shown(explanation));
+      process.stdout.write(o.output === "json" ? `${JSON.stringify(explanation, null, 2)}\n` : formatExplanation(explanation));
       return explanation.nodes.some((n) => n.total !== undefined) ? 0 : 1;
     } finally {
       api.close();

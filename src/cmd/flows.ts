@@ -20,7 +20,7 @@ const FOLLOW_PERIOD = 1_000;
 
 const filters = { all: Filter.FILTER_UNSPECIFIED, allowed: Filter.ALLOWED, denied: Filter.DENIED, staged: Filter.STAGED };
 
-type Ask = (cursors?: Record<string, bigint>) => Promise<ListFlowsResponse>;
+type ListFlows = (cursors?: Record<string, bigint>) => Promise<ListFlowsResponse>;
 
 const note = (line: string) => process.stderr.write(`${line}\n`);
 
@@ -39,11 +39,11 @@ function suggest(answer: ListFlowsResponse, namespace: string, isJson: boolean):
 }
 
 /** Yields a flow's line again whenever it has new connections. */
-async function* follow(ask: Ask, first: ListFlowsResponse, isJson: boolean): AsyncGenerator<string> {
+async function* follow(fetchFlows: ListFlows, first: ListFlowsResponse, isJson: boolean): AsyncGenerator<string> {
   const cursors: Record<string, bigint> = {};
   let reported = gapTexts(first.nodes);
   let widths: number[] = [];
-  for (let answer = first; ; answer = await ask(cursors)) {
+  for (let answer = first; ; answer = await fetchFlows(cursors)) {
     const flows = answer.flows.toReversed();
     const rows = [...(widths.length === 0 && flows.length > 0 ? [headings] : []), ...flows.map(rowOf)];
     for (const row of rows) widths = row.map((cell, i) => Math.max(widths[i] ?? 0, cell.length));
@@ -84,7 +84,7 @@ export default command({
   },
   maxArguments: 1,
   async run(o, [word = ""], given) {
-    // As this command prints it: "shop/web".
+    // Accept NAMESPACE/NAME, the form that this command prints.
     const [, namespace = o.namespace, name = word] = /^([^/]+)\/([^/]+)$/.exec(word) ?? [];
     const narrowing = name
       ? "a name"
@@ -95,12 +95,12 @@ export default command({
     using services = servicesOf(config);
     const since = BigInt(Math.max(0, o.since ?? 0));
     const request = { namespace: o.suggest ?? namespace, name, port: o.port, verdict: filters[o.verdict], since };
-    const ask: Ask = (cursors) =>
+    const fetchFlows: ListFlows = (cursors) =>
       services.flows.listFlows({ ...request, cursors }, { timeout: TIMEOUT }).catch((error: unknown) => {
         const isDown = error instanceof RpcError && error.code === Code.Unavailable;
         throw isDown ? new Error(`cannot read flows at ${config.server}: ${error.message}`) : error;
       });
-    const answer = await ask();
+    const answer = await fetchFlows();
     for (const gap of gapTexts(answer.nodes)) note(gap);
     if (answer.nodes.every((node) => node.problem)) throw new Error("no node of the cluster can record flows");
     note(recordingSince(answer));
@@ -108,7 +108,7 @@ export default command({
     if (o.suggest) return suggest(answer, o.suggest, isJson);
     if (o.follow) {
       exitWithReader();
-      return void (await printAll(follow(ask, answer, isJson)));
+      return void (await printAll(follow(fetchFlows, answer, isJson)));
     }
     const flows = answer.flows.toReversed();
     if (isJson) process.stdout.write(`[${flows.map(jsonOf).join(",\n")}]\n`);

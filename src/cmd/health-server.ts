@@ -19,13 +19,13 @@ export interface HealthOptions extends Monitored {
   host: string;
   /** 0 disables the server. */
   port: number;
-  /** `kubun up` has the default ports of the scheduler and the controller manager, and a second one may run beside it. */
+  /** If set, a port that is in use is only a warning, because a component of `kubun up` may already listen on the default port. */
   isDefaultPort?: boolean;
   /** Replaces the default handler. */
   answer?(request: Request): Response | Promise<Response>;
 }
 
-/** Throws a UsageError if it cannot listen. */
+/** Starts the health server. Throws a UsageError if it cannot listen. */
 export function serveHealth(o: HealthOptions): { stop(): Promise<void> } {
   if (o.port === 0) return { stop: async () => {} };
   const endpoints = healthEndpoints(o);
@@ -43,7 +43,7 @@ export function serveHealth(o: HealthOptions): { stop(): Promise<void> } {
   }
 }
 
-/** Throws a UsageError, unless the default port is in use. */
+/** Handles a listen error: logs a warning if the default port is in use, and otherwise throws a UsageError. */
 export function listenFailed(o: Pick<HealthOptions, "flag" | "host" | "port" | "isDefaultPort">, error: unknown): void {
   const { code, message } = error as NodeJS.ErrnoException;
   const isInUse = code === "EADDRINUSE";

@@ -13,22 +13,22 @@ import { timeFlag } from "./model/time.ts";
 /** How many changes are shown if neither an object nor a time narrows them. */
 const DEFAULT_LIMIT = 50;
 
-type Question = Pick<ListChangesRequest, "resource" | "namespace" | "name" | "since" | "withObjects" | "showSecrets">;
+type HistoryQuery = Pick<ListChangesRequest, "resource" | "namespace" | "name" | "since" | "withObjects" | "showSecrets">;
 
-interface Answer {
-  /** The oldest first. */
+interface HistoryResult {
+  /** The changes, oldest first. */
   changes: Change[];
   gaps: Gap[];
   hasMore: boolean;
 }
 
-async function ask(config: RestConfig, question: Question, limit: number): Promise<Answer> {
+async function fetchChanges(config: RestConfig, query: HistoryQuery, limit: number): Promise<HistoryResult> {
   using services = servicesOf(config);
   const [changes, gaps]: [Change[], Gap[]] = [[], []];
   let next = "";
   do {
     const left = limit && limit - changes.length;
-    const page = await services.history.listChanges({ ...question, limit: left, continue: next }, { timeout: TIMEOUT });
+    const page = await services.history.listChanges({ ...query, limit: left, continue: next }, { timeout: TIMEOUT });
     changes.push(...page.changes);
     gaps.push(...page.gaps);
     next = page.continue;
@@ -66,7 +66,7 @@ export default command({
   async run(values, args, given) {
     const { resource, name } = objectOf(args);
     const config = await userConfig(values.kubeconfig, values);
-    const question: Question = {
+    const query: HistoryQuery = {
       resource,
       name,
       namespace: values.namespace ?? (name ? config.namespace || "default" : ""),
@@ -75,7 +75,7 @@ export default command({
       showSecrets: values["show-secrets"],
     };
     const limit = given.has("limit") || name || values.since !== undefined ? values.limit : DEFAULT_LIMIT;
-    const { changes, gaps, hasMore } = await ask(config, question, limit).catch((error: unknown) => {
+    const { changes, gaps, hasMore } = await fetchChanges(config, query, limit).catch((error: unknown) => {
       throw explain(error, "read", config.server);
     });
     const notes = gaps.map(describeGap);
@@ -85,7 +85,7 @@ export default command({
     if (values.output === "json") process.stdout.write(changesAsJson(changes));
     else if (changes.length > 0)
       process.stdout.write(
-        question.withObjects
+        query.withObjects
           ? withControls(changesAsDiffs(changes, process.stdout.isTTY && !process.env.NO_COLOR))
           : changesAsTable(changes),
       );

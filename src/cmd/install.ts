@@ -1,5 +1,4 @@
-// `kubun install`: has a cluster or a component start with the machine, and
-// brings one that is installed to this version.
+// `kubun install`: installs a cluster or a component as a service that starts at boot, or upgrades an installed one to this version.
 
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -82,7 +81,7 @@ export async function newSettings(root: string, { service: { name, load }, argv 
   return settingsText(name, savedSettings(root, name), defaults, flags);
 }
 
-/** The saved flags describe one cluster, and its pods would be left without a kubelet. */
+/** Refuses to point an installed service at another data directory, which would leave the first cluster's pods without a kubelet. */
 async function checkSameDirectory(name: string, dir: DataDir): Promise<void> {
   const current = new DataDir(await installedDataDir("", name));
   if (current.path === dir.path || !existsSync(settingsOf(name)) || !current.read()) return;

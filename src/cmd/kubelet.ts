@@ -24,7 +24,7 @@ import { certDir, serveHealth, servingCertificate } from "./health-server.ts";
 import { bool, integer, text, UsageError, verbosity } from "./model/flags.ts";
 import { runComponent } from "./run-component.ts";
 
-/** As upstream, no flag changes it. */
+/** The directory of container log symlinks. As in upstream, no flag changes it. */
 const CONTAINER_LOGS_DIR = "/var/log/containers";
 
 const readPem = (flag: string, file: string): string => {
@@ -35,7 +35,7 @@ const readPem = (flag: string, file: string): string => {
   }
 };
 
-/** Also works without the runtime, which may have stopped first. */
+/** Stops and removes the node's pods. This also works without the runtime, which may have stopped first. */
 async function removePods(o: Required<Omit<RemoveAllOptions, "runtimeEndpoint">> & { containerRuntimeEndpoint: string }): Promise<void> {
   const { endPods, removeAllPods } = await import("../kubelet/mod.ts");
   let runtimeEndpoint: string | undefined = o.containerRuntimeEndpoint;
@@ -157,10 +157,10 @@ export default componentCommand({
     });
     try {
       // This signals a shutdown on machines without logind. The kubelet exits once the pods have stopped.
-      const over = new Promise<void>((resolve) => {
+      const shutdownDone = new Promise<void>((resolve) => {
         process.on("SIGUSR2", () => void kubelet.shutDown()?.then(resolve));
       });
-      return await runComponent(kubelet, over);
+      return await runComponent(kubelet, shutdownDone);
     } finally {
       end.abort();
       await health.stop();

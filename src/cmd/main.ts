@@ -15,25 +15,25 @@ import { helpText, terminalWidth } from "./model/help.ts";
 import { whileWorking } from "./model/working.ts";
 import { aliases, commandOf } from "./names.ts";
 import { fullOverview, shortOverview } from "./overview.ts";
-import { endWithStarter } from "./starter.ts";
-import { installCrashHandlers } from "./sudden-end.ts";
+import { exitWithParent } from "./parent-watch.ts";
+import { installCrashHandlers } from "./crash-handler.ts";
 import { unknownCommand } from "./suggest.ts";
 import { commands, groups } from "./table.ts";
 import version from "./version.ts";
 
-const below = (group: readonly string[]) => commands.filter((c) => c.name.startsWith(`${group.join(" ")} `));
+const commandsInGroup = (group: readonly string[]) => commands.filter((c) => c.name.startsWith(`${group.join(" ")} `));
 
 /** The first words of a line, as far as they begin longer commands: ["hosts"], ["store", "snapshot"]. */
 function groupOf([first = "", ...rest]: readonly string[]): string[] {
   const words = [aliases[first] ?? first, ...rest];
-  return words.filter((_, i) => below(words.slice(0, i + 1)).length > 0);
+  return words.filter((_, i) => commandsInGroup(words.slice(0, i + 1)).length > 0);
 }
 
 /** Lists a group's commands. Throws where anything but --help follows the group's name. */
 function overviewOf(group: readonly string[], rest: readonly string[]): number {
   const asked = group.length > 0 && (rest[0] === "--help" || rest[0] === "-h");
   if (rest.length > 0 && !asked) throw unknownCommand(group, rest);
-  process.stdout.write(fullOverview(terminalWidth(), [{ title: "Commands", rows: below(group) }]));
+  process.stdout.write(fullOverview(terminalWidth(), [{ title: "Commands", rows: commandsInGroup(group) }]));
   return asked ? 0 : 2;
 }
 
@@ -94,10 +94,10 @@ async function report(error: unknown): Promise<number> {
   return 1;
 }
 
-/** Ends the process with the command. */
+/** Runs the command, and exits the process with its exit code. */
 export function main(words: readonly string[]): void {
   extendPath();
-  const exit = endWithStarter();
+  const exit = exitWithParent();
   const done = installCrashHandlers();
   const flush = guardOutput();
   // Exits explicitly: a forgotten timer or idle connection must not keep a finished command alive.

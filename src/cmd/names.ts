@@ -13,7 +13,7 @@ export const aliases: Record<string, string> = {
   kubelet: "kubelet",
 };
 
-/** Names that mean a command only for a link of that name: `kubun calico` begins several. */
+/** The commands for symlink names. "calico" is not an alias, because `kubun calico` is the prefix of several commands. */
 const links: Record<string, string> = { ...aliases, calico: "calico cni", "calico-ipam": "calico cni ipam" };
 
 function longest(words: readonly string[]): Row | undefined {
@@ -24,7 +24,7 @@ function longest(words: readonly string[]): Row | undefined {
   return undefined;
 }
 
-/** The command whose name is most of the words that begin a line. */
+/** The command with the longest name that the words begin with. */
 export const commandOf = (words: readonly string[]): Row | undefined =>
   longest(words) ?? longest([aliases[words[0] ?? ""] ?? "", ...words.slice(1)]);
 

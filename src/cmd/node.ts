@@ -17,12 +17,12 @@ import { type NodeProcessFile, nodeFile, processDir } from "../cluster/node/proc
 import { restartRequested } from "../cluster/processes/restart.ts";
 import { componentRows, serveControl } from "../cluster/processes/status-socket.ts";
 import { currentSettings } from "../cluster/tokens/published.ts";
-import { type PartStart, partCommand } from "./part.ts";
+import { type SubprocessContext, subprocessCommand } from "./subprocess.ts";
 
 const read = (file: string): string => readFileSync(file, "utf8");
 
 /** Starts the first node. It shares the control plane's machine, and the main process issues and renews its certificates. */
-async function startFirst({ dir, cluster, progress }: PartStart, file: NodeProcessFile, undo: AsyncDisposableStack): Promise<RunningNode> {
+async function startFirst({ dir, cluster, progress }: SubprocessContext, file: NodeProcessFile, undo: AsyncDisposableStack): Promise<RunningNode> {
   const renewal = undo.adopt(new Renewal(), (renewal) => renewal.stop());
   const node = { nodeName: nodeName(cluster, 0), address: file.ip, ca: read(dir.file("pki/ca.crt")) };
   const servers = undo.adopt(
@@ -42,7 +42,7 @@ async function startFirst({ dir, cluster, progress }: PartStart, file: NodeProce
 
 /** Starts an additional node, which joins as another machine would. */
 async function startWorker(
-  { dir, cluster, index, progress }: PartStart,
+  { dir, cluster, index, progress }: SubprocessContext,
   file: NodeProcessFile,
   undo: AsyncDisposableStack,
 ): Promise<RunningNode> {
@@ -54,16 +54,15 @@ async function startWorker(
   return startNode(identity, host, { ...file.settings, cluster: await currentSettings(identity.agent, file.settings.cluster) }, progress);
 }
 
-export default partCommand({
+export default subprocessCommand({
   name: "node",
   summary: "Runs one node of a cluster (used by up)",
   index: [1, "index of the node; 0 is the first node", [0, 99]],
-  // Preload the code that a default node runs. A failed import is reported later, where the code is used.
-  async start(part) {
-    const { dir, cluster, index } = part;
+  async start(context) {
+    const { dir, cluster, index } = context;
     const file = JSON.parse(read(nodeFile(cluster, index))) as NodeProcessFile;
     await using undo = new AsyncDisposableStack();
-    const node = await (index === 0 ? startFirst : startWorker)(part, file, undo);
+    const node = await (index === 0 ? startFirst : startWorker)(context, file, undo);
     undo.defer(() => node.stop());
     const rows = () => componentRows(node.components, node.name);
     undo.adopt(serveControl(processDir(dir, cluster, index), rows), (control) => control.stop());

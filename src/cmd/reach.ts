@@ -12,7 +12,7 @@ import { choice, command, UsageError } from "./model/flags.ts";
 import { clusterConfig } from "./model/shared-flags.ts";
 
 /** Parses "[NAMESPACE/]NAME". */
-function placeOf(word: string, namespace: string): PodName {
+function parsePodName(word: string, namespace: string): PodName {
   const [first = "", second, more] = word.split("/");
   if (first === "" || second === "" || more !== undefined)
     throw new UsageError(`${JSON.stringify(word)} is not a pod: use NAME or NAMESPACE/NAME`);
@@ -42,15 +42,15 @@ export default command({
     const config = await anyClusterConfig(o.kubeconfig, o);
     const namespace = o.namespace ?? (config.namespace || "default");
     const connection: Connection = {
-      from: placeOf(source!, namespace),
-      to: parseAddress(address) ? address : placeOf(where, namespace),
+      from: parsePodName(source!, namespace),
+      to: parseAddress(address) ? address : parsePodName(where, namespace),
       protocol: o.protocol as Connection["protocol"],
       port,
     };
     const api = new HttpTransport(config);
     const answer = await explainers.reachability(api, connection).catch((error: unknown) => {
-      const isQuestion = error instanceof StatusError && (error.code === 400 || error.code === 404);
-      throw isQuestion ? new UsageError(error.message) : error;
+      const isUsageError = error instanceof StatusError && (error.code === 400 || error.code === 404);
+      throw isUsageError ? new UsageError(error.message) : error;
     });
     const verb = answer.allowed ? "may reach" : "may not reach";
     process.stdout.write(

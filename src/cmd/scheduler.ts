@@ -10,7 +10,7 @@ import { schedulerConfig, unusedSchedulerFlags } from "../cluster/components/ups
 import { setVerbosity } from "../platform/log.ts";
 import { schedulerOptions } from "../scheduler/settings.ts";
 import { componentCommand } from "./component-command.ts";
-import { leaderFlags, runAsLeader } from "./lead.ts";
+import { leaderFlags, runAsLeader } from "./leader-election.ts";
 import { verbosity } from "./model/flags.ts";
 import { clientFlags } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";

@@ -1,4 +1,4 @@
-// `kubun status`: what runs, how it is, and where it can be reached.
+// `kubun status`: the health and addresses of a cluster's components and nodes.
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";

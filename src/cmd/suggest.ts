@@ -6,7 +6,7 @@ import { UsageError } from "./model/flags.ts";
 import { aliases } from "./names.ts";
 import { commands } from "./table.ts";
 
-/** Commands of kind, k3d, minikube, k3s and docker, by the command line that does the same here. */
+/** Commands of kind, k3d, minikube, k3s and docker, keyed by the equivalent command line to suggest. */
 const equivalents: Readonly<Record<string, readonly string[]>> = {
   "kubun up --name NAME": ["start", "create", "init", "run", "server", "cluster create", "cluster start", "compose up"],
   "kubun up --nodes N": ["node add", "node create"],

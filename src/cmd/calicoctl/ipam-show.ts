@@ -9,11 +9,11 @@ import { apiFlags } from "../model/api-config.ts";
 import { bool, command, text, UsageError } from "../model/flags.ts";
 import { openCluster } from "./common.ts";
 
-const share = (part: bigint, { total }: Use) => `${part} (${Math.round((100 * Number(part)) / Number(total))}%)`;
+const withPercentage = (part: bigint, { total }: Use) => `${part} (${Math.round((100 * Number(part)) / Number(total))}%)`;
 
 const rowOf = (use: Use) => {
   const free = use.total - use.used - use.reserved;
-  return [use.grouping, use.cidr, String(use.total), share(use.used, use), share(use.reserved, use), share(free < 0n ? 0n : free, use)];
+  return [use.grouping, use.cidr, String(use.total), withPercentage(use.used, use), withPercentage(use.reserved, use), withPercentage(free < 0n ? 0n : free, use)];
 };
 
 function ownerOf(ip: string, blocks: readonly IpamBlock[]): string {

@@ -47,7 +47,7 @@ async function ofCommand(commands: readonly Row[], c: AnyCommand, before: readon
   const parsed = parseSoFar(c, before);
   if (c.passesOn && parsed?.args.length) {
     const args = [...parsed.args, typed];
-    if (c.complete) return quietly(() => c.complete!(parsed.values, args));
+    if (c.complete) return ignoringErrors(() => c.complete!(parsed.values, args));
     // The arguments of `install` are a command of kubun, and those of `run` another program's.
     return c.words ? candidates(commands, args) : { list: [], paths: "files" };
   }
@@ -62,12 +62,12 @@ async function ofCommand(commands: readonly Row[], c: AnyCommand, before: readon
     .map(([name, flag]) => ({ text: `--${name}`, help: flag.help }));
   if (typed.startsWith("-")) return { list: flags };
   if (!parsed) return none;
-  if (c.complete) return quietly(() => c.complete!(parsed.values, [typed]));
-  if (c.words) return quietly(async () => ({ list: plain(await c.words!(parsed.values, parsed.args)) }));
+  if (c.complete) return ignoringErrors(() => c.complete!(parsed.values, [typed]));
+  if (c.words) return ignoringErrors(async () => ({ list: plain(await c.words!(parsed.values, parsed.args)) }));
   return (c.maxArguments ?? 0) > 0 ? { list: [], paths: "files" } : { list: typed === "" ? flags : [] };
 }
 
-/** Undefined for a line that is not valid yet, as when its last flag lacks a value. */
+/** Parses the words typed so far. Returns undefined if they are not valid yet, as when the last flag lacks a value. */
 function parseSoFar(c: AnyCommand, words: readonly string[]): Parsed | undefined {
   try {
     return parseFlags({ ...c, maxArguments: Number.POSITIVE_INFINITY }, words);
@@ -76,8 +76,8 @@ function parseSoFar(c: AnyCommand, words: readonly string[]): Parsed | undefined
   }
 }
 
-/** A shell has no place for errors. A cluster that is missing, stopped or another user's has nothing to propose. */
-const quietly = (find: () => Promise<Candidates>): Promise<Candidates> => find().catch(() => none);
+/** Turns an error into no candidates, because a shell cannot show it. The cluster may be missing, stopped or another user's. */
+const ignoringErrors = (find: () => Promise<Candidates>): Promise<Candidates> => find().catch(() => none);
 
 const namesCluster = ({ parse, placeholder }: Flag<unknown>): boolean =>
   parse === parseClusterName || parse === clusterFlags.name.parse || placeholder === "SOURCE";

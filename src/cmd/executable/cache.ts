@@ -108,7 +108,7 @@ export class ExecutableCache {
       await mustRun([next, "version"], { env: { ...process.env, KUBUN_CALLED: undefined } });
       const fd = openSync(next, "r");
       using _ = { [Symbol.dispose]: () => closeSync(fd) };
-      // After a power cut, the stamp must not vouch for an empty file.
+      // After a power cut, the stamp must not mark an empty file as current.
       fsyncSync(fd);
       renameSync(next, this.file);
     } catch (error) {
@@ -118,7 +118,7 @@ export class ExecutableCache {
     }
   }
 
-  /** A compiler that fails or is killed leaves over 100 MB in its working directory. */
+  /** Deletes the compiler's temporary files. One that fails or is killed leaves over 100 MB in its working directory. */
   #removeLeftovers(): void {
     const temporary = readdirSync(this.#root).filter((name) => /^\.[0-9a-f-]+\.bun-build$/.test(name));
     for (const file of [`${this.file}.next`, ...temporary.map((name) => join(this.#root, name))]) rmSync(file, { force: true });
@@ -177,7 +177,10 @@ export class ExecutableCache {
     return readText(this.#failure) === hash && Date.now() - statSync(this.#failure).mtimeMs < RETRY_AFTER;
   }
 
-  /** Ignores the manifests, which npm rewrites by itself, and untracked files, which no committed source imports. */
+  /**
+   * Whether tracked sources are modified. Ignores the manifests, which npm rewrites, and untracked files, which no committed source
+   * imports.
+   */
   #hasUncommittedChanges(): boolean {
     if (!existsSync(join(this.#root, ".git")) || !which("git")) return false;
     const git = ["git", "-C", this.#root, "--git-dir=.git", "--work-tree=.", "--no-optional-locks"];

@@ -30,7 +30,7 @@ function peerOf(end: FlowEnd, namespace: string): Peer {
   return { namespaceSelector: { matchLabels: { "kubernetes.io/metadata.name": end.namespace } }, podSelector };
 }
 
-/** Undefined for a protocol that a NetworkPolicy cannot name. */
+/** The ports that a rule needs for a flow. Undefined for a protocol that a NetworkPolicy cannot name. */
 function portsOf({ protocol, port, destination }: Flow): Port[] | undefined {
   if (protocol !== "TCP" && protocol !== "UDP" && protocol !== "SCTP") return undefined;
   // A resolver retries over TCP when an answer is too large, which a recording rarely shows.
@@ -49,13 +49,13 @@ function rulesOf(allowed: Allowed): { peers: Peer[]; ports: Port[] }[] {
 }
 
 export interface Suggestion {
-  /** One that denies everything in the namespace, then one for each workload. */
+  /** A default-deny policy for the namespace, then one policy for each workload. */
   policies: networkingV1.NetworkPolicy[];
   /** Where the policies allow more or less than was recorded. */
   warnings: string[];
 }
 
-/** Denied flows stay denied. */
+/** Builds policies that allow the recorded flows that were allowed. Denied flows stay denied. */
 export function suggestPolicies(flows: readonly Flow[], namespace: string): Suggestion {
   const workloads = new Map<string, { name: string; ingress: Allowed; egress: Allowed }>();
   const warnings = new Set<string>();

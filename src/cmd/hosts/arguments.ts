@@ -13,7 +13,7 @@ export function hostsOf(list: string, hosts: readonly ClusterHost[]): ClusterHos
   return [...names].map((name) => hostCalled(name, hosts));
 }
 
-/** For shell completion. */
+/** Lists the cluster's host names, for shell completion. */
 export const hostNames = async (choice: ClusterChoice): Promise<string[]> =>
   openHosts(await findCluster(choice)).hosts.map(({ name }) => name);
 

@@ -21,7 +21,7 @@ export default command({
     if (name === undefined || program.length === 0) throw new UsageError("a command is required: kubun hosts exec HOST -- COMMAND");
     const { cluster, hosts } = await findHosts(values);
     const { index } = hostCalled(name, hosts);
-    // Unlike nsenter, it shows the host's links in /sys.
+    // Unlike nsenter, `ip netns exec` shows the host's links in /sys.
     const inside = index === 0 ? [] : ["ip", "netns", "exec", hostNamespace(cluster.id, index)];
     if (index === 0 && which(program[0]!) === undefined) throw new UsageError(`${program[0]}: no such program`);
     const [file, ...args] = [...inside, ...program] as [string, ...string[]];

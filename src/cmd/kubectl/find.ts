@@ -62,7 +62,7 @@ async function* fetchBytes(url: string): AsyncGenerator<Uint8Array> {
 
 const withoutPassword = (url: string): string => url.replace(/\/\/[^/]*@/, "//");
 
-/** The file is renamed into place only after its checksum has matched. */
+/** Downloads a file, and renames it into place only after its checksum has matched. */
 async function download(url: string, file: string): Promise<void> {
   const published = Buffer.concat(await Array.fromAsync(fetchBytes(`${url}.sha256`))).toString();
   const expected = /^[0-9a-f]{64}\b/i.exec(published.trim())?.[0].toLowerCase();

@@ -22,7 +22,9 @@ async function volumesOn(api: ApiTransport, node: core.Node): Promise<string[]> 
   return items.filter((volume) => volume.spec.local && isOnNode(volume, node)).map(({ metadata }) => metadata.name!);
 }
 
-/** Asks the kubelet, as a Node stays Ready for almost a minute after its machine has failed. */
+/**
+ * Whether the node's kubelet responds. The Node's condition is not enough: it stays Ready for almost a minute after its machine has failed.
+ */
 async function responds(api: ApiTransport, name: string): Promise<boolean> {
   const health = api.raw(`/api/v1/nodes/${name}/proxy/healthz`).catch(() => undefined);
   return (await waitAtMost(health, PROBE_TIMEOUT)) !== undefined;

@@ -11,7 +11,10 @@ import { type ClusterChoice, chosenCluster, clusterFlags, locateCluster, whyMiss
 import { text, UsageError } from "./flags.ts";
 import { clusterConfig } from "./shared-flags.ts";
 
-/** A flag takes precedence. Otherwise uses the cluster that `kubun status` shows if it is running, or else kubectl's. */
+/**
+ * Returns the client configuration for the cluster that a flag selects. Without a flag, uses the cluster that `kubun status` shows if it is
+ * running, or else kubectl's.
+ */
 export async function apiConfig(kubeconfig: string, choice: ClusterChoice): Promise<RestConfig> {
   const isDirGiven = choice.name !== undefined || choice["data-dir"] !== undefined;
   if (kubeconfig && isDirGiven) throw new UsageError(`--kubeconfig and --${choice.name ? "name" : "data-dir"} cannot be used together`);
@@ -54,7 +57,7 @@ export const userKubeconfig = text(
   "kubeconfig file, whose user's permissions apply (default: $KUBECONFIG, kubectl's current context, or the cluster's admin)",
 );
 
-/** $KUBECONFIG takes precedence over an inferred cluster, because it says who the user is. */
+/** Like `apiConfig`, but $KUBECONFIG takes precedence over an inferred cluster, because it determines the user's identity. */
 export function userConfig(kubeconfig: string, choice: ClusterChoice): Promise<RestConfig> {
   const isChosen = kubeconfig || choice.name || choice["data-dir"] || process.env.KUBUN_CLUSTER;
   return !isChosen && process.env.KUBECONFIG ? kubectlConfig() : apiConfig(kubeconfig, choice);

@@ -8,7 +8,7 @@ import type { ClusterFile, RunState } from "../../cluster/model/cluster-file.ts"
 import type { DataDir } from "../../cluster/model/data-dir.ts";
 import { shellWord } from "../../platform/shell-word.ts";
 
-/** An existing kubeconfig keeps its mode, also one that is too open for the key that it now has. */
+/** Warns if the kubeconfig is world-readable. An existing file keeps its mode when the admin key is added. */
 function warnIfPublic(file: string): void {
   if ((statSync(file, { throwIfNoEntry: false })?.mode ?? 0) & 0o004)
     process.stderr.write(`kubun: warning: ${file} has the cluster's admin key and is world-readable: run 'chmod o-r ${shellWord(file)}'\n`);

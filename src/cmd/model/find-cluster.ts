@@ -18,10 +18,10 @@ export const clusterName = (help: string): Flag<string | undefined> => ({ ...opt
 /** The context of a cluster without a name is made from its directory's, so it can have more characters than a name. */
 const CONTEXT_NAME = /^kubun-[\p{L}\p{N}._-]+$/u;
 
-/** For shell completion. A cluster without a name is listed by its ID. */
+/** Lists cluster names for shell completion. A cluster without a name is listed by its ID. */
 export const clusterNames = (): string[] => knownClusters().flatMap(({ name, id }) => name ?? id ?? []);
 
-/** Of commands that work on an existing cluster. */
+/** The flags of commands that work on an existing cluster. */
 export const clusterFlags = {
   name: {
     ...clusterName(
@@ -98,9 +98,9 @@ export function chosenCluster(choice: ClusterChoice): Located {
 }
 
 /**
- * In this order: the flags, KUBUN_CLUSTER, ./.kubun, kubectl's current context, the installed cluster, the only one running.
+ * Finds the cluster by the flags, KUBUN_CLUSTER, ./.kubun, kubectl's current context, the installed cluster, or the only one running.
  *
- * @param stops the command stops the cluster, so it guesses less
+ * @param stops the command stops the cluster, so fewer clusters are inferred (see `inferToStop`)
  * @param deletes the command deletes the cluster, so "kubun-dev" does not stand for "dev": a script may use it as a name
  * @throws UsageError if that leaves several
  */

@@ -5,7 +5,7 @@ import { namesOf, type Row } from "./row.ts";
 
 /** A longer flag has its text on the next line, so that it does not push all others to the right. */
 const MAX_FLAG_WIDTH = 32;
-/** A command with more flags lists the common ones apart. */
+/** A command with more flags than this lists the common ones in a separate section. */
 const MAX_UNSORTED_FLAGS = 12;
 const MIN_WIDTH = 40;
 const INDENT = 2;
@@ -25,7 +25,7 @@ function fill(pieces: readonly string[], width: number): string[] {
 }
 
 /** Wraps `text` to the right of `left`. */
-function beside(left: string, text: string, width: number): string[] {
+function wrapAfter(left: string, text: string, width: number): string[] {
   return fill(text.split(" "), width - left.length).map((line, i) => (i === 0 ? left : " ".repeat(left.length)) + line);
 }
 
@@ -35,7 +35,7 @@ export const paragraph = (text: string, width: number): string =>
     .split("\n")
     .flatMap((line) => {
       const left = /^ +(\S+ {2,})?/.exec(line)?.[0] ?? "";
-      return beside(left, line.slice(left.length), width);
+      return wrapAfter(left, line.slice(left.length), width);
     })
     .map((line) => `${line}\n`)
     .join("");
@@ -60,7 +60,7 @@ export const section = (title: string, lines: readonly string[]): string =>
 /** Commands with their summaries for a `section`, aligned as if all of `among` were listed. */
 export function commandLines(rows: readonly Row[], width: number, among: readonly Row[] = rows): string[] {
   const left = Math.max(...among.map(({ name }) => displayName(name).length));
-  return rows.flatMap(({ name, summary }) => beside(`${displayName(name).padEnd(left)}  `, summary, width - INDENT));
+  return rows.flatMap(({ name, summary }) => wrapAfter(`${displayName(name).padEnd(left)}  `, summary, width - INDENT));
 }
 
 type NamedFlag = readonly [name: string, flag: Flag<unknown>];
@@ -74,7 +74,7 @@ function flagLines(flags: readonly NamedFlag[], width: number): string[] {
   const column = Math.min(Math.max(0, ...rows.map(([left]) => left.length)), MAX_FLAG_WIDTH, Math.floor(width * 0.35));
   return rows.flatMap(([left, text]) => {
     const isLong = left.length > column;
-    return [...(isLong ? [left] : []), ...beside(`${(isLong ? "" : left).padEnd(column)}  `, text, width - INDENT)];
+    return [...(isLong ? [left] : []), ...wrapAfter(`${(isLong ? "" : left).padEnd(column)}  `, text, width - INDENT)];
   });
 }
 

@@ -3,14 +3,14 @@ import { duration, type Option, optionalText } from "../../api/options/option.ts
 
 const DAY = 86_400_000;
 
-/** As `--at` and `--since` take it: 2026-05-04T10:15:30.250+02:00. */
+/** Formats a time in the local zone, in a form that `--at` and `--since` accept: 2026-05-04T10:15:30.250+02:00. */
 export function localTime(time: number): string {
   const offset = -new Date(time).getTimezoneOffset();
   const zone = offset === 0 ? "Z" : `${offset < 0 ? "-" : "+"}${new Date(Math.abs(offset) * 60_000).toISOString().slice(11, 16)}`;
   return new Date(time + offset * 60_000).toISOString().slice(0, -1) + zone;
 }
 
-/** Milliseconds since the epoch. A time without a zone is local, and one without a date is today's. */
+/** Parses a time or an age to epoch milliseconds. A time without a zone is local, and one without a date is today's. */
 export function parseTime(text: string, now: number = Date.now()): number {
   const [ago, days = "0", rest] = /^(?:(\d+)d)?((?:\d+(?:\.\d+)?(?:ms|s|m|h))*)$/.exec(text) ?? [];
   if (ago) return Math.floor(now - Number(days) * DAY - duration(0, "").parse(rest || "0"));

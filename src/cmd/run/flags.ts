@@ -5,7 +5,7 @@ import { bool, type FlagTable, optionalText } from "../model/flags.ts";
 import { allFlags, type flags } from "../up/flags.ts";
 
 /** The flags for a cluster's location and process, which `run` sets itself. */
-const DECIDED = /^(name|data-dir|kubeconfig|detach|detached-child|preload|request|control-plane-only)$/;
+const RESERVED_FLAGS = /^(name|data-dir|kubeconfig|detach|detached-child|preload|request|control-plane-only)$/;
 
 /** Help texts for the flags whose default differs in `run`. */
 const help: Readonly<Record<string, string>> = {
@@ -17,7 +17,7 @@ const help: Readonly<Record<string, string>> = {
 
 const passedOn: FlagTable = Object.fromEntries(
   Object.entries(allFlags as FlagTable)
-    .filter(([name]) => !DECIDED.test(name))
+    .filter(([name]) => !RESERVED_FLAGS.test(name))
     .map(([name, flag]) => [name, help[name] ? { ...flag, help: help[name], show: () => "" } : flag]),
 );
 

@@ -37,7 +37,7 @@ export default command({
     const dir = values["data-dir"];
     if (dir !== undefined && given.size > 1)
       throw new UsageError("--data-dir takes an offline snapshot and cannot be combined with connection flags");
-    if (dir === undefined) return write(path, streamed(values));
+    if (dir === undefined) return write(path, fetchSnapshot(values));
     const { offlineSnapshot } = await import("../../store/backup/offline.ts");
     return write(path, offlineSnapshot(dir));
   },
@@ -77,7 +77,7 @@ interface ServerFlags {
   "command-timeout": number;
 }
 
-async function* streamed(values: ServerFlags): AsyncGenerator<Uint8Array> {
+async function* fetchSnapshot(values: ServerFlags): AsyncGenerator<Uint8Array> {
   const { address, secure } = endpoint(values.endpoints);
   const [{ connect, createClient }, { Auth, Maintenance }] = await Promise.all([
     import("../../rpc/client.ts"),

@@ -32,12 +32,12 @@ export async function readSettings(line: Record<string, unknown>, given: Readonl
   const file = (line["config-file"] as string | undefined) || env[variableOf("config-file")];
   if (file) {
     logger("etcd").info("Loading server configuration from file; flags and environment variables are ignored", { path: file });
-    return settle(await ofFile(file, warnings), warnings);
+    return toSettings(await readConfigFile(file, warnings), warnings);
   }
-  return settle(new Map([...ofLine, ...ofEnvironment(env, given, warnings)]), warnings);
+  return toSettings(new Map([...ofLine, ...readEnvironment(env, given, warnings)]), warnings);
 }
 
-function settle(given: Map<string, unknown>, warnings: string[]): Settings {
+function toSettings(given: Map<string, unknown>, warnings: string[]): Settings {
   for (const [old, now] of Object.entries(renamedFlags)) {
     if (given.has(old)) given.set(now, given.get(old));
   }
@@ -55,7 +55,7 @@ function parse(name: string, text: string, where: string): unknown {
   }
 }
 
-function ofEnvironment(env: NodeJS.ProcessEnv, given: ReadonlySet<string>, warnings: string[]): Map<string, unknown> {
+function readEnvironment(env: NodeJS.ProcessEnv, given: ReadonlySet<string>, warnings: string[]): Map<string, unknown> {
   const found = new Map<string, unknown>();
   const names = new Map(Object.keys(table).flatMap((name) => (noVariable.has(name) ? [] : [[variableOf(name), name] as const])));
   for (const [variable, text] of Object.entries(env)) {
@@ -76,7 +76,7 @@ const sections: Record<string, (key: string) => string> = {
   "peer-transport-security": (key) => (key.startsWith("allowed-") ? `peer-cert-${key}` : `peer-${key}`),
 };
 
-async function ofFile(path: string, warnings: string[]): Promise<Map<string, unknown>> {
+async function readConfigFile(path: string, warnings: string[]): Promise<Map<string, unknown>> {
   let document: unknown;
   try {
     document = (await import("../../api/config/documents.ts")).parseDocument(readTextFile(path));

@@ -36,7 +36,7 @@ function pair(v: Values, certFlag: keyof Values & string, keyFlag: keyof Values 
 
 /** Reads and validates the TLS files. Throws UsageError. */
 export function readTls(v: Values, prefix: "" | "peer-"): Tls {
-  const limits = versions(v);
+  const limits = tlsLimits(v);
   const served = pair(v, `${prefix}cert-file`, `${prefix}key-file`);
   const shown = prefix === "peer-" ? pair(v, "peer-client-cert-file", "peer-client-key-file") : undefined;
   const caFile = v[`${prefix}trusted-ca-file`];
@@ -52,7 +52,7 @@ export function readTls(v: Values, prefix: "" | "peer-"): Tls {
 
 const tlsVersions = { "": undefined, "TLS1.2": 0x0303, "TLS1.3": 0x0304 } as const;
 
-function versions(v: Values): Pick<TlsServerOptions, "ciphers" | "minVersion" | "maxVersion"> {
+function tlsLimits(v: Values): Pick<TlsServerOptions, "ciphers" | "minVersion" | "maxVersion"> {
   const [minVersion, maxVersion] = [tlsVersions[v["tls-min-version"]], tlsVersions[v["tls-max-version"]]];
   if (minVersion && maxVersion && minVersion > maxVersion)
     throw new UsageError(`min version (${v["tls-min-version"]}) is greater than max version (${v["tls-max-version"]})`);
@@ -101,5 +101,5 @@ export async function serverTls(
   if (tls.server) return tls;
   if (!v[`${prefix}auto-tls`]) throw new UsageError(`--${flag} ${secure.url}: https needs --${prefix}cert-file and --${prefix}key-file`);
   const made = selfSigned(join(dir, "fixtures", prefix ? "peer" : "client"), urls, v["self-signed-cert-validity"]);
-  return { server: { ...made, ...versions(v) }, client: { insecureSkipVerify: true } };
+  return { server: { ...made, ...tlsLimits(v) }, client: { insecureSkipVerify: true } };
 }

@@ -63,7 +63,7 @@ async function untilAnswering(config: RestConfig, server: string): Promise<void>
   throw new Error(`the API server does not answer at ${server}: see ${remedy("logs")}, or start the cluster with --bind-address 0.0.0.0`);
 }
 
-/** kubun opens no port to machines that have not joined. */
+/** Warns if the firewall drops incoming connections, because kubun opens no port to machines that have not joined. */
 async function noteFirewall(server: string): Promise<void> {
   const closed = isRoot() ? await closedChains().catch(() => []) : [];
   const input = closed.find((chain) => /input/i.test(chain));

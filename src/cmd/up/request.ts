@@ -21,11 +21,11 @@ export function requestOf({ values, given }: FlagSource, cwd = "."): Promise<Spe
   return mapSpecPaths(request as SpecValues, (path) => absolutePath(cwd, path));
 }
 
-/** --name can also be an ID, and KUBUN_CLUSTER a name. */
+/** Replaces the requested name with the resolved one, because --name can also be an ID, and KUBUN_CLUSTER can supply a name. */
 export const withName = ({ name: _, ...request }: SpecValues, name: string | undefined): SpecValues =>
   name ? { ...request, name } : request;
 
-/** For a new cluster only: a variable in a shell's profile must not upgrade an existing one. */
+/** Defaults the version to $KUBUN_KUBERNETES_VERSION. Use it for new clusters only: a shell's profile must not upgrade an existing one. */
 export function withEnvironmentVersion(request: SpecValues): SpecValues {
   const kubernetesVersion = request.kubernetesVersion ?? environmentVersion();
   return kubernetesVersion ? { ...request, kubernetesVersion } : request;

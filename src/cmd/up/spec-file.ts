@@ -39,13 +39,13 @@ class Source {
 
   constructor(path: string) {
     this.#path = path;
-    const text = this.#naming(() => readTextFile(path));
+    const text = this.#withFileInErrors(() => readTextFile(path));
     const { document, error, lineAt } = parseTree(text, "strings");
     if (error) throw new UsageError(`${path}:${error.line}: ${error.message}`);
     this.#document = document;
     this.#lineAt = lineAt;
-    this.written = isMap(document.contents) ? this.#naming(() => document.toJS()) : {};
-    this.typed = this.#naming(() => parseDocument(text));
+    this.written = isMap(document.contents) ? this.#withFileInErrors(() => document.toJS()) : {};
+    this.typed = this.#withFileInErrors(() => parseDocument(text));
   }
 
   /** The line is that of the key, or of the nearest parent where the key comes from an alias. */
@@ -59,7 +59,7 @@ class Source {
     return `${this.#path}:${this.#lineAt(offset)}: ${field}`;
   }
 
-  #naming<T>(read: () => T): T {
+  #withFileInErrors<T>(read: () => T): T {
     try {
       return read();
     } catch (error) {
@@ -120,7 +120,7 @@ function parseField(source: Source, field: Field, written: unknown): unknown {
   return parseValue(field.flag, field, written);
 }
 
-/** Some of these flags also take a URL. */
+/** Whether a field's value is a path. Some fields that take a path also take a URL. */
 const isPath = ({ placeholder = "" }: Field, written: unknown): written is string =>
   typeof written === "string" && /\b(FILE|DIR)\b/.test(placeholder) && !written.includes("://");
 

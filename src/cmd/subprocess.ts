@@ -1,5 +1,4 @@
-// Defines the command of a child process of `up` (a "part"). It reads its settings from the data directory and reports
-// progress on stdout.
+// Defines the command of a subprocess of `up`. The subprocess reads its settings from the data directory and reports progress on stdout.
 
 import { isUnanswered } from "../client/external-etcd.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
@@ -14,8 +13,8 @@ import { startFetch } from "../platform/runtime/start-fetch.ts";
 import { command, integer, UsageError, verbosity } from "./model/flags.ts";
 import { dataDir } from "./model/shared-flags.ts";
 
-/** What a part is started with. */
-export interface PartStart {
+/** The inputs of a subprocess's `start` function. */
+export interface SubprocessContext {
   dir: DataDir;
   cluster: ClusterFile;
   /** The index among the processes of this command. */
@@ -26,29 +25,29 @@ export interface PartStart {
   ended: Promise<void>;
 }
 
-/** A part that runs. */
-export interface Part {
+/** A subprocess whose components have started. */
+export interface RunningSubprocess {
   /** The API server URL, reported to `up` with the kubeconfig path. */
   server: string;
   kubeconfig?: string;
-  /** The part's components, so that `status` can list them while it does not respond. */
+  /** The component statuses, so that `status` can list them while the subprocess does not respond. */
   rows?: ComponentStatus[];
-  /** Resolves on a fatal error. The part is then stopped and the process fails. */
+  /** Resolves on a fatal error. The subprocess then stops and exits with code 1. */
   broken?: Promise<unknown>;
   stop(): Promise<void>;
 }
 
-export interface PartOptions {
+export interface SubprocessOptions {
   name: string;
   summary: string;
   /** The default, help text and range of --index. */
   index: [value: number, what: string, range: [number, number]];
-  /** Its one argument, if it takes any. */
+  /** The command's positional argument, if it takes one. */
   argument?: { usage: string; example: string };
-  start(start: PartStart): Promise<Part>;
+  start(start: SubprocessContext): Promise<RunningSubprocess>;
 }
 
-export const partCommand = ({ name, summary, index: [value, what, range], argument, start }: PartOptions) =>
+export const subprocessCommand = ({ name, summary, index: [value, what, range], argument, start }: SubprocessOptions) =>
   command({
     name,
     summary,
@@ -79,12 +78,12 @@ export const partCommand = ({ name, summary, index: [value, what, range], argume
         setSubject(dir);
         const cluster = dir.readActive();
         if (!cluster) throw new UsageError(`no cluster in ${dir.path}`);
-        const part = await start({ dir, cluster, index: values.index, args, progress, ended }).finally(unwatch);
+        const running = await start({ dir, cluster, index: values.index, args, progress, ended }).finally(unwatch);
         markReady();
         armWatchdog();
-        progress.send({ type: "ready", server: part.server, kubeconfig: part.kubeconfig ?? "", rows: part.rows });
-        const code = await Promise.race([ended.then(() => 0), part.broken?.then(() => 1) ?? new Promise<never>(() => {})]);
-        await part.stop();
+        progress.send({ type: "ready", server: running.server, kubeconfig: running.kubeconfig ?? "", rows: running.rows });
+        const code = await Promise.race([ended.then(() => 0), running.broken?.then(() => 1) ?? new Promise<never>(() => {})]);
+        await running.stop();
         return code;
       } catch (e) {
         const message = e instanceof Error ? e.message : String(e);

@@ -9,7 +9,7 @@ type StopSignal = "SIGINT" | "SIGTERM" | "SIGHUP";
 /** Milliseconds between liveness checks of the ancestors. */
 const INTERVAL = 250;
 /** Milliseconds within which a signal is a duplicate: npm forwards a Ctrl-C that the terminal sent to the whole group. */
-const REPEAT = 1000;
+const DUPLICATE_SIGNAL_WINDOW = 1000;
 
 /** The npm script that a process runs for. The package manager itself lacks this value. */
 const scriptOf = (pid: number): string | undefined => variableOf(pid, "npm_lifecycle_event");
@@ -23,7 +23,7 @@ function findAncestors(): ProcessId[] {
   if (self !== process.pid || parent === undefined || script === undefined) return [];
   const found: ProcessId[] = [];
   for (let pid = parent; ; pid = parentOf(pid) ?? 0) {
-    // The package manager is outside this PID namespace, where its end can't be seen.
+    // The package manager is outside this PID namespace, so its exit can't be observed.
     if (pid === 0) return [];
     const id = identify(pid) ?? { pid, start: "ended" };
     found.push(id);
@@ -46,12 +46,12 @@ function raise(signal: StopSignal): void {
  * Treats the launcher's exit and a hangup like SIGTERM. Returns an exit function that re-raises the signal after a
  * clean shutdown, so that the parent sees it.
  */
-export function endWithStarter(): (code: number) => void {
+export function exitWithParent(): (code: number) => void {
   const ancestors = findAncestors();
   let ended: { by: StopSignal; at: number } | undefined;
   const listen = (signal: StopSignal, as: StopSignal = signal) => {
     const handler = () => {
-      if (ended && performance.now() - ended.at < REPEAT) return;
+      if (ended && performance.now() - ended.at < DUPLICATE_SIGNAL_WINDOW) return;
       ended ??= { by: signal, at: performance.now() };
       const handled = process.listeners(as).some((listener) => !ours.has(listener));
       if (!handled) raise(signal);

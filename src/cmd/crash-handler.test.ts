@@ -11,14 +11,14 @@ test.concurrent.each([
   ["what is no error at all", "setTimeout(() => { throw null })", "null"],
   ["nothing left to do before the command's end", "", "the event loop became empty before the command finished"],
 ])("%s ends a program with an error message", async (_, script, why) => {
-  const child = start("-e", `require(${JSON.stringify(join(import.meta.dir, "sudden-end.ts"))}).tellSuddenEnd(); ${script}`);
+  const child = start("-e", `require(${JSON.stringify(join(import.meta.dir, "crash-handler.ts"))}).installCrashHandlers(); ${script}`);
   const [printed, code] = await Promise.all([new Response(child.stderr).text(), child.exited]);
   expect([code, printed.split("\n").at(-2)]).toEqual([1, `kubun: exited because of an unexpected error: ${why}`]);
   expect(printed).toMatch(/^E\d{4} .* kubun\] Exiting because of an unexpected error err=/);
 });
 
 test("a running component exits in the same way", async () => {
-  const dir = mkdtempSync(join(tmpdir(), "kubun-sudden-end-"));
+  const dir = mkdtempSync(join(tmpdir(), "kubun-crash-handler-"));
   try {
     writeFileSync(join(dir, "fault.ts"), `process.on("SIGUSR2", () => { throw new Error("boom") });`);
     const urls = ["--listen-client-urls=http://127.0.0.1:0", "--listen-peer-urls=http://127.0.0.1:0"];

@@ -2,7 +2,7 @@
 // without cleanup. Stored data and containers survive, as after any crash.
 import { logger } from "../platform/log.ts";
 
-function end(error: unknown): void {
+function exitOnError(error: unknown): void {
   const { message, stack } = error instanceof Error ? error : { message: String(error), stack: undefined };
   logger("kubun").error("Exiting because of an unexpected error", error, { stack });
   process.stderr.write(`kubun: exited because of an unexpected error: ${message}\n`);
@@ -11,9 +11,9 @@ function end(error: unknown): void {
 
 /** Installs handlers that log the error and exit with code 1. Call the result when the command finishes normally. */
 export function installCrashHandlers(): () => void {
-  process.on("uncaughtException", end);
-  process.on("unhandledRejection", end);
-  const idle = () => end(new Error("the event loop became empty before the command finished"));
+  process.on("uncaughtException", exitOnError);
+  process.on("unhandledRejection", exitOnError);
+  const idle = () => exitOnError(new Error("the event loop became empty before the command finished"));
   process.on("beforeExit", idle);
   return () => void process.off("beforeExit", idle);
 }
