@@ -15,7 +15,7 @@ const spec = { podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/12", clusterDom
 const worker = { worker: {} as Worker };
 const peers = { two: "https://203.0.113.77:6443" };
 
-/** It has no keys, so it sends no request. */
+/** The cluster has no keys, so the deletion sends no request. */
 function stoppedMachine(role: Partial<ClusterFile>, membership?: Partial<Membership>): DataDir {
   const dir = new DataDir(mkdtempSync(join(root, "machine-")));
   dir.create({ ...spec, ...role });

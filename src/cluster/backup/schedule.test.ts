@@ -49,7 +49,7 @@ test("one backup makes up for all that were missed while the cluster was stopped
   expect(state.taken).toEqual([0, 60]);
 });
 
-test("a failure is a problem until a retry succeeds", async () => {
+test("a failed backup is reported as a problem until a retry succeeds", async () => {
   const { state, pass, problems } = await hourly(59);
   state.fails = true;
   await pass(7);

@@ -38,7 +38,7 @@ const settings: ClusterFile = {
   ...{ podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/12", clusterDomain: "cluster.local" },
 };
 
-/** Writes an object, or without one deletes it. */
+/** Writes an object, or deletes the key if no object is given. */
 type Write = (path: string, object?: object) => Promise<unknown>;
 
 /** Runs the store and the history of a cluster for a while. */

@@ -6,7 +6,7 @@ const src = join(import.meta.dir, "../..");
 
 /** A command that depends on its cluster, unless it is for another machine. */
 const FIXED_COMMAND = /'kubun (down|leave|logs|status|console|hosts|fault (list|remove))[^']*'(?! there| on )/;
-/** These describe a command, and do not tell the user to run it. */
+/** Messages that describe a command, and do not tell the user to run it. */
 const DESCRIPTION = /^\s*(\/\/|\/?\*|summary:|examples:|\[")|managed\(|until 'kubun/;
 
 test("no message spells out a command that has to name its cluster: remedy() builds those", () => {

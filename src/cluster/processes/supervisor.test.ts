@@ -52,7 +52,7 @@ async function detached() {
   return { runDir, file, read, end, next, processes, pid: await next() };
 }
 
-test("the main process and its supervisor restart each other, and never multiply", async () => {
+test("the main process and its supervisor restart each other, and are never duplicated", async () => {
   const { pid, next, processes } = await detached();
   process.kill(pid, "SIGKILL");
   const second = await next(pid);

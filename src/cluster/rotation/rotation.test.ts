@@ -33,7 +33,7 @@ function newMachine(peer?: DataDir): DataDir {
   return dir;
 }
 
-/** What a start checks and loads: for each kind of key, the one that signs and the text of those that are accepted. */
+/** Checks and loads the keys as a start does. For each kind of key, returns the one that signs and the text of the accepted ones. */
 function start(dir: DataDir): { uses: string; accepts: string }[] {
   const cluster = dir.read()!;
   expect(stateProblems(dir, cluster, false, Date.now())).toEqual([]);
@@ -82,7 +82,7 @@ test("machines start and accept each other after a kill at any write, and the ne
   fc.assert(property, { seed, numRuns: Number(process.env.KUBUN_CASES ?? 8) });
 }, 300_000);
 
-test("control planes go one at a time, and then the workers in batches", () => {
+test("control planes rotate one at a time, and then the workers in batches", () => {
   const machine = (name: string, issuer = "old") => ({ name, isControlPlane: name.startsWith("plane"), trusted: ["old", "new"], issuer });
   const workers = Array.from({ length: 12 }, (_, i) => machine(`worker${i}`));
   expect(nextStep([...workers, machine("plane1"), machine("plane2")], "new")).toEqual({ stage: "switch", machines: [machine("plane1")] });
@@ -98,7 +98,7 @@ test("a server's chain leads to the CA from before two rotations", () => {
   expect(chain.map((cert, i) => issuerIn(chain[i + 1] ?? trusted, cert) !== undefined)).toEqual([true, true, true]);
 });
 
-test("only the recipient reads the new keys, and only the CA gives orders", () => {
+test("only the recipient reads the new keys, and only orders signed by the CA are accepted", () => {
   const pki = pkiOf(newMachine());
   const [keys, recipient] = [generateKeys(pki), new KeyExchange()];
   const sealed = new KeyExchange().seal(keys, recipient.publicKey);

@@ -27,7 +27,7 @@ afterAll(() => rmSync(root, { recursive: true, force: true }));
 const pem = join(root, "any.pem");
 writeFileSync(pem, "");
 
-/** A value other than the default. A new row does not compile without one. */
+/** A non-default value for each row of the spec. A new row does not compile without one. */
 const samples: Record<SettingKey, string> = {
   name: "sample",
   kubernetesVersion: "1.36",

@@ -41,7 +41,7 @@ test("KUBUN_KUBERNETES_VERSION is saved for a service, which does not have the s
   }
 });
 
-test("what is installed into a file system is gone after its end, and what the user has there is not", () => {
+test("uninstalling removes the installed files, and keeps the user's files", () => {
   mkdirSync(join(root, "etc/kubun"), { recursive: true });
   writeFileSync(join(root, "etc/kubun/notes"), "mine");
   const installed = kubun(
@@ -95,7 +95,7 @@ test("what is installed into a file system is gone after its end, and what the u
   expect(existsSync(join(root, "var/lib/kubun"))).toBe(false);
 }, 300_000);
 
-test("a unit of that name that the user wrote stays", () => {
+test("a user's own unit of the same name is kept", () => {
   const own = join(root, "etc/init.d/kubun");
   mkdirSync(join(root, "etc/init.d"), { recursive: true });
   writeFileSync(own, "#!/sbin/openrc-run\n");

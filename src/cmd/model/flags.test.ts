@@ -59,7 +59,7 @@ describe("parseFlags", () => {
     });
   }
 
-  test("keeps what stands after -- as arguments", () => {
+  test("keeps everything after -- as arguments", () => {
     expect(parseFlags(c, ["--on", "--", "--port"]).args).toEqual(["--port"]);
   });
 
@@ -68,7 +68,7 @@ describe("parseFlags", () => {
     expect(parseFlags(files, ["--file=~/x", "--name=~/x"]).values).toEqual({ file: join(homedir(), "x"), name: "~/x" });
   });
 
-  test("takes underscores for dashes, as Kubernetes' components do", () => {
+  test("accepts underscores in place of dashes, as Kubernetes' components do", () => {
     const dashed = { name: "demo", flags: { "bind-address": text("IP", "", "") } };
     expect(parseFlags(dashed, ["--bind_address=::"]).values).toEqual({ "bind-address": "::" });
   });

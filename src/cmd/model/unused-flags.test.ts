@@ -105,7 +105,7 @@ describe("every flag has an effect or a warning", () => {
       (file) => !/\.test\.ts$|\b(gen|testing|upstream)\/|kubelet\/configuration/.test(file),
     );
     const keyOf = (name: string): string => name.replaceAll("-", "").toLowerCase();
-    // Identifiers and whole strings, so that comments, help and messages do not count. One is the declaration.
+    // Count identifiers and whole strings, so that comments, help and messages do not match. One match is the flag's declaration.
     const mentions = new Map<string, number>();
     for (const file of files)
       for (const [token] of readFileSync(join(root, file), "utf8").matchAll(/\/\/.*|\/\*\*[\s\S]*?\*\/|"[^"\n]*"|\w+/g)) {

@@ -32,7 +32,7 @@ test("messages say how many members the quorum needs", () => {
   expect(messageOf("a b c! d! e!", false)).toEndWith("reaches 2 of 5 members, and 3 are needed; no response from c, d, e");
 });
 
-test("two machines on an external etcd are no problem", () => {
+test("two machines on an external etcd are not reported as a problem", () => {
   expect(memberProblems(membersOf("a b", "external"), true)).toEqual([]);
   expect(memberProblems(membersOf("a b!", "external"), true).map(({ code }) => code)).toEqual(["ControlPlaneDown"]);
 });

@@ -26,7 +26,7 @@ class Machine {
   readonly #renewal = new Renewal();
   member!: StoreMember;
 
-  /** With `first`, it has the keys that a join brings. */
+  /** Creates a machine. If `first` is given, the machine gets the keys that it would receive by joining `first`. */
   constructor(name: string, first?: Machine) {
     this.name = name;
     this.dir.create(specFrom({}));
