@@ -17,7 +17,7 @@ export interface User {
 
 export type Access = Pick<authorizationV1.SubjectAccessReviewSpec, "resourceAttributes" | "nonResourceAttributes">;
 
-/** Token reviews are not cached, so that a revoked token fails immediately. */
+/** The options for caching authorization decisions. Token reviews are not cached, so that a revoked token fails immediately. */
 export const decisionCacheOptions = {
   authorizationWebhookCacheAuthorizedTtl: lenient(duration(300_000, "how long to cache that the API server allowed a request")),
   authorizationWebhookCacheUnauthorizedTtl: lenient(duration(30_000, "how long to cache that the API server denied a request")),

@@ -3,7 +3,7 @@ import { Code, RpcError } from "../rpc/model/types.ts";
 import { StoreError } from "./etcd.ts";
 
 /** Several errors share a code, so clients match their messages (api/v3rpc/rpctypes). */
-const texts: readonly [RegExp, StoreError["reason"]][] = [
+const reasonsByMessage: readonly [RegExp, StoreError["reason"]][] = [
   [/required revision has been compacted/, "compacted"],
   [/required revision is a future revision/, "future-revision"],
   [/database space exceeded/, "no-space"],
@@ -12,7 +12,7 @@ const texts: readonly [RegExp, StoreError["reason"]][] = [
   [/too many requests/, "busy"],
 ];
 
-const codes: Partial<Record<Code, StoreError["reason"]>> = {
+const reasonsByCode: Partial<Record<Code, StoreError["reason"]>> = {
   [Code.DeadlineExceeded]: "deadline",
   [Code.Unavailable]: "unavailable",
   [Code.Canceled]: "unavailable",
@@ -25,6 +25,6 @@ const codes: Partial<Record<Code, StoreError["reason"]>> = {
 export function storeError(error: unknown): Error {
   if (error instanceof StoreError) return error;
   if (!(error instanceof RpcError)) return error instanceof Error ? error : new Error(String(error));
-  const reason = texts.find(([text]) => text.test(error.message))?.[1] ?? codes[error.code] ?? "invalid";
+  const reason = reasonsByMessage.find(([text]) => text.test(error.message))?.[1] ?? reasonsByCode[error.code] ?? "invalid";
   return new StoreError(reason, error.message, { cause: error });
 }

@@ -307,7 +307,7 @@ export class WatchMux {
     if (this.#watches.size === 0) this.#endStream();
   }
 
-  /** A handler that throws loses only its own watch. */
+  /** Calls a watch's handler. If the handler throws, only that watch is canceled. */
   #call(watch: RemoteWatch, run: () => void): void {
     try {
       run();

@@ -178,7 +178,7 @@ test.skipIf(lacks("etcd"))(
   30_000,
 );
 
-/** As `etcdctl user add` and `auth enable` do: root, with the password "secret". */
+/** Enables authentication as `etcdctl user add` and `auth enable` do, with the user root and the password "secret". */
 async function enableAuth(endpoint: string): Promise<void> {
   const { hostname, port } = new URL(endpoint);
   using channel = connect({ host: hostname, port: Number(port) });

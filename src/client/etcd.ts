@@ -9,9 +9,9 @@ export interface KeyValue {
   value: Uint8Array;
   createRevision: number;
   modRevision: number;
-  /** 1 at creation, one more with each put. */
+  /** The key's version: 1 when it is created, and incremented by each put. */
   version: number;
-  /** 0n without a lease. */
+  /** The ID of the key's lease, or 0n if it has none. */
   lease: bigint;
   /** Set if decryption failed. `value` then holds the stored bytes. */
   decryptionError?: string;
@@ -129,9 +129,9 @@ export class StoreError extends Error {
 
 /** An etcd member, as the queried member sees it. */
 export interface StoreMember {
-  /** In hexadecimal, as etcdctl shows it. */
+  /** The member ID in hexadecimal, as etcdctl shows it. */
   readonly id: string;
-  /** Empty until it has started. */
+  /** The member's name, which is empty until the member has started. */
   readonly name: string;
   readonly role: "leader" | "follower" | "learner";
   /** The client URLs. */
@@ -144,10 +144,10 @@ export interface StoreMember {
 
 export interface StoreClient {
   range(key: Uint8Array, options?: RangeOptions): Promise<RangeResult>;
-  /** Acknowledged once it is durable. */
+  /** Runs a transaction, and resolves once its writes are durable. */
   txn(compare: Compare[], success: Op[], failure?: Op[]): Promise<TxnResult>;
   watch(key: Uint8Array, options: WatchOptions, handler: WatchHandler): Watch;
-  /** Seconds to live; `id` 0n or absent lets the store choose. */
+  /** Grants a lease for `ttl` seconds. If `id` is 0n or absent, the store chooses the ID. */
   leaseGrant(ttl: number, id?: bigint): Promise<{ id: bigint; ttl: number }>;
   leaseKeepAlive(id: bigint): Promise<{ ttl: number }>;
   leaseRevoke(id: bigint): Promise<void>;

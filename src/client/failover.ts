@@ -11,7 +11,7 @@ const log = logger("failover");
 const CHECK_INTERVAL = 2000;
 /** Milliseconds for a health check. A server without quorum takes 2 s to report that. */
 const CHECK_TIMEOUT = 3000;
-/** Milliseconds that writes may still take on a server that was left, which may only be slow. */
+/** How long, in milliseconds, pending writes may continue on the previous server after a failover. That server may only be slow. */
 const WRITE_GRACE = 10_000;
 
 type Fetch = (url: string, init: RequestInit) => Promise<Response>;
@@ -131,7 +131,7 @@ export class ServerPool implements Disposable {
     return this.#servers.filter((server) => server !== this.current);
   }
 
-  /** A pool of one server has nothing to check. */
+  /** Schedules the next health check, unless the pool has only one server. */
   #schedule(): void {
     if (this.#timer || this.#closed || !this.#latest || this.#others.length === 0) return;
     this.#timer = this.#clock.after(CHECK_INTERVAL, async () => {

@@ -25,7 +25,7 @@ export interface RestConfig {
   cert?: string;
   key?: string;
   token?: string;
-  /** Read again every minute, as projected tokens are replaced. Wins over `token`. */
+  /** A file with the token, reread every minute because projected tokens are rotated. Takes precedence over `token`. */
   tokenFile?: string;
   /** Called when the previous token has expired (`until`, in milliseconds since the epoch) or was rejected. */
   tokenOf?: () => Promise<{ value: string; until: number }>;
@@ -54,7 +54,7 @@ export interface HttpTransportOptions {
    * stored managedFields.
    */
   omitsManagers?: boolean;
-  /** Sends requests in place of sockets. */
+  /** A function to send requests with, in place of the transport's own connections. */
   fetch?: (url: string, init: RequestInit) => Promise<Response>;
 }
 
@@ -298,7 +298,7 @@ export class HttpTransport implements ApiTransport {
   }
 }
 
-/** Node.js 20 garbage collects a timeout that only `AbortSignal.any` refers to, unless it has a listener. */
+/** Like `AbortSignal.timeout`. Node.js 20 garbage collects a timeout that only `AbortSignal.any` refers to, unless it has a listener. */
 function timeoutSignal(ms: number): AbortSignal {
   const signal = AbortSignal.timeout(ms);
   if (!isBun) signal.addEventListener("abort", () => {}, { once: true });

@@ -282,7 +282,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
     this.#markSynced();
   }
 
-  /** A handler that throws must not affect the cache or other handlers. */
+  /** Calls a handler. A handler that throws must not affect the cache or other handlers. */
   #call(fn: () => void): void {
     try {
       fn();

@@ -13,7 +13,7 @@ let dir: string;
 let api: MemoryApi;
 let isDown: boolean;
 
-/** As in a new process. */
+/** Creates a transport with no state in memory, as a new process would. */
 const connect = () => withLastKnown(api, { dir, isDown: () => isDown });
 const create = (name: string) => api.create(nodes, { metadata: { name } });
 

@@ -21,7 +21,7 @@ const WRITE_DELAY = 500;
 /** Bytes per millisecond that one collection may write on average, so that large ones spare the CPU and flash memory. */
 const WRITE_RATE = 20;
 
-/** A CRD's schemas can take megabytes, which its informers drop too. */
+/** Drops the spec of a CRD, because its schemas can take megabytes. The CRD informers drop them too. */
 const essentials = (object: KubeObject): KubeObject =>
   object.kind === "CustomResourceDefinition" ? ({ ...object, spec: undefined } as KubeObject) : object;
 
@@ -36,7 +36,7 @@ function readObjects(file: string): KubeObject[] | undefined {
 
 /** The copy of one collection. It refers to the objects that the informers already hold. */
 class Mirror {
-  /** The number of informers that use the collection. */
+  /** The abort signals of the informers that use the collection. */
   readonly users = new Set<AbortSignal>();
   readonly objects = new Map<string, KubeObject>();
   readonly #file: string;
@@ -93,7 +93,7 @@ export function withLastKnown(inner: ApiTransport, { dir, isDown, clock = realCl
   };
 
   async function list(target: Target, options: ListOptions = {}): Promise<KubeList<KubeObject>> {
-    // Only informers name a version: "0" for their first list, which may be stale.
+    // Only informers pass a resourceVersion. It is "0" for their first list, which may be stale.
     if (options.resourceVersion === undefined || target.resource === "secrets") return online().list(target, options);
     const file = fileOf(target, options);
     const items = options.resourceVersion === "0" ? lastKnown(file) : undefined;

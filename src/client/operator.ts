@@ -168,7 +168,7 @@ async function ensureFinalizer<T extends KubeObject>(client: Client, { of, final
 const finalizerOf = (of: Collection): string => `${of.group}/${of.resource}`;
 const hasFinalizer = (object: KubeObject, of: Collection): boolean => object.metadata.finalizers?.includes(finalizerOf(of)) ?? false;
 
-/** The resourceVersion turns a concurrent change of the list into a conflict. */
+/** Replaces an object's finalizers. Sending the resourceVersion turns a concurrent change of the list into a conflict. */
 function setFinalizers<T extends KubeObject>(client: Client, of: Collection<T>, object: T, finalizers: string[]): Promise<T> {
   const { name = "", namespace, resourceVersion } = object.metadata;
   return client.in(of, namespace).patch(name, "merge", { metadata: { finalizers, resourceVersion } });

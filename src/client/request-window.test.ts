@@ -3,7 +3,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { SimulatedClock } from "../platform/time/clock.ts";
 import { RequestWindow, STALL_TIMEOUT } from "./request-window.ts";
 
-test("a burst waits while responses arrive, and no longer once they have stopped", async () => {
+test("a burst of requests is held back while responses arrive, and released once they stop", async () => {
   const clock = new SimulatedClock();
   const window = new RequestWindow(2, clock);
   const sent: (() => void)[] = [];

@@ -80,7 +80,7 @@ export const csiStorageCapacities = builtin("storage.k8s.io/v1/CSIStorageCapacit
 export const csiNodes = builtin("storage.k8s.io/v1/CSINode");
 export const priorityClasses = builtin("scheduling.k8s.io/v1/PriorityClass");
 
-/** A custom resource has to name its type. `of` has the kind if it is a {@link Collection}. */
+/** Adds apiVersion and kind to a custom resource, as the server requires. `of` has the kind if it is a {@link Collection}. */
 export function withType(of: GroupVersionResource & { kind?: string }, object: object): object {
   const { group, version, kind } = of;
   return !kind || byName.has(nameOfKind({ group, version, kind })) ? object : { apiVersion: `${group}/${version}`, kind, ...object };

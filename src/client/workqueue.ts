@@ -112,7 +112,7 @@ export class WorkQueue {
   #stopped = false;
   #idle: (() => void)[] = [];
 
-  /** Nothing is worked on before start(). */
+  /** The queue processes no keys until start() is called. */
   constructor(name: string, reconcile: (key: string) => Promise<Outcome> | Outcome, options: QueueOptions = {}) {
     this.name = name;
     this.#reconcile = reconcile;

@@ -21,7 +21,7 @@ const silent: StartReporter = { run: (_name, work) => work() };
 
 export class ComponentGroup<M extends Member = Component> {
   readonly #reporter: StartReporter;
-  /** In start order. The members of one stage start and stop concurrently. */
+  /** The stages, in start order. The members of one stage start and stop concurrently. */
   readonly #stages: (readonly M[])[] = [];
   #stopped: Promise<void> | undefined;
 
@@ -29,7 +29,7 @@ export class ComponentGroup<M extends Member = Component> {
     this.#reporter = reporter;
   }
 
-  /** In start order. */
+  /** The members, in start order. */
   get members(): M[] {
     return this.#stages.flat();
   }

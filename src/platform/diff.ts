@@ -9,7 +9,7 @@ export interface DiffLine {
 /** Cells of the largest table that is computed. A CRD can have tens of thousands of lines. */
 const MAX_TABLE = 2 ** 22;
 
-/** A text that is undefined has no lines. */
+/** Diffs two texts by line. An undefined text has no lines. */
 export const diffLines = (before: string | undefined, after: string | undefined): DiffLine[] =>
   diff(before?.split("\n") ?? [], after?.split("\n") ?? []);
 

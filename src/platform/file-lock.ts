@@ -2,12 +2,12 @@
 import { closeSync, openSync } from "node:fs";
 import { tryLock } from "./ffi.ts";
 
-/** Disposing of it releases the lock. */
+/** A held lock. Disposing of it releases the lock. */
 export interface FileLock extends Disposable {
   readonly fd: number;
 }
 
-/** Takes ownership of `fd`. */
+/** Locks `fd`, and takes ownership of it. If the lock is already held, closes it and returns undefined. */
 function lockOrClose(fd: number): FileLock | undefined {
   let isHeld = false;
   try {

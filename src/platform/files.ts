@@ -65,7 +65,7 @@ export async function writeDurableStream(path: string, mode: number, write: (fil
   }
 }
 
-/** Never opens an existing file, which may be a crash's leftover or another user's symbolic link. */
+/** Creates a file exclusively. An existing one is deleted, not opened: it may be left from a crash, or be another user's symbolic link. */
 function createFile(path: string, mode: number): number {
   try {
     return openSync(path, "wx", mode);

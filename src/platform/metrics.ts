@@ -2,7 +2,7 @@
 import { NativeBuckets } from "./native-buckets.ts";
 
 export type Labels = Record<string, string>;
-/** The timestamp is in milliseconds since the epoch. */
+/** One sample of a metric. The timestamp is in milliseconds since the epoch. */
 export type Sample = readonly [labels: Labels, value: number, timestamp?: number];
 
 export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
@@ -75,7 +75,7 @@ export class Value implements Metric {
 /** The observations of a histogram that have the same labels. */
 export class Series {
   readonly #bounds: readonly number[];
-  /** Per bucket, not cumulative; the last is for values above all bounds. */
+  /** The count of each bucket, not cumulative. The last is for values above all bounds. */
   readonly counts: number[];
   sum = 0;
   /** The same observations in native buckets, if its histogram has those. */
@@ -115,7 +115,7 @@ export class Histogram implements Metric {
     for (const series of this.#series.values()) if (series.counts.every((count) => count === 0)) series.native ??= new NativeBuckets();
   }
   /**
-   * Hot paths keep the result, which saves formatting the labels for each observation.
+   * Returns the series with these labels. Hot paths keep the result, which saves formatting the labels for each observation.
    * @param labels or their text
    */
   series(labels: Labels | string = {}): Series {

@@ -24,11 +24,11 @@ export class NativeBuckets {
   schema = FIRST_SCHEMA;
   zero = 0;
   positive: BucketCounts = new Map();
-  /** By absolute value. Few histograms need it. */
+  /** The buckets of negative observations, by absolute value. Few histograms have any. */
   negative: BucketCounts | undefined;
   #perDoubling = 2 ** FIRST_SCHEMA;
 
-  /** NaN is in no bucket. */
+  /** Counts a value `times` times. NaN is not counted in any bucket. */
   observe(value: number, times: number): void {
     if (value > ZERO_THRESHOLD) this.#count(this.positive, value, times);
     else if (value < -ZERO_THRESHOLD) {

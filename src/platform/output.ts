@@ -1,6 +1,5 @@
-// The rules for standard output and standard error. They are applied to the streams themselves,
-// so that no command can forget them: output arrives whole, a reader may leave early, and
-// text never controls the terminal.
+// Guards standard output and standard error: all output is flushed before exit, a reader may close the pipe early, and text cannot control
+// the terminal. The guards wrap the streams themselves, so that no command can forget them.
 
 type Callback = (error?: Error | null) => void;
 
@@ -22,7 +21,10 @@ const isReaderGone = (error: NodeJS.ErrnoException): boolean => ["EPIPE", "ECONN
 class GuardedStream {
   /** The first write that failed. */
   error: Error | undefined;
-  /** Counted here, because Bun reports no `writableLength`, and calls back an empty write before earlier ones are done. */
+  /**
+   * The number of unfinished writes. It is counted here, because Bun reports no `writableLength`, and calls back an empty write before
+   * earlier ones are done.
+   */
   pending = 0;
   #onIdle: (() => void) | undefined;
 
@@ -47,7 +49,7 @@ class GuardedStream {
 }
 
 /**
- * Applies the rules. A command whose reader has left still finishes its work: `down | head -1` must not stop half-way.
+ * Installs the guards. A command whose reader has exited still finishes its work: `down | head -1` must not stop half-way.
  *
  * @returns a function that waits until all output is written, and turns the command's exit code into the process's
  */

@@ -23,13 +23,13 @@ export function procStat(pid: number | "self"): string[] | undefined {
 
 export const allPids = (): number[] => (isLinux ? readdirSync("/proc").map(Number).filter(Number.isInteger) : darwin.allPids());
 
-/** Undefined for a process that is gone, and 0 if its parent is outside this PID namespace. */
+/** A process's parent PID. Undefined if the process is gone, and 0 if its parent is outside this PID namespace. */
 export function parentOf(pid: number): number | undefined {
   const parent = isLinux ? procStat(pid)?.[1] : darwin.processInfo(pid)?.parent;
   return parent === undefined ? undefined : Number(parent);
 }
 
-/** Undefined for a process that is gone. */
+/** A process's command line. Undefined if the process is gone. */
 export const argumentsOf = (pid: number): string[] | undefined =>
   isLinux ? procFile(pid, "cmdline")?.split("\0") : darwin.startOf(pid)?.args;
 

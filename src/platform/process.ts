@@ -24,7 +24,10 @@ export function identify(pid: number): ProcessId | undefined {
   return fields === undefined || hasEnded(fields) ? undefined : { pid, start: fields[19] ?? "" };
 }
 
-/** The main thread becomes a zombie before the others exit. They may still hold files open, for example during fdatasync. */
+/**
+ * Whether all threads have exited. The main thread becomes a zombie before the others, which may still hold files open, as during
+ * fdatasync.
+ */
 const hasEnded = ({ 0: state, 17: threads }: string[]) => state === "X" || (state === "Z" && Number(threads) <= 1);
 
 /** Whether exactly this process still runs. */
@@ -32,7 +35,7 @@ export function alive(id: ProcessId): boolean {
   return identify(id.pid)?.start === id.start;
 }
 
-/** Whether its main thread is running, or waiting for a CPU or a disk, as opposed to idle, stopped or gone. */
+/** Whether a process's main thread is running or waiting for a CPU or a disk, as opposed to idle, stopped or gone. */
 export function isBusy(id: ProcessId): boolean {
   const fields = procStat(id.pid);
   return fields?.[19] === id.start && (fields[0] === "R" || fields[0] === "D");
@@ -81,7 +84,7 @@ export function notices(pid: number, signal: number): boolean {
 
 let boot: string | undefined;
 
-/** Changes with each boot of the machine. */
+/** The kernel's boot ID, which changes with each boot. */
 export function bootId(): string {
   boot ??= readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
   return boot;

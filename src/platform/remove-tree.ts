@@ -12,7 +12,7 @@ const BATCH = 64;
 
 interface OpenDirectory {
   fd: number;
-  /** Only for messages. Deletion uses the descriptor, which renames and symbolic links cannot redirect. */
+  /** The path, for messages only. Deletion uses the descriptor, which renames and symbolic links cannot redirect. */
   path: string;
   /** The mnt_id (proc(5)). A device number would not reveal a bind mount of the same disk. */
   mount: string;

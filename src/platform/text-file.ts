@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 
 type Encoding = "utf-8" | "utf-16le" | "utf-16be" | "utf-32";
 
-/** By the first four bytes: a byte order mark, or the zeros of an ASCII character (YAML 1.2, section 5.2). */
+/** Detects the encoding from the first four bytes: a byte order mark, or the zeros of an ASCII character (YAML 1.2, section 5.2). */
 const encodings: readonly [firstBytes: RegExp, Encoding][] = [
   [/^(0000|fffe0000|..000000)/, "utf-32"],
   [/^(fffe|..00)/, "utf-16le"],
@@ -12,7 +12,7 @@ const encodings: readonly [firstBytes: RegExp, Encoding][] = [
 
 const lineEndings = (text: string): string => text.replace(/\r\n?/g, "\n");
 
-/** Has a code, like the errors of reading a file. */
+/** An error with a `code`, like the errors of reading a file. */
 const encodingError = (problem: string): Error => Object.assign(new Error(`${problem}; save the file as UTF-8`), { code: "EILSEQ" });
 
 /**

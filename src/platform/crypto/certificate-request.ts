@@ -70,7 +70,7 @@ export function newRequest(name: Subject, hosts: readonly string[] = []): { requ
 
 const generate = promisify(generateKeyPair);
 
-/** By the keyType of a podCertificate projection. They are asynchronous, because an RSA key can take seconds. */
+/** Key generators by the keyType of a podCertificate projection. They are asynchronous, because an RSA key can take seconds. */
 const keyGenerators: Readonly<Record<string, () => Promise<{ publicKey: KeyObject; privateKey: KeyObject }>>> = {
   RSA3072: () => generate("rsa", { modulusLength: 3072 }),
   RSA4096: () => generate("rsa", { modulusLength: 4096 }),

@@ -4,7 +4,7 @@ import { extensions, issuerOf, keyIdentifier, signCertificate, spkiOf } from "./
 import { hostNames } from "./x509/names.ts";
 import { encodeSubject } from "./x509/subject.ts";
 
-/** PEM; the key as `privatePem` writes it. */
+/** A certificate and its private key, both in PEM. The key has the format of `privatePem`. */
 export interface KeyPair {
   cert: string;
   key: string;

@@ -12,7 +12,7 @@ export function seal(value: unknown, key: Uint8Array): string {
   return Buffer.concat([nonce, cipher.update(JSON.stringify(value)), cipher.final(), cipher.getAuthTag()]).toString("base64");
 }
 
-/** Throws for another key, and for a text that was changed. */
+/** Decrypts the result of `seal`. Throws if the key is wrong or the text was modified. */
 export function unseal<T>(text: string, key: Uint8Array): T {
   const sealed = Buffer.from(text, "base64");
   const decipher = createDecipheriv(CIPHER, key, sealed.subarray(0, NONCE_BYTES), { authTagLength: TAG_BYTES });

@@ -5,7 +5,7 @@ import { DarwinErrno, darwinErrno, libSystem } from "./lib-system.ts";
 
 const ENOSYS = 38;
 const ENOTSUP = 95;
-/** The numbers up to 34 are the same on both systems, except EAGAIN. */
+/** Maps macOS errno values to Linux's. The numbers up to 34 are the same on both systems, except EAGAIN. */
 const linuxErrnos = new Map<number, number>([
   [DarwinErrno.EAGAIN, 11],
   [DarwinErrno.ENOTSUP, ENOTSUP],
@@ -48,7 +48,7 @@ const calls = {
   },
   // Only the files of containers have attributes that matter.
   llistxattr: () => fail(ENOTSUP),
-  // These two return their errno.
+  // These two return an errno instead of -1.
   posix_fadvise: () => ENOSYS,
   posix_fallocate: () => ENOSYS,
 };

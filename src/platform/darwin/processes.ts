@@ -18,7 +18,7 @@ const PROC_PIDTBSDINFO = 3;
 const BsdInfo = { status: 4, ppid: 16, pgid: 100, tpgid: 112, startSeconds: 120, startMicroseconds: 128, size: 136 } as const;
 const SZOMB = 5;
 
-/** Undefined for a process that has exited. */
+/** Describes a process. Returns undefined if it has exited. */
 export function processInfo(pid: number): DarwinProcess | undefined {
   const info = Buffer.alloc(BsdInfo.size);
   if (libSystem().proc_pidinfo(pid, PROC_PIDTBSDINFO, 0n, ptr(info), info.length) !== info.length) return undefined;

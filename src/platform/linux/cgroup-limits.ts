@@ -5,7 +5,7 @@ import { basename } from "node:path";
 import { run } from "../process.ts";
 import { cgroupDir, cgroupDirs, cgroups, createCgroup, hasController, removeCgroup } from "./cgroup.ts";
 
-/** An absent limit is left as it is. Infinity removes it. */
+/** The limits of a cgroup. An absent limit is left as it is, and Infinity removes it. */
 export interface CgroupLimits {
   /** 1024 per CPU, from 2 to 262144. */
   cpuShares?: number | undefined;

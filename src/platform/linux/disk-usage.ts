@@ -11,7 +11,7 @@ export interface DiskUsage {
 }
 
 /** Milliseconds after which the count yields to the event loop. */
-const SLICE = 4;
+const TIME_SLICE = 4;
 
 /** A directory above this size in bytes is read asynchronously. */
 const LARGE_DIRECTORY = 1 << 17;
@@ -22,7 +22,7 @@ function ignoreMissing(error: unknown): void {
   if (!["ENOENT", "ENOTDIR", "ENAMETOOLONG", "ELOOP"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
 }
 
-/** Names are bytes, because a container's file names need not be UTF-8. */
+/** Lists a directory. The names are bytes, because a container's file names need not be UTF-8. */
 async function namesOf(dir: Buffer, { size }: BigIntStats): Promise<Buffer[]> {
   const options = { encoding: "buffer" } as const;
   return (size > LARGE_DIRECTORY ? await readdir(dir, options) : readdirSync(dir, options)) as unknown as Buffer[];
@@ -39,7 +39,7 @@ export async function diskUsage(path: string): Promise<DiskUsage> {
   let device: bigint | undefined;
   let since = performance.now();
   while (todo.length > 0) {
-    if (performance.now() - since > SLICE) {
+    if (performance.now() - since > TIME_SLICE) {
       await turn();
       since = performance.now();
     }

@@ -46,7 +46,7 @@ export function bindMount(source: string, target: string, options: { recursive?:
 /** A path that needs no escaping in overlayfs options. */
 const PLAIN = /^[^\\,:]+$/;
 /** Mount options fill one page at most; the kernel cuts the rest off silently. */
-const PAGE = 4095;
+const MAX_OPTIONS_BYTES = 4095;
 /** OVL_MAX_STACK. */
 const MAX_LAYERS = 500;
 
@@ -60,7 +60,7 @@ export function mountOverlay(target: string, lower: readonly string[], upper: st
     `lowerdir=${layers.join(":")},upperdir=${top},workdir=${scratch}${isInUserNamespace() ? ",userxattr" : ""}`;
   const paths = [...lower, upper, work];
   const direct = options(lower, upper, work);
-  if (paths.every((path) => PLAIN.test(path)) && Buffer.byteLength(direct) <= PAGE) return mount("overlay", target, "overlay", 0, direct);
+  if (paths.every((path) => PLAIN.test(path)) && Buffer.byteLength(direct) <= MAX_OPTIONS_BYTES) return mount("overlay", target, "overlay", 0, direct);
   const open: number[] = [];
   try {
     for (const path of paths) open.push(openSync(path, O_PATH));
@@ -71,7 +71,7 @@ export function mountOverlay(target: string, lower: readonly string[], upper: st
         prefix + open.at(-1),
       );
     const short = named("/proc/self/fd/");
-    if (short.length <= PAGE) return mount("overlay", target, "overlay", 0, short);
+    if (short.length <= MAX_OPTIONS_BYTES) return mount("overlay", target, "overlay", 0, short);
     // Only relative names are short enough, and the working directory is shared by all threads: so a child process mounts.
     // util-linux 2.39 and newer would use fsconfig(2), which takes 256 bytes per option.
     const script = 'cd "$0" && LIBMOUNT_FORCE_MOUNT2=always exec mount --no-canonicalize -t overlay -o "$1" overlay "$2"';
@@ -115,7 +115,7 @@ const unmounting = { timeout: 5000, pause: 2 };
 
 const isRemote = (point: string): boolean => remoteMountPoints().has(point);
 
-/** The last unmount of a remote file system blocks on its server after the mount is gone, so a background process does it. */
+/** Unmounts a remote file system in a background process, because the last unmount blocks on its server after the mount is gone. */
 function detachRemote(point: string): boolean {
   const path = Buffer.from(point, "latin1").toString();
   runSync(["sh", "-c", 'umount --lazy --internal-only --no-canonicalize "$0" >/dev/null 2>&1 &', path]);

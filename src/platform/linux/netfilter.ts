@@ -18,7 +18,7 @@ interface Socket {
   idle: ReturnType<typeof setTimeout>;
 }
 
-/** By network namespace. */
+/** The cached sockets, by network namespace. */
 const sockets = new Map<string, Socket>();
 
 function open(namespace: string): Socket {

@@ -13,8 +13,8 @@ export type NamespaceKind = keyof typeof flags;
 
 const own = (kind: NamespaceKind) => `/proc/thread-self/ns/${kind}`;
 
-/** Aborts the process on failure, because continuing in the wrong namespace is unsafe. */
-function mustReturn(fd: number, kind: NamespaceKind): void {
+/** Returns to the original namespace. Aborts the process on failure, because continuing in the wrong namespace is unsafe. */
+function restoreNamespace(fd: number, kind: NamespaceKind): void {
   if (libc().setns(fd, flags[kind]) === 0) return;
   process.stderr.write(`fatal: can't return to the ${kind} namespace: errno ${errno()}\n`);
   process.abort();
@@ -40,7 +40,7 @@ export function createNamespaces(pins: Partial<Record<NamespaceKind, string>>, i
         created.push(pin);
       }
     } finally {
-      for (const [kind, fd] of before) mustReturn(fd, kind);
+      for (const [kind, fd] of before) restoreNamespace(fd, kind);
     }
   } catch (error) {
     for (const pin of created) removeNamespace(pin);
@@ -69,7 +69,7 @@ export function inNamespace<R>(kind: NamespaceKind, pin: string, visit: () => R)
     try {
       return visit();
     } finally {
-      mustReturn(before, kind);
+      restoreNamespace(before, kind);
     }
   } finally {
     closeSync(before);

@@ -67,7 +67,7 @@ function offsetIn(response: Buffer): number | undefined {
 }
 
 /** Reads the replies to a batch, which are all available once the write returns. */
-function refusal(fd: number, changes: number): NftRefusal | undefined {
+function readRefusal(fd: number, changes: number): NftRefusal | undefined {
   const buffer = Buffer.allocUnsafe(1 << 16);
   let first: NftRefusal | undefined;
   let answered = false;
@@ -110,6 +110,6 @@ export function changeNftables(messages: readonly NftMessage[]): NftRefusal | un
     set(SOL_NETLINK, NETLINK_CAP_ACK, 1);
     set(SOL_NETLINK, NETLINK_EXT_ACK, 1);
     check(libc().write(fd, ptr(batch), BigInt(batch.length)), "change of nftables");
-    return refusal(fd, messages.length);
+    return readRefusal(fd, messages.length);
   });
 }

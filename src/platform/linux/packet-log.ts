@@ -31,7 +31,7 @@ const SNAP_LENGTH = 128;
 const RECEIVE_BUFFER = 512 * 1024;
 /** Hundredths of a second for which the kernel batches packets. */
 const FLUSH_TIMEOUT = 5;
-/** A group has one listener in a network namespace, so each takes the first free one of these. */
+/** The range of nflog groups. A group has one listener per network namespace, so each listener takes the first free one. */
 const FIRST_GROUP = 27_500;
 const GROUPS = 256;
 
@@ -60,7 +60,7 @@ export class PacketLog implements Disposable {
     throw new SystemError("bind to an nflog group", code);
   }
 
-  /** Returns the errno, or 0. */
+  /** Binds the socket to an nflog group. Returns the errno, or 0 on success. */
   #bind(group: number): number {
     const message = Buffer.concat([
       Buffer.alloc(HEADERS),
@@ -84,7 +84,7 @@ export class PacketLog implements Disposable {
    * Reads pending packets, up to about `max`.
    * @param take gets the rule's prefix and the IP packet, which is valid only during the call
    */
-  read(max: number, take: (prefix: string, packet: Buffer) => void): void {
+  read(max: number, onPacket: (prefix: string, packet: Buffer) => void): void {
     for (let count = 0; count < max; ) {
       const length = libc().read(this.#fd, ptr(this.#buffer), BigInt(this.#buffer.length));
       if (length < 0) {
@@ -95,13 +95,13 @@ export class PacketLog implements Disposable {
       }
       for (let at = 0; at + HEADERS <= length; count++) {
         const size = this.#buffer.readUInt32LE(at);
-        if (this.#buffer.readUInt16LE(at + 4) === NFULNL_MSG_PACKET) this.#parse(this.#buffer.subarray(at + HEADERS, at + size), take);
+        if (this.#buffer.readUInt16LE(at + 4) === NFULNL_MSG_PACKET) this.#parse(this.#buffer.subarray(at + HEADERS, at + size), onPacket);
         at += Math.max(HEADERS, (size + 3) & ~3);
       }
     }
   }
 
-  #parse(attributes: Buffer, take: (prefix: string, packet: Buffer) => void): void {
+  #parse(attributes: Buffer, onPacket: (prefix: string, packet: Buffer) => void): void {
     let prefix = "";
     let packet: Buffer | undefined;
     for (let at = 0; at + 4 <= attributes.length; ) {
@@ -115,7 +115,7 @@ export class PacketLog implements Disposable {
       }
       at += Math.max(4, (size + 3) & ~3);
     }
-    if (packet) take(prefix, packet);
+    if (packet) onPacket(prefix, packet);
   }
 
   [Symbol.dispose](): void {

@@ -19,7 +19,7 @@ const TIMEOUT = 3000;
 let watch: Int32Array | undefined;
 let points: ReadonlySet<string> = new Set();
 
-/** The mount points, one byte per character. Costs one system call while the table is unchanged. */
+/** The remote mount points, in Latin-1. Costs one system call while the mount table is unchanged. */
 export function remoteMountPoints(): ReadonlySet<string> {
   if (watch !== undefined && libc().poll(ptr(watch), 1n, 0) === 0) return points;
   watch ??= Int32Array.of(openSync("/proc/self/mountinfo", "r"), POLLPRI);

@@ -10,7 +10,7 @@ const code = (error: unknown) => (error as NodeJS.ErrnoException).code;
 
 /** An open file or directory, unaffected by later renames. */
 export class PathHandle implements Disposable {
-  /** A path that refers to it while it is open. */
+  /** A path that refers to the file while the handle is open. */
   readonly path: string;
   readonly #fd: number;
 

@@ -14,7 +14,7 @@ const OFFLOAD_TCP = 0x01 | 0x02 | 0x04 | 0x08;
 const OFFLOAD_UDP = 0x20 | 0x40;
 
 export interface Tun {
-  /** Does not block. Closing it removes the device. */
+  /** A non-blocking descriptor. Closing it removes the device. */
   fd: number;
   /** TCP segmentation offload is on, and packets have a virtio-net header. */
   segments: boolean;

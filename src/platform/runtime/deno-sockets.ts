@@ -26,7 +26,7 @@ interface Options<T> {
   socket: SocketHandler<T>;
 }
 
-/** Node wants a view of the bytes. */
+/** Converts Bun's TLS options to Node's, which take the ALPN protocols as a Uint8Array. */
 const nodeTls = ({ ALPNProtocols, ...tls }: Tls) => ({
   ...tls,
   ...(ALPNProtocols ? { ALPNProtocols: new Uint8Array(ALPNProtocols) } : {}),

@@ -1,3 +1,4 @@
+// Limits concurrent connection attempts to a server.
 // A thousand TLS handshakes at once overflow a server's listen backlog, and on a busy machine all time out together.
 
 /** The limit on requests to one server that have not been sent yet. */

@@ -11,7 +11,7 @@ let timer: ReturnType<typeof setTimeout> | undefined;
 // Avoids importing `isBun`, to keep the entry point small.
 const setPolicy = (factor: number): void => void ("Bun" in globalThis && Bun.unsafe.setJITPolicy(factor));
 
-/** Most startup code never runs again, and compiling it would take a third of startup's CPU time. */
+/** Raises the JIT's thresholds. Most startup code never runs again, and compiling it would take a third of startup's CPU time. */
 export const deferJit = (): void => setPolicy(STARTUP_JIT_FACTOR);
 
 /** Restores the JIT's thresholds after a delay. */

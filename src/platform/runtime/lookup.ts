@@ -7,12 +7,12 @@ import { waitAtMost } from "../time/wait.ts";
 import { canConnect } from "./can-connect.ts";
 import { isBun, runtime } from "./runtime.ts";
 
-/** Lookups in progress. Each is a process. */
+/** The maximum number of concurrent lookups, each of which is a process. */
 const MAX_LOOKUPS = 256;
 /** Milliseconds that a lookup may take: the C library's own limit with three servers. */
 const LOOKUP_TIMEOUT = 30_000;
 /** Milliseconds after which a lookup that failed is taken to have timed out. resolv.conf allows no shorter timeout. */
-const NO_ANSWER = 1000;
+const MIN_TIMEOUT = 1000;
 /** Milliseconds for which connections go to the same address, as with Bun's own cache. */
 const ADDRESS_LIFETIME = 30_000;
 /** Milliseconds until the next address is tried as well (RFC 8305). */
@@ -34,7 +34,7 @@ async function lookUpInRuntime(name: string): Promise<string[]> {
 
 let isExplaining = false;
 
-/** getent does not say why it failed. The runtime does, and may have one thread of its pool for that. */
+/** Repeats a failed lookup in the runtime, which reports the cause, unlike getent. At most one such lookup runs at a time. */
 async function explainFailure(name: string): Promise<string[]> {
   if (isExplaining) throw failure("ENOTFOUND", name);
   isExplaining = true;
@@ -55,7 +55,7 @@ async function lookUpWithGetent(name: string): Promise<string[]> {
   const result = await getent(name).catch(() => undefined);
   const addresses = new Set(result?.code === 0 ? result.stdout.match(/^[\da-f]*[.:]\S+/gm) : []);
   if (addresses.size > 0) return [...addresses];
-  if (result && performance.now() - started >= NO_ANSWER) throw failure("EAI_AGAIN", name);
+  if (result && performance.now() - started >= MIN_TIMEOUT) throw failure("EAI_AGAIN", name);
   return await (result?.code === GETENT_NOT_FOUND ? explainFailure(name) : lookUpInRuntime(name));
 }
 

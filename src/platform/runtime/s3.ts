@@ -35,7 +35,7 @@ export class Bucket {
     this.#client = new Bun.S3Client({ ...Object.fromEntries(Object.entries(settings).filter(([, value]) => value)), bucket });
   }
 
-  /** The object appears whole, or not at all. */
+  /** Uploads an object atomically. */
   async put(key: string, content: AsyncIterable<Uint8Array>): Promise<void> {
     // `writer()` is not used, because it stores a partial object even when it is ended with an error.
     const pieces = content[Symbol.asyncIterator]();

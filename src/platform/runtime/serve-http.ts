@@ -16,11 +16,11 @@ export interface HttpTls {
 export interface HttpServer {
   /** 0 on a unix socket. */
   readonly port: number;
-  /** Ends connections too. */
+  /** Stops listening, and closes all connections. */
   stop(): Promise<void>;
 }
 
-/** Bun counts the time that a handler takes, too. On a Unix socket, whose clients are our own, there is no limit. */
+/** The idle timeout, in which Bun includes the time that a handler takes. A Unix socket, whose clients are our own, has none. */
 const IDLE_SECONDS = 90;
 const MAX_BODY_BYTES = 16 * 2 ** 20;
 

@@ -42,9 +42,9 @@ export function spawnPiped(argv: readonly string[], options: { stdin?: boolean }
 export interface TerminalChild extends Child {
   /** Resolves when all output has been delivered. */
   readonly drained: Promise<void>;
-  /** These three methods do nothing after the terminal is closed. */
+  /** `write`, `resize` and `close` do nothing after the terminal is closed. */
   write(chunk: Uint8Array): void;
-  /** In characters. */
+  /** Sets the terminal's size in characters. */
   resize(width: number, height: number): void;
   close(): void;
 }

@@ -13,14 +13,14 @@ const rsa = (n: number, hash: string): Algorithm => ({ id: `1.2.840.113549.1.1.$
 const ecdsa = (n: number, hash: string): Algorithm => ({ id: `1.2.840.10045.4.3.${n}`, hash });
 const rsaSha256 = rsa(11, "sha256");
 
-/** By OpenSSL's names of their curves. */
+/** The ECDSA algorithms, by OpenSSL's name for the curve. */
 const curves: Readonly<Record<string, Algorithm>> = {
   prime256v1: ecdsa(2, "sha256"),
   secp384r1: ecdsa(3, "sha384"),
   secp521r1: ecdsa(4, "sha512"),
 };
 /** The algorithms that are accepted in CSRs. */
-const all = [
+const acceptedAlgorithms = [
   rsa(5, "sha1"),
   rsaSha256,
   rsa(12, "sha384"),
@@ -61,7 +61,7 @@ export function isSignedBy(key: KeyObject, bytes: Uint8Array, algorithm: Element
     const pss = { key, padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_DIGEST };
     return ["sha256", "sha384", "sha512"].some((hash) => verify(hash, bytes, pss, signature.content.subarray(1)));
   }
-  const found = [...all, ed25519].find((a) => a.id === id);
+  const found = [...acceptedAlgorithms, ed25519].find((a) => a.id === id);
   if (!found) throw new Error(`a signature by the algorithm ${id} can't be verified`);
   return verify(found.hash, bytes, key, signature.content.subarray(1));
 }

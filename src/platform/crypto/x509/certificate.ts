@@ -92,12 +92,12 @@ export interface TbsCertificate {
   issuer: Uint8Array;
   notBefore: Date;
   notAfter: Date;
-  /** In DER. */
+  /** The SubjectPublicKeyInfo in DER. */
   publicKey: Uint8Array;
   extensions: readonly Uint8Array[];
 }
 
-/** A certificate in PEM. */
+/** Signs a certificate with the issuer's key, and returns it in PEM. */
 export function signCertificate(c: TbsCertificate, key: KeyObject): string {
   const signer = signerOf(key);
   const serial = randomBytes(16);

@@ -63,7 +63,7 @@ export function time(date: Date): Buffer {
 export interface Element {
   readonly tag: number;
   readonly content: Uint8Array;
-  /** Including the tag and length. */
+  /** The whole encoding, including the tag and length. */
   readonly whole: Uint8Array;
 }
 

@@ -11,7 +11,7 @@ export interface CertificateFields {
   /** Milliseconds since the epoch. */
   readonly notBefore: number;
   readonly notAfter: number;
-  /** By basicConstraints alone, as in Go. OpenSSL also looks at the key usage. */
+  /** Whether basicConstraints marks it as a CA, as in Go. OpenSSL also looks at the key usage. */
   readonly isCa: boolean;
   readonly names: AltNames | undefined;
 }
@@ -26,7 +26,7 @@ function timeOf({ content }: Element): number {
   return time;
 }
 
-/** Throws if the certificate is malformed. */
+/** Parses a certificate in DER. Throws if it is malformed. */
 export function readCertificate(der: Uint8Array): CertificateFields {
   const [certificate, trailing] = elements(der);
   if (!certificate || trailing) throw new Error("malformed DER: expected one certificate");
