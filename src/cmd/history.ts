@@ -85,9 +85,7 @@ export default command({
     if (values.output === "json") process.stdout.write(changesAsJson(changes));
     else if (changes.length > 0)
       process.stdout.write(
-        query.withObjects
-          ? withControls(changesAsDiffs(changes, process.stdout.isTTY && !process.env.NO_COLOR))
-          : changesAsTable(changes),
+        query.withObjects ? withControls(changesAsDiffs(changes, process.stdout.isTTY && !process.env.NO_COLOR)) : changesAsTable(changes),
       );
   },
 });

@@ -22,7 +22,11 @@ import { type SubprocessContext, subprocessCommand } from "./subprocess.ts";
 const read = (file: string): string => readFileSync(file, "utf8");
 
 /** Starts the first node. It shares the control plane's machine, and the main process issues and renews its certificates. */
-async function startFirst({ dir, cluster, progress }: SubprocessContext, file: NodeProcessFile, undo: AsyncDisposableStack): Promise<RunningNode> {
+async function startFirst(
+  { dir, cluster, progress }: SubprocessContext,
+  file: NodeProcessFile,
+  undo: AsyncDisposableStack,
+): Promise<RunningNode> {
   const renewal = undo.adopt(new Renewal(), (renewal) => renewal.stop());
   const node = { nodeName: nodeName(cluster, 0), address: file.ip, ca: read(dir.file("pki/ca.crt")) };
   const servers = undo.adopt(

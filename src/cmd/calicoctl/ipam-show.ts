@@ -13,7 +13,14 @@ const withPercentage = (part: bigint, { total }: Use) => `${part} (${Math.round(
 
 const rowOf = (use: Use) => {
   const free = use.total - use.used - use.reserved;
-  return [use.grouping, use.cidr, String(use.total), withPercentage(use.used, use), withPercentage(use.reserved, use), withPercentage(free < 0n ? 0n : free, use)];
+  return [
+    use.grouping,
+    use.cidr,
+    String(use.total),
+    withPercentage(use.used, use),
+    withPercentage(use.reserved, use),
+    withPercentage(free < 0n ? 0n : free, use),
+  ];
 };
 
 function ownerOf(ip: string, blocks: readonly IpamBlock[]): string {

@@ -60,7 +60,8 @@ export function mountOverlay(target: string, lower: readonly string[], upper: st
     `lowerdir=${layers.join(":")},upperdir=${top},workdir=${scratch}${isInUserNamespace() ? ",userxattr" : ""}`;
   const paths = [...lower, upper, work];
   const direct = options(lower, upper, work);
-  if (paths.every((path) => PLAIN.test(path)) && Buffer.byteLength(direct) <= MAX_OPTIONS_BYTES) return mount("overlay", target, "overlay", 0, direct);
+  if (paths.every((path) => PLAIN.test(path)) && Buffer.byteLength(direct) <= MAX_OPTIONS_BYTES)
+    return mount("overlay", target, "overlay", 0, direct);
   const open: number[] = [];
   try {
     for (const path of paths) open.push(openSync(path, O_PATH));
