@@ -51,7 +51,7 @@ export async function peerVersions(dir: DataDir, cluster: ClusterFile): Promise<
     },
     isListening(server) {
       const { hostname, port } = new URL(server);
-      return canConnect({ host: hostname.replace(/^\[|\]$/g, ""), port: Number(port || 443) }, TIMEOUT);
+      return canConnect({ host: hostname, port: Number(port || 443) }, TIMEOUT);
     },
   });
 }
