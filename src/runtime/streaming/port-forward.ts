@@ -51,7 +51,7 @@ async function forward(netns: string | undefined, port: number, stream: ByteStre
   socket.on("close", () => ended.resolve());
   socket.on("error", () => stream.reset());
   let halfClosed: Timer | undefined;
-  const inbound = (async () => {
+  void (async () => {
     try {
       for await (const chunk of stream.readable) {
         halfClosed?.refresh();
@@ -78,5 +78,4 @@ async function forward(netns: string | undefined, port: number, stream: ByteStre
   });
   await ended.promise;
   clearTimeout(halfClosed);
-  await Promise.race([inbound, Promise.resolve()]);
 }

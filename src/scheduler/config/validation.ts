@@ -95,7 +95,6 @@ const WAS_REMOVED =
 /** Upstream's plugins that are not built in. */
 const unimplemented: Readonly<Record<string, string>> = {
   GangScheduling: "its feature gate is disabled by default, and the plugin is not implemented",
-  NodeDeclaredFeatures: "its feature gate is disabled by default, and the plugin is not implemented",
 };
 const unknown = (name: string) =>
   Object.hasOwn(unimplemented, name) ? unimplemented[name]! : "no such plugin: load custom plugins with --plugin";
