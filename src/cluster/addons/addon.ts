@@ -2,7 +2,6 @@
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import type { ControlPlane, PlaneStart } from "../control-plane/single.ts";
-import type { Role } from "../model/cluster-file.ts";
 import type { HostPorts } from "../rootless/host-ports.ts";
 
 export interface PlaneContext extends PlaneStart {
@@ -34,8 +33,6 @@ export interface NodeContext {
 
 /** Each function loads its code with `import()`, so that a disabled add-on costs nothing. */
 export interface Addon {
-  /** The machine roles on which the add-on's control plane part runs. Defaults to all. */
-  roles?: readonly Role[];
   /** Runs once the API server is serving, while the first node starts. */
   withControlPlane?(context: PlaneContext): Promise<unknown> | undefined;
   /** Runs in the control plane's process, once this machine's nodes are Ready. */

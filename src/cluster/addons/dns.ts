@@ -2,15 +2,13 @@
 
 import { addressIn } from "../../api/rules/ip.ts";
 import { SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
-import { nodes, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { DnsProcess } from "../dns/process.ts";
 import { roleOf } from "../model/cluster-file.ts";
 import { DNS, type DnsEndpoint, dnsPorts, dnsSlice, MANAGED_BY, MANAGER } from "../model/dns-slice.ts";
-import { podNetwork } from "../model/network-choice.ts";
-import { nodeName } from "../model/node-layout.ts";
 import { apiAccess } from "../processes/api-access.ts";
 import type { PlaneContext } from "./addon.ts";
+import { bridgeAddress } from "./bridge-address.ts";
 import { type AddonObject, type Body, createIfMissing, dnsSliceTarget, find } from "./objects.ts";
 
 const dnsLabels = { "k8s-app": DNS, "kubernetes.io/cluster-service": "true", "kubernetes.io/name": "CoreDNS" };
@@ -65,10 +63,7 @@ export async function startDns(context: PlaneContext, host: string): Promise<voi
 
 /** Starts DNS on a joined control plane machine. It listens on the pod bridge, if there is one, so that only the cluster can reach it. */
 export async function startJoinedDns(context: PlaneContext, machineAddress: string): Promise<void> {
-  const { api, cluster } = context;
-  const hasBridge = cluster.network?.name !== "none" && !(await podNetwork(cluster)).hasOwnIpam;
-  const podCidr = hasBridge ? (await resource(api, nodes).get(nodeName(cluster, 0))).spec?.podCIDR : undefined;
-  await startDns(context, podCidr ? addressIn(podCidr, 1) : machineAddress);
+  await startDns(context, (await bridgeAddress(context)) ?? machineAddress);
 }
 
 /** Frees the Service's name and cluster IP for another DNS server. A Service with a selector belongs to the user, and stays. */

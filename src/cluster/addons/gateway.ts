@@ -1,18 +1,17 @@
 // The controller for Ingress and Gateway API.
 import { withDefaults } from "../../api/options/settings.ts";
-import { addressIn } from "../../api/rules/ip.ts";
 import { isNotFound } from "../../api/status.ts";
-import { type Collection, nodes, resource, services } from "../../client/resources.ts";
+import { type Collection, resource, services } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { gatewayClasses } from "../../gateway/model/api.ts";
 import { probe } from "../../gateway/model/host-ports.ts";
 import { CLASS_NAME, CONTROLLER, ingressClasses, SERVICE_LABEL } from "../../gateway/model/ownership.ts";
 import { type GatewaySettings, gatewayOptions } from "../../gateway/settings.ts";
 import { OnDemandGateway } from "../gateway/on-demand.ts";
-import { podNetwork } from "../model/network-choice.ts";
 import { firstNodeAddress, nodeName } from "../model/node-layout.ts";
 import { apiAccess } from "../processes/api-access.ts";
 import type { PlaneContext } from "./addon.ts";
+import { bridgeAddress } from "./bridge-address.ts";
 
 export async function startGateway(context: PlaneContext, nodeIp: string, overrides: Partial<GatewaySettings> = {}): Promise<void> {
   const { verbosity, dir, cluster, plane, api, renewal, progress, adopt, setup } = context;
@@ -42,13 +41,11 @@ export async function startGateway(context: PlaneContext, nodeIp: string, overri
 
 /** On a control plane machine that joined. The pods' bridge, where there is one, keeps it out of reach from outside the cluster. */
 export async function startJoinedGateway(context: PlaneContext): Promise<void> {
-  const { api, cluster } = context;
-  const hasBridge = cluster.network?.name !== "none" && !(await podNetwork(cluster)).hasOwnIpam;
-  const podCidr = hasBridge ? (await resource(api, nodes).get(nodeName(cluster, 0))).spec?.podCIDR : undefined;
+  const { cluster } = context;
   // The setting is the cluster's, so it may have addresses of other machines.
   const ingressAddress: string[] = [];
   for (const address of withDefaults(gatewayOptions, cluster).ingressAddress) if (!(await probe(address, 0))) ingressAddress.push(address);
-  await startGateway(context, podCidr ? addressIn(podCidr, 1) : firstNodeAddress(cluster), { ingressAddress, gatewayApi: false });
+  await startGateway(context, (await bridgeAddress(context)) ?? firstNodeAddress(cluster), { ingressAddress, gatewayApi: false });
 }
 
 async function removeClass(api: ApiTransport, of: Collection<{ spec?: { controller?: string; controllerName?: string } }>): Promise<void> {

@@ -4,7 +4,6 @@ import type { Component } from "../../platform/component.ts";
 import type { PlaneContext } from "../addons/addon.ts";
 import { addons } from "../addons/table.ts";
 import type { ControlPlane } from "../control-plane/single.ts";
-import { roleOf } from "../model/cluster-file.ts";
 import { nodeHome } from "../model/node-layout.ts";
 import { isEnabled } from "../model/spec.ts";
 import { runtimeSocket } from "../node/runtime.ts";
@@ -28,8 +27,8 @@ export function addonContext(start: Start, { nodeIp }: Machine, plane: ControlPl
 
 /** Starts the enabled add-ons of a phase side by side. After the nodes, removes what disabled ones left in the API. */
 export async function startAddons(phase: "withControlPlane" | "afterNodes", context: PlaneContext): Promise<void> {
-  const starts = Object.entries(addons).map(([name, { [phase]: start, uninstall, roles }]) => {
-    if (isEnabled(context.cluster, name)) return roles?.includes(roleOf(context.cluster)) === false ? undefined : start?.(context);
+  const starts = Object.entries(addons).map(([name, { [phase]: start, uninstall }]) => {
+    if (isEnabled(context.cluster, name)) return start?.(context);
     return phase === "afterNodes" && uninstall ? context.setup(`${name}-removal`, () => uninstall(context.api)) : undefined;
   });
   await Promise.all(starts);
