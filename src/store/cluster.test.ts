@@ -110,7 +110,7 @@ test("a learner only serves serializable reads, and can be promoted, updated and
   const leader = await members.leader();
   for (let i = 0; i < 200; i++) await put(leader.client(), `k${i % 20}`, String(i));
   await leader.member.snapshot();
-  // The 200 writes took only one of the others.
+  // The 200 writes needed only one follower, so the other may not be connected yet.
   await until("all to be within reach", () => leader.member.transport.connected.length === 2);
   const follower = await members.follower();
   using f = api(follower);

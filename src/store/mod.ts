@@ -21,7 +21,7 @@ import type { EtcdServerOptions } from "./server/server.ts";
 export interface StoreOptions extends MemberOptions, Omit<Partial<EtcdServerOptions>, keyof StoreSettings> {
   /** Where to serve the etcd API; nowhere by default. */
   listen?: readonly Address[];
-  /** Off by default. */
+  /** Periodic compaction, which is off by default. */
   autoCompaction?: AutoCompaction;
   /** Compact before the quota is reached, and clear the NOSPACE alarm once there is space. */
   unattended?: boolean;
@@ -59,7 +59,7 @@ export class Store implements Component {
     this.member.onRemoved = () => void this.stop();
   }
 
-  /** The first URL that it serves at, if any. */
+  /** The first client URL, if there is a client listener. */
   get address(): string | undefined {
     return this.#urls[0];
   }
@@ -137,7 +137,7 @@ export class Store implements Component {
     return this.member.alarms.length > 0 ? `alarm ${this.member.alarms.map((a) => a.kind.toUpperCase()).join(", ")}` : undefined;
   }
 
-  /** Presents another certificate in new connections: to clients, and to other members as server and as client. */
+  /** Rotates the certificate that new client and peer connections use. */
   async useCertificate(pair: KeyPair): Promise<void> {
     await Promise.all([this.member.transport.useCertificate(pair), ...this.#listeners.map((l) => l.useCertificate(pair))]);
   }

@@ -44,7 +44,7 @@ export class Auth {
     return this.#roles.get(name);
   }
 
-  /** In the order of their names. */
+  /** Returns the users, sorted by name. */
   users(): User[] {
     return [...this.#users.values()].sort((a, b) => byBytes(a.name, b.name));
   }

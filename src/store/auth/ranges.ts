@@ -27,7 +27,7 @@ export class KeyRanges {
     return this.#starts.length;
   }
 
-  /** Whether every key of the span is in one of the ranges; a span without keys has to begin in one. */
+  /** Whether one of the ranges contains the whole span. For an empty span, a range must contain its start. */
   covers(span: Span): boolean {
     let low = 0;
     let high = this.#starts.length;

@@ -15,7 +15,7 @@ export type Access = "read" | "write" | "readwrite";
 export interface Permission {
   readonly access: Access;
   readonly key: string;
-  /** Empty: the one key; "\0": all keys from `key` on. */
+  /** The range end. An empty one selects only `key`, and "\0" all keys from `key` on. */
   readonly end: string;
 }
 

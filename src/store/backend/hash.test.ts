@@ -110,7 +110,7 @@ test("defragmentation frees the disk space of compacted history", async () => {
   expect(Number(after.dbSizeInUse)).toBeLessThan(2_000_000);
   expect(used()).toBeGreaterThan(50_000_000);
   await api.defragment({});
-  // This allows for the pair, the current WAL segment and the preallocated one.
+  // The limit allows for the remaining key-value pair, the current WAL segment and the preallocated one.
   expect(used()).toBeLessThan(36_000_000);
   expect((await client.range(bytes("k"))).kvs[0]!.value.length).toBe(1_250_000);
 }, 30_000);

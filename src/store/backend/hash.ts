@@ -84,7 +84,7 @@ export function* hashKv(mvcc: Mvcc, at: number): Generator<void, HashKv> {
 /** These keys differ between members with the same data. */
 const ignored = new Set(["meta/consistent_index", "meta/term", "meta/storageVersion"]);
 
-/** Maintenance.Hash: over the whole backend. Yields between slices. */
+/** Implements Maintenance.Hash, which covers the whole backend. It yields regularly. */
 export function* backendHash(buckets: readonly BucketSource[]): Generator<void, number> {
   const hasher = new Hasher("");
   for (const { name, pairs } of buckets) {

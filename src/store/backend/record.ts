@@ -70,7 +70,7 @@ function putVarint(n: number, into: Uint8Array, at: number): number {
 }
 
 const NEGATIVE_SIZE = 10;
-/** Ids of leases are below 2^63, and mostly beyond 2^53. */
+/** Lease IDs are below 2^63, and mostly above 2^53, so they need a bigint. */
 function leaseSize(lease: bigint): number {
   if (lease < 0n) return NEGATIVE_SIZE;
   let size = 1;
@@ -109,7 +109,7 @@ function putNumber(tag: number, n: number, into: Uint8Array, at: number): number
   return putVarint(n, into, at + 1);
 }
 
-/** Returns the position after it. */
+/** Encodes a version as an mvccpb.KeyValue, and returns the offset after it. */
 export function putKeyValue(v: Version, into: Uint8Array, at: number): number {
   let i = at;
   if (v.text.length > 0) {

@@ -23,7 +23,7 @@ export interface Content {
   index: number;
   term: number;
   compactRevision: number;
-  /** In order of their revisions: what the compaction kept, and every change since. */
+  /** The versions that the last compaction kept and every change since, in revision order. */
   versions: readonly Version[];
   leases: readonly { id: bigint; ttl: number }[];
   alarms: readonly Alarm[];

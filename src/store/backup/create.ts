@@ -29,10 +29,10 @@ export function currentVersions({ mvcc }: StateMachine): Version[] {
 }
 
 /**
- * A state without history.
+ * Builds a state machine without history.
  *
  * @param versions one for each key, in any order
- * @param revision the current one, and the compacted one
+ * @param revision becomes both the current and the compacted revision
  */
 export function stateOf(versions: readonly Version[], revision: number, leases: Iterable<{ id: bigint; ttl: number }> = []): StateMachine {
   const state = new StateMachine();
@@ -58,14 +58,14 @@ export async function writeStateSnapshot(dataDir: string, state: StateMachine): 
   await writeSnapshot(snapDir, id, chunks);
 }
 
-/** A log without entries that continues from the snapshot of this state. */
+/** Writes an empty WAL that continues from the snapshot of this state. */
 export function writeEmptyLog(walDir: string, { index, term }: StateMachine, { clusterId, memberId }: Identity): void {
   const visit = { entry() {}, truncate() {}, hardState() {} };
   const hardState = { term, vote: 0n, commit: index };
   Wal.open(walDir, { create: () => ({ clusterId, memberId, hardState }), after: index, visit }).close();
 }
 
-/** @param dataDir absent or empty. It is filled in one step, so that no member starts from half of it. */
+/** @param dataDir must be absent or empty. It is filled atomically, so that no member starts from a partial directory. */
 export async function createStore(dataDir: string, state: StateMachine, cluster: NewCluster): Promise<void> {
   state.membership.restore(cluster.membership);
   // As if the log had begun with an entry for each member.

@@ -38,7 +38,7 @@ function compactRevisionOf(db: BoltReader): number {
   return newest;
 }
 
-/** The versions of a backend in order of their revisions. Throws. */
+/** Yields a backend's versions in revision order. Throws for an invalid key or value. */
 export function* versionsOf(db: BoltReader): Generator<Version> {
   for (const { key, value } of db.pairs("key")) {
     const revision = decodeRevision(key);

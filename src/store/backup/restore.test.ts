@@ -6,7 +6,7 @@ import { boltFile } from "../bolt/writer.ts";
 import { bucketsOf } from "./content.ts";
 import { restoreSnapshot } from "./restore.ts";
 
-/** The backend of a store in which nothing was written. */
+/** The backend file of an empty store. */
 function emptyBackend(): Uint8Array {
   const work = boltFile(
     bucketsOf({

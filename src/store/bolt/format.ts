@@ -1,9 +1,9 @@
 // The file format of bbolt (go.etcd.io/bbolt, version 2 of its file format): a
-// file of pages of one size, a B+ tree a bucket. All numbers are little-endian.
+// file of equal-sized pages, with one B+ tree per bucket. All numbers are little-endian.
 //
 //   page      id u64 | flags u16 | count u16 | overflow u32 | body; `overflow` pages follow that belong to it
 //   meta      magic u32 | version u32 | page size u32 | flags u32 | root bucket | freelist page u64 |
-//             pages u64 | transaction u64 | FNV-1a 64 of these; in pages 0 and 1, the higher transaction holds
+//             pages u64 | transaction u64 | FNV-1a 64 of these; in pages 0 and 1, the higher transaction wins
 //   bucket    root page u64 (0: the page follows inline) | sequence u64
 //   branch    elements { pos u32 | key bytes u32 | page u64 }, then the keys
 //   leaf      elements { flags u32 | pos u32 | key bytes u32 | value bytes u32 }, then keys and values

@@ -128,7 +128,7 @@ export class BoltReader {
     return bytes;
   }
 
-  /** The valid meta with the higher transaction. */
+  /** Returns the valid meta page with the higher transaction ID. */
   #meta(): Meta {
     const first = decodeMeta(this.#source.read(0, PAGE_SIZE));
     const sizes = typeof first === "string" ? pageSizes : [first.pageSize];

@@ -67,9 +67,9 @@ interface Tree {
   readonly flags: number;
 }
 
-/** Pages of the file before its first bucket: two meta pages and an empty freelist. */
-const FREELIST = 2;
-const FIRST = 3;
+/** Page numbers. Two meta pages and an empty freelist precede the first bucket. */
+const FREELIST_PAGE = 2;
+const FIRST_DATA_PAGE = 3;
 const ELEMENTS_PER_YIELD = 4096;
 const CHUNK = 64 * 1024;
 
@@ -83,7 +83,7 @@ export interface BoltFile {
 /** Computes a file's layout. It yields regularly. */
 export function* boltFile(buckets: readonly BucketSource[]): Generator<void, BoltFile> {
   const trees: Tree[] = [];
-  let next = FIRST;
+  let next = FIRST_DATA_PAGE;
   for (const { pairs } of buckets) {
     const tree = yield* layOut(pairs, 0, next);
     next = nextPage(tree);
@@ -154,10 +154,10 @@ function* chunksOf(trees: readonly Tree[], root: number, pages: number): Generat
   const view = new DataView(chunk.buffer);
   for (const id of [0, 1]) {
     // The first meta page is the current one, so bbolt's next write goes to the second.
-    putMeta(view, id * PAGE_SIZE, id, { pageSize: PAGE_SIZE, root, freelist: FREELIST, pages, transaction: BigInt(2 - id) });
+    putMeta(view, id * PAGE_SIZE, id, { pageSize: PAGE_SIZE, root, freelist: FREELIST_PAGE, pages, transaction: BigInt(2 - id) });
   }
-  putPageHeader(view, FREELIST * PAGE_SIZE, FREELIST, Page.freelist, 0, 0);
-  let used = FIRST * PAGE_SIZE;
+  putPageHeader(view, FREELIST_PAGE * PAGE_SIZE, FREELIST_PAGE, Page.freelist, 0, 0);
+  let used = FIRST_DATA_PAGE * PAGE_SIZE;
   for (const tree of trees) {
     for (const [height, level] of tree.levels.entries()) {
       for (let node = 0; node + 1 < level.pages.length; node++) {

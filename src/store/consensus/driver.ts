@@ -42,11 +42,11 @@ export class RaftConsensus implements Consensus {
   #isRemoved = false;
   readonly #ticker: Ticker;
   #retrying: ReturnType<typeof setTimeout> | undefined;
-  /** Proposals wait, because the leader can't be reached. */
+  /** Set while the leader is unreachable or has rejected a proposal. */
   #proposalsPaused = false;
   #scheduled = false;
   #pumping = false;
-  #again = false;
+  #needsPump = false;
   #stopped = false;
   /** Whether the log lacks entries that this member acknowledged. */
   #hasLostEntries = false;
@@ -236,12 +236,12 @@ export class RaftConsensus implements Consensus {
 
   #pump(): void {
     if (this.#stopped) return;
-    this.#again = true;
+    this.#needsPump = true;
     if (this.#pumping) return;
     this.#pumping = true;
     try {
-      while (this.#again && !this.#stopped) {
-        this.#again = false;
+      while (this.#needsPump && !this.#stopped) {
+        this.#needsPump = false;
         this.#propose();
         this.#requestReadIndex();
         for (let ready = this.#raft.ready(); ready; ready = this.#raft.ready()) this.#processReady(ready);
@@ -287,7 +287,7 @@ export class RaftConsensus implements Consensus {
     for (const { context, index } of ready.reads) this.#reads.answered(context, index);
     if (ready.reads.length > 0) {
       this.#reads.applied(this.#applied);
-      this.#again = true;
+      this.#needsPump = true;
     }
   }
 
@@ -304,7 +304,7 @@ export class RaftConsensus implements Consensus {
     // Flush the responses, so that clients continue while this member handles the next batch.
     writeOut();
     this.#reads.applied(this.#applied);
-    this.#again = true;
+    this.#needsPump = true;
   }
 
   #applyCommand(entry: Entry): void {
@@ -342,7 +342,7 @@ export class RaftConsensus implements Consensus {
     this.#deadlines.status(status);
     this.#reads.retry(Number.POSITIVE_INFINITY);
     this.#host.status(status);
-    this.#again = true;
+    this.#needsPump = true;
   }
 
   #tick(now: number, late: boolean): void {

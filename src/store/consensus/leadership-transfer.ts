@@ -23,7 +23,7 @@ export class LeadershipTransfer {
     return this.#raft.status.role === "leader";
   }
 
-  /** Resolves when another is leader; rejects with Refused. Only on the leader. */
+  /** Transfers leadership, and resolves once the target is the leader. Rejects with Refused, also on a follower. */
   transfer(target: bigint): Promise<void> {
     if (!this.#isLeader) return Promise.reject(new Refused("not-leader"));
     if (target === this.#raft.status.leader) return Promise.resolve();

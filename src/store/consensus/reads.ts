@@ -23,11 +23,11 @@ const firstContext = () => Math.floor(Math.random() * 2 ** 48);
 
 export class Reads {
   #next = firstContext();
-  /** Reads that got no answer. */
+  /** The number of failed reads, for metrics. */
   failures = 0;
   #waiting: ReadBatch[] = [];
   #round: Round | undefined;
-  /** Rounds that were answered, whose index is not applied yet; by index. */
+  /** Confirmed rounds whose read index is not applied yet, ordered by index. */
   #answered: { index: number; reads: ReadBatch[] }[] = [];
 
   get pending(): boolean {

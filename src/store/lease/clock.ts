@@ -28,7 +28,7 @@ export class LeaseClock {
   #timer: Timer | undefined;
   #due = Number.POSITIVE_INFINITY;
   #running = false;
-  /** Leases whose time was up, for metrics. */
+  /** The number of expired leases, for metrics. */
   expired = 0;
 
   constructor(lessor: Lessor, revoke: (id: bigint) => Promise<unknown>, time = backgroundTime) {
@@ -53,7 +53,7 @@ export class LeaseClock {
     return this.#lessor.renew(id, this.#time.elapsed());
   }
 
-  /** Whole seconds left, not below 0. */
+  /** Returns the remaining TTL in whole seconds, or 0 if the lease has expired. */
   remaining(lease: Lease): number {
     return Math.max(0, Math.floor((lease.expiry - this.#time.elapsed()) / 1000));
   }

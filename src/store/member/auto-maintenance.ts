@@ -22,7 +22,7 @@ export class AutoMaintenance {
     this.#previousRevision = member.state.mvcc.revision;
   }
 
-  /** Resolves after the first round; others follow until stop(). */
+  /** Resolves after the first round of maintenance. Further rounds run until stop(). */
   async start(): Promise<void> {
     await this.round().catch((error: unknown) =>
       logger("etcd").info("Failed to reclaim database space; will retry", { error: String(error) }, 1),

@@ -4,7 +4,7 @@ import { Refused } from "../mvcc/errors.ts";
 import type { Member } from "./member.ts";
 
 export type AutoCompaction =
-  /** Keep what is younger than this many milliseconds. */
+  /** Keep the history of this many milliseconds. */
   | { mode: "periodic"; retention: number }
   /** Keep this many revisions. */
   | { mode: "revision"; retention: number };
@@ -15,7 +15,7 @@ const SAMPLES = 10;
 /** Beyond an hour, etcd compacts hourly. */
 const HOUR = 3_600_000;
 
-/** Returns a function that stops it. */
+/** Starts periodic compaction, and returns a function that stops it. */
 export function startAutoCompaction(member: Member, { mode, retention }: AutoCompaction): () => void {
   const compact = (revision: number) => {
     if (revision <= member.state.mvcc.compactRevision) return;

@@ -5,13 +5,13 @@ import type { StoreSettings } from "./settings.ts";
 export interface ClusterOptions extends Partial<StoreSettings> {
   /** Where other members reach this one. Default http://localhost:2380, as etcd's. */
   peerUrls?: readonly string[];
-  /** NAME=URL,…; this member alone by default. */
+  /** The initial members as NAME=URL,…. The default is this member alone. */
   initialCluster?: string;
-  /** "existing" joins one that this member has been added to. Default "new". */
+  /** "existing" joins a running cluster to which this member has been added. Default "new". */
   initialClusterState?: "new" | "existing";
-  /** How it listens for other members; by default it does not. */
+  /** The peer listener and its TLS settings. By default, the member does not listen for peers. */
   peer?: PeerOptions;
-  /** Compare with the others before serving anything. Default false, as etcd's. */
+  /** Compare KV hashes with the peers before serving clients. Default false, as in etcd. */
   initialCorruptCheck?: boolean;
 }
 

@@ -13,7 +13,7 @@ interface Hash {
   compactRevision: number;
 }
 
-async function ownHash(member: Member, revision: number): Promise<Hash> {
+async function localHash(member: Member, revision: number): Promise<Hash> {
   using _hold = await member.holdHistory();
   return runCooperatively(hashKv(member.state.mvcc, revision));
 }
@@ -46,9 +46,9 @@ export async function findInconsistentPeers(member: Member): Promise<bigint[]> {
     const found = await hashOf(member, id, revision);
     if (!found || found.revision > revision || found.compactRevision > found.revision) continue;
     if (found.revision < mvcc.compactRevision) continue;
-    const own = await ownHash(member, found.revision);
+    const local = await localHash(member, found.revision);
     // Hashes with different compact revisions are not comparable.
-    if (found.compactRevision === own.compactRevision && found.hash !== own.hash) differ.push(id);
+    if (found.compactRevision === local.compactRevision && found.hash !== local.hash) differ.push(id);
   }
   return differ;
 }

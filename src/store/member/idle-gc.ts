@@ -39,7 +39,7 @@ export class IdleGc {
     this.#now = options.now ?? (() => performance.now());
   }
 
-  /** Something was written or freed. */
+  /** Called after data was written or freed. */
   wake(): void {
     this.#timer ??= setTimeout(() => this.#check(), this.#idleDelay).unref();
   }

@@ -15,7 +15,7 @@ export interface TimeToLive {
   /** Whole seconds left; -1 if there is no such lease. */
   ttl: number;
   grantedTtl: number;
-  /** In order. */
+  /** The attached keys, sorted. */
   keys: Uint8Array[];
 }
 
@@ -60,7 +60,7 @@ export class LeaseKeeper {
     return [...this.#host.state.lessor.all()].sort((a, b) => a.expiry - b.expiry).map(({ id }) => id);
   }
 
-  /** Rejects with Refused, "not-leader" too. */
+  /** The leader's side of renew(). Rejects with Refused, which is "not-leader" on a follower. */
   async renewAsLeader(id: bigint): Promise<number> {
     this.#requireLeader();
     const lease = this.#clock.renew(id);

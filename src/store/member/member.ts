@@ -91,13 +91,13 @@ export class Member implements Host {
     this.#changer = new MembershipChanger(this, options);
     this.#version = new VersionMonitor({
       state: this.state,
-      own: () => this.identity.memberId,
+      localId: () => this.identity.memberId,
       versionOf: async (id) => {
         const peer = this.#transport.peer(id);
         if (!peer) throw new Refused("member-not-found");
         return (await peer.describe({}, { timeout: VERSION_TIMEOUT })).serverVersion;
       },
-      agree: (version) => this.propose({ type: "clusterVersion", version }),
+      setClusterVersion: (version) => this.propose({ type: "clusterVersion", version }),
     });
     this.snapshots = new Snapshots(`${options.dataDir}/snap`, this.state, REVISIONS_PER_YIELD, this.metrics);
   }
@@ -139,7 +139,7 @@ export class Member implements Host {
     return this.#lock !== undefined && this.#stopping === undefined;
   }
 
-  /** Whether it was removed from its cluster. */
+  /** Whether this member was removed from its cluster. */
   get removed(): boolean {
     return this.#removal.begun;
   }
@@ -197,7 +197,7 @@ export class Member implements Host {
     }
   }
 
-  /** Proposes a command; answers once it is durable on a majority and applied here. Rejects with Refused. */
+  /** Proposes a command, and resolves once it is durable on a majority and applied here. Rejects with Refused. */
   propose<C extends Command>(command: C): Promise<ResultOf<C>> {
     return new Promise((resolve, reject) => this.submit(command, { resolve, reject }));
   }
@@ -215,10 +215,10 @@ export class Member implements Host {
     this.#consensus.submit(command, data, settle);
   }
 
-  /** Sets or clears an alarm; clearing also tries a full disk again. */
+  /** Raises or clears an alarm. Clearing NOSPACE also allows writes to a full disk again. */
   async alarm(raise: boolean, alarm: Alarm, by?: AuthInfo): Promise<boolean> {
-    const own = !raise && alarm.kind === "nospace" && this.#fault.clearNoSpace();
-    return (await this.propose({ type: "alarm", by, raise, alarm })).changed || own;
+    const clearedLocally = !raise && alarm.kind === "nospace" && this.#fault.clearNoSpace();
+    return (await this.propose({ type: "alarm", by, raise, alarm })).changed || clearedLocally;
   }
 
   /** Grants a lease. The TTL is raised to outlast an election. An ID of 0n lets the store choose one. */

@@ -75,7 +75,7 @@ export async function openMember(member: MemberParts, options: FullOptions): Pro
       if (state.index === 0) state.advance(first.index, first.term);
     }
     const { memberId } = wal.identity;
-    const own = () => {
+    const singleMembership = () => {
       const { name, peerUrls = [DEFAULT_PEER_URL] } = options;
       const known = state.membership.get(memberId) ?? { id: memberId, name, peerUrls, clientUrls: [] };
       return {
@@ -90,11 +90,11 @@ export async function openMember(member: MemberParts, options: FullOptions): Pro
     if (options.forceNewCluster) {
       replay.commitAll();
       const removed = state.membership.members.map((m) => m.id).filter((id) => id !== memberId);
-      state.membership.restore({ ...own(), removed });
+      state.membership.restore({ ...singleMembership(), removed });
       needsSnapshot = true;
     } else if (!fresh && state.membership.size === 0 && (state.index > 0 || wal.version === 1)) {
       // The log predates recorded membership.
-      state.membership.restore(own());
+      state.membership.restore(singleMembership());
       needsSnapshot = true;
     }
     if (needsSnapshot) {

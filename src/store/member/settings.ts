@@ -6,12 +6,12 @@ import { SLOW_APPLY } from "../model/metrics.ts";
 import { MAX_TXN_OPS } from "../mvcc/check.ts";
 
 const MIB = 1024 * 1024;
-const ANY = Number.MAX_SAFE_INTEGER;
+const UNLIMITED = Number.MAX_SAFE_INTEGER;
 
 /** The same setting under the name of etcd's flag. */
-const as = <T>(flag: string, option: Option<T>): Option<T> => ({ ...option, flag });
+const withFlag = <T>(flag: string, option: Option<T>): Option<T> => ({ ...option, flag });
 
-const quota = integer("BYTES", 0, "database size in bytes above which writes are rejected; 0 means 2 GiB", [-1, ANY]);
+const quota = integer("BYTES", 0, "database size in bytes above which writes are rejected; 0 means 2 GiB", [-1, UNLIMITED]);
 
 export const storeOptions = {
   name: text("NAME", "default", "name of this member"),
@@ -24,21 +24,21 @@ export const storeOptions = {
   maxLearners: integer("N", 1, "maximum number of learners (non-voting members)", [1, 1000]),
   corruptCheckTime: duration(0, "interval between corruption checks, in which the leader compares the members' data; 0 disables them"),
   /** As in etcd, a negative quota disables it. */
-  quotaBackendBytes: { ...quota, parse: (s: string) => (quota.parse(s) < 0 ? ANY : quota.parse(s)) },
-  snapshotCount: integer("N", 10_000, "minimum number of log entries between snapshots", [1, ANY]),
-  catchUpEntries: as(
+  quotaBackendBytes: { ...quota, parse: (s: string) => (quota.parse(s) < 0 ? UNLIMITED : quota.parse(s)) },
+  snapshotCount: integer("N", 10_000, "minimum number of log entries between snapshots", [1, UNLIMITED]),
+  catchUpEntries: withFlag(
     "snapshot-catchup-entries",
     integer("N", CATCH_UP, "number of log entries kept for slow followers to catch up", [1, 1_000_000]),
   ),
   maxRequestBytes: integer("BYTES", 1.5 * MIB, "maximum size of a client request in bytes", [1, 1024 * MIB]),
   maxTxnOps: integer("N", MAX_TXN_OPS, "maximum number of operations in a transaction", [1, 1_000_000]),
-  slowApply: as("warning-apply-duration", duration(SLOW_APPLY, "duration above which an apply counts as slow")),
-  progressInterval: as(
+  slowApply: withFlag("warning-apply-duration", duration(SLOW_APPLY, "duration above which an apply counts as slow")),
+  progressInterval: withFlag(
     "watch-progress-notify-interval",
     duration(600_000, "interval between progress notifications to idle watches that request them"),
   ),
   unsafeNoFsync: bool(false, "disable fsync; faster, but a machine crash loses acknowledged writes"),
-  gateway: as("enable-grpc-gateway", bool(true, "serve the JSON gRPC gateway at /v3/")),
+  gateway: withFlag("enable-grpc-gateway", bool(true, "serve the JSON gRPC gateway at /v3/")),
 };
 
 export type StoreSettings = Settings<typeof storeOptions>;

@@ -5,10 +5,10 @@ import type { StateMachine } from "../state/machine.ts";
 
 export interface VersionHost {
   readonly state: StateMachine;
-  own(): bigint;
+  localId(): bigint;
   /** Rejects if the member is unreachable. */
   versionOf(id: bigint): Promise<string>;
-  agree(version: string): Promise<unknown>;
+  setClusterVersion(version: string): Promise<unknown>;
 }
 
 /** In milliseconds. */
@@ -46,7 +46,7 @@ export class VersionMonitor {
 
   async check(): Promise<void> {
     const { membership } = this.#host.state;
-    const others = membership.members.filter((m) => m.id !== this.#host.own());
+    const others = membership.members.filter((m) => m.id !== this.#host.localId());
     // A single member uses its own version.
     if (this.#timer === undefined || this.#checking || others.length === 0) return;
     this.#checking = true;
@@ -54,7 +54,7 @@ export class VersionMonitor {
       const version = commonVersion([VERSION, ...(await Promise.all(others.map((m) => this.#host.versionOf(m.id))))]);
       const before = membership.version;
       // The version is never lowered automatically.
-      if (before === undefined || rank(version) > rank(before)) await this.#host.agree(version);
+      if (before === undefined || rank(version) > rank(before)) await this.#host.setClusterVersion(version);
     } catch (error) {
       // The next check retries.
       logger("etcd").info("Failed to determine the cluster version", { error: String(error) }, 1);

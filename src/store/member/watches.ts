@@ -3,22 +3,22 @@ import type { Mvcc } from "../mvcc/mvcc.ts";
 import { type Watcher, WatchHub, type WatchSink, type WatchSpec } from "../mvcc/watch.ts";
 
 export interface MemberSink extends WatchSink {
-  /** The store stops. */
+  /** Called when the store stops. */
   closed(error: Error): void;
 }
 
 export class Watches {
   readonly #mvcc: Mvcc;
-  readonly #slice: number;
+  readonly #revisionsPerYield: number;
   readonly #sinks = new Map<Watcher, MemberSink>();
   #hub: WatchHub;
   #stepping = false;
-  /** Events given to watchers. */
+  /** The number of events delivered to watchers, for metrics. */
   sent = 0;
 
-  constructor(mvcc: Mvcc, slice: number) {
+  constructor(mvcc: Mvcc, revisionsPerYield: number) {
     this.#mvcc = mvcc;
-    this.#slice = slice;
+    this.#revisionsPerYield = revisionsPerYield;
     this.#hub = new WatchHub(mvcc);
   }
 
@@ -101,7 +101,7 @@ export class Watches {
     if (this.#stepping || !this.#hub.behind) return;
     this.#stepping = true;
     const runStep = () => {
-      if (this.#hub.step(this.#slice)) this.#stepping = false;
+      if (this.#hub.step(this.#revisionsPerYield)) this.#stepping = false;
       else setImmediate(runStep);
     };
     // Events must not be delivered before add() has returned.

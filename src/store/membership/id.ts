@@ -8,7 +8,7 @@ const hash = (data: string | Uint8Array): bigint => createHash("sha1").update(da
  * The id of a member.
  *
  * @param token --initial-cluster-token
- * @param seconds since the epoch, of a member that is added to a running cluster; absent at bootstrap
+ * @param seconds the Unix time at which the member is added to a running cluster; absent at bootstrap
  */
 export function memberIdOf(peerUrls: readonly string[], token: string, seconds?: number): bigint {
   return hash(`${[...peerUrls].sort().join("")}${token}${seconds ?? ""}`);

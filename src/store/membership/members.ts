@@ -34,7 +34,7 @@ export class Membership {
   #configuration = emptyConfiguration;
   #version: string | undefined;
 
-  /** In the order of their ids. */
+  /** The members, sorted by ID. */
   get members(): ClusterMember[] {
     return [...this.#members.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
   }

@@ -23,7 +23,7 @@ export interface LeaderView {
   readonly maxLearners: number;
   /** --strict-reconfig-check */
   readonly strict: boolean;
-  /** Since the epoch. */
+  /** The current Unix time in seconds. */
   readonly seconds: number;
 }
 

@@ -56,7 +56,7 @@ class Writer {
     this.#bytes[this.#at++] = n;
   }
 
-  /** A safe integer that is not negative. */
+  /** Writes a non-negative safe integer as a varint. */
   number(n: number): void {
     this.#ensureCapacity(8);
     let rest = n;
@@ -64,7 +64,7 @@ class Writer {
     this.#bytes[this.#at++] = rest;
   }
 
-  /** Any 64 bits. */
+  /** Writes a fixed-size 64-bit integer. */
   id(n: bigint): void {
     this.#ensureCapacity(8);
     new DataView(this.#bytes.buffer).setBigInt64(this.#at, n, true);
@@ -127,7 +127,7 @@ class Reader {
     return keyTextAt(this.#bytes, this.#at - length, this.#at);
   }
 
-  /** A copy, so that it doesn't keep the segment it was read from. */
+  /** Returns a copy, because a view would keep the whole WAL segment in memory. */
   bytes(): Uint8Array {
     const length = this.number();
     if (this.#at + length > this.#bytes.length) throw new RangeError("a command ends early");
@@ -268,14 +268,14 @@ function encodeSent(sent: SentRequest, headroom: number): Uint8Array {
 }
 
 function readRequest(bytes: Uint8Array, at: number, keep: boolean): Command | undefined {
-  // A view would keep the segment that it was read from.
-  const own = keep ? bytes : bytes.slice(at);
+  // A view would keep the whole WAL segment in memory.
+  const source = keep ? bytes : bytes.slice(at);
   const from = keep ? at : 0;
-  if (own[from] === TXN_REQUEST) {
-    const txn = readTxnRequest(own, from + 1);
+  if (source[from] === TXN_REQUEST) {
+    const txn = readTxnRequest(source, from + 1);
     return txn && { type: "txn", by: anonymous, ...txn };
   }
-  const put = readPutRequest(own, from);
+  const put = readPutRequest(source, from);
   return put && { type: "txn", by: anonymous, compare: empty, success: [put], failure: empty };
 }
 

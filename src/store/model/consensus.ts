@@ -15,11 +15,11 @@ export interface ProposalCallbacks<A> {
 
 export interface Consensus {
   readonly term: number;
-  /** 0n while there is none. */
+  /** The leader's ID, or 0n while none is known. */
   readonly leader: bigint;
   readonly isLeader: boolean;
   readonly committedIndex: number;
-  /** Proposals that are not settled yet, and how many failed, for metrics. */
+  /** The numbers of pending and of failed proposals, for metrics. */
   readonly pending: number;
   readonly failures: number;
   /** The followers' status on the leader. Empty on other members. */
@@ -42,13 +42,13 @@ export interface Consensus {
   appliedIndex(index: number): Promise<void>;
   /** Resolves when a leader is known. Rejects with Refused. */
   leaderKnown(): Promise<void>;
-  /** Resolves when this member's state holds every write acknowledged before the call; undefined when it does already. */
+  /** Resolves when this member has applied every write acknowledged before the call. Returns undefined if it already has. */
   readBarrier(): Promise<void> | undefined;
-  /** Resolves when another is leader; rejects with Refused. Only on the leader. */
+  /** Transfers leadership, and resolves once the target is the leader. Rejects with Refused, also on a follower. */
   transfer(target: bigint): Promise<void>;
   /** Transfers leadership before shutdown, if there is a candidate. */
   handOver(): Promise<void>;
-  /** Takes no more proposals; resolves when nothing is being written any more. */
+  /** Stops accepting proposals, and resolves when the write in progress has ended. */
   stop(): Promise<void>;
 }
 

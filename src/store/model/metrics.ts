@@ -88,12 +88,12 @@ export class MemberMetrics {
     this.peerReceived.set(peer, (this.peerReceived.get(peer) ?? 0) + bytes);
   }
 
-  /** Entries are being applied. `now` in milliseconds, on any clock. */
+  /** Marks the start of applying a batch. `now` is in milliseconds, on any clock. */
   applying(now: number): void {
     this.#applyingSince ||= now;
   }
 
-  /** The batch is applied. */
+  /** Marks the end of applying a batch. */
   applied(now: number): void {
     if (this.#applyingSince === 0) return;
     const duration = now - this.#applyingSince;
@@ -102,7 +102,7 @@ export class MemberMetrics {
     if (duration > this.#slowApply) this.slowApplies++;
   }
 
-  /** Runs something and observes how long it took, whether it failed or not. */
+  /** Runs an operation and records its duration, even if it fails. */
   async timed<T>(histogram: Histogram, run: () => Promise<T>): Promise<T> {
     const start = performance.now();
     try {

@@ -6,7 +6,7 @@ export function rpcError(error: unknown): unknown {
   return error instanceof Refused ? new RpcError(error.grpcCode, error.message, { cause: error }) : error;
 }
 
-/** Runs a handler's body with refusals turned into statuses. */
+/** Runs a handler, and converts a Refused that it throws to a gRPC error. */
 export async function withRpcErrors<T>(run: () => T | Promise<T>): Promise<T> {
   try {
     return await run();

@@ -41,7 +41,7 @@ const MAX_CHUNK_KEYS = 256;
 interface Chunk {
   keys: string[];
   records: KeyRecord[];
-  /** How many of them exist now. */
+  /** The number of keys in the chunk that are not deleted. */
   live: number;
 }
 

@@ -21,9 +21,9 @@ export class Mvcc {
   #revision = 1;
   #compacted = 0;
   #size = 0;
-  /** The largest #size before the last time that something was freed. */
+  /** The peak of #size as of the last prune(). */
   #peak = 0;
-  /** Revisions up to which superseded versions are gone; trails #compacted. */
+  /** The revision up to which superseded versions have been freed. It trails #compacted. */
   #pruned = 0;
   readonly #leaseChanged: LeaseChange;
   /** Events of the revision being written. */
@@ -226,7 +226,7 @@ export class Mvcc {
     this.#peak = other.#peak;
   }
 
-  /** Adds the changes of the next revision as a snapshot kept them. */
+  /** Applies the next revision's changes from a snapshot. */
   replay(versions: readonly Version[]): void {
     this.write(() => {
       for (const v of versions) {

@@ -69,7 +69,7 @@ export function hasPut(txn: TxnRequest): boolean {
 }
 
 function planOf(mvcc: Mvcc, txn: TxnRequest): Plan {
-  const succeeded = txn.compare.every((c) => holds(mvcc, c));
+  const succeeded = txn.compare.every((c) => evaluateCompare(mvcc, c));
   const ops = succeeded ? txn.success : txn.failure;
   return { succeeded, ops, nested: ops.map((op) => (op.type === "txn" ? planOf(mvcc, op) : undefined)) };
 }
@@ -134,7 +134,7 @@ function runPut(mvcc: Mvcc, put: PutRequest): Version | undefined {
 const absent = new Version("", noBytes, 0, 0, 0, NO_LEASE, 0);
 
 /** For a missing key, value comparisons fail and the others compare with zero. */
-function holds(mvcc: Mvcc, c: Compare): boolean {
+function evaluateCompare(mvcc: Mvcc, c: Compare): boolean {
   const span = spanOf(c.key, c.end);
   if (span.single) {
     const kv = mvcc.get(span.start);

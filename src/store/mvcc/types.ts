@@ -16,7 +16,7 @@ export interface RangeRequest extends RangeOptions {
 export interface PutRequest {
   key: Uint8Array;
   value: Uint8Array;
-  /** 0n or absent: none. */
+  /** The lease to attach. 0n or absent means no lease. */
   lease?: bigint;
   prevKv?: boolean;
   /** Keep the key's current value or lease. The key must exist. */

@@ -128,7 +128,7 @@ export class WatchHub {
     this.#count--;
   }
 
-  /** Its events wait in the log until resume(). */
+  /** Pauses a watcher, whose events then wait in the log until resume(). */
   pause(watcher: Watcher): void {
     watcher.paused = true;
     if (!watcher.synced) return;

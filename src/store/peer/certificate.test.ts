@@ -22,7 +22,7 @@ test("a member's certificate has to have one of the names that are allowed", asy
     expect(() => checkCertificate(b!, names)).toThrow("client certificate authentication failed");
     expect(() => checkCertificate(none, names)).toThrow("client certificate authentication failed");
   }
-  // Each is for localhost and 127.0.0.1.
+  // Every test certificate is valid for localhost and 127.0.0.1.
   for (const host of ["localhost", "127.0.0.1"]) checkCertificate(await call("a"), { commonNames: [], hosts: ["x", host] });
   const elsewhere = await call("b");
   expect(() => checkCertificate(elsewhere, { commonNames: ["b"], hosts: ["elsewhere"] })).toThrow();

@@ -13,7 +13,7 @@ export interface AllowedCertificates {
   readonly matchesAddress?: boolean;
 }
 
-/** Worked out once a connection, whose calls share the bytes. */
+/** Caches the result per connection, whose calls all share one certificate buffer. */
 const verdictCache = new WeakMap<Uint8Array, boolean>();
 
 function isAllowed(der: Uint8Array, { commonNames, hosts }: AllowedCertificates): boolean {
@@ -34,8 +34,11 @@ export function checkCertificate({ peerCertificate }: HandlerContext, allowed: A
   if (!good) throw new RpcError(Code.PermissionDenied, "client certificate authentication failed");
 }
 
-/** As etcd: by an IP SAN, by a DNS SAN that resolves to the address, or by a wildcard that covers its reverse name. */
-async function namesAddress(der: Uint8Array, ip: string): Promise<boolean> {
+/**
+ * Whether a certificate matches an IP address. As in etcd, it needs an IP SAN, a DNS SAN that resolves to the address, or a wildcard that
+ * covers the address's reverse DNS name.
+ */
+async function matchesIp(der: Uint8Array, ip: string): Promise<boolean> {
   const certificate = new X509Certificate(der);
   const sans = (certificate.subjectAltName ?? "").split(", ").filter((san) => /^(DNS|IP Address):/.test(san));
   if (sans.length === 0 || certificate.checkIP(ip)) return true;
@@ -48,14 +51,14 @@ async function namesAddress(der: Uint8Array, ip: string): Promise<boolean> {
   return false;
 }
 
-/** Only successes are kept, since DNS may fail for a moment. */
-const atTheirAddress = new WeakSet<Uint8Array>();
+/** The certificates that matched their peer's address. Failures are not cached, because DNS errors may be transient. */
+const addressVerified = new WeakSet<Uint8Array>();
 
 /** Rejects with RpcError PermissionDenied unless the peer's certificate names its address. */
 export async function checkAddress({ peerCertificate, peer }: HandlerContext): Promise<void> {
   const ip = ipOf(peer);
-  if (!peerCertificate || !isIP(ip) || atTheirAddress.has(peerCertificate)) return;
-  if (!(await namesAddress(peerCertificate, ip)))
+  if (!peerCertificate || !isIP(ip) || addressVerified.has(peerCertificate)) return;
+  if (!(await matchesIp(peerCertificate, ip)))
     throw new RpcError(Code.PermissionDenied, `tls: ${ip} does not match the peer's certificate`);
-  atTheirAddress.add(peerCertificate);
+  addressVerified.add(peerCertificate);
 }

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { Refused } from "../mvcc/errors.ts";
 import { runOnLeader } from "./forward.ts";
 
-/** A member that takes over while it waits for a leader. */
+/** Creates a member that becomes the leader while it waits for one. */
 function successor() {
   const consensus = {
     isLeader: false,

@@ -6,7 +6,7 @@ const CLUSTER = "kubun-cluster-id";
 const FROM = "kubun-from";
 const TO = "kubun-to";
 const URLS = "kubun-peer-urls";
-/** Set if the caller knows that it is reached at its URLs, whatever the membership says. */
+/** Set if the caller's URLs override those in the membership. */
 export const URLS_ARE_CURRENT = "kubun-peer-urls-current";
 
 /** The error message for a removed member. */
@@ -37,14 +37,14 @@ export function callerUrls({ requestHeaders }: HandlerContext): string[] {
  *
  * @throws RpcError FailedPrecondition if it addresses another cluster or member, or was removed
  */
-export function checkIdentity({ requestHeaders }: HandlerContext, own: Identity, wasRemoved: (id: bigint) => boolean): bigint {
+export function checkIdentity({ requestHeaders }: HandlerContext, local: Identity, wasRemoved: (id: bigint) => boolean): bigint {
   const cluster = requestHeaders.get(CLUSTER);
-  if (cluster !== own.clusterId.toString(16)) {
-    throw new RpcError(Code.FailedPrecondition, `cluster ID mismatch (local ${own.clusterId.toString(16)}, remote ${cluster})`);
+  if (cluster !== local.clusterId.toString(16)) {
+    throw new RpcError(Code.FailedPrecondition, `cluster ID mismatch (local ${local.clusterId.toString(16)}, remote ${cluster})`);
   }
   const to = requestHeaders.get(TO);
-  if (to !== own.memberId.toString(16)) {
-    throw new RpcError(Code.FailedPrecondition, `member ID mismatch (local ${own.memberId.toString(16)}, meant ${to})`);
+  if (to !== local.memberId.toString(16)) {
+    throw new RpcError(Code.FailedPrecondition, `member ID mismatch (local ${local.memberId.toString(16)}, meant ${to})`);
   }
   const from = BigInt(`0x${requestHeaders.get(FROM) ?? "0"}`);
   if (wasRemoved(from)) throw new RpcError(Code.FailedPrecondition, REMOVED);

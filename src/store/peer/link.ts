@@ -48,7 +48,7 @@ export class PeerLink {
   #closed = false;
   /** Whether the peer has announced its shutdown. Reconnecting clears it. */
   stopping = false;
-  /** Bytes of messages, and messages or connections that were lost, for metrics. */
+  /** For metrics: the bytes sent, and the number of lost messages and connections. */
   sentBytes = 0;
   failures = 0;
   /** The number of established connections that ended. */

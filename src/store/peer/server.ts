@@ -33,9 +33,9 @@ export interface PeerHost {
   changeMembers(change: MemberChange): Promise<{ id: bigint; index: number }>;
   /** Resolves with the new TTL in seconds, or 0 if the lease is gone. Rejects with Refused. */
   renewAsLeader(id: bigint): Promise<number>;
-  /** Seconds left, as the leader; -1 if there is none. Throws Refused. */
+  /** Returns a lease's remaining TTL in seconds, or -1 if it does not exist. Throws Refused on a follower. */
   remainingAsLeader(id: bigint): number;
-  /** Raises the alarm of a member whose disk is full, as the leader. Rejects with Refused. */
+  /** Raises NOSPACE for a member whose disk is full. Rejects with Refused on a follower. */
   noSpaceAt(id: bigint): Promise<void>;
   /** Another member is about to stop. */
   stoppingAt(id: bigint): void;

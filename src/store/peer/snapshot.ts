@@ -55,7 +55,7 @@ export async function sendSnapshot(
 /** Receives a snapshot into `dir`, and returns the message for Raft. Throws RpcError if it is incomplete or corrupt. */
 export async function receiveSnapshot(
   dir: string,
-  own: Identity,
+  local: Identity,
   chunks: AsyncIterable<SnapshotChunk>,
   synced: Histogram,
 ): Promise<InstallSnapshot> {
@@ -70,7 +70,7 @@ export async function receiveSnapshot(
       if (part.case === "head") {
         const { clusterId, from, to, term, meta } = part.value;
         if (!meta) throw bad("its header is invalid");
-        if (clusterId !== own.clusterId || to !== own.memberId) throw bad("it is for another member");
+        if (clusterId !== local.clusterId || to !== local.memberId) throw bad("it is for another member");
         message = { type: "snapshot", from, to, term: Number(term), meta: decodeMeta(toBinary(SnapshotMetaSchema, meta)) };
       } else if (part.case === "data") {
         for (let at = 0; at < part.value.length; ) at += writeSync(fd, part.value, at, part.value.length - at, bytes + at);

@@ -28,7 +28,7 @@ export interface PeerOptions {
 
 export interface TransportEvents extends SnapshotSource {
   unreachable(id: bigint): void;
-  /** There is no connection to the leader. */
+  /** Called for a proposal that was not sent, because there is no connection to the leader. */
   unsent(message: Propose): void;
   snapshotSent(id: bigint, ok: boolean): void;
   /** A peer reports that this member was removed. */
@@ -89,7 +89,7 @@ export class Transport implements Network {
     this.#tls = tls && { ...tls };
   }
 
-  /** Presents another certificate in new connections, incoming and outgoing. */
+  /** Rotates the certificate that new incoming and outgoing connections use. */
   async useCertificate(pair: { cert: string; key: string }): Promise<void> {
     // The links share this object, and read it whenever they connect.
     if (this.#tls) Object.assign(this.#tls, pair);
@@ -171,7 +171,7 @@ export class Transport implements Network {
     return [...this.#links].filter(([, link]) => link.connectedSince !== undefined).map(([id]) => id);
   }
 
-  /** The others, by id. */
+  /** The links to the peers, by member ID. */
   get links(): ReadonlyMap<bigint, PeerLink> {
     return this.#links;
   }

@@ -23,12 +23,12 @@ export class Disk {
     return this.#durable;
   }
 
-  /** The newest write. */
+  /** The number of the newest submitted write. */
   get write(): number {
     return this.#write;
   }
 
-  /** The newest write that is done, with all before it. */
+  /** The number of the newest durable write. All earlier ones are durable too. */
   get done(): number {
     return this.#done;
   }

@@ -1,6 +1,6 @@
 // The basic types of the log and of messages.
 
-/** A position in the log, as entries have it. */
+/** An entry's position in the log. */
 export interface Position {
   /** Counts from 1; 0 is before the first. */
   readonly index: number;
@@ -20,7 +20,7 @@ export interface Entry extends Position {
 /** The cluster's members, like etcd's ConfState. IDs are in ascending order. */
 export interface Configuration {
   readonly voters: readonly bigint[];
-  /** The voters before, while a joint change is under way: both majorities are needed. Empty otherwise. */
+  /** The previous voters during a joint configuration, which needs both majorities. Empty otherwise. */
   readonly outgoing: readonly bigint[];
   /** Learners receive the log, but do not vote. */
   readonly learners: readonly bigint[];

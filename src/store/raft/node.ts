@@ -26,7 +26,7 @@ export interface RoleState {
   flush(): void;
   /** Called when the durable index advances. */
   durable(): void;
-  /** Another configuration is in effect. */
+  /** Called when a new configuration takes effect. */
   configured(): void;
 }
 
@@ -46,7 +46,7 @@ export class Node {
   readonly outbox: Outbox;
   term: number;
   vote: bigint;
-  /** 0n while none is known. */
+  /** The leader's ID, or 0n while none is known. */
   leader = 0n;
   commit: number;
   applied: number;
@@ -67,7 +67,7 @@ export class Node {
   #context: number;
   /** The highest commit index that other members are known to have. */
   #peerCommit = 0;
-  /** Received, and to be installed. */
+  /** A received snapshot that the next Ready hands out for installation. */
   snapshot: SnapshotMeta | undefined;
   /** Whether the term, the vote or the commit of a conf change still has to be written. */
   unsaved = false;
@@ -131,7 +131,7 @@ export class Node {
     return this.#configurations.at(-1)!.index;
   }
 
-  /** The hard state goes to the disk with this write. */
+  /** Records that this write contains the hard state. */
   saved(write: number): void {
     if (!this.unsaved) return;
     this.unsaved = false;

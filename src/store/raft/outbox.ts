@@ -11,7 +11,7 @@ export class Outbox {
     this.#disk = disk;
   }
 
-  /** @param write the write that has to be durable before */
+  /** @param write the write that must be durable before the message is sent */
   send(message: Message, write: number): void {
     if (write <= this.#disk.done) this.#messages.push(message);
     else this.#held.push({ message, write });

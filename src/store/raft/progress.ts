@@ -26,7 +26,7 @@ export class Progress {
   probing = false;
   /** Send an append even if it is empty, because an earlier one may be lost. */
   needsResend = false;
-  /** Newest round of reads that it confirmed. */
+  /** The latest ReadIndex round that the follower confirmed. */
   round = 0;
   /** Until this time on the leader's clock, the follower votes for no other member. It counts from when the heartbeat was sent. */
   promisedUntil = Number.NEGATIVE_INFINITY;
@@ -37,7 +37,7 @@ export class Progress {
     this.inflight = new Inflight(maxInflight, maxInflightBytes);
   }
 
-  /** Whether nothing may be sent to it now. */
+  /** Whether appends to the follower are paused. */
   get paused(): boolean {
     if (this.state === "replicate") return this.inflight.full;
     return this.state === "snapshot" || this.probing;

@@ -24,7 +24,7 @@ export class Writer {
     return out;
   }
 
-  /** A safe integer that is not negative; 0 is not written, being the default. */
+  /** Writes a non-negative safe integer. The default value, 0, is omitted. */
   uint(field: number, n: number): void {
     if (n === 0) return;
     this.#ensureCapacity(20);

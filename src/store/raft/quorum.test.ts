@@ -1,4 +1,4 @@
-// Quorums against their definition: every subset of the members is tried.
+// Checks quorums against their definition, by trying every subset of the members.
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { applyConfChange, bootstrap, decodeConfChange, emptyConfiguration, encodeConfChange, isJoint, membersOf } from "./configuration.ts";

@@ -9,7 +9,7 @@ export interface ReadRequest {
 }
 
 export class Reads {
-  /** Waiting for the next round. Reads that come during a round share the next. */
+  /** The requests that wait for the next round, including those that arrive during the current one. */
   #waiting: ReadRequest[] = [];
   #inflight: ReadRequest[] = [];
   #index = 0;

@@ -66,8 +66,8 @@ export interface MemberChange {
 
 export interface ConfChange {
   /**
-   * Several at once go through a joint configuration. `addVoter` promotes a
-   * learner, `addLearner` demotes a voter. Empty ends a joint configuration.
+   * Several changes go through a joint configuration. `addVoter` promotes a
+   * learner, `addLearner` demotes a voter. An empty list ends a joint configuration.
    */
   readonly changes: readonly MemberChange[];
   /**
@@ -84,7 +84,7 @@ export type Role = "follower" | "preCandidate" | "candidate" | "leader";
 export interface Status {
   readonly role: Role;
   readonly term: number;
-  /** 0n while there is none known. */
+  /** The leader's ID, or 0n while none is known. */
   readonly leader: bigint;
 }
 
@@ -200,15 +200,15 @@ export interface RaftCore {
   transferLeader(target: bigint): boolean;
   /** Campaigns immediately, unless a leader may hold a lease. */
   campaign(): void;
-  /** Messages to the member are known to get lost. */
+  /** Reports that messages to a member are being lost. */
   reportUnreachable(id: bigint): void;
-  /** How sending a snapshot ended. */
+  /** Reports whether a snapshot was sent successfully. */
   reportSnapshot(id: bigint, ok: boolean): void;
   /** Reports that all writes up to this one are durable. */
   durable(write: number): void;
-  /** The state machine has applied all up to here. */
+  /** Reports that the state machine has applied all entries up to this index. */
   appliedTo(index: number): void;
-  /** Forgets entries up to here (at most the applied ones); appliedTo does so by itself when there are many. */
+  /** Drops the applied entries up to this index. appliedTo() also does so once there are many. */
   compact(index: number): void;
   /** Returns the snapshot metadata for an applied index, or undefined if the entry was compacted. */
   metaAt(index: number): SnapshotMeta | undefined;

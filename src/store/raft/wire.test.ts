@@ -1,4 +1,4 @@
-// The hand-written codec against the generated one, which knows only the .proto file.
+// Compares the hand-written codec with the one generated from the .proto file.
 import { expect, test } from "bun:test";
 import { create, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import fc from "fast-check";
@@ -23,7 +23,7 @@ const configuration = fc.record<Configuration>({
 const meta = fc.record({ index, term: index, configuration });
 const refusals = ["no-leader", "transferring", "too-much-uncommitted", "change-pending", "invalid-change"] as const;
 const mode = fc.constantFrom("quorum" as const, "lease" as const);
-/** Protobuf takes -0 for 0 and leaves it out. */
+/** Protobuf treats -0 as 0 and omits it. */
 const millis = fc.double({ noNaN: true }).map((n) => n + 0);
 
 const entriesAfter = (prev: number) =>

@@ -1,4 +1,4 @@
-// Decides the transactions that follow lost log entries.
+// Determines which branch each transaction took when earlier log entries are lost.
 //
 // After a gap, revisions differ from those that clients saw, so a comparison with a key's mod revision would always
 // fail. But each successful write of a key compared with a higher revision than the one before it, and each that failed

@@ -62,7 +62,7 @@ export async function rebuild(
   return { keys: state.mvcc.keys.live, revision: state.mvcc.revision };
 }
 
-/** Leaves the directory without data, like that of a member that is yet to join. */
+/** Deletes the WAL and the snapshots, so that the member can join a cluster as a new one. */
 export function clearDataDir(dataDir: string): void {
   for (const name of ["wal", "snap"]) rmSync(join(dataDir, name), { recursive: true, force: true });
   syncDirectory(dataDir);

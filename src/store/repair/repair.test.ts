@@ -110,7 +110,7 @@ test("no single damaged byte of a log costs more than one write", async () => {
   }
 });
 
-/** A store of three chunks' worth of objects, whose log no longer has them. */
+/** Creates a data directory whose objects fill three snapshot chunks and are no longer in the WAL. */
 async function withSnapshot(): Promise<string> {
   const dir = await dataDirWith((client) =>
     Promise.all(Array.from({ length: 1500 }, (_, i) => write(client, `o${1000 + i}`, `{v${1000 + i}}`))),

@@ -4,7 +4,7 @@ import type { Salvaged } from "./salvage.ts";
 
 const MAX_KEYS = 20;
 
-/** A line for each finding. */
+/** Returns one line for each loss or damaged region. */
 export function describeLosses({ state, identity, damage, gaps, headLost }: Salvaged): string[] {
   const lines = damage.map(({ file, offset, bytes }) =>
     bytes > 0 ? `${file}: ${bytes} bytes at offset ${offset} are unreadable` : `${file}: it is cut short`,

@@ -1,4 +1,4 @@
-// The state that a stopped member's files still hold. Reads only.
+// Recovers the state that a stopped member's files still contain, without modifying them.
 import { join } from "node:path";
 import { currentVersions, stateOf, UNKNOWN_TTL } from "../backup/create.ts";
 import { commandAt } from "../consensus/envelope.ts";

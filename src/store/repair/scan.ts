@@ -1,4 +1,4 @@
-// Reads what passes its checksum in a member's files, past any damage, and changes nothing.
+// Reads the records of a member's files that pass their checksums, and skips damaged regions. It modifies nothing.
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { CHUNK_HEADER, checkSnapshotHeader, HEADER, type SnapshotId, snapshotIdOf } from "../snapshot/file.ts";
@@ -35,7 +35,7 @@ function damageIn(file: string, bytes: Buffer, offset: number, end: number): Dam
 export interface ScannedLog {
   /** Undefined if no segment has a readable header. */
   identity: Identity | undefined;
-  /** In order; there are gaps where entries are lost. */
+  /** The readable entries in index order, with gaps where entries are lost. */
   entries: Entry[];
   damage: Damage[];
 }
@@ -132,7 +132,7 @@ export function scanSnapshot(dir: string): ScannedSnapshot | undefined {
   }
 }
 
-/** By checksums alone, which is much quicker than loading the store. */
+/** Finds damage by checksums alone, which is much faster than loading the store. */
 export const findDamage = (dataDir: string): Damage[] => [
   ...(scanSnapshot(join(dataDir, "snap"))?.damage ?? []),
   ...scanLog(join(dataDir, "wal")).damage,

@@ -1,5 +1,4 @@
-// Auth with etcd's own client: the same script against the store and a real
-// etcd, with the same output.
+// Runs the same etcdctl auth script against the store and upstream etcd, and compares the output.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,4 @@
-// The Auth service: users, roles, and the tokens that passwords are traded for.
+// The Auth service, which manages users and roles and issues tokens.
 
 import { Permission_Type, type Permission as PermissionMessage } from "../../rpc/gen/etcd/auth_pb.ts";
 import { Auth } from "../../rpc/gen/etcd/rpc_pb.ts";

@@ -5,7 +5,7 @@ import { Code, RpcError } from "../../rpc/model/types.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { header, type ServerContext } from "./context.ts";
 
-/** "3.5" or "3.5.2", without its patch. */
+/** Parses a version such as "3.5" or "3.5.2", and drops the patch level. */
 function minorOf(version: string): { major: number; minor: number } {
   const found = /^(\d+)\.(\d+)(\.\d+([-+].*)?)?$/.exec(version);
   if (!found) throw new Refused("downgrade-version-format");

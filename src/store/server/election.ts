@@ -1,4 +1,4 @@
-// The Election service: a queue of candidates, whose oldest leads.
+// The Election service. Candidates form a queue, and the oldest is the leader.
 import { Election, type LeaderKey } from "../../rpc/gen/etcd/election_pb.ts";
 import { service } from "../../rpc/model/service.ts";
 import type { HandlerContext } from "../../rpc/model/types.ts";
@@ -16,24 +16,24 @@ export function electionService(context: ServerContext) {
         const lease = await queue.lease(r.lease);
         const answer = await queue.write(enqueueTxn(queue, lease, r.value));
         const [before] = answer.succeeded ? [] : kvsOf(answer, 0);
-        const place: QueueEntry = { key: queue.keyOf(lease), lease, revision: before?.createRevision ?? answer.revision };
+        const entry: QueueEntry = { key: queue.keyOf(lease), lease, revision: before?.createRevision ?? answer.revision };
         try {
-          if (before && Buffer.compare(before.value, r.value) !== 0) await proclaim(queue, place, r.value);
-          await queue.waitUntilFirst(place.revision - 1);
+          if (before && Buffer.compare(before.value, r.value) !== 0) await proclaim(queue, entry, r.value);
+          await queue.waitUntilFirst(entry.revision - 1);
         } catch (error) {
-          await queue.leave(place);
+          await queue.leave(entry);
           throw error;
         }
         return {
           header: header(context, answer.revision),
-          leader: { name: r.name, key: place.key, rev: BigInt(place.revision), lease },
+          leader: { name: r.name, key: entry.key, rev: BigInt(entry.revision), lease },
         };
       }),
 
     proclaim: (r, call) =>
       withConcurrencyErrors(async () => {
-        const { queue, place } = resumed(context, call, r.leader);
-        const answer = await proclaim(queue, place, r.value);
+        const { queue, entry } = entryOfLeaderKey(context, call, r.leader);
+        const answer = await proclaim(queue, entry, r.value);
         return { header: header(context, answer.revision) };
       }),
 
@@ -66,10 +66,10 @@ export function electionService(context: ServerContext) {
 
     resign: (r, call) =>
       withConcurrencyErrors(async () => {
-        const { queue, place } = resumed(context, call, r.leader);
+        const { queue, entry } = entryOfLeaderKey(context, call, r.leader);
         const answer = await queue.write({
-          compare: [{ key: place.key, op: "=", target: "createRevision", value: place.revision }],
-          success: [{ type: "delete", key: place.key }],
+          compare: [{ key: entry.key, op: "=", target: "createRevision", value: entry.revision }],
+          success: [{ type: "delete", key: entry.key }],
           failure: [],
         });
         return { header: header(context, answer.revision) };
@@ -82,9 +82,13 @@ const message = ({ key, value, createRevision, modRevision, version, lease }: Ve
   ...{ createRevision: BigInt(createRevision), modRevision: BigInt(modRevision), version: BigInt(version) },
 });
 
-function resumed(context: ServerContext, call: HandlerContext, leader: LeaderKey | undefined): { queue: Queue; place: QueueEntry } {
+function entryOfLeaderKey(
+  context: ServerContext,
+  call: HandlerContext,
+  leader: LeaderKey | undefined,
+): { queue: Queue; entry: QueueEntry } {
   if (!leader) throw unknown('"leader" field must be provided');
-  return { queue: new Queue(context, call, leader.name), place: { key: leader.key, lease: leader.lease, revision: Number(leader.rev) } };
+  return { queue: new Queue(context, call, leader.name), entry: { key: leader.key, lease: leader.lease, revision: Number(leader.rev) } };
 }
 
 async function proclaim(queue: Queue, { key, lease, revision }: QueueEntry, value: Uint8Array): Promise<MvccTxnResult> {
@@ -97,7 +101,7 @@ async function proclaim(queue: Queue, { key, lease, revision }: QueueEntry, valu
   return answer;
 }
 
-/** The first key put in the queue; undefined where that was compacted away. */
+/** Waits for the first put in the queue from this revision on. Returns undefined if the revision was compacted. */
 async function firstPut(queue: Queue, from: number): Promise<Version | undefined> {
   for await (const { put, kv } of flat(queue.changes(queue.range.key, queue.range.end, from))) if (put) return kv;
   return undefined;

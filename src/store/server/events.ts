@@ -1,4 +1,4 @@
-// Encodes watch responses once for all watchers that get the same.
+// Encodes a batch of events once for all watchers that receive it in the same format.
 import { PreparedMessage } from "../../rpc/model/raw.ts";
 import type { Event } from "../mvcc/types.ts";
 import { eventSize, watchEvents } from "../wire/responses.ts";

@@ -200,7 +200,7 @@ const withAuth = (token: string): readonly Step[] => {
   ];
 };
 
-/** A value without the fields of these names. */
+/** Returns a copy of a value without the named fields. */
 function without(value: unknown, names: ReadonlySet<string>): unknown {
   if (Array.isArray(value)) return value.map((item) => without(item, names));
   if (typeof value !== "object" || value === null) return value;

@@ -1,4 +1,4 @@
-// Authorizes methods while auth is enabled. Those marked "itself" check key permissions in their handlers. Unlisted
+// Authorizes methods while auth is enabled. Those marked "handler" check key permissions themselves. Unlisted
 // methods require root.
 import type { DescMethod } from "@bufbuild/protobuf";
 import { type AlarmRequest, AlarmRequest_AlarmAction } from "../../rpc/gen/etcd/rpc_pb.ts";
@@ -9,38 +9,38 @@ import type { Member } from "../member/member.ts";
 import { rpcError } from "../model/rpc-errors.ts";
 import type { Authenticator } from "./authenticator.ts";
 
-type Level = "itself" | "anybody" | "user" | "root";
+type Level = "handler" | "anonymous" | "user" | "root";
 
 const levels: Record<string, Level | ((request: never) => Level)> = {
-  "/etcdserverpb.KV/Range": "itself",
-  "/etcdserverpb.KV/RangeStream": "itself",
-  "/etcdserverpb.KV/Put": "itself",
-  "/etcdserverpb.KV/DeleteRange": "itself",
-  "/etcdserverpb.KV/Txn": "itself",
-  "/etcdserverpb.Watch/Watch": "itself",
-  "/etcdserverpb.Lease/LeaseGrant": "itself",
-  "/etcdserverpb.Lease/LeaseRevoke": "itself",
-  "/etcdserverpb.Lease/LeaseKeepAlive": "itself",
-  "/etcdserverpb.Lease/LeaseTimeToLive": "itself",
-  "/etcdserverpb.Lease/LeaseLeases": "itself",
+  "/etcdserverpb.KV/Range": "handler",
+  "/etcdserverpb.KV/RangeStream": "handler",
+  "/etcdserverpb.KV/Put": "handler",
+  "/etcdserverpb.KV/DeleteRange": "handler",
+  "/etcdserverpb.KV/Txn": "handler",
+  "/etcdserverpb.Watch/Watch": "handler",
+  "/etcdserverpb.Lease/LeaseGrant": "handler",
+  "/etcdserverpb.Lease/LeaseRevoke": "handler",
+  "/etcdserverpb.Lease/LeaseKeepAlive": "handler",
+  "/etcdserverpb.Lease/LeaseTimeToLive": "handler",
+  "/etcdserverpb.Lease/LeaseLeases": "handler",
   "/etcdserverpb.Cluster/MemberList": "user",
   "/etcdserverpb.Maintenance/Status": "user",
   "/etcdserverpb.Maintenance/Alarm": (r: AlarmRequest) => (r.action === AlarmRequest_AlarmAction.GET ? "user" : "root"),
   // Clients that sign their own tokens need the auth revision.
-  "/etcdserverpb.Auth/AuthStatus": "anybody",
-  "/etcdserverpb.Auth/Authenticate": "anybody",
-  "/etcdserverpb.Auth/UserGet": "itself",
-  "/etcdserverpb.Auth/RoleGet": "itself",
-  "/v3lockpb.Lock/Lock": "itself",
-  "/v3lockpb.Lock/Unlock": "itself",
-  "/v3electionpb.Election/Campaign": "itself",
-  "/v3electionpb.Election/Proclaim": "itself",
-  "/v3electionpb.Election/Leader": "itself",
-  "/v3electionpb.Election/Observe": "itself",
-  "/v3electionpb.Election/Resign": "itself",
+  "/etcdserverpb.Auth/AuthStatus": "anonymous",
+  "/etcdserverpb.Auth/Authenticate": "anonymous",
+  "/etcdserverpb.Auth/UserGet": "handler",
+  "/etcdserverpb.Auth/RoleGet": "handler",
+  "/v3lockpb.Lock/Lock": "handler",
+  "/v3lockpb.Lock/Unlock": "handler",
+  "/v3electionpb.Election/Campaign": "handler",
+  "/v3electionpb.Election/Proclaim": "handler",
+  "/v3electionpb.Election/Leader": "handler",
+  "/v3electionpb.Election/Observe": "handler",
+  "/v3electionpb.Election/Resign": "handler",
 };
 
-/** While authentication is on, throws the RpcError for a caller who is not root, or not a user. */
+/** Throws an RpcError unless the caller is root or an authenticated user, as `needed` requires. Only called while auth is enabled. */
 export async function admit(needed: Level, call: HandlerContext, member: Member, authenticator: Authenticator): Promise<void> {
   try {
     const by = await authenticator.authenticate(call);
@@ -59,7 +59,7 @@ export function guarded(service: Service, member: Member, authenticator: Authent
   for (const method of service.desc.methods) {
     const level = levels[methodPath(method)] ?? "root";
     const handle = impl[method.localName];
-    if (handle === undefined || level === "itself" || level === "anybody") continue;
+    if (handle === undefined || level === "handler" || level === "anonymous") continue;
     const check = (request: unknown, call: HandlerContext) =>
       admit(typeof level === "function" ? level(request as never) : level, call, member, authenticator);
     impl[method.localName] = guardedMethod(method, handle, authenticator, check);
@@ -113,7 +113,7 @@ function guardedRaw(
   });
 }
 
-/** Uses the methods of `enabled` while auth is enabled, and otherwise the faster ones of `off`. */
+/** Uses the methods of `on` while auth is enabled, and otherwise the faster ones of `off`. */
 export function switchOnAuth(off: Service, on: Service, authenticator: Authenticator): Service {
   const impl: Record<string, unknown> = { ...off.impl };
   for (const [name, checked] of Object.entries(on.impl)) {

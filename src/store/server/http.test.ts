@@ -95,7 +95,7 @@ test.skipIf(lacks("etcd"))(
       await client.compact(4, { physical: true });
       await collectors[i]!.until((c) => c.seen.length === 7, 20_000);
     }
-    /** Samples that both must count alike. */
+    /** The samples that must be equal in kubun and in etcd. */
     const same: (readonly [family: string, sample: string])[] = sameMetrics.map((name) => [name, name] as const);
     same.push(["etcd_debugging_lease_ttl_total", "etcd_debugging_lease_ttl_total_sum"]);
     same.push(["etcd_debugging_lease_ttl_total", 'etcd_debugging_lease_ttl_total_bucket{le="64"}']);

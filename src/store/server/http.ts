@@ -29,6 +29,6 @@ export async function handleHttp(scrape: Scrape, request: Request): Promise<Resp
   return (await probe(scrape.member, pathname, searchParams)) ?? notFound();
 }
 
-/** Starts a separate HTTP or HTTPS server for them. */
+/** Starts a separate HTTP or HTTPS server for these endpoints. */
 export const serveHealth = (scrape: Scrape, address: Address, tls?: TlsServerOptions): HttpServer =>
   serveHttp(address, (request) => handleHttp(scrape, request), tls && serverTls(tls));

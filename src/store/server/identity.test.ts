@@ -35,7 +35,7 @@ test("users, roles and tokens survive a restart, from the log and from a snapsho
     }
     await using s = await TestServer.start({ dataDir });
     expect(await failure(s.kv.put({ key: bytes("x") }))).toBe(EMPTY);
-    // A snapshot keeps no tokens: their holders authenticate again, as clients of etcd do.
+    // Tokens are not in snapshots, so clients must authenticate again, as with etcd.
     expect(await failure(s.kv.put({ key: bytes("a") }, token))).toBe(round === "log" ? undefined : INVALID);
     expect(await failure(s.kv.put({ key: bytes("a") }, await s.token("alice", "apw")))).toBeUndefined();
     expect(await failure(s.auth.userList({}, await s.token("alice", "apw")))).toBe(DENIED);

@@ -25,7 +25,7 @@ const learnerMethods = new Set(["Status", "Snapshot"]);
 
 type Handle = (request: unknown, context: HandlerContext) => unknown;
 
-/** Ends streams when there has been no leader for long. */
+/** Ends require-leader streams once there has been no leader for several election timeouts. */
 export class LeaderWatch {
   readonly #member: Member;
   readonly #timeout: number;
@@ -39,7 +39,7 @@ export class LeaderWatch {
     member.leaderChanged.add(() => this.#updateTimer());
   }
 
-  /** Calls back once, unless the returned function was called before. */
+  /** Registers a callback for the loss of the leader, and returns a function that unregisters it. */
   add(lost: () => void): () => void {
     this.#streams.add(lost);
     this.#updateTimer();

@@ -1,4 +1,4 @@
-// The Lock service: a queue of keys, whose oldest has the lock.
+// The Lock service. Waiters form a queue of keys, and the oldest holds the lock.
 import { Lock } from "../../rpc/gen/etcd/lock_pb.ts";
 import { service } from "../../rpc/model/service.ts";
 import type { MvccOpResult } from "../mvcc/types.ts";
@@ -13,19 +13,19 @@ export function lockService(context: ServerContext) {
         const lease = await queue.lease(r.lease);
         const answer = await queue.write(enqueueTxn(queue, lease));
         const revision = answer.succeeded ? answer.revision : kvsOf(answer, 0)[0]!.createRevision;
-        const place: QueueEntry = { key: queue.keyOf(lease), lease, revision };
+        const entry: QueueEntry = { key: queue.keyOf(lease), lease, revision };
         const [holder] = kvsOf(answer, 1);
-        if (!holder || holder.createRevision === revision) return { header: header(context, answer.revision), key: place.key };
+        if (!holder || holder.createRevision === revision) return { header: header(context, answer.revision), key: entry.key };
         try {
           await queue.waitUntilFirst(revision - 1);
         } catch (error) {
-          await queue.leave(place);
+          await queue.leave(entry);
           throw error;
         }
         // The lease may have expired during the wait.
-        const own = await queue.read({ type: "range", key: place.key });
-        if (own.kvs.length === 0) throw unknown("mutex: session is expired");
-        return { header: header(context, own.revision), key: place.key };
+        const current = await queue.read({ type: "range", key: entry.key });
+        if (current.kvs.length === 0) throw unknown("mutex: session is expired");
+        return { header: header(context, current.revision), key: entry.key };
       }),
 
     unlock: ({ key }, call) =>

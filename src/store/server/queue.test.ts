@@ -143,7 +143,7 @@ for (const [who, start, skip] of [
       await waitForValue("a2");
       const { kv } = await election().leader({ name });
       expect([text(kv!.value), kv!.createRevision, kv!.lease]).toEqual(["a2", one.leader!.rev, a]);
-      // Again by the same candidate: only the value changes.
+      // A second campaign by the same candidate changes only the value.
       const again = await election().campaign({ name, lease: a, value: bytes("a3") });
       expect(again.leader!.rev).toBe(one.leader!.rev);
       await waitForValue("a3");

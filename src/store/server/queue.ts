@@ -21,7 +21,7 @@ export interface QueueEntry {
   revision: number;
 }
 
-/** A failure that etcd has no code for. */
+/** Returns a gRPC error with the code Unknown. */
 export const unknown = (message: string) => new RpcError(Code.Unknown, message);
 
 /** Reports errors with the code Unknown, as etcd's lock and election servers do, except for a stopping store. */
@@ -34,7 +34,7 @@ export async function withConcurrencyErrors<T>(run: () => Promise<T>): Promise<T
   }
 }
 
-/** Calls on behalf of one client, with its permissions. */
+/** Accesses a lock's or an election's queue with one client's permissions. */
 export class Queue {
   readonly prefix: Uint8Array;
   readonly #context: ServerContext;

@@ -1,4 +1,4 @@
-// The server under etcd's own client, and side by side with a real etcd.
+// Tests the server with etcdctl, and compares it with upstream etcd.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

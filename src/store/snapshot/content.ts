@@ -28,10 +28,7 @@ interface Head {
 /** Pairs and changes are lists in older formats. */
 type Chunk = Head | { pairs: Packed } | { changes: Packed };
 
-/**
- * The chunks of a snapshot of the state as it is now. They may be taken over
- * time, while more is applied, as long as nothing is pruned in between.
- */
+/** Returns the chunks of a snapshot of the current state. Entries may be applied while the chunks are read, but nothing may be pruned. */
 export function snapshotOf(state: StateMachine): { id: SnapshotId; chunks: Iterable<Chunk> } {
   const { mvcc, lessor } = state;
   const head: Head = {

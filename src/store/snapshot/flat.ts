@@ -18,6 +18,6 @@ function versionAt(items: readonly unknown[], at: number): Version {
     bigint | number,
     number,
   ];
-  // A copy, for a view would keep the whole chunk in memory.
+  // Copy the value, because a view would keep the whole chunk in memory.
   return new Version(keyText(key), new Uint8Array(value), create, mod, version, lease === 0 ? NO_LEASE : BigInt(lease), sub);
 }

@@ -17,7 +17,7 @@ export class Snapshots {
   readonly dir: string;
   readonly #state: StateMachine;
   /** The number of revisions to prune before yielding to the event loop. */
-  readonly #slice: number;
+  readonly #revisionsPerYield: number;
   #newest: TakenSnapshot | undefined;
   #taking: Promise<TakenSnapshot> | undefined;
   #pruning: Promise<void> | undefined;
@@ -26,14 +26,14 @@ export class Snapshots {
 
   readonly #metrics: MemberMetrics;
 
-  constructor(dir: string, state: StateMachine, slice: number, metrics: MemberMetrics) {
+  constructor(dir: string, state: StateMachine, revisionsPerYield: number, metrics: MemberMetrics) {
     this.dir = dir;
     this.#state = state;
-    this.#slice = slice;
+    this.#revisionsPerYield = revisionsPerYield;
     this.#metrics = metrics;
   }
 
-  /** Readers that keep history from being freed. */
+  /** The number of readers that prevent pruning. */
   get holds(): number {
     return this.#holds;
   }
@@ -42,7 +42,7 @@ export class Snapshots {
     return this.#newest;
   }
 
-  /** Whether one is being written. */
+  /** Whether a snapshot is being written. */
   get taking(): boolean {
     return this.#taking !== undefined;
   }
@@ -101,14 +101,14 @@ export class Snapshots {
       // Also wait before the first step, because watchers still need the events that were applied with the compaction.
       await nextTurn();
       const sliceStart = performance.now();
-      done = this.#state.mvcc.prune(this.#slice);
+      done = this.#state.mvcc.prune(this.#revisionsPerYield);
       compactionPause.observe(performance.now() - sliceStart);
     }
     compaction.observe(performance.now() - start);
     this.#pruning = undefined;
   }
 
-  /** Resolves when nothing is being freed. */
+  /** Resolves when pruning has finished. */
   async pruned(): Promise<void> {
     await this.#pruning;
   }
@@ -125,7 +125,7 @@ export class Snapshots {
     };
   }
 
-  /** Resolves when nothing is being written or freed. */
+  /** Resolves when no snapshot is being written and pruning has finished. */
   async idle(): Promise<void> {
     await this.#taking?.catch((error) => logger("etcd").error("Failed to save snapshot", error));
     await this.#pruning;

@@ -25,7 +25,7 @@ export class StateMachine {
   /** The newest entry applied, and its term. */
   index = 0;
   term = 0;
-  /** The release that the cluster is being downgraded to; empty: none. */
+  /** The target version of a downgrade in progress, or empty if there is none. */
   downgradeTarget = "";
 
   /** During a downgrade, this is the target version. */
@@ -137,7 +137,7 @@ export class StateMachine {
     this.term = other.term;
   }
 
-  /** Brings alarms back from a snapshot. */
+  /** Restores the alarms from a snapshot. */
   restoreAlarms(alarms: readonly Alarm[]): void {
     this.#alarms = [...alarms];
   }

@@ -68,8 +68,8 @@ export class AuthSteps {
 
   #step(kind: keyof typeof weights): { request: unknown; authenticates?: string } & Pick<AuthStep, "ask"> {
     const random = this.#random;
-    const user = this.#odd(users);
-    const role = this.#odd(roles);
+    const user = this.#pickName(users);
+    const role = this.#pickName(roles);
     const of = <T>(request: T, call: (channel: Channel, request: T, options: CallOptions) => Promise<unknown>) => ({
       request,
       ask: (channel: Channel, options: CallOptions) => call(channel, request, options),
@@ -143,7 +143,7 @@ export class AuthSteps {
     }
   }
 
-  #odd(of: readonly string[]): string {
+  #pickName(of: readonly string[]): string {
     return this.#random.pick(this.#random.chance(0.04) ? unusualNames : of);
   }
 

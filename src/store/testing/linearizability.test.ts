@@ -81,7 +81,7 @@ test("keys are independent, and the error names the key and the longest valid pr
   );
 });
 
-/** Every order that time allows, with and without each unanswered operation. */
+/** Checks linearizability by trying every order that respects real time, with and without each unanswered operation. */
 function byBruteForce(operations: readonly Operation[]): boolean {
   const go = (value: Value, left: readonly Operation[]): boolean => {
     if (left.every((o) => o.return === NEVER)) return true;
@@ -180,7 +180,7 @@ function history(random: () => number, { clients, keys, operations, lost }: Shap
   return all;
 }
 
-/** The numbers of a linear congruential generator (Numerical Recipes). */
+/** Returns a linear congruential generator (constants from Numerical Recipes). */
 function randomFrom(seed: number): () => number {
   let state = seed >>> 0;
   return () => {

@@ -93,7 +93,7 @@ interface Node {
   beyond: readonly number[];
   /** Unanswered operations that have taken effect, ascending. */
   unanswered: readonly number[];
-  /** The last was an unanswered one, so the next must show that it happened. */
+  /** Whether the last operation was unanswered, in which case the next must observe its effect. */
   unseen: boolean;
   parent: Node | undefined;
   taken: Operation | undefined;

@@ -1,5 +1,5 @@
-// CRC-32C (Castagnoli, RFC 3720 appendix B.4), eight bytes a step: 1.9 GB/s on
-// the test machine, where a copy into a WASM memory would cost as much again.
+// CRC-32C (Castagnoli, RFC 3720 appendix B.4) by slicing-by-8. It reaches 1.9 GB/s on the test machine, where copying the input into WASM
+// memory would alone take as long.
 
 const POLYNOMIAL = 0x82f63b78;
 

@@ -8,7 +8,7 @@ export class DirectoryLocked extends Error {
 }
 
 /** Throws DirectoryLocked with the owner's PID. */
-function take(dir: string, mode: "shared" | "exclusive"): { release(): void } {
+function acquire(dir: string, mode: "shared" | "exclusive"): { release(): void } {
   const path = join(dir, "lock");
   const fd = openSync(path, mode === "shared" && existsSync(path) ? "r" : "a+", 0o600);
   try {
@@ -33,8 +33,8 @@ function take(dir: string, mode: "shared" | "exclusive"): { release(): void } {
   };
 }
 
-/** Takes the directory for this process. Throws DirectoryLocked. */
-export const lockDirectory = (dir: string): { release(): void } => take(dir, "exclusive");
+/** Locks the directory exclusively. Throws DirectoryLocked. */
+export const lockDirectory = (dir: string): { release(): void } => acquire(dir, "exclusive");
 
-/** Keeps writers out while any number of processes read it. Throws DirectoryLocked. */
-export const lockForReading = (dir: string): { release(): void } => take(dir, "shared");
+/** Takes a shared lock, which excludes writers but not other readers. Throws DirectoryLocked. */
+export const lockForReading = (dir: string): { release(): void } => acquire(dir, "shared");

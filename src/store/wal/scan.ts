@@ -28,7 +28,7 @@ export interface ScanResult {
  *
  * @param last whether this is the newest segment, the only one that may end torn
  * @param from the offset of the frame that `firstFrame` numbers
- * @throws CorruptFile for anything else that doesn't check
+ * @throws CorruptFile for any damage other than a torn tail
  */
 export function scanSegment(
   file: string,
@@ -69,7 +69,7 @@ function checkFrame(bytes: Uint8Array, at: number, h: FrameHeader, sequence: num
   return allZero(bytes, start + h.body, at + frameBytes(h.body)) ? undefined : "frame padding";
 }
 
-/** A whole frame after this point means that the broken one had been acknowledged. */
+/** Returns the offset of the next valid frame. If there is one, the damaged frame before it had been acknowledged. */
 export function findFrame(bytes: Uint8Array, after: number, sequence: number): number | undefined {
   for (let at = after + 8; at + FRAME_HEADER <= bytes.length; at += 8) {
     if (bytes[at] !== 0x4b || bytes[at + 1] !== 0x46) continue;

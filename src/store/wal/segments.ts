@@ -17,7 +17,7 @@ export function segmentAt(dir: string, number: number, firstIndex: number): Segm
   return { path: join(dir, `${hex(number)}-${hex(firstIndex)}.wal`), number, firstIndex };
 }
 
-/** In the order in which they were written. */
+/** Returns a directory's segments in the order in which they were written. */
 export function listSegments(dir: string): { number: number; path: string }[] {
   return readdirSync(dir)
     .flatMap((name) => {

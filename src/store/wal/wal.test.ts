@@ -209,7 +209,7 @@ test("a new leader's entries overwrite the log from their index on, across segme
         for (const [i, { back, n, size, restart }] of writes.entries()) {
           const term = i + 1;
           if (restart && back === 0) {
-            // A snapshot of the leader's, beyond this log or in the middle of it.
+            // The leader's snapshot may be beyond the end of this log or in the middle of it.
             base = Math.max(base + 1, wal.lastIndex - 2 + (n % 4));
             wal.restart(base, { term, vote: 0n, commit: base });
             log = [];

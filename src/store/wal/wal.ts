@@ -76,7 +76,7 @@ export class Wal {
   /** Where a torn write was truncated at startup. */
   readonly truncated: { file: string; offset: number } | undefined;
   #hardState: HardState;
-  /** Bytes of frames since it was opened, for metrics. */
+  /** The bytes written since the log was opened, for metrics. */
   written = 0;
   readonly #dir: string;
   readonly #segmentBytes: number;

@@ -13,7 +13,7 @@ const keys = ["a", "b", "c"];
 const bytes = (s: string) => Buffer.from(s, "latin1");
 const text = (b: Uint8Array) => Buffer.from(b).toString("latin1");
 
-const work = { put: 8, quorumRead: 4, leaseRead: 4, cas: 3, delete: 2, lease: 1, compact: 1 };
+const operationWeights = { put: 8, quorumRead: 4, leaseRead: 4, cas: 3, delete: 2, lease: 1, compact: 1 };
 
 interface Call {
   client: number;
@@ -31,7 +31,7 @@ export class Clients {
   readonly #reads: Read[] = [];
   #values = 0;
   #leases = 0n;
-  #names = 0;
+  #nextClientId = 0;
   #stopped = false;
   /** Operations that were answered. */
   answered = 0;
@@ -45,7 +45,7 @@ export class Clients {
 
   /** @param pause longest time in milliseconds between two operations of one client */
   start(count: number, pause: number): void {
-    for (let i = 0; i < count; i++) this.#loop(this.#names++, pause);
+    for (let i = 0; i < count; i++) this.#loop(this.#nextClientId++, pause);
   }
 
   stop(): void {
@@ -60,7 +60,7 @@ export class Clients {
 
   /** Puts a value through one machine, without waiting. */
   writeTo(machine: Machine): void {
-    this.#put(this.#names++, machine, this.#random.pick(keys), () => {});
+    this.#put(this.#nextClientId++, machine, this.#random.pick(keys), () => {});
   }
 
   /** Puts a value through one machine, and retries until it succeeds. */
@@ -69,7 +69,7 @@ export class Clients {
       if (!answered) this.probe(machine, done);
     };
     let answered = false;
-    this.#put(this.#names++, machine, this.#random.pick(keys), () => {
+    this.#put(this.#nextClientId++, machine, this.#random.pick(keys), () => {
       answered = true;
       done();
     });
@@ -86,7 +86,7 @@ export class Clients {
         this.#loop(name, pause);
       };
       // After a timeout, continue with a new client ID, because each client has one operation at a time.
-      this.#schedule.after(this.#timeout, () => next(this.#names++));
+      this.#schedule.after(this.#timeout, () => next(this.#nextClientId++));
       this.#operate(client, () => next(client));
     });
   }
@@ -94,7 +94,7 @@ export class Clients {
   #operate(client: number, done: () => void): void {
     const machine = this.#choose();
     const key = this.#random.pick(keys);
-    switch (this.#random.weighted(work)) {
+    switch (this.#random.weighted(operationWeights)) {
       case "put":
         return this.#put(client, machine, key, done);
       case "quorumRead":

@@ -35,7 +35,7 @@ export class SimDisk {
   #base: SnapshotMeta;
   #hardState: HardState;
   #entries: Entry[];
-  /** Written, not synced. */
+  /** The frames that are written but not synced. */
   #pending: Frame[] = [];
   #syncing = false;
   /** Set after a failed write, until retry() or discard(). */
@@ -43,7 +43,7 @@ export class SimDisk {
   #broken = false;
   /** The hard state of discarded writes. It is added to the next write. */
   #unsavedHardState: HardState | undefined;
-  /** Crashes so far: a sync that a crash interrupted must not end later. */
+  /** The number of crashes. It keeps a sync that a crash interrupted from completing later. */
   #epoch = 0;
   full = false;
   /** Milliseconds that a sync takes. */

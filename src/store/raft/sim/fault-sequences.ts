@@ -20,14 +20,14 @@ const weights = {
 /** The maximum wait for an event, in milliseconds. */
 const EVENT_TIMEOUT = 900;
 
-interface Awaited {
+interface Trigger {
   is: (machine: Machine, what: "status" | "commit" | "configuration", status?: Status) => boolean;
   then: (machine: Machine) => void;
 }
 
 export class FaultSequences {
   readonly #cluster: SimCluster;
-  #awaited: Awaited | undefined;
+  #trigger: Trigger | undefined;
   #busy = false;
 
   constructor(cluster: SimCluster) {
@@ -39,7 +39,7 @@ export class FaultSequences {
     return this.#busy;
   }
 
-  /** Begins one, if none is under way. */
+  /** Starts a random sequence, unless one is running. */
   begin(): void {
     if (this.#busy) return;
     const leader = this.#newestLeader();
@@ -52,16 +52,16 @@ export class FaultSequences {
   }
 
   end(): void {
-    this.#awaited = undefined;
+    this.#trigger = undefined;
     this.#busy = false;
   }
 
   /** Called for a machine's event before any other machine learns of it. */
   onEvent(machine: Machine, what: "status" | "commit" | "configuration", status?: Status): void {
-    const awaited = this.#awaited;
-    if (!awaited?.is(machine, what, status)) return;
-    this.#awaited = undefined;
-    awaited.then(machine);
+    const trigger = this.#trigger;
+    if (!trigger?.is(machine, what, status)) return;
+    this.#trigger = undefined;
+    trigger.then(machine);
   }
 
   /**
@@ -252,11 +252,11 @@ export class FaultSequences {
     this.#when((m, what, status) => m !== except && what === "status" && status?.role === "leader", then);
   }
 
-  #when(is: Awaited["is"], then: Awaited["then"]): void {
-    const awaited = { is, then };
-    this.#awaited = awaited;
+  #when(is: Trigger["is"], then: Trigger["then"]): void {
+    const trigger = { is, then };
+    this.#trigger = trigger;
     this.#cluster.schedule.after(EVENT_TIMEOUT, () => {
-      if (this.#awaited === awaited) this.#finish();
+      if (this.#trigger === trigger) this.#finish();
     });
   }
 

@@ -16,10 +16,10 @@ const faults = {
   stop: 4,
   partition: 3,
   isolate: 4,
-  coup: 2,
+  forceElection: 2,
   oneWay: 3,
   heal: 14,
-  weather: 3,
+  networkConditions: 3,
   slowDisk: 3,
   fullDisk: 2,
   brokenDisk: 1,
@@ -27,7 +27,7 @@ const faults = {
   transfer: 3,
   campaign: 1,
   change: 5,
-  plot: 4,
+  sequence: 4,
 };
 
 type Fault = keyof typeof faults;
@@ -40,7 +40,7 @@ function weightsOf(random: Random): Weights {
     if (fault !== "heal" && fault !== "restart") weights[fault] *= random.pick([0, 1, 1, 1, 5]);
   }
   // Some runs consist mostly of fault sequences.
-  if (random.chance(0.4)) weights.plot = 60;
+  if (random.chance(0.4)) weights.sequence = 60;
   return weights;
 }
 
@@ -61,7 +61,7 @@ export class Faults {
     const { schedule, random } = this.#cluster;
     schedule.after(random.between(0, pause), () => {
       if (this.#ended) return;
-      if (!this.#sequences.busy || random.chance(0.2)) this.#do(random.weighted(this.#weights));
+      if (!this.#sequences.busy || random.chance(0.2)) this.#inject(random.weighted(this.#weights));
       this.start(pause);
     });
   }
@@ -141,7 +141,7 @@ export class Faults {
     }
   }
 
-  #do(fault: Fault): void {
+  #inject(fault: Fault): void {
     const { random, network, electionMillis } = this.#cluster;
     const machines = this.#cluster.machines();
     const machine = random.pick(machines);
@@ -166,7 +166,7 @@ export class Faults {
         if (leader) this.#isolate(leader);
         break;
       }
-      case "coup":
+      case "forceElection":
         this.#forceElection(machines);
         break;
       case "oneWay":
@@ -177,7 +177,7 @@ export class Faults {
       case "heal":
         network.heal();
         break;
-      case "weather":
+      case "networkConditions":
         network.conditions = randomConditions(random);
         break;
       case "slowDisk": {
@@ -212,7 +212,7 @@ export class Faults {
       case "change":
         this.#change(machines);
         break;
-      case "plot":
+      case "sequence":
         this.#sequences.begin();
     }
   }

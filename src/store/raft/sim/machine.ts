@@ -22,7 +22,7 @@ export class Machine {
   readonly id: bigint;
   readonly disk: SimDisk;
   readonly #world: World<Machine>;
-  /** How fast its clock runs, and where it started. */
+  /** The rate and the offset of the machine's clock. */
   readonly #rate: number;
   readonly #offset: number;
   #raft: Raft | undefined;
@@ -42,7 +42,7 @@ export class Machine {
   #received = new Map<number, SavedState>();
   /** Snapshots being installed, by write. */
   readonly #installs = new Map<number, SavedState>();
-  /** Whether it was removed and permanently shut down. */
+  /** Whether the member was removed and permanently shut down. */
   retired = false;
 
   constructor(world: World<Machine>, id: bigint, stored: StoredState) {
@@ -137,7 +137,7 @@ export class Machine {
     });
   }
 
-  /** Proposes a command; the answer comes if it is applied here while this process lives. */
+  /** Proposes a command. `answer` is called if it is rejected, or applied here before the process crashes. */
   propose(command: Command, answer: (answer: Answer) => void): void {
     this.#input((raft) => this.#requests.propose(raft, command, answer));
   }
@@ -370,7 +370,7 @@ export class Machine {
     this.#state = load(saved, this.#clock());
   }
 
-  /** Whether it has applied its own removal. */
+  /** Whether the member has applied its own removal. */
   get isRemoved(): boolean {
     return this.#configuration !== emptyConfiguration && !membersOf(this.#configuration).includes(this.id);
   }

@@ -57,7 +57,7 @@ export class SimNetwork {
     this.#cut.clear();
   }
 
-  /** Returns when it arrives, in milliseconds from now; undefined if it is lost. */
+  /** Sends a packet, and returns its delay in milliseconds, or undefined if it is lost. */
   send(packet: Packet): number | undefined {
     const { from, to } = packet.message;
     const { drop, duplicate, late } = this.conditions;

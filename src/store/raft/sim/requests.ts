@@ -28,7 +28,7 @@ export class Requests {
   /** Schedules a callback that a crash cancels. */
   readonly #later: (millis: number, run: () => void) => void;
   readonly #proposals = new Map<number, (answer: Answer) => void>();
-  /** Passed on to the leader, by context. */
+  /** The proposals that were forwarded to the leader, by context. */
   readonly #forwarded = new Map<number, { tag: number; data: Uint8Array }>();
   readonly #reads = new Map<number, PendingRead>();
 

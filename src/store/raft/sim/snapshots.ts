@@ -1,10 +1,10 @@
-// The state machine as a snapshot carries it, in the store's own form.
+// Saves and loads a simulated member's state machine in the store's snapshot format.
 import { SnapshotLoader, snapshotOf } from "../../snapshot/content.ts";
 import { StateMachine } from "../../state/machine.ts";
 import type { Raft } from "../raft.ts";
 import type { SavedState } from "./disk.ts";
 
-/** The state as of now; undefined if Raft no longer knows the entry that it ends with. */
+/** Snapshots the current state. Returns undefined if Raft has compacted the last applied entry. */
 export function save(state: StateMachine, raft: Raft): SavedState | undefined {
   const meta = raft.metaAt(state.index);
   return meta && { meta, chunks: Array.from(snapshotOf(state).chunks, copyOf) };

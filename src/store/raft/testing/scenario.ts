@@ -21,9 +21,9 @@ export class Member {
   base: SnapshotMeta;
   /** The entries on disk. */
   entries: Entry[];
-  /** Written and not synced. */
+  /** The writes that are not synced yet. */
   pending: Written[] = [];
-  /** Syncs only on request. */
+  /** Whether the disk only syncs when the script says so. */
   slow = false;
   /** Milliseconds by which its clock is ahead of the others. */
   ahead = 0;
@@ -62,7 +62,7 @@ export class Scenario {
   #clock = 0;
   #out: string[] = [];
 
-  /** Lines of what happened since the last call. */
+  /** Returns the output since the last call. */
   takeOutput(): string {
     const out = this.#out.length > 0 ? this.#out.join("\n") : "nothing";
     this.#out = [];
