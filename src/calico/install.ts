@@ -69,7 +69,7 @@ function ensureExists<T extends KubeObject>(api: ApiTransport, of: Collection<T>
   return ignoreAlreadyExists(resource(api, of).create(object as unknown as T & object));
 }
 
-/** Does nothing if it exists. */
+/** Creates the default KubeControllersConfiguration, unless it exists. */
 export const createControllersConfiguration = (api: ApiTransport): Promise<void> =>
   ensureExists(api, kubeControllersConfigurations, "default", { controllers: { node: {} } });
 
@@ -78,7 +78,7 @@ export async function install(api: ApiTransport, { podNetworks, reserved }: Inst
   await Promise.all(allDefinitions.map((definition) => define(api, definition)));
   const information = { clusterGUID: randomUUID().replaceAll("-", ""), clusterType: "k8s,bgp", datastoreReady: true };
   await onceServed(clock, () => ensureExists(api, clusterInformations, "default", information));
-  // Without one, upstream's `calicoctl ipam check` gives up.
+  // Upstream's `calicoctl ipam check` fails without a KubeControllersConfiguration.
   await onceServed(clock, () => createControllersConfiguration(api));
   if (reserved.length > 0) await onceServed(clock, () => ensureExists(api, ipReservations, "kubun-node", { reservedCIDRs: reserved }));
   const { items } = await onceServed(clock, () => resource<IpPool>(api, ipPools).list());
@@ -93,7 +93,7 @@ export async function install(api: ApiTransport, { podNetworks, reserved }: Inst
 /** The annotation on the default FelixConfiguration while `up --wireguard` has set its fields. */
 const WIREGUARD_MARK = "kubun.dev/wireguard";
 
-/** Switches WireGuard on for all nodes, or off if this function switched it on. */
+/** Enables WireGuard for all nodes, or disables it if this function had enabled it. */
 export async function switchWireGuard(api: ApiTransport, isOn: boolean, clock: Clock = realClock): Promise<void> {
   const configurations = resource(api, felixConfigurations);
   const { items } = await onceServed(clock, () => configurations.list());

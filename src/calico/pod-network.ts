@@ -50,7 +50,7 @@ export function protocolFor(clusterId: string, networks: readonly Network[], rou
   return all.find((p) => marked(p).some((route) => isWithin(networks, route))) ?? all.find((p) => marked(p).length === 0) ?? all[0]!;
 }
 
-const routesHere = async (): Promise<readonly MarkedRoute[]> =>
+const listRoutes = async (): Promise<readonly MarkedRoute[]> =>
   (await new IpRoute().list<MarkedRoute>("ip", ["route show table all"]))[0]!.rows;
 
 /** Reserves the first block, which has the first node's address, and the broadcast address of that node's bridge. */
@@ -83,7 +83,7 @@ export const calicoNetwork: PodNetwork = {
   async join(node) {
     const { clusterId, name, podCidrV6, runDir } = node;
     const transport = node.transport();
-    const protocol = protocolFor(clusterId, networksOf(node), await routesHere());
+    const protocol = protocolFor(clusterId, networksOf(node), await listRoutes());
     let current: CalicoNode | undefined;
     const daemon = ({ link, address, mtu = node.mtu }: Uplink): CalicoNode => {
       current = new CalicoNode({
@@ -114,11 +114,11 @@ export const calicoNetwork: PodNetwork = {
   async remove(cluster) {
     const networks = networksOf(cluster);
     for (const { family } of networks) await removeWireGuard(family, wireguardOf(cluster.clusterId));
-    const routes = await routesHere();
+    const routes = await listRoutes();
     const protocol = String(protocolFor(cluster.clusterId, networks, routes));
-    const own = routes.filter((route) => route.protocol === protocol && isWithin(networks, route));
+    const clusterRoutes = routes.filter((route) => route.protocol === protocol && isWithin(networks, route));
     await new IpRoute().apply("ip", [
-      ...own.map(({ type = "unicast", dst }) => `route del ${type} ${dst} protocol ${protocol}`),
+      ...clusterRoutes.map(({ type = "unicast", dst }) => `route del ${type} ${dst} protocol ${protocol}`),
       ...Object.values(linksOf(cluster.clusterId)).map((link) => `link del ${link}`),
     ]);
     for (const family of ["ip", "ip6"] as const) await new Nft().delete({ family, name: tableOf(cluster.clusterId) });

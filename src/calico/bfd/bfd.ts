@@ -82,11 +82,11 @@ export class Bfd {
     worker.onmessage = ({ data: report }: MessageEvent<Report>) => {
       if (report.type === "ended") end();
       else if (report.type === "changed") this.#changed(report);
-      else if (report.type === "agreed") this.#onTimersNegotiated(report);
+      else if (report.type === "timersNegotiated") this.#onTimersNegotiated(report);
       else {
         this.#log.warn(`BFD: ${report.message}`);
         // The next call of `watch` tries again.
-        if (report.type === "refused") this.#lastConfig = "";
+        if (report.type === "commandFailed") this.#lastConfig = "";
       }
     };
     worker.onerror = ({ message }) => {
@@ -96,7 +96,7 @@ export class Bfd {
     return worker;
   }
 
-  #onTimersNegotiated({ address, interval, timeout }: Report & { type: "agreed" }): void {
+  #onTimersNegotiated({ address, interval, timeout }: Report & { type: "timersNegotiated" }): void {
     const session = this.#sessions.get(address);
     if (session) Object.assign(session, { interval, timeout });
   }

@@ -11,7 +11,7 @@ export const Diagnostic = { none: 0, timeExpired: 1, neighborDown: 3, administra
 export interface ControlPacket {
   diagnostic: number;
   state: State;
-  /** Asks for an answer with `final`. */
+  /** The Poll bit, which requests a packet with the Final bit. */
   poll: boolean;
   final: boolean;
   /** The Control Plane Independent bit: the sender's BFD outlives its routing daemon. */

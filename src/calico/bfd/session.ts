@@ -63,7 +63,7 @@ export class BfdSession {
     return this.#remote?.independent ?? false;
   }
 
-  /** In milliseconds, before jitter. It is 0 if the peer wants no packets. */
+  /** The transmit interval in milliseconds, before jitter. It is 0 if the peer wants no packets. */
   get sendInterval(): number {
     const remote = this.#remote;
     if (!remote) return this.#tx;

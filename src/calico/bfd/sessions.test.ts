@@ -26,7 +26,7 @@ class Link {
       },
       changed: (address, state, reason) =>
         this.log.push(`${this.now} ${name}: ${address} ${stateNames[state]}${reason ? ` ${reason}` : ""}`),
-      agreed: () => undefined,
+      timersNegotiated: () => undefined,
     });
     this.hosts.set(name, sessions);
     return sessions;

@@ -17,8 +17,8 @@ export interface SessionsOptions {
   /** @param independent whether the neighbour's BFD is independent of its control plane */
   changed(address: string, state: State, diagnostic: number, independent: boolean): void;
   /** Called when the negotiated transmit interval or detection time changes. Both are in milliseconds. */
-  agreed(address: string, interval: number, timeout: number): void;
-  /** From 0 up to 1. */
+  timersNegotiated(address: string, interval: number, timeout: number): void;
+  /** Returns a uniform random number in [0, 1). */
   random(): number;
 }
 
@@ -83,7 +83,7 @@ export class BfdSessions {
     const times = `${sendInterval} ${detectionTime}`;
     if (times === entry.times) return;
     entry.times = times;
-    this.#o.agreed(address, sendInterval, detectionTime);
+    this.#o.timersNegotiated(address, sendInterval, detectionTime);
   }
 
   next(): number {

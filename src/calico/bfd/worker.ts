@@ -8,11 +8,9 @@ export type Command = readonly BfdNeighbor[] | "end";
 
 export type Report =
   | { type: "changed"; address: string; state: number; diagnostic: number; independent: boolean }
-  | { type: "agreed"; address: string; interval: number; timeout: number }
-  /** A packet could not be sent. */
-  | { type: "trouble"; message: string }
-  /** A command failed. */
-  | { type: "refused"; message: string }
+  | { type: "timersNegotiated"; address: string; interval: number; timeout: number }
+  | { type: "sendFailed"; message: string }
+  | { type: "commandFailed"; message: string }
   | { type: "ended" };
 
 const PORT = 3784;
@@ -43,7 +41,7 @@ class BfdServer {
     random: Math.random,
     send: (neighbor, bytes) => this.#send(neighbor, bytes),
     changed: (address, state, diagnostic, independent) => post({ type: "changed", address, state, diagnostic, independent }),
-    agreed: (address, interval, timeout) => post({ type: "agreed", address, interval, timeout }),
+    timersNegotiated: (address, interval, timeout) => post({ type: "timersNegotiated", address, interval, timeout }),
   });
 
   async configure(neighbors: readonly BfdNeighbor[]): Promise<void> {
@@ -91,7 +89,7 @@ class BfdServer {
     } catch (error) {
       // The link may be down, which the session detects by itself. Report each error once.
       const message = `${neighbor.address}: ${(error as Error).message}`;
-      if (message !== this.#lastError) post({ type: "trouble", message });
+      if (message !== this.#lastError) post({ type: "sendFailed", message });
       this.#lastError = message;
     }
   }
@@ -134,6 +132,6 @@ let queue: Promise<void> = Promise.resolve();
 self.onmessage = ({ data: command }: MessageEvent<Command>) => {
   queue = queue
     .then(() => (command === "end" ? server.end() : server.configure(command)))
-    .catch((error: Error) => post({ type: "refused", message: error.message }))
+    .catch((error: Error) => post({ type: "commandFailed", message: error.message }))
     .then(() => (command === "end" ? post({ type: "ended" }) : undefined));
 };

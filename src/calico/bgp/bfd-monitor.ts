@@ -54,7 +54,7 @@ export class BfdMonitor {
     return this.#links.has(addressText(address));
   }
 
-  /** Undefined for a neighbour behind a router. */
+  /** Returns the interface of a directly connected neighbour, or undefined for one behind a router. */
   #linkTo(address: Uint8Array, text: string): string | undefined {
     const gateways = this.#resolve(address);
     // Without any route, the link is down. Keep the session, so that BFD reports that.

@@ -138,8 +138,8 @@ export class Bgp implements Component {
     this.#schedule();
   }
 
-  /** Looks for pods outside of this host's own networks. */
-  #findPods(kernel: Kernel): void {
+  /** Advertises the local pods whose addresses are outside this node's blocks. */
+  #advertisePods(kernel: Kernel): void {
     const { pools, speaker } = this.#config;
     const isWithin = (outer: Network, { family, base, prefix }: Network) =>
       outer.prefix <= prefix && contains(outer, { family, value: base });
@@ -147,7 +147,7 @@ export class Bgp implements Component {
     if (!deepEqual(pods, this.#pods)) this.#advertise(pods);
   }
 
-  /** Leaves the kernel's routes where they are: the next run takes them over. */
+  /** Stops the daemon. The kernel's routes stay in place, and the next run adopts them. */
   async stop(): Promise<void> {
     if (!this.#isRunning) return;
     this.#isRunning = false;
@@ -243,7 +243,7 @@ export class Bgp implements Component {
     this.#bfd.watch(this.#config.transports.values());
     for (const hop of this.speaker.attributes.hops.all()) this.#resolve(hop);
     this.refused = 0;
-    this.#findPods(kernel);
+    this.#advertisePods(kernel);
     for (const family of families) kernel.resync(this.speaker.fibs[family], this.speaker.ribs[family].prefixes);
     const duration = performance.now() - now;
     this.#resyncAt = now + duration + RESYNC_INTERVAL;

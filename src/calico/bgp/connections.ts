@@ -8,7 +8,7 @@ import type { Transport } from "./speaker/config.ts";
 import type { Speaker } from "./speaker/speaker.ts";
 
 interface Connection {
-  /** 0 once the speaker has closed it. */
+  /** The speaker's connection ID, or 0 once the connection is closed. */
   id: number;
   socket?: TcpSocket<Connection>;
   /** Bytes that are not written yet. */
@@ -31,7 +31,7 @@ const IPV6_ANY = "::";
 /** Parses a socket address, without its zone. */
 const bytesOfText = (text: string) => bytesOf(parseAddress(text.split("%")[0]!)!);
 
-/** Undefined for a link-local address, which cannot be a route's only next hop. */
+/** Returns the source address that the kernel chose. A link-local one gives undefined, because it cannot be a route's only next hop. */
 function chosenSource(socket: TcpSocket<Connection>, transport: Transport | undefined): Uint8Array | undefined {
   const { localAddress } = socket as unknown as { localAddress?: string };
   return transport?.source || !localAddress || /^fe[89ab]/i.test(localAddress) ? undefined : bytesOfText(localAddress);
@@ -97,7 +97,7 @@ export class Connections {
     });
   }
 
-  /** As with BIRD, it is the next hop: the peer may have no route to the node's own address. */
+  /** Returns a connection's local address. As in BIRD, it is used as the next hop, because the peer may have no route to the node IP. */
   localAddress(id: number): Uint8Array | undefined {
     return this.#connections.get(id)?.local;
   }

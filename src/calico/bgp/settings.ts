@@ -2,7 +2,7 @@
 import { integer, text } from "../../api/options/option.ts";
 
 export const bgpOptions = {
-  /** Where BIRD's clients look for it in calico/node. */
+  /** The default is the path that BIRD's clients use in calico/node. */
   controlSocket: text("FILE", "/var/run/calico/bird.ctl", "control socket for birdcl and 'kubun calicoctl node status'; \"\" disables it"),
   maxPrefixes: integer(
     "N",

@@ -1,4 +1,4 @@
-// Bandwidth limits from a pod's annotations: a token bucket on each end of its veth pair. Pure.
+// Converts a pod's bandwidth annotations to a token bucket filter on each end of its veth pair.
 import { toValue } from "../../api/quantity.ts";
 
 const PREFIX = "qos.projectcalico.org/";
@@ -13,7 +13,7 @@ export interface Limit {
 export type Limits = Partial<Record<(typeof directions)[number], Limit>>;
 
 const [MIN_BITS, MAX_RATE] = [1e3, 1e15];
-/** Bits. A bucket smaller than a packet would drop every packet of that size. */
+/** The burst limits in bits. A bucket smaller than a packet would drop every packet of that size. */
 const [MIN_BURST, MAX_BURST] = [8 * 9216, 8 * (2 ** 32 - 1)];
 
 const supported = new Set(directions.flatMap((direction) => [`${PREFIX}${direction}Bandwidth`, `${PREFIX}${direction}Burst`]));

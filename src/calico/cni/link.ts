@@ -23,7 +23,7 @@ export function hostLink(prefix: string, namespace: string, pod: string): string
 
 export interface PodLink {
   host: string;
-  /** The name that it has inside the pod. */
+  /** The interface name inside the pod. */
   ifName: string;
   /** Path of the pod's network namespace. */
   netns: string;
@@ -39,7 +39,7 @@ const hostCidr = (address: Address) => `${formatAddress(address)}/${widthOf(addr
 /** A static entry is needed, because proxy ARP only answers if the host has a route to the gateway, such as a default route. */
 const staticNeighbor = (gateway: string, ifName: string) => `neigh replace ${gateway} lladdr ${HOST_MAC} dev ${ifName} nud permanent`;
 
-/** Commands inside the pod. Pure. */
+/** Returns the `ip` commands that configure the pod's end of the veth pair. */
 export function insidePod({ ifName, addresses, mac }: PodLink): string[] {
   const hasFamily = (family: Address["family"]) => addresses.some((a) => a.family === family);
   return [
@@ -53,7 +53,7 @@ export function insidePod({ ifName, addresses, mac }: PodLink): string[] {
   ];
 }
 
-/** Kernel settings of the host's end, by their path below /proc/sys/net. Pure. */
+/** Returns the sysctls of the host's end, by their path below /proc/sys/net. */
 export const hostSettings = ({ host, addresses }: PodLink): [path: string, value: string][] => [
   ...(addresses.some(({ family }) => family === "IPv4")
     ? ([

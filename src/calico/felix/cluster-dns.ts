@@ -9,7 +9,7 @@ import { namespaceLabels } from "./convert/kubernetes.ts";
 const NAMESPACE = "kube-system";
 const NAME = "kube-dns";
 
-/** Calls `changed` with its host backends whenever they change. */
+/** Calls `changed` with the Service's host backends whenever they change. */
 export async function watchClusterDns(informers: InformerFactory, changed: (backends: readonly HostBackend[]) => void): Promise<void> {
   const service = informers.for(services, { namespace: NAMESPACE, fieldSelector: `metadata.name=${NAME}` });
   const slices = informers.for(endpointSlices, { namespace: NAMESPACE, labelSelector: `${SERVICE_NAME_LABEL}=${NAME}` });
@@ -27,8 +27,8 @@ export async function watchClusterDns(informers: InformerFactory, changed: (back
   };
   service.on({ add: update, update, delete: update });
   slices.on({ add: update, update, delete: update });
-  const ours = (n: Parameters<typeof keyOf>[0]) => {
+  const onNamespace = (n: Parameters<typeof keyOf>[0]) => {
     if (n.metadata.name === NAMESPACE) update();
   };
-  namespace.on({ update: (_, n) => ours(n) });
+  namespace.on({ update: (_, n) => onNamespace(n) });
 }

@@ -26,7 +26,7 @@ export class Dataplane {
   readonly #nft: Nft;
   readonly #policies: readonly PolicyTable[];
   readonly #log: Logger;
-  /** Takes the place of the IPv6 policies until something has an IPv6 address. */
+  /** Drops the pods' IPv6 traffic until the IPv6 policy table is needed. */
   #noIPv6: NftTable | undefined;
   /** The applied tables, with their listings from the first check after the last change. */
   readonly #listings = new Map<NftTable, string | undefined>();
@@ -136,7 +136,7 @@ export class Dataplane {
   }
 }
 
-/** Removes the tables of a name, and with them all policies. Does nothing where there are none. */
+/** Deletes the policy tables with this name, if they exist. */
 export async function cleanup(tableName: string, commandPrefix: readonly string[] = []): Promise<void> {
   const nft = new Nft(commandPrefix);
   for (const { ip } of Object.values(families)) {

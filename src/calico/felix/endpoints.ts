@@ -122,8 +122,8 @@ export class Endpoints {
     const labels = this.#namespaces.get(namespace) ?? namespaceLabels(namespace);
     this.#namespaces.set(namespace, labels);
     const key = `${namespace}/${account}`;
-    const own = this.#accounts.get(key) ?? accountLabels(account);
-    this.#accounts.set(key, own);
-    return [labels, own];
+    const ofAccount = this.#accounts.get(key) ?? accountLabels(account);
+    this.#accounts.set(key, ofAccount);
+    return [labels, ofAccount];
   }
 }

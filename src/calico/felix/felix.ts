@@ -34,13 +34,13 @@ export interface FelixOptions extends Partial<FelixSettings> {
   ipv4Only?: boolean;
   /** Sets a kernel setting ("net/bridge/bridge-nf-call-ip6tables") so that the caller can put it back. */
   setSysctl?: (key: string, value: string) => void;
-  /** Put before nft and conntrack: ["ip", "netns", "exec", NAME]. */
+  /** A command prefix for nft and conntrack, such as ["ip", "netns", "exec", NAME]. */
   commandPrefix?: readonly string[];
   /** This node's own addresses. */
   ownAddresses?: () => ReadonlySet<string>;
   /** This node's addresses by interface. */
   ownInterfaces?: () => Interfaces;
-  /** Take precedence over every FelixConfiguration. */
+  /** Settings that take precedence over every FelixConfiguration. */
   overrides?: FelixSpec;
   clock?: Clock;
   log?: Logger;
@@ -162,7 +162,7 @@ export class Felix implements Component {
     this.#tunnels ??= new TunnelWatch(this.#options.transport, { clock: this.#clock, log: this.#log }, changed);
   }
 
-  /** Why the metrics must not be served over plain HTTP, if so. */
+  /** Returns the reason why metrics must not be served over plain HTTP, if there is one. */
   metricsWithheld(): string | undefined {
     const spec = this.#spec();
     return spec.prometheusMetricsCAFile || spec.prometheusMetricsCertFile

@@ -35,14 +35,15 @@ export const felixOptions = {
 };
 
 /**
- * The default failsafe ports with that of the node's API server, which need not be 6443: a node that has lost it cannot learn of a corrected policy.
+ * Returns the default failsafe ports plus the API server's port, which need not be 6443. A node that cannot reach the API server
+ * would never receive a corrected policy.
  * @param server "HOST:PORT"
- * @param own the node's addresses; the port is open inbound only where the API server runs
+ * @param localAddresses the node's addresses; the port is open inbound only where the API server runs
  */
-export function failsafePortsFor(server: string, own: ReadonlySet<string>): Partial<Settings<typeof felixOptions>> {
+export function failsafePortsFor(server: string, localAddresses: ReadonlySet<string>): Partial<Settings<typeof felixOptions>> {
   const { hostname, port } = new URL(`https://${server}`);
   const api: FailsafePort = { protocol: "tcp", port: Number(port || 443) };
-  const isHere = hostname === "localhost" || own.has(hostname.replace(/[[\]]/g, ""));
+  const isHere = hostname === "localhost" || localAddresses.has(hostname.replace(/[[\]]/g, ""));
   return {
     failsafeInboundHostPorts: [...felixOptions.failsafeInboundHostPorts.fallback, ...(isHere ? [api] : [])],
     failsafeOutboundHostPorts: [...felixOptions.failsafeOutboundHostPorts.fallback, api],

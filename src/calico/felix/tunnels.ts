@@ -1,5 +1,5 @@
-// The tunnels between nodes, which host endpoints let through whatever their policies say, as upstream's do.
-// The pod traffic in them is subject to the pods' own policies.
+// Finds the tunnels between nodes. As in upstream, host endpoints allow them regardless of policy. The pod traffic inside is subject to the
+// pods' own policies.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import { keyOf, nodes } from "../../client/resources.ts";

@@ -129,7 +129,7 @@ export class ClusterView {
     set(this.#pending, staged ? staged.policy : enforced);
   }
 
-  /** A pod of this node has addresses that its status does not show yet. */
+  /** Records a local pod's addresses before its status shows them. */
   admit(pod: coreV1.Pod, addresses: readonly string[]): void {
     for (const endpoints of this.#endpoints) endpoints.admit(pod, addresses);
   }
@@ -143,7 +143,7 @@ export class ClusterView {
     return this.#informers.for(nodes).lister.byIndex("address", ip)[0]?.metadata.name;
   }
 
-  /** False for an address outside the cluster, and for that of a pod that has only just started. */
+  /** Whether an address belongs to a known pod, node or DNS backend. A pod that has only just started may be unknown. */
   knows(ip: string): boolean {
     return this.#podAt(ip) !== undefined || this.#nodeAt(ip) !== undefined || this.#hostBackends.some((backend) => backend.address === ip);
   }

@@ -24,7 +24,7 @@ export class FlowLog {
   evicted = 0;
   /** Grows with each connection. It starts from the time, so that a cursor from before a restart hides nothing. */
   cursor: bigint;
-  /** The least recently seen first. */
+  /** The flows in LRU order, the least recently seen first. */
   readonly #entries = new Map<string, { flow: Flow; cursor: bigint }>();
   readonly #capacity: number;
 
@@ -49,7 +49,7 @@ export class FlowLog {
     this.evicted++;
   }
 
-  /** The most recently seen first. */
+  /** Returns the matching flows after a cursor, the most recently seen first. */
   list(request: ListFlowsRequest, after: bigint): Flow[] {
     const found = [...this.#entries.values()].filter(({ flow, cursor }) => cursor > after && matches(flow, request));
     return found

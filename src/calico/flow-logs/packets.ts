@@ -1,4 +1,4 @@
-// Which packets the kernel logs, and the connection that one of them opens.
+// Defines the nftables rules that log new connections, and parses the logged packets.
 import { type Family, formatAddress } from "../../api/rules/ip.ts";
 import type { NftBase } from "../../network/table.ts";
 import type { Flow } from "../felix/graph/verdict.ts";

@@ -116,12 +116,12 @@ export class FlowRecorder {
   /** Include existing connections, so that a policy generated from the log does not break connection pools. */
   async #addTracked(): Promise<void> {
     const conntrack = new Conntrack([], this.#o.log, "flow logs lack the connections that were already open");
-    const own = ownAddresses();
+    const localAddresses = ownAddresses();
     for (const family of this.#families)
       for (const { protocol: name, source, sourcePort, backend, backendPort, established } of await conntrack.list(family)) {
         const protocol = protocols[name];
         // The kernel keeps closed connections for minutes, by when their addresses can belong to other pods.
-        if (!established || protocol === undefined || own.has(source)) continue;
+        if (!established || protocol === undefined || localAddresses.has(source)) continue;
         const connection = { family, protocol, source, sourcePort, destination: backend, destinationPort: backendPort };
         this.#add({ connection, time: this.#started });
       }
@@ -172,7 +172,7 @@ export class FlowRecorder {
     return toBinary(ListFlowsResponseSchema, create(ListFlowsResponseSchema, { flows, nodes: [state] }));
   }
 
-  /** Removes the tables too. */
+  /** Stops recording, and deletes the logging tables. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#stopped.resolve();

@@ -93,7 +93,7 @@ export const allocationsOf = (block: BlockSpec): Allocation[] =>
     return attribute && attribute.releasedAt === undefined ? [{ address: addressOf(block, ordinal), attribute }] : [];
   });
 
-/** Ignores the addresses that are reserved for Windows. */
+/** Whether a block has no allocations other than the addresses reserved for Windows. */
 export const isEmpty = (block: BlockSpec): boolean =>
   block.allocations.every((index) => index === null || block.attributes[index]?.handle_id?.toLowerCase() === WINDOWS);
 

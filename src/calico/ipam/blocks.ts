@@ -19,7 +19,7 @@ export class Blocks {
   readonly #clock: Clock;
   readonly #type: "host" | "virtual";
 
-  /** @param type of the blocks' owners: nodes, or the virtual node of LoadBalancer addresses */
+  /** @param type the affinity type: "host" for nodes, and "virtual" for LoadBalancer addresses */
   constructor(store: Datastore, clock: Clock, type: "host" | "virtual") {
     this.#type = type;
     this.#store = store;
@@ -31,7 +31,7 @@ export class Blocks {
     return `${this.#type}:${node}`;
   }
 
-  /** Returns both families by default. */
+  /** Returns a node's block affinities, for both IP families by default. */
   async affinitiesOf(node: string, family?: Family): Promise<BlockAffinity[]> {
     const { "projectcalico.org/ip-version": version, ...labels } = affinityLabels(node, this.#type, { family: family ?? "IPv4" });
     const found = await this.#store.list(blockAffinities, family ? { ...labels, "projectcalico.org/ip-version": version! } : labels);
@@ -65,8 +65,8 @@ export class Blocks {
         existing.affinity === affinity ? { ...existing, affinityClaimTime: created.affinityClaimTime! } : undefined,
       );
       if (found?.spec.affinity !== affinity) {
-        const ours = await this.#store.find(blockAffinities, name);
-        if (ours && ours.spec.state !== "confirmed") await this.#store.delete(blockAffinities, ours);
+        const claimed = await this.#store.find(blockAffinities, name);
+        if (claimed && claimed.spec.state !== "confirmed") await this.#store.delete(blockAffinities, claimed);
         return false;
       }
     }

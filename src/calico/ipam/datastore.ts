@@ -34,7 +34,7 @@ export class Datastore {
     return (await resource(this.#transport, of).list(labelSelector ? { labelSelector } : {})).items;
   }
 
-  /** Returns false if it already exists. */
+  /** Creates an object, and returns false if it already exists. */
   async create<T extends KubeObject>(of: Collection<T>, name: string, spec: Spec<T>, labels?: Record<string, string>): Promise<boolean> {
     const { group, version, kind } = of;
     const object = { apiVersion: `${group}/${version}`, kind, metadata: { name, ...(labels ? { labels } : {}) }, spec };

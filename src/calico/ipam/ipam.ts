@@ -175,14 +175,14 @@ export class Ipam {
     const [cluster, namespaceLabels] = await Promise.all([this.#cluster(request), this.#labelsOf(request.namespace)]);
     const { nodeLabels } = cluster;
     const pools = choosePools(cluster.pools, { family, requested: request.pools ?? [], nodeLabels, namespaceLabels, use });
-    const own = await this.#ownBlocks(request, cluster, pools);
-    for (const block of own) {
+    const affineBlocks = await this.#affineBlocks(request, cluster, pools);
+    for (const block of affineBlocks) {
       const address = await this.#allocateAny(block, request, cluster, true);
       if (address) return address;
     }
     const { configuration } = cluster;
     const limit = configuration.maxBlocksPerHost || MAX_BLOCKS;
-    if (own.length >= limit && !isVirtual(request))
+    if (affineBlocks.length >= limit && !isVirtual(request))
       throw new Error(`no free address, and the node has reached its limit of ${limit} blocks (maxBlocksPerHost of the IPAMConfiguration)`);
     const claimed = configuration.autoAllocateBlocks ? await this.#claimAndAllocate(request, cluster, pools) : undefined;
     if (claimed) return claimed;
@@ -197,7 +197,7 @@ export class Ipam {
   }
 
   /** Returns the node's blocks in these pools, and releases empty ones in pools that no longer select it. */
-  async #ownBlocks(request: Request, { pools: all, nodeLabels }: Cluster, pools: readonly Pool[]): Promise<Network[]> {
+  async #affineBlocks(request: Request, { pools: all, nodeLabels }: Cluster, pools: readonly Pool[]): Promise<Network[]> {
     const blocks = this.#blocksOf(request);
     const found: Network[] = [];
     for (const affinity of await blocks.affinitiesOf(request.node, request.family)) {
@@ -246,11 +246,11 @@ export class Ipam {
     return expireCooldowns(block, configuration.ipCooldownSeconds, this.#clock.now());
   }
 
-  /** Allocates a block's next free address. With `own`, the block must still be affine to the node. */
-  async #allocateAny(block: Network, owner: Owner, cluster: Cluster, own: boolean): Promise<Address | undefined> {
+  /** Allocates a block's next free address. With `requireAffinity`, the block must still be affine to the node. */
+  async #allocateAny(block: Network, owner: Owner, cluster: Cluster, requireAffinity: boolean): Promise<Address | undefined> {
     return this.#allocate(block, owner, (spec) => {
       const current = this.#afterCooldown(spec, cluster);
-      if (own && current.affinity !== this.#blocksOf(owner).affinityOf(owner.node)) return undefined;
+      if (requireAffinity && current.affinity !== this.#blocksOf(owner).affinityOf(owner.node)) return undefined;
       const [address] = freeAddresses(current, cluster.reserved);
       return address && { address, from: current };
     });
@@ -291,11 +291,11 @@ export class Ipam {
     if (!(found.spec.allowedUses ?? ["Workload", "Tunnel"]).includes(owner.use ?? "Workload"))
       throw new Error(`the pool ${found.metadata.name} of ${text} does not allow the use ${owner.use ?? "Workload"}`);
     const block = blockOf(poolOf(found), address.value);
-    const isOwn = cluster.configuration.strictAffinity;
+    const requireAffinity = cluster.configuration.strictAffinity;
     if (!(await this.#store.find(ipamBlocks, blockName(block)))) await this.#blocksOf(owner).claim(block, owner.node, false);
     const allocated = await this.#allocate(block, owner, (spec) => {
       const current = this.#afterCooldown(spec, cluster);
-      if (isOwn && current.affinity !== this.#blocksOf(owner).affinityOf(owner.node))
+      if (requireAffinity && current.affinity !== this.#blocksOf(owner).affinityOf(owner.node))
         throw new Error(`${text} is in another node's block, and strictAffinity forbids borrowing from it`);
       return { address, from: current };
     });

@@ -61,7 +61,7 @@ export const automaticPools = (pools: readonly IpPool[], { family, nodeLabels, n
     )
     .map(poolOf);
 
-/** In order of preference. Throws an Error that says why there is none. */
+/** Returns the pools for a request in order of preference. Throws an Error that says why there is none. */
 export function choosePools(pools: readonly IpPool[], request: PoolRequest): Pool[] {
   const { family, requested = [], use } = request;
   if (requested.length > 0)

@@ -23,7 +23,7 @@ function coveredBy(network: Network, others: readonly Network[]): bigint {
   return outermost.reduce((sum, o) => sum + sizeOf(o), 0n);
 }
 
-/** Each pool, followed by its blocks. */
+/** Returns the utilization of each pool, followed by that of its blocks. */
 export function utilization(pools: readonly IpPool[], blocks: readonly IpamBlock[], reserved: readonly Network[]): Use[] {
   const useOf = (grouping: Use["grouping"], network: Network, used: number): Use => ({
     ...{ grouping, cidr: formatNetwork(network), total: sizeOf(network), used: BigInt(used) },
@@ -60,7 +60,7 @@ export interface Findings {
   unknown: string[];
   /** Handles without an address. */
   emptyHandles: string[];
-  /** Handles that blocks name and that aren't there. */
+  /** Handles that blocks refer to, but that do not exist. */
   missingHandles: string[];
 }
 

@@ -1,4 +1,4 @@
-// Shows kubun's own LoadBalancer controller which Services are Calico's, so that none gets an address from both.
+// Determines which Services Calico handles, so that kubun's own LoadBalancer controller does not assign them a second address.
 // It has its own watches, because the two controllers may lead in different processes.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { InformerFactory } from "../../client/informer.ts";

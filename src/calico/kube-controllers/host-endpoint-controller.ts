@@ -1,4 +1,4 @@
-// Keeps each node's automatic host endpoints as host-endpoints.ts plans them.
+// Reconciles each node's automatic host endpoints with the plan from host-endpoints.ts.
 import { isAlreadyExists } from "../../api/status.ts";
 import { referenceTo } from "../../client/events.ts";
 import { nodes, resource } from "../../client/resources.ts";
@@ -10,7 +10,7 @@ import { isAutomatic, planHostEndpoints } from "./host-endpoints.ts";
 
 const BY_NODE = "node";
 
-/** Returns its queue of node names, which the caller starts once the informers have synced. */
+/** Returns the controller's queue of node names, which the caller starts once the informers have synced. */
 export function hostEndpointController({ informers, events, clock, log, autoHostEndpoints }: Context): WorkQueue {
   const api = resource(informers.transport, hostEndpoints);
   const configurations = informers.for(kubeControllersConfigurations);

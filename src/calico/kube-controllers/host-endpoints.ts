@@ -1,5 +1,4 @@
-// The HostEndpoints that a node gets automatically, with the names, labels and addresses
-// that upstream's calico-kube-controllers gives them. Pure.
+// Computes a node's automatic HostEndpoints, with the same names, labels and addresses as upstream's calico-kube-controllers.
 import { RE2JS } from "re2js";
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";

@@ -1,4 +1,4 @@
-// The controllers against an API in memory, with IPAM's real records.
+// Tests the controllers against an in-memory API server, with real IPAM records.
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";

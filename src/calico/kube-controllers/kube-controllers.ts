@@ -21,7 +21,7 @@ interface Controller {
   make(context: Context): WorkQueue;
 }
 
-/** By their names in upstream's ENABLED_CONTROLLERS. */
+/** The controllers, by their names in upstream's ENABLED_CONTROLLERS. */
 export const controllers = {
   node: { needs: [kubeControllersConfigurations, hostEndpoints], make: hostEndpointController },
   loadbalancer: { needs: [kubeControllersConfigurations, ipPools, ipamBlocks], make: loadBalancerController },

@@ -1,5 +1,5 @@
-// Gives LoadBalancer Services the addresses that load-balancers.ts plans. An address is recorded in IPAM
-// before a status lists it and released after that, so no two Services have one, wherever the process stops.
+// Assigns addresses to LoadBalancer Services as load-balancers.ts plans. IPAM records an address before a status lists it, and releases it
+// after the status drops it, so a crash never leaves two Services with the same address.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { type Address, formatAddress } from "../../api/rules/ip.ts";
 import { isNotFound } from "../../api/status.ts";
@@ -14,7 +14,7 @@ import type { Context } from "./context.ts";
 import { type AddressRequest, handleOf, holdersIn, type LoadBalancerPlan, nextIngress, planLoadBalancer } from "./load-balancers.ts";
 
 const BY_SERVICE = "service";
-/** The queue's key for releasing the blocks of deleted pools. Those of Services have a slash. */
+/** The queue key for releasing the blocks of deleted pools. It cannot collide with a Service's key, which has a slash. */
 const BLOCKS = "blocks";
 
 /** The blocks of nodes, which change with every pod, are of no interest here. */
@@ -23,7 +23,7 @@ const withoutPods = (block: IpamBlock): IpamBlock =>
     ? { ...block, spec: { ...block.spec, allocations: [], unallocated: [], attributes: [] } }
     : block;
 
-/** Returns its queue, which the caller starts once the informers have synced. */
+/** Returns the controller's queue, which the caller starts once the informers have synced. */
 export function loadBalancerController({ informers, events, clock, log }: Context): WorkQueue {
   const { transport } = informers;
   const ipam = new Ipam(transport, clock);
@@ -85,7 +85,7 @@ export function loadBalancerController({ informers, events, clock, log }: Contex
     if (service) await sync(service);
   };
 
-  // Slow, because most failures last until a pool or a block changes, which queues the Service anyway.
+  // The backoff is long, because most failures last until a pool or a block changes, which queues the Service anyway.
   const queue = new WorkQueue("load-balancers", reconcile, { clock, log, limiter: new ExponentialLimiter(1000, 300_000) });
   const queueService = (service: coreV1.Service): void => queue.add(keyOf(service));
   const queueAll = (namespace?: string): void => {

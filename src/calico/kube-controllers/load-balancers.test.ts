@@ -14,7 +14,7 @@ const red = pool("red", "203.0.113.0/24", { namespaceSelector: "color == 'red'" 
 const pools = [pods, pool("auto", "192.0.2.0/24"), manual, red, pool("six", "2001:db8::/64")];
 
 interface Case extends Partial<AssignmentContext> {
-  /** Without their prefix. */
+  /** The Service's annotations, with the prefix omitted from their keys. */
   annotations?: Record<string, string>;
   spec?: coreV1.ServiceSpec;
   held?: string[];

@@ -1,4 +1,4 @@
-// Which LoadBalancer Services get addresses from IPPools, and which addresses they keep, get and lose. Pure.
+// Decides which LoadBalancer Services get addresses from IPPools, and which addresses to keep, assign and release. It does no I/O.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { type Address, contains, type Family, formatAddress, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { allocationsOf } from "../ipam/block.ts";
@@ -56,9 +56,9 @@ export function isClaimed(service: coreV1.Service, context: AssignmentContext): 
 export type AddressRequest = { address: Address } | { family: Family; pools: readonly string[] };
 
 export interface LoadBalancerPlan {
-  /** False if the status is another controller's, and only loses Calico's addresses. */
+  /** False if another controller owns the status, in which case only Calico's addresses are removed from it. */
   isManaged: boolean;
-  /** The addresses that it has and keeps. The others are released. */
+  /** The Service's current addresses that it keeps. The others are released. */
   keep: Address[];
   assign: AddressRequest[];
   /** Why the Service cannot get the address that it requests. */
@@ -117,7 +117,7 @@ export function planLoadBalancer(service: coreV1.Service, held: readonly Address
     const address = parseAddress(ip);
     return !address || !(isHeld(address) || pools.some((pool) => poolContains(pool, address)));
   };
-  // Upstream overwrites another controller's address, and the two then take turns.
+  // Leave another controller's address alone. Upstream overwrites it, and the two controllers then fight over the status.
   if (choice === "other" || pools.length === 0 || (choice === "open" && ingressOf(service).some(isForeign))) return unmanaged;
 
   const addresses = requestedAddresses(service, pools);

@@ -35,7 +35,7 @@ export async function listInterfaces(): Promise<string> {
   return JSON.stringify(interfaces.sort((a, b) => (a.name < b.name ? -1 : 1)));
 }
 
-/** By name without the prefix. */
+/** Annotation values by name, without the "projectcalico.org/" prefix. Null removes one. */
 export type Annotations = Readonly<Record<string, string | null>>;
 
 /** Sets or removes annotations. It sends no request if they are up-to-date. */

@@ -17,10 +17,10 @@ export async function cleanup({ protocol, links, tables }: CleanupOptions): Prom
     "route show table all",
     "link show",
   ]);
-  const own = routes!.rows.filter((route) => route.protocol === String(protocol));
+  const calicoRoutes = routes!.rows.filter((route) => route.protocol === String(protocol));
   const gone = devices!.rows.filter(({ ifname = "" }) => links.includes(ifname));
   await ip.must("ip", [
-    ...own.map(({ type = "unicast", dst, table = "main" }) => `route del ${type} ${dst} protocol ${protocol} table ${table}`),
+    ...calicoRoutes.map(({ type = "unicast", dst, table = "main" }) => `route del ${type} ${dst} protocol ${protocol} table ${table}`),
     // The kernel's own tunnel can't be deleted.
     ...gone.flatMap(({ ifname }) => (ifname === "tunl0" ? ["addr flush dev tunl0", "link set tunl0 down"] : [`link del ${ifname}`])),
   ]);

@@ -1,4 +1,4 @@
-// calico-node's environment variables, as its DaemonSet sets them. Pure.
+// Parses and validates calico-node's environment variables, as its DaemonSet sets them.
 import { contains, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { type FelixSpec, usableFields } from "../resources/felix.ts";
 import { felixFields } from "../resources/felix-schema.ts";
@@ -17,7 +17,7 @@ const fixed: Readonly<Record<string, readonly string[]>> = {
   IP6_AUTODETECTION_METHOD: ["first-found", "kubernetes-internal-ip"],
 };
 
-/** Throws an Error that names a variable that kubun cannot follow. */
+/** Throws an Error that names a variable whose value kubun does not support. */
 export function checkEnvironment(env: Environment): void {
   for (const [name, values] of Object.entries(fixed)) {
     const value = env[name];

@@ -68,7 +68,7 @@ export class Publisher {
       if (node.metadata.uid !== this.#uid) await registered();
       this.#uid = node.metadata.uid;
       await annotate(transport, node, { IPv4Address: IPv4, IPv6Address: IPv6 });
-      // BGP does not need the interfaces, so a change of them does not keep it from starting without the API server.
+      // Resolve first: BGP does not need the interfaces, and must be able to start while the API server is down.
       this.#published.resolve();
       await annotate(transport, node, { Interfaces: interfaces });
       this.#problem = undefined;

@@ -14,7 +14,7 @@ export class NatTables {
   /** The current rules, serialized for comparison. */
   #rules = "";
 
-  /** @param name of the tables, one for each family */
+  /** @param name the name of the tables, of which each IP family has one */
   constructor(name: string) {
     this.#name = name;
   }

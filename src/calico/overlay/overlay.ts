@@ -39,7 +39,7 @@ export interface OverlayOptions {
   /** The VXLAN network identifier. The kernel allows one device per VNI and port. */
   vni: number;
   wireguard: WireGuardNames;
-  /** Take precedence over every FelixConfiguration. */
+  /** Settings that take precedence over every FelixConfiguration. */
   overrides?: FelixSpec;
   clock: Clock;
   log: Logger;

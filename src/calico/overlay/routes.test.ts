@@ -12,7 +12,7 @@ const host = (n: number, address: string, hasVtep = true): OverlayHost => ({
 const hosts = [host(1, "192.0.2.1"), host(2, "192.0.2.2"), host(3, "198.51.100.3")];
 const nodeNetworks = [1, 2, 3].map((n) => ({ network: parseNetwork(`10.1.${n}.0/26`), host: `n${n}` }));
 
-/** "10.1.2.0/26 via 192.0.2.2 dev eth0" */
+/** Returns the overlay's routes as lines such as "10.1.2.0/26 via 192.0.2.2 dev eth0". */
 const routes = (modes: { vxlan?: Encapsulation; ipip?: Encapsulation }, overrides: Partial<Parameters<typeof overlayRoutes>[0]> = {}) =>
   overlayRoutes({
     ...{ family: "IPv4", self: { name: "n1", within: parseNetwork("192.0.2.1/24") }, hosts, nodeNetworks },

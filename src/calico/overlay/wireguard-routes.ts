@@ -25,7 +25,7 @@ export interface WireGuardNetwork {
   keepalive: number;
 }
 
-/** By CIDR: into the device, on to the main table, or nowhere. */
+/** The route type for each CIDR: through the WireGuard device, on to the main table, or unreachable. */
 export type Table = Map<string, "unicast" | "throw" | "unreachable">;
 
 export interface WireGuardPlan {
@@ -55,7 +55,7 @@ export function wireguardPlan({ self, hosts, pools, nodeNetworks, port, keepaliv
     else if (name !== self && cidrs.length > 0)
       plan.problems.push(`no route to the pods of node ${name}: it has not published a WireGuard key of its own`);
   }
-  // The encrypted packets themselves go to these.
+  // The encrypted packets are addressed to the hosts, so those addresses must bypass the device.
   for (const { address } of hosts) {
     const network = { family: address.family, base: address.value, prefix: widthOf(address.family) };
     if (pools.some((pool) => overlaps(pool, network))) table.set(formatNetwork(network), "throw");

@@ -21,7 +21,7 @@ export interface WireGuardNames {
   links: Readonly<Record<Family, string>>;
   /** The number of a routing table that nothing else uses. */
   table: number;
-  /** Created if it is missing. */
+  /** The private key's file, which is created if it is missing. */
   keyFile: string;
 }
 
@@ -72,7 +72,7 @@ export function wireguardSettings(spec: FelixSpec, family: Family, uplinkMtu: nu
   return { port, mtu: mtu ?? uplinkMtu - overhead[family], keepalive, rulePriority: spec.wireguardRoutingRulePriority ?? 99 };
 }
 
-/** A batch of `ip` cannot choose the family of a rule. */
+/** Rules need their own `ip` process, because a batch cannot select the IP family. */
 const ipOf = (family: Family): string[] => ["ip", family === "IPv4" ? "-4" : "-6"];
 
 /** The priorities of the rules that look up the table. */
@@ -186,7 +186,7 @@ export class WireGuard {
     this.#isOff = true;
   }
 
-  /** What the host sends to pods comes from the device's address, which peers accept as part of one of its blocks. */
+  /** Syncs the device. The host's packets to pods use its address as their source, which peers accept as part of this node's blocks. */
   async #syncDevice(
     { port, mtu }: WireGuardSettings,
     peers: WireGuardPeer[],

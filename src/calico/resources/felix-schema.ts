@@ -1,4 +1,4 @@
-// Every field of Calico 3.32's FelixConfiguration, by what kubun does with it.
+// Every field of Calico 3.32's FelixConfiguration, grouped by whether kubun supports, rejects or ignores it.
 import { definition, flag, ignored, integer, intOrText, list, mapOf, object, type Schema, text, unsupported } from "./schema.ts";
 
 const words = (all: string): string[] => all.split(/\s+/);
@@ -9,7 +9,7 @@ const network = text({ pattern: "^([0-9a-fA-F.:]+(/[0-9]{1,3})?)?$", maxLength: 
 const ports = list(
   object({ protocol: text({ enum: ["TCP", "UDP", "tcp", "udp"], default: "TCP" }), port, net: network }, { required: ["port"] }),
 );
-/** 0 derives it from the node's interface. */
+/** An MTU. 0 means that it is derived from the node's interface. */
 const mtu: Schema = { ...integer(0, 65_535), anyOf: [{ maximum: 0 }, { minimum: 576 }] };
 
 const metricsTls = text({ description: "kubun cannot serve Felix's metrics over TLS, so it serves none while this is set." });

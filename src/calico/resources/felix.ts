@@ -75,7 +75,7 @@ const usable: { readonly [K in keyof FelixSpec]?: (value: NonNullable<FelixSpec[
   wireguardKeepAlive: (text) => /^(\d+(\.\d+)?(ms|s|m|h))+$/.test(text),
 };
 
-/** Without the fields whose values cannot be used, so that their defaults apply. */
+/** Returns the spec without its invalid fields, so that their defaults apply. */
 export function usableFields(spec: FelixSpec = {}): FelixSpec {
   const all = { ...spec, ...(spec.natPortRange ? { natPortRange: String(spec.natPortRange) } : {}) };
   return Object.fromEntries(Object.entries(all).filter(([name, value]) => usable[name as keyof FelixSpec]?.(value as never) ?? true));

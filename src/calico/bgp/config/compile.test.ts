@@ -19,7 +19,7 @@ const reflector = (n: number, id = "1.0.0.1") => node(n, { labels: { rr: "" }, a
 const calico = (kind: string, name: string, spec: object) => ({ apiVersion: "projectcalico.org/v3", kind, metadata: { name }, spec });
 const of = (name: string, ...items: object[]) => compile(parseResources(items.map((i) => JSON.stringify(i)).join("\n---\n")), name);
 
-/** "Mesh_10_0_0_2 64512 waits" for each peer. */
+/** Describes each of a node's peers in a line such as "Mesh_10_0_0_2 64512 waits". */
 const peersOf = (name: string, ...items: object[]) =>
   of(name, ...items).speaker.neighbors.map(
     (n) => `${n.name} ${n.remoteAs}${n.passive ? " waits" : ""}${n.client ? " client" : ""}${n.localAs ? ` as ${n.localAs}` : ""}`,

@@ -18,7 +18,7 @@ export interface Compiled {
   transports: Map<string, Transport>;
   pools: Network[];
   port: number;
-  /** Addresses to listen at; undefined: all. */
+  /** The addresses to listen on. All by default. */
   listen?: string[];
   /** Warnings about settings that are ignored. */
   problems: string[];
@@ -38,8 +38,8 @@ const MAX_PATHS = 64;
 const SECOND = 1000;
 const HOLD_TIME = 90 * SECOND;
 /**
- * Between nodes, a session that is down cuts pods off. After a power cut of the passive side, the other still has its old
- * session, and would not connect before its next keepalive fails.
+ * Sessions between nodes retry quickly, because pods are unreachable while one is down. The passive side also connects after a while: after
+ * its power loss, the peer would keep its old session until a keepalive fails.
  */
 const nodeTimers = { passiveTime: 5 * SECOND, idleHoldTime: [SECOND, 5 * SECOND] } as const;
 /** Seconds. */

@@ -69,7 +69,7 @@ export function defaultExport(family: Family, pools: readonly IpPool[], services
   return [...hidden, ...shown.map((range) => within(range, true)), { accept: false, operations: [] }];
 }
 
-/** Communities for prefixes, by BGPConfiguration. */
+/** Returns the communities that a BGPConfiguration's prefixAdvertisements attach to a network. */
 export function communitiesFor(network: Network, { spec = {} }: BgpConfiguration): CommunityValue[] {
   const named = new Map((spec.communities ?? []).map(({ name = "", value = "" }) => [name, value]));
   return (spec.prefixAdvertisements ?? [])

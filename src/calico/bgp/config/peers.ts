@@ -1,5 +1,4 @@
-// Which peers a node has: all other nodes, those that a BGPPeer names or selects,
-// and those whose BGPPeer selects this one.
+// Computes a node's peers: the full mesh, the peers that a BGPPeer names or selects, and the nodes whose BGPPeer selects this one.
 import { type Address, bytesOf, parseAddress } from "../../../api/rules/ip.ts";
 import { matches } from "../../felix/model/selector.ts";
 import { parseSelector } from "../../felix/model/selector-text.ts";
@@ -9,7 +8,7 @@ import type { Problems } from "./problems.ts";
 import type { BgpConfiguration, BgpPeer, Password } from "./resources.ts";
 
 export interface Peering {
-  /** As BIRD's configuration names it: "Mesh_10_0_0_2", "Global_…", "Node_…". */
+  /** The protocol name that Calico gives it in BIRD: "Mesh_10_0_0_2", "Global_…" or "Node_…". */
   name: string;
   families: readonly Family[];
   address: Uint8Array;
@@ -19,9 +18,9 @@ export interface Peering {
   as: number;
   /** The peer's cluster ID, if it is a route reflector. */
   clusterId?: string;
-  /** Waits for the other side, so that two nodes don't connect at once. */
+  /** Whether this side waits for the peer to connect, which avoids connection collisions. */
   passive: boolean;
-  /** Set if it was selected as a node of this cluster. */
+  /** Set if the peer is a node of this cluster, from the mesh or a peerSelector. */
   isNode?: true;
   password?: Password;
   peer?: NonNullable<BgpPeer["spec"]>;
@@ -47,7 +46,7 @@ export interface Cluster {
   configuration: BgpConfiguration;
   peers: readonly BgpPeer[];
   problems: Problems;
-  /** Where a node's speaker listens. */
+  /** Returns a node's BGP port. */
   portOf(node: BgpNode): number;
 }
 
@@ -87,7 +86,7 @@ function mesh({ self, nodes, configuration: { spec = {} }, portOf }: Cluster): P
     .map((peering) => (spec.nodeMeshPassword ? { ...peering, password: spec.nodeMeshPassword } : peering));
 }
 
-const isFor = ({ spec = {} }: BgpPeer, node: BgpNode) =>
+const appliesTo = ({ spec = {} }: BgpPeer, node: BgpNode) =>
   spec.node ? spec.node === node.name : spec.nodeSelector ? selects(spec.nodeSelector, node) : true;
 
 function fromPeer(peer: BgpPeer, cluster: Cluster): Peering[] {
@@ -97,14 +96,15 @@ function fromPeer(peer: BgpPeer, cluster: Cluster): Peering[] {
   const rest = { ...(spec.password ? { password: spec.password } : {}), peer: spec };
   if (spec.peerSelector) {
     const others = nodes.filter((node) => node.name !== self.name);
-    const chosen = isFor(peer, self) ? others.filter((node) => selects(spec.peerSelector, node)) : [];
+    const selected = appliesTo(peer, self) ? others.filter((node) => selects(spec.peerSelector, node)) : [];
     // Reverse peering: also peer with the nodes that select this one.
-    const choosing = spec.reversePeering !== "Manual" && selects(spec.peerSelector, self) ? others.filter((node) => isFor(peer, node)) : [];
-    return [...new Set([...chosen, ...choosing])].flatMap((node) =>
+    const reverse =
+      spec.reversePeering !== "Manual" && selects(spec.peerSelector, self) ? others.filter((node) => appliesTo(peer, node)) : [];
+    return [...new Set([...selected, ...reverse])].flatMap((node) =>
       peeringsWith(self, node, kind, portOf(node)).map((p) => ({ ...p, ...rest })),
     );
   }
-  if (!spec.peerIP || !isFor(peer, self)) return [];
+  if (!spec.peerIP || !appliesTo(peer, self)) return [];
   const { address, port } = parseEndpoint(spec.peerIP);
   const family: Family = names[0] === address.family ? 0 : 1;
   const localAddress = self.addresses[family];

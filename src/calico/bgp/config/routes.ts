@@ -6,14 +6,14 @@ import { communitiesFor } from "./filters.ts";
 import type { BgpNode } from "./node.ts";
 import type { BgpConfiguration, Resources } from "./resources.ts";
 
-/** Any other route to the same network wins, such as that of a bridge. */
+/** The highest metric, so that any other route to the same network wins, such as that of a bridge. */
 const BLACKHOLE_PRIORITY = 4_294_967_295;
 const EXCLUDED = "node.kubernetes.io/exclude-from-external-load-balancers";
 const SERVICE = "kubernetes.io/service-name";
 
 /** Returns the node's IPAM blocks, or its podCIDRs if the cluster has no blocks. */
 function podNetworks(resources: Pick<Resources, "affinities">, node: BgpNode): string[] {
-  // Virtual ones are blocks of LoadBalancer addresses.
+  // Virtual affinities are for blocks of LoadBalancer addresses.
   const affinities = resources.affinities.filter(({ spec }) => spec?.type !== "virtual");
   const localAffinities = affinities.filter(
     ({ spec }) => spec?.node === node.name && spec.state !== "pending" && String(spec.deleted ?? false) !== "true",
@@ -36,7 +36,10 @@ export const serviceNetworks = ({ spec = {} }: BgpConfiguration): ServiceNetwork
   balancer: networks(spec.serviceLoadBalancerIPs),
 });
 
-/** Such a range is advertised only while a Service has the address, and with externalTrafficPolicy Local only by its pods' nodes. */
+/**
+ * Whether a range is a single address. It is then only advertised while a Service has that address, and with externalTrafficPolicy Local
+ * only by nodes with its endpoints.
+ */
 const isSingle = ({ family, prefix }: Network): boolean => prefix === widthOf(family);
 
 const keyOf = (namespace: string | undefined, name: string | undefined) => `${namespace}/${name}`;

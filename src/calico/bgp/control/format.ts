@@ -33,7 +33,7 @@ export const identifierText = (n: number): string => formatAddress({ family: "IP
 export const pathText = (path: readonly AsSegment[]): string =>
   path.map(({ type, ases }) => (type === Segment.set ? `{${ases.join(" ")}}` : ases.join(" "))).join(" ");
 
-/** "[AS64513i]": where the route began. */
+/** Formats a route's origin AS and ORIGIN attribute, such as "[AS64513i]". */
 export function originText({ asPath, origin }: Attributes): string {
   const last = asPath.at(-1);
   const as = last?.type === Segment.sequence ? `AS${last.ases.at(-1)}` : "";

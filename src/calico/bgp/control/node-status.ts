@@ -11,7 +11,7 @@ interface Row {
 
 const types: Readonly<Record<string, string>> = { Mesh: "node-to-node mesh", Node: "node specific", Global: "global" };
 
-/** The names of protocols hold their peers' addresses: "Mesh_10_0_0_2", "Global_fd00__1_port_180". */
+/** Parses the peers from the protocol names, which contain their addresses: "Mesh_10_0_0_2", "Global_fd00__1_port_180". */
 export function peersOf(lines: readonly string[]): Row[] {
   return lines.flatMap((line) => {
     const match = /^(Mesh|Node|Global)_(\S+?)(?:_port_(\d+))?\s+BGP\s+\S+\s+(\S+)\s+(\S+)\s*(.*)$/.exec(line);

@@ -52,7 +52,7 @@ export async function serveControl(path: string, context: ControlContext): Promi
   };
 }
 
-/** Lines that are joined for a write. */
+/** The number of lines per write. */
 const CHUNK = 500;
 
 /** Streams a reply with backpressure, so that a million routes need not fit in memory. */

@@ -109,8 +109,8 @@ export class Host {
     await mustRun(["chmod", "711", dirname(this.dir)]);
     for (const name of ["zebra", "bfdd", "bgpd"]) {
       const files = ["-i", join(this.dir, `${name}.pid`), "--vty_socket", this.dir, "-z", zebra, "-P", "0"];
-      const own = name === "bfdd" ? ["--bfdctl", join(this.dir, "bfdd.sock")] : [];
-      this.spawn(name, [`/usr/lib/frr/${name}`, ...own, "-f", name === "bgpd" ? path : none, ...files, "--log", "stdout"]);
+      const extraFlags = name === "bfdd" ? ["--bfdctl", join(this.dir, "bfdd.sock")] : [];
+      this.spawn(name, [`/usr/lib/frr/${name}`, ...extraFlags, "-f", name === "bgpd" ? path : none, ...files, "--log", "stdout"]);
       await until(`${name}'s socket`, async () => existsSync(name === "zebra" ? zebra : join(this.dir, `${name}.vty`)), Boolean);
     }
   }

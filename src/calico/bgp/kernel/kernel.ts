@@ -49,7 +49,7 @@ export class Kernel implements Disposable {
     return new RouteEvents(this.#netlink.port);
   }
 
-  /** Learns the names of links. */
+  /** Reloads the interface names. */
   readLinks(): void {
     const links = new Map<number, string>();
     this.#netlink.list({ type: RTM_GETLINK, flags: 0, body: new Uint8Array(16) }, ({ body }) => {
@@ -75,7 +75,7 @@ export class Kernel implements Disposable {
   /** Whether an earlier run has left routes. */
   hasRoutes(): boolean {
     let found = false;
-    for (const family of families) this.#each(family, () => (found = true));
+    for (const family of families) this.#forEachRoute(family, () => (found = true));
     return found;
   }
 
@@ -84,7 +84,7 @@ export class Kernel implements Disposable {
     const found: Network[] = [];
     for (const family of families.filter((f) => within.some((network) => network.family === names[f])))
       for (const protocol of podRouteProtocols)
-        this.#each(
+        this.#forEachRoute(
           family,
           ({ isUnicast, gateways, address, length }) => {
             const value = address.reduce((sum, byte) => (sum << 8n) | BigInt(byte), 0n);
@@ -98,7 +98,7 @@ export class Kernel implements Disposable {
     return found;
   }
 
-  #each(family: Family, take: (route: KernelRoute) => void, protocol = this.#protocol): void {
+  #forEachRoute(family: Family, take: (route: KernelRoute) => void, protocol = this.#protocol): void {
     this.#netlink.list({ type: RTM_GETROUTE, flags: 0, body: encodeRouteDump(family, protocol) }, ({ body }) => {
       const route = decodeRoute(body);
       if (route?.protocol === protocol && route.table === RT_TABLE_MAIN) take(route);
@@ -108,7 +108,7 @@ export class Kernel implements Disposable {
   /** Reads the kernel's routes into the FIB, and deletes duplicates. Returns their number. */
   resync(fib: Fib, prefixes: Prefixes): number {
     const found: { prefix: number; target: Target }[] = [];
-    this.#each(prefixes.family, ({ address, length, priority, gateways, isBlackhole }) => {
+    this.#forEachRoute(prefixes.family, ({ address, length, priority, gateways, isBlackhole }) => {
       const target = { priority, gateways: isBlackhole ? [] : gateways.map((hop) => this.#toGateway(hop, address)) };
       found.push({ prefix: prefixes.add(address, 0, length), target });
     });
@@ -143,7 +143,7 @@ export class Kernel implements Disposable {
         origins.push(change);
       };
       const stays = before !== undefined && before.priority === after?.priority;
-      // NLM_F_EXCL keeps it from replacing another program's route.
+      // NLM_F_EXCL prevents replacing another program's route.
       if (after) add(RTM_NEWROUTE, NLM_F_CREATE | (stays ? NLM_F_REPLACE : NLM_F_EXCL), after);
       if (before && !stays) add(RTM_DELROUTE, 0, before);
     }

@@ -46,9 +46,9 @@ export interface Attributes {
   readonly localPref?: number;
   readonly atomicAggregate?: boolean;
   readonly aggregator?: { as: number; address: number };
-  /** The upper 16 bits of each are the AS. */
+  /** Standard communities, each with the AS number in its upper 16 bits. */
   readonly communities?: readonly number[];
-  /** Three numbers each. */
+  /** Each large community is three consecutive numbers. */
   readonly largeCommunities?: readonly number[];
   readonly extendedCommunities?: Uint8Array;
   readonly originatorId?: number;
@@ -69,7 +69,7 @@ export function pathLength(path: readonly AsSegment[]): number {
   return length;
 }
 
-/** The AS that the route came from; 0 for this one. */
+/** Returns the neighbouring AS that the route came from, or 0 for the local AS. */
 export const neighborAs = (path: readonly AsSegment[]): number => (path[0]?.type === Segment.sequence ? path[0].ases[0]! : 0);
 
 /** Counts how often an AS appears in a path. */

@@ -93,7 +93,7 @@ const descriptions: Readonly<Record<number, Readonly<Record<number, string>>>> =
 
 export interface Notification {
   code: number;
-  /** 0: none. */
+  /** 0 means unspecific. */
   subcode: number;
   data: Uint8Array;
 }
@@ -124,7 +124,7 @@ export function communicationOf({ code, subcode, data }: Notification): string |
   return new TextDecoder().decode(data.subarray(1, 1 + length)).replace(/\p{Cc}+/gu, " ");
 }
 
-/** Includes the shutdown communication, if any. */
+/** Describes a NOTIFICATION for logs, including its shutdown communication. */
 export function describe(n: Notification): string {
   const known = descriptions[n.code];
   const text = known?.[n.subcode] ?? `${known?.[0] ?? "Unknown error"} (${n.code}.${n.subcode})`;

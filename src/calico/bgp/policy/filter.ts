@@ -16,7 +16,7 @@ export interface Rule {
   fromPeers?: boolean;
   /** The route's interface, with * as a wildcard. */
   link?: string;
-  /** Only routes that go to, or come from, peers inside or outside this AS. */
+  /** Matches only routes of iBGP peers (true) or of eBGP peers (false). */
   internal?: boolean;
   community?: CommunityValue;
   asPathPrefix?: readonly number[];
@@ -27,7 +27,7 @@ export interface Rule {
 export interface Route {
   network: Network;
   attributes: Attributes;
-  /** The peer that it comes from, or goes to, is in this AS. */
+  /** Whether the route's sender or recipient is an iBGP peer. */
   internal: boolean;
   fromPeer: boolean;
   /** The interfaces of the route's gateways. */
@@ -98,7 +98,7 @@ export class Filter {
     this.#rules = rules;
   }
 
-  /** Whether both decide alike on every route. */
+  /** Whether both filters have the same rules. */
   equals(other: Filter): boolean {
     return deepEqual(this.#rules, other.#rules);
   }

@@ -17,7 +17,8 @@ export function rejectionReason(
   if (occurrences(asPath, self.as) > from.allowedLocalAs) return "its AS path contains the local AS";
   if (originatorId === self.identifier) return "its originator ID is this router";
   if (clusterList?.includes(self.clusterId)) return "its cluster list contains the local cluster ID";
-  if (self.addresses.some((own) => own && Buffer.compare(own, nextHop.subarray(0, own.length)) === 0)) return "its next hop is this host";
+  if (self.addresses.some((local) => local && Buffer.compare(local, nextHop.subarray(0, local.length)) === 0))
+    return "its next hop is this host";
   // The first AS need not be the peer's, because route servers omit their own.
   if (!from.internal && asPath.length === 0) return "its AS path is empty";
   return undefined;

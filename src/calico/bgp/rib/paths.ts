@@ -2,23 +2,23 @@
 // form a linked list.
 import { grown } from "./prefixes.ts";
 
-const FIRST_CAPACITY = 1024;
+const INITIAL_CAPACITY = 1024;
 
 export class Paths {
-  #capacity = FIRST_CAPACITY;
+  #capacity = INITIAL_CAPACITY;
   /** Path IDs start at 1, and 0 ends a list. */
-  prefix = new Uint32Array(FIRST_CAPACITY);
-  next = new Uint32Array(FIRST_CAPACITY);
-  source = new Uint32Array(FIRST_CAPACITY);
+  prefix = new Uint32Array(INITIAL_CAPACITY);
+  next = new Uint32Array(INITIAL_CAPACITY);
+  source = new Uint32Array(INITIAL_CAPACITY);
   /** The peer's ADD-PATH identifier. */
-  pathId = new Uint32Array(FIRST_CAPACITY);
+  pathId = new Uint32Array(INITIAL_CAPACITY);
   /** The attribute IDs before and after the import policy. `accepted` is 0 for a rejected route. */
-  received = new Uint32Array(FIRST_CAPACITY);
-  accepted = new Uint32Array(FIRST_CAPACITY);
+  received = new Uint32Array(INITIAL_CAPACITY);
+  accepted = new Uint32Array(INITIAL_CAPACITY);
   /** In seconds on the speaker's clock. */
-  since = new Uint32Array(FIRST_CAPACITY);
+  since = new Uint32Array(INITIAL_CAPACITY);
   /** Set for routes that are retained during a graceful restart (RFC 4724). */
-  stale = new Uint8Array(FIRST_CAPACITY);
+  stale = new Uint8Array(INITIAL_CAPACITY);
   #free = 0;
   #used = 0;
 

@@ -2,7 +2,7 @@
 import { formatAddress, type Network } from "../../../api/rules/ip.ts";
 import { type Family, IPV4, names, widths } from "../model/family.ts";
 
-const FIRST_CAPACITY = 1024;
+const INITIAL_CAPACITY = 1024;
 
 /** Returns a longer copy of a column. */
 export function grown<C extends Uint8Array | Uint32Array>(column: C, length: number): C {
@@ -17,13 +17,13 @@ export class Prefixes {
   readonly #words: number;
   /** Prevents hash flooding. */
   readonly #seed: number;
-  #capacity = FIRST_CAPACITY;
+  #capacity = INITIAL_CAPACITY;
   #addresses: Uint32Array;
-  #lengths = new Uint8Array(FIRST_CAPACITY);
+  #lengths = new Uint8Array(INITIAL_CAPACITY);
   /** The next prefix in the same bucket, or the next free ID. */
-  #next = new Uint32Array(FIRST_CAPACITY);
-  #buckets = new Uint32Array(FIRST_CAPACITY);
-  #refCounts = new Uint32Array(FIRST_CAPACITY);
+  #next = new Uint32Array(INITIAL_CAPACITY);
+  #buckets = new Uint32Array(INITIAL_CAPACITY);
+  #refCounts = new Uint32Array(INITIAL_CAPACITY);
   #free = 0;
   #used = 0;
   #count = 0;
@@ -34,7 +34,7 @@ export class Prefixes {
     this.family = family;
     this.#words = widths[family] / 32;
     this.#seed = seed;
-    this.#addresses = new Uint32Array(FIRST_CAPACITY * this.#words);
+    this.#addresses = new Uint32Array(INITIAL_CAPACITY * this.#words);
   }
 
   get count(): number {

@@ -27,7 +27,7 @@ export class Rib {
   /** Each prefix's first path, and its best. */
   #first = new Uint32Array(1024);
   #best = new Uint32Array(1024);
-  /** Whether the prefix is held here: from its first path until `decide` has seen that there is none. */
+  /** Whether the RIB holds a reference to the prefix. It does from the first path until decide() sees that none is left. */
   #held = new Uint8Array(1024);
   /** The ECMP paths of prefixes that have several, with the best first. */
   readonly #multipath = new Map<number, readonly number[]>();
@@ -57,7 +57,7 @@ export class Rib {
     return best === 0 ? [] : (this.#multipath.get(prefix) ?? [best]);
   }
 
-  /** Includes rejected and unreachable paths. */
+  /** Yields all paths to a prefix, including rejected and unreachable ones. */
   *pathsTo(prefix: number): Generator<number> {
     for (let path = this.#first[prefix] ?? 0; path !== 0; path = this.paths.next[path]!) yield path;
   }
@@ -121,7 +121,7 @@ export class Rib {
     for (let path = 1; path < paths.end; path++) if (paths.source[path] === source) paths.stale[path] = 1;
   }
 
-  /** Removes routes of a source: all, or those that are stale. @returns how many */
+  /** Removes all of a source's routes, or only the stale ones, and returns their number. */
   drop(source: number, onlyStale = false): number {
     const { paths } = this;
     let count = 0;

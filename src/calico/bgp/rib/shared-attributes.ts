@@ -7,7 +7,7 @@ interface Entry {
   attributes: Attributes;
   key: string;
   hop: NextHop;
-  holds: number;
+  refCount: number;
 }
 
 const keyOf = (a: Attributes): string =>
@@ -33,9 +33,9 @@ export class SharedAttributes {
     if (id === undefined) {
       id = this.#free.pop() ?? this.#entries.length;
       this.#ids.set(key, id);
-      this.#entries[id] = { attributes, key, hop: this.hops.hold(attributes.nextHop), holds: 0 };
+      this.#entries[id] = { attributes, key, hop: this.hops.hold(attributes.nextHop), refCount: 0 };
     }
-    this.#entries[id]!.holds++;
+    this.#entries[id]!.refCount++;
     return id;
   }
 
@@ -48,13 +48,13 @@ export class SharedAttributes {
   }
 
   hold(id: number): void {
-    this.#entries[id]!.holds++;
+    this.#entries[id]!.refCount++;
   }
 
   /** Does nothing for 0. */
   release(id: number): void {
     const entry = this.#entries[id];
-    if (!entry || --entry.holds > 0) return;
+    if (!entry || --entry.refCount > 0) return;
     this.#ids.delete(entry.key);
     this.hops.release(entry.hop);
     this.#entries[id] = undefined;

@@ -7,7 +7,7 @@ import type { State } from "./events.ts";
 
 export interface Contender {
   state: State;
-  /** Whether this side initiated it. */
+  /** Whether this side initiated the connection. */
   ours: boolean;
   /** Whether it arrived well after a session was established, which suggests that the peer restarted. */
   isLate: boolean;
@@ -17,7 +17,7 @@ export type Verdict =
   | "goes on"
   /** The connection is paused until the other one has ended. */
   | "waits"
-  /** The other one ends. */
+  /** The other connection is closed. */
   | "replaces"
   | "ends";
 

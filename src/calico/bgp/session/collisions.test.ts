@@ -4,19 +4,19 @@ import { seed, seeded } from "../../../testing/seed.ts";
 import type { Capabilities } from "../wire/open.ts";
 import { Peer } from "./peer.ts";
 
-/** In milliseconds. */
+/** The network's maximum delay, in milliseconds. */
 const MAX_DELAY = 4;
 const MAX_START_OFFSET = 6;
 /** Both sides must agree within this time, which excludes a backoff. */
 const FAST_DEADLINE = 100;
-/** They must agree within this time after a failure. */
+/** After a failure, both sides must agree within this time. */
 const RETRY_DEADLINE = 20_000;
 
 interface End {
   side: Side;
   id: number;
   other: End;
-  /** When the last thing sent to it arrives. */
+  /** The arrival time of the last event that was sent to this end. */
   latest: number;
   isClosed: boolean;
 }
@@ -29,7 +29,7 @@ interface Side {
 
 interface Outcome {
   logs: string[][];
-  /** Whether both use the same connection. */
+  /** Whether both peers use the same connection. */
   agree: boolean;
 }
 

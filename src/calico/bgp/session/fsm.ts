@@ -56,7 +56,7 @@ export class Fsm {
     return this.#keepalive;
   }
 
-  /** Milliseconds for which it has been established. */
+  /** Returns how long the session has been established, in milliseconds. */
   age(now: number): number {
     return this.#state === "Established" ? now - this.#establishedAt : 0;
   }
@@ -226,7 +226,7 @@ export class Fsm {
   }
 
   /**
-   * @param why the NOTIFICATION to send
+   * @param reason the NOTIFICATION to send
    * @param received the peer's NOTIFICATION
    */
   #fail(reason: Notification | undefined, now: number, received?: Notification): void {

@@ -51,7 +51,7 @@ const COLLISION_WINDOW = 1000;
 const MAX_HELD_MESSAGES = 2;
 
 interface Connection extends Omit<Contender, "state"> {
-  /** 0: none yet. */
+  /** The connection ID, or 0 while there is no connection. */
   id: number;
   fsm: Fsm;
   frames: Frames;
@@ -130,7 +130,7 @@ export class Peer {
 
   /** An outgoing connection was established. */
   connected(id: number, now: number): void {
-    this.#with(id, now, (connection) => {
+    this.#withConnection(id, now, (connection) => {
       // This connection is needed only if the other one fails.
       if (this.#rivalOf(connection)?.fsm.state === "OpenConfirm") connection.held = [];
       else connection.fsm.handle({ type: "connected" }, now);
@@ -160,7 +160,7 @@ export class Peer {
 
   /** A connection or an attempt has ended. */
   closed(id: number, now: number, reason?: string): void {
-    this.#with(id, now, (connection) => {
+    this.#withConnection(id, now, (connection) => {
       if (reason !== undefined) this.#recordError(connection, reason);
       connection.id = 0;
       connection.held = undefined;
@@ -169,7 +169,7 @@ export class Peer {
   }
 
   received(id: number, bytes: Uint8Array, now: number): void {
-    this.#with(id, now, (connection) => {
+    this.#withConnection(id, now, (connection) => {
       try {
         connection.frames.push(bytes, (message) => {
           this.counts.received++;
@@ -198,7 +198,7 @@ export class Peer {
     return this.#other ? [this.#main, this.#other] : [this.#main];
   }
 
-  #with(id: number, now: number, act: (connection: Connection) => void): void {
+  #withConnection(id: number, now: number, act: (connection: Connection) => void): void {
     const connection = this.#connections().find((c) => c.id === id);
     if (!connection) return;
     act(connection);
@@ -289,8 +289,8 @@ export class Peer {
 
   /** Equal identifiers are ordered by AS number (RFC 6286 section 2.3). */
   #isHigherThan({ identifier, as }: OpenMessage): boolean {
-    const own = this.#settings;
-    return own.identifier === identifier ? own.localAs > as : own.identifier > identifier;
+    const local = this.#settings;
+    return local.identifier === identifier ? local.localAs > as : local.identifier > identifier;
   }
 
   #dump(connection: Connection, now: number): void {
@@ -303,7 +303,7 @@ export class Peer {
     if (connection === this.#main && this.#other) this.#promote(this.#other);
   }
 
-  /** Makes it the main connection. */
+  /** Makes a connection the main one. */
   #promote(connection: Connection): void {
     if (connection === this.#main) return;
     const before = this.#main;
@@ -334,7 +334,7 @@ export class Peer {
       connection.held = undefined;
       if (id !== 0) effects.close(id);
     };
-    const own: Effects = {
+    const fsmEffects: Effects = {
       connect: () => {
         resetConnection(connection, effects.connect(), true);
       },
@@ -359,7 +359,7 @@ export class Peer {
       },
       down: (notified) => effects.down(notified),
     };
-    connection.fsm = new Fsm(this.#settings, own, this.#backoff, this.#random);
+    connection.fsm = new Fsm(this.#settings, fsmEffects, this.#backoff, this.#random);
     return connection;
   }
 

@@ -30,7 +30,7 @@ export class Timers {
     return this.#due.has(timer);
   }
 
-  /** When the next one is due. */
+  /** Returns the earliest deadline, or Infinity if no timer is running. */
   next(): number {
     let next = Number.POSITIVE_INFINITY;
     for (const due of this.#due.values()) if (due < next) next = due;

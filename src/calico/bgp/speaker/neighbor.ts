@@ -58,7 +58,7 @@ export class Neighbor implements Source {
   #isDisabled = false;
   /** The number of UPDATE errors that did not end the session. */
   #faults = 0;
-  /** Routes that it has sent, by family. */
+  /** The number of routes received from the peer, by family. */
   readonly received = [0, 0];
   readonly #stale = new Set<Family>();
   #staleUntil = Number.POSITIVE_INFINITY;
@@ -115,7 +115,7 @@ export class Neighbor implements Source {
     return this.#outboxes[family]?.count ?? 0;
   }
 
-  /** Whether the prefix is advertised to it. */
+  /** Whether the prefix is advertised to the peer. */
   isAdvertised(family: Family, prefix: number): boolean {
     return this.#outboxes[family]?.has(prefix) ?? false;
   }
@@ -191,7 +191,7 @@ export class Neighbor implements Source {
     return { internal: session.internal, client, as: session.remoteAs, identifier: session.remoteIdentifier, nextHop };
   }
 
-  /** Whether it is administratively disabled. */
+  /** Whether the peer is administratively disabled. */
   get isDisabled(): boolean {
     return this.#isDisabled;
   }

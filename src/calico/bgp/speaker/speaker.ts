@@ -23,7 +23,7 @@ export type Effect =
 export interface SpeakerOptions {
   /** A monotonic clock in milliseconds. */
   now(): number;
-  /** From 0 up to 1. */
+  /** Returns a uniform random number in [0, 1). */
   random(): number;
   /** Set after a restart: the maximum milliseconds to defer route selection while waiting for End-of-RIB. */
   restart?: number;

@@ -37,7 +37,7 @@ export class Frames {
       at += length;
       if (!take(message)) return;
     }
-    // A copy: the bytes given belong to the caller.
+    // Copy the remainder, because the caller owns `bytes`.
     this.#rest = all.slice(at);
   }
 }

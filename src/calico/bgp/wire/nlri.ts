@@ -36,5 +36,5 @@ export function eachPrefix({ bytes, hasPaths }: Nlri, take: (path: number, lengt
   }
 }
 
-/** This includes the path identifier. */
+/** The maximum size of an encoded prefix, including its path identifier. */
 export const MAX_PREFIX_BYTES = 21;

@@ -31,7 +31,7 @@ const path = (segments: readonly AsSegment[], fourOctets: boolean) =>
   segments.flatMap(({ type, ases }) => [type, ases.length, ...ases.flatMap((as) => (fourOctets ? of32(as) : of16(short(as))))]);
 const isWide = (segments: readonly AsSegment[]) => segments.some(({ ases }) => ases.some((as) => as > 0xffff));
 
-/** All attributes but the next hop, by type. */
+/** Encodes all attributes except the next hop, ordered by type. */
 export function encodeAttributes(a: Attributes, fourOctetAs: boolean): Uint8Array {
   const out: number[] = [];
   const add = (flags: number, type: number, value: ArrayLike<number>) => {

@@ -124,9 +124,9 @@ function entitySelector(e: CalicoEntity, namespace: string | undefined): Selecto
   const { selector, notSelector, namespaceSelector, serviceAccounts } = e;
   // In a global policy, notSelector alone also matches addresses that belong to no endpoint.
   if (!selector && !(notSelector && namespace) && !namespaceSelector && !serviceAccounts) return undefined;
-  const own: Selector | undefined = namespace ? { op: "in", key: NAMESPACE, values: [namespace] } : undefined;
+  const sameNamespace: Selector | undefined = namespace ? { op: "in", key: NAMESPACE, values: [namespace] } : undefined;
   return and(
-    namespaceSelector ? parseNamespaceSelector(namespaceSelector) : own,
+    namespaceSelector ? parseNamespaceSelector(namespaceSelector) : sameNamespace,
     serviceAccounts?.selector ? parseAccountSelector(serviceAccounts.selector) : undefined,
     serviceAccounts?.names?.length ? { op: "in", key: SERVICE_ACCOUNT, values: [...serviceAccounts.names].sort() } : undefined,
     selector ? parseSelector(selector) : undefined,
@@ -203,7 +203,7 @@ export const DEFAULT_ALLOW_PROFILE = "projectcalico-default-allow";
 
 const isInterfaceName = (name: string): boolean => /^[^\s/"\p{Cc}]+$/u.test(name) && Buffer.byteLength(name) <= 15;
 
-/** Throws a RangeError for what nftables must not be given. Upstream's CRDs check less than kubun's. */
+/** Throws a RangeError for values that are unsafe to pass to nftables. Upstream's CRDs validate less than kubun's. */
 export function checkHostEndpoint({ spec }: CalicoHostEndpoint): void {
   const name = spec?.interfaceName;
   if (!name && !spec?.expectedIPs?.length) throw new RangeError("spec.interfaceName or spec.expectedIPs is required");
@@ -217,25 +217,25 @@ export function checkHostEndpoint({ spec }: CalicoHostEndpoint): void {
 /** The addresses of a host's interfaces, by interface name. */
 export type Interfaces = Readonly<Record<string, readonly string[]>>;
 
-/** @param own this node's interfaces, if the endpoint is local */
-export function hostEndpointMember({ metadata, spec }: CalicoHostEndpoint, own: Interfaces = {}): Member {
+/** @param localInterfaces this node's interfaces, if the endpoint is local */
+export function hostEndpointMember({ metadata, spec }: CalicoHostEndpoint, localInterfaces: Interfaces = {}): Member {
   const addresses = (spec.expectedIPs ?? []).flatMap((text) => {
     const address = parseAddress(text);
     return address ? [formatAddress(address)] : [];
   });
-  const isExpected = (name: string) => isInterfaceName(name) && own[name]!.some((address) => addresses.includes(address));
+  const isExpected = (name: string) => isInterfaceName(name) && localInterfaces[name]!.some((address) => addresses.includes(address));
   return {
     labels: [metadata.labels ?? {}],
     addresses,
     ports: (spec.ports ?? []).map(({ name, protocol, port }) => ({ name, protocol: protocolOf(protocol), port })),
     host: {
-      interfaces: spec.interfaceName ? [spec.interfaceName] : Object.keys(own).filter(isExpected),
+      interfaces: spec.interfaceName ? [spec.interfaceName] : Object.keys(localInterfaces).filter(isExpected),
       open: spec.profiles?.includes(DEFAULT_ALLOW_PROFILE) ?? false,
     },
   };
 }
 
-/** Networks that can't be read are left out. */
+/** Converts a network set, and skips its invalid CIDRs. */
 export const networkSetMember = ({ metadata, spec }: CalicoNetworkSet, inherited: Labels): Member => ({
   labels: [...inherited, metadata.labels ?? {}],
   addresses: [],

@@ -44,7 +44,7 @@ export const accountLabels = (name: string, labels?: Readonly<Record<string, str
   [SERVICE_ACCOUNT]: name,
 });
 
-/** Host-network and terminated pods have none. */
+/** Returns a pod's IP addresses. Host-network and terminated pods have none. */
 export function podAddresses(pod: coreV1.Pod): string[] {
   if (pod.spec.hostNetwork || isTerminal(pod)) return [];
   const { podIP, podIPs = podIP ? [{ ip: podIP }] : [] } = pod.status ?? {};
@@ -62,8 +62,8 @@ export function memberOfPod(pod: coreV1.Pod, inherited: Labels, addresses: reado
       name ? [{ name, protocol: protocols[protocol.toLowerCase()]!, port: containerPort }] : [],
     ),
   );
-  const own = { ...pod.metadata.labels, [ORCHESTRATOR]: KUBERNETES };
-  return { labels: [...inherited, own], addresses, ...(ports.length > 0 ? { ports } : {}) };
+  const podLabels = { ...pod.metadata.labels, [ORCHESTRATOR]: KUBERNETES };
+  return { labels: [...inherited, podLabels], addresses, ...(ports.length > 0 ? { ports } : {}) };
 }
 
 type Peer = networkingV1.NetworkPolicyPeer;

@@ -67,7 +67,7 @@ const rulesOf = (policy: Policy): readonly Rule[] => [...(policy.ingress ?? []),
 export const selectorsOf = (policy: Policy): Selector[] =>
   rulesOf(policy).flatMap((r) => entities(r).flatMap((e) => [e.selector, e.notSelector].filter((s) => s !== undefined)));
 
-/** The names of ports that its rules need sets for. */
+/** Returns the named ports that a policy's rules need sets for. */
 export const portNamesOf = (policy: Policy): string[] => [
   ...new Set(
     rulesOf(policy).flatMap((r) =>
@@ -167,7 +167,7 @@ export class Graph {
     return [...(this.#byAddress.get(address) ?? []), ...inNets].map((key) => this.#members.get(key)!);
   }
 
-  /** Keys of the members that have the address as their own. */
+  /** Returns the keys of the members with exactly this address. */
   keysAt(address: string): readonly string[] {
     return this.#byAddress.get(address) ?? [];
   }
@@ -265,7 +265,7 @@ export class Graph {
     return this.#members.get(key);
   }
 
-  /** The selectors that have a set and this member in it. */
+  /** Returns the selectors whose IP sets contain this member. */
   setsOf(key: string): readonly Selector[] {
     return Array.from(this.#ipSetIndex.of(key), (s) => s.selector);
   }

@@ -1,4 +1,4 @@
-// Reads Calico's selector expressions. "||" binds least, then "&&", then "!".
+// Parses Calico's selector expressions. "||" has the lowest precedence, then "&&", then "!".
 import { all, and, type Selector } from "./selector.ts";
 
 export class SelectorSyntaxError extends Error {
@@ -6,7 +6,7 @@ export class SelectorSyntaxError extends Error {
 }
 
 export interface ParseOptions {
-  /** Put before each label: "pcns." where the expression is about namespaces. */
+  /** A prefix for each label, such as "pcns." in a namespace selector. */
   prefix?: string;
   /** The meaning of all() and global(). If this is absent, global() is rejected. */
   all?: Selector;

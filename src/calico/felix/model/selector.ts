@@ -1,5 +1,5 @@
 // Calico's selectors: expressions over labels such as "role == 'db' && has(zone)".
-// Kubernetes' LabelSelectors become the same, so that all policies share one index.
+// Kubernetes LabelSelectors are converted to them, so that all policies share one index.
 import type * as metaV1 from "../../../api/gen/meta/v1.ts";
 import { labelSelectorAsSelector } from "../../../api/rules/selectors.ts";
 
@@ -91,9 +91,9 @@ export function anchorsOf(selector: Selector): readonly string[] | undefined {
       return selector.values.map((v) => pairOf(selector.key, v));
     case "and":
       return selector.terms
-        .map((term) => ({ anchors: anchorsOf(term), own: !isInherited(term) }))
+        .map((term) => ({ anchors: anchorsOf(term), isSelective: !isInherited(term) }))
         .filter(({ anchors }) => anchors !== undefined)
-        .sort((a, b) => Number(b.own) - Number(a.own) || a.anchors!.length - b.anchors!.length)[0]?.anchors;
+        .sort((a, b) => Number(b.isSelective) - Number(a.isSelective) || a.anchors!.length - b.anchors!.length)[0]?.anchors;
     case "or": {
       const each = selector.terms.map(anchorsOf);
       return each.every((a) => a !== undefined) ? each.flat() : undefined;

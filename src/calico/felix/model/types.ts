@@ -12,9 +12,9 @@ export type PortMatch = { readonly first: number; readonly last: number } | stri
 
 /** Matches the source or the destination. All given fields must match. */
 export interface EntityMatch {
-  /** One of these networks. */
+  /** The address must be in one of these networks. */
   readonly nets?: readonly Network[];
-  /** None of these. */
+  /** The address must be in none of these networks. */
   readonly notNets?: readonly Network[];
   readonly selector?: Selector;
   readonly notSelector?: Selector;
@@ -59,7 +59,7 @@ export interface Policy {
   readonly stage?: "preDnat" | "untracked";
   /** Calico's applyOnForward. */
   readonly forward?: true;
-  /** Which endpoints it is for. */
+  /** Selects the endpoints to which the policy applies. */
   readonly selector: Selector;
   /** Absent if the policy does not apply to that direction. */
   readonly ingress?: readonly Rule[];

@@ -66,21 +66,21 @@ function failsafeRules(family: Family, { stage, direction }: Hook, { inbound, ou
   const other = `${family === "IPv4" ? "ip" : "ip6"} ${direction === "ingress" ? "saddr" : "daddr"}`;
   const lines = (ports: readonly FailsafePort[], side: "sport" | "dport") =>
     (["tcp", "udp"] as const).flatMap((protocol) => {
-      const own = ports.filter((p) => p.protocol === protocol);
-      const open = own.filter(({ net }) => !net).map(({ port }) => String(port));
+      const ofProtocol = ports.filter((p) => p.protocol === protocol);
+      const open = ofProtocol.filter(({ net }) => !net).map(({ port }) => String(port));
       return [
         ...(open.length > 0 ? [`${protocol} ${side} ${oneOf([...new Set(open)])} accept`] : []),
-        ...own.flatMap(({ net, port }) => {
+        ...ofProtocol.flatMap(({ net, port }) => {
           if (net?.family !== family) return [];
           return [`${net.prefix === 0 ? "" : `${other} ${networkText(net)} `}${protocol} ${side} ${port} accept`];
         }),
       ];
     });
   if (stage === "forward") return [];
-  const [own, others] = direction === "ingress" ? [inbound, outbound] : [outbound, inbound];
-  if (stage === "local" && tunnels) return [...lines(own, "dport"), ...tunnelRules(family, other, tunnels)];
+  const [forward, reverse] = direction === "ingress" ? [inbound, outbound] : [outbound, inbound];
+  if (stage === "local" && tunnels) return [...lines(forward, "dport"), ...tunnelRules(family, other, tunnels)];
   // Without conntrack, replies can only be recognized by their source port.
-  return [...lines(own, "dport"), ...(stage === "untracked" ? lines(others, "sport") : [])];
+  return [...lines(forward, "dport"), ...(stage === "untracked" ? lines(reverse, "sport") : [])];
 }
 
 /** Returns the base chains for host endpoints, and their dispatch maps. */

@@ -91,10 +91,10 @@ export class OverlapSuppressor {
     }
     // Remove unreferenced nodes that do not branch.
     for (let i = path.length - 1; i > 0; i--) {
-      const { refCount, children, words: own } = path[i]!;
+      const { refCount, children, words: nodeWords } = path[i]!;
       if (refCount > 0 || (children[0] && children[1])) return;
       const parent = path[i - 1]!;
-      parent.children[bitOf(own, parent.network.prefix)] = children[0] ?? children[1];
+      parent.children[bitOf(nodeWords, parent.network.prefix)] = children[0] ?? children[1];
     }
   }
 

@@ -20,7 +20,7 @@ export interface PolicyTableOptions extends BaseOptions {
 export class PolicyTable {
   readonly family: Family;
   readonly table: NftTable;
-  /** Whether anything has an address of the family; a kernel without IPv6 need not have a table for it. */
+  /** Whether the table must exist. The IPv6 table is left out while nothing uses IPv6, because the kernel may lack it. */
   needed: boolean;
   /** The endpoints that use each group of shared chains, by its dispatch verdict. */
   readonly #chainUsers = new Map<string, Set<string>>();
@@ -35,9 +35,9 @@ export class PolicyTable {
 
   constructor(family: Family, { name, podNetworks, ...base }: PolicyTableOptions) {
     this.family = family;
-    const own = podNetworks.filter((n) => n.includes(":") === (family === "IPv6"));
-    this.needed = family === "IPv4" || own.length > 0 || (base.bridge !== undefined && !base.ipv4Only);
-    this.#base = { ...base, podNetworks: own };
+    const familyNetworks = podNetworks.filter((n) => n.includes(":") === (family === "IPv6"));
+    this.needed = family === "IPv4" || familyNetworks.length > 0 || (base.bridge !== undefined && !base.ipv4Only);
+    this.#base = { ...base, podNetworks: familyNetworks };
     this.table = new NftTable({ family: families[family].ip, name }, policyBase(family, this.#base, false));
   }
 

@@ -218,7 +218,7 @@ const entityOf = (entity: ModelEntity | undefined) =>
     serviceAccounts: entity.accounts && without({ names: entity.accounts.names, selector: textOf(entity.accounts.selector) }),
   });
 
-/** The plan as the resource that a user would write. */
+/** Converts a model policy to the resource that a user would write. */
 export function resourceOf({ name, namespace, stage, ...plan }: ModelPolicy): CalicoPolicy {
   const rules = (all: ModelRule[] | undefined) =>
     all?.map(({ source, destination, ...rest }) => without({ ...rest, source: entityOf(source), destination: entityOf(destination) }));

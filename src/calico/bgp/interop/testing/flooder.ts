@@ -10,7 +10,7 @@ const HOLD = 90;
 const MILLION = 1_000_000;
 const PREFIXES_PER_BATCH = 1000;
 
-/** Networks of 28 bits from 32.0.0.0 on. */
+/** Generates /28 networks from 32.0.0.0 on. */
 const prefixes = (from: number, count: number) => ({
   count,
   write(n: number, into: Uint8Array, at: number) {
@@ -62,7 +62,7 @@ function begin(socket: Socket, from: string, established: () => void): void {
   socket.once("connect", () => socket.write(encodeOpen({ as: 64_512, holdTime: HOLD, identifier, capabilities })));
 }
 
-/** Sends as fast as the other side takes it. */
+/** Sends messages as fast as the peer reads them. */
 async function sendAll(socket: Socket, messages: Iterable<Uint8Array>): Promise<void> {
   for (const message of messages) if (!socket.write(message)) await once(socket, "drain");
 }
