@@ -18,10 +18,10 @@ export async function cleanup(subnetFile: string): Promise<void> {
   const networks = [network, ipv6Network].filter((n) => n !== undefined);
   await host.deleteRoutes(networks);
   const [links] = await host.ip.list<{ ifname: string }>("ip", ["link show"]);
-  const own = links!.rows.filter(({ ifname }) => DEFAULT_DEVICE_PATTERN.test(ifname));
+  const devices = links!.rows.filter(({ ifname }) => DEFAULT_DEVICE_PATTERN.test(ifname));
   await host.ip.must(
     "ip",
-    own.map(({ ifname }) => `link del ${ifname}`),
+    devices.map(({ ifname }) => `link del ${ifname}`),
   );
   for (const [family, name] of [
     ["ip", upstreamTables.IPv4],

@@ -43,10 +43,10 @@ const RETRY_DELAY = 1000;
 interface Session {
   external: ExternalInterface;
   backend: Backend;
-  own: Lease;
+  ownLease: Lease;
   traffic: StaticTables;
   /** The CIDRs to accept in the host's firewall. Empty with EnableNFTables, where flannel uses only its own tables. */
-  opened: readonly Network[];
+  firewallNetworks: readonly Network[];
 }
 
 export class Flannel implements Component {
@@ -94,7 +94,7 @@ export class Flannel implements Component {
     return this.#notReadyReason ?? this.#options.subnets.notReady();
   }
 
-  /** In Prometheus' format. */
+  /** Returns the metrics in the Prometheus text format. */
   metrics(): string {
     return this.#metrics.text() + (this.#backend?.metrics?.() ?? "");
   }
@@ -146,18 +146,18 @@ export class Flannel implements Component {
       ...(names?.devices ? { names: names.devices } : {}),
     });
     try {
-      const own = await subnets.acquireLease(config, backend.attributes, signal);
-      await backend.join(own);
-      const tables = this.#traffic ? trafficTables(config, own, this.#traffic, names?.tables) : [];
+      const ownLease = await subnets.acquireLease(config, backend.attributes, signal);
+      await backend.join(ownLease);
+      const tables = this.#traffic ? trafficTables(config, ownLease, this.#traffic, names?.tables) : [];
       const traffic = new StaticTables(this.#host.nft, this.#host.tablesGeneration, tables);
       await traffic.ensure();
       const networks = ranges.map((range) => range.network);
-      const opened = this.#traffic?.forward && !config.enableNFTables ? networks : [];
-      await this.#openFirewall(opened);
+      const firewallNetworks = this.#traffic?.forward && !config.enableNFTables ? networks : [];
+      await this.#openFirewall(firewallNetworks);
       await this.#host.deleteRoutes(this.#staleNetworks(networks));
-      writeSubnetFile(subnetFile, config, own, backend.mtu, this.#traffic?.masquerade ?? false);
+      writeSubnetFile(subnetFile, config, ownLease, backend.mtu, this.#traffic?.masquerade ?? false);
       this.#notReadyReason = undefined;
-      return { external, backend, own, traffic, opened };
+      return { external, backend, ownLease, traffic, firewallNetworks };
     } catch (error) {
       await backend.stop();
       throw error;
@@ -180,7 +180,7 @@ export class Flannel implements Component {
     using events = this.#host.routeEvents();
     const syncRoutes = async () => {
       if (await this.#host.isInterfaceUnchanged(session.external)) {
-        const subnets = [session.own.ipv4, session.own.ipv6].filter((subnet) => subnet !== undefined);
+        const subnets = [session.ownLease.ipv4, session.ownLease.ipv6].filter((subnet) => subnet !== undefined);
         const blackholes = this.#options.blackhole ? await this.#host.addBlackholeRoutes(subnets) : [];
         return others ? [...blackholes, ...(await session.backend.apply(others))] : blackholes;
       }
@@ -197,7 +197,7 @@ export class Flannel implements Component {
       { ...common, changed: () => session.traffic.changed() },
       async () => {
         await this.#syncPart("nftables", () => session.traffic.ensure());
-        await this.#openFirewall(session.opened);
+        await this.#openFirewall(session.firewallNetworks);
       },
       signal,
     );
@@ -206,7 +206,7 @@ export class Flannel implements Component {
     loops.catch(() => ending.abort());
     try {
       await this.#options.subnets.watchLeases(
-        session.own,
+        session.ownLease,
         (leases) => {
           others = leases;
           this.#hosts.set(leases.length);

@@ -30,7 +30,7 @@ describe.skipIf(lacks(...hosts))("host-gw", () => {
     await apply();
     expect(await reached()).toEqual([true, true, true, true]);
     expect(await apply()).toEqual([[], [], []]);
-    // A route of the user's own into another network, and one that is no longer flannel's.
+    // Add a user's route to another network, and a stale route of flannel's.
     await a.run("sh", "-c", "ip route add 10.99.0.0/24 via 10.9.0.3; ip route flush 10.244.2.0/24; ip -6 route flush fd44:3::/64");
     await a.run("ip", "route", "add", "10.244.9.0/24", "via", "10.9.0.2", "protocol", "107");
     expect(await apply()).toEqual([

@@ -61,13 +61,13 @@ export function usableAddresses({ addr_info }: ListedInterface, family: Family):
  * flap, unless another has replaced it.
  */
 export function isUnchanged(link: ListedInterface, external: ExternalInterface): boolean {
-  const own = [
+  const selected = [
     { family: "IPv4" as const, address: external.address },
     { family: "IPv6" as const, address: external.addressV6 },
   ].filter(({ address }) => address !== undefined);
-  const missing = own.filter(({ address }) => !link.addr_info.some((a) => a.local === address));
+  const missing = selected.filter(({ address }) => !link.addr_info.some((a) => a.local === address));
   const replaced = missing.some(({ family }) => usableAddresses(link, family).some((ip) => !within(linkLocal, ip)));
-  return link.ifindex === external.index && link.mtu === external.mtu && missing.length < own.length && !replaced;
+  return link.ifindex === external.index && link.mtu === external.mtu && missing.length < selected.length && !replaced;
 }
 
 /** An interface, and any addresses that the criteria have already selected. */
@@ -163,10 +163,10 @@ export function chooseInterface(choice: InterfaceChoice, families: readonly Fami
   const { link, ...settled } = find(choice, new Chooser(families, state));
   const external: ExternalInterface = { name: link.ifname, index: link.ifindex, mtu: link.mtu };
   for (const family of families) {
-    const [own, advertised] = family === "IPv4" ? (["address", "publicIP"] as const) : (["addressV6", "publicIPv6"] as const);
-    const address = settled[own] ?? usableAddresses(link, family)[0];
+    const [local, advertised] = family === "IPv4" ? (["address", "publicIP"] as const) : (["addressV6", "publicIPv6"] as const);
+    const address = settled[local] ?? usableAddresses(link, family)[0];
     if (address === undefined) throw new Error(`failed to find ${family} address for interface ${link.ifname}`);
-    external[own] = address;
+    external[local] = address;
     external[advertised] = publicAddress(choice[advertised], family) ?? address;
   }
   return external;

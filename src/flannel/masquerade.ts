@@ -22,7 +22,7 @@ const multicast: Record<Family, string> = { IPv4: "224.0.0.0/4", IPv6: "ff00::/8
 const MARKED = "meta mark & 0x4000 == 0x4000";
 
 function chains(network: Network, subnet: Network, { masquerade, randomPorts }: TrafficOptions): NftBase["chains"] {
-  const [all, own] = [formatNetwork(network), formatNetwork(subnet)];
+  const [all, local] = [formatNetwork(network), formatNetwork(subnet)];
   const ip = network.family === "IPv4" ? "ip" : "ip6";
   const masqueradeRule = `masquerade${randomPorts ? " fully-random" : ""}`;
   return [
@@ -36,7 +36,7 @@ function chains(network: Network, subnet: Network, { masquerade, randomPorts }: 
               // This includes traffic between other hosts' pods, if those hosts are attached to this one's bridge.
               `${ip} saddr ${all} ${ip} daddr ${all} return`,
               // A local pod sees the external client's address.
-              `${ip} saddr != ${all} ${ip} daddr ${own} return`,
+              `${ip} saddr != ${all} ${ip} daddr ${local} return`,
               `${ip} saddr ${all} ${ip} daddr != ${multicast[network.family]} ${masqueradeRule}`,
               // Replies from another host's pod must return through this host.
               `${ip} saddr != ${all} ${ip} daddr ${all} ${masqueradeRule}`,
@@ -50,12 +50,12 @@ function chains(network: Network, subnet: Network, { masquerade, randomPorts }: 
 /** A table for each family that the network has. */
 export function trafficTables(
   config: NetworkConfig,
-  own: Lease,
+  ownLease: Lease,
   options: TrafficOptions,
   names = upstreamTables,
 ): { id: NftTableId; base: NftBase }[] {
   return [config.ipv4, config.ipv6].flatMap((range) => {
-    const subnet = range && subnetOf(own, range.network.family);
+    const subnet = range && subnetOf(ownLease, range.network.family);
     if (!subnet) return [];
     const { family } = range.network;
     return [

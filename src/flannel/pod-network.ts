@@ -63,10 +63,10 @@ const betweenMachines: Record<BackendType, BetweenMachines> = {
 async function removeWireGuardDevices(clusterId: string): Promise<void> {
   const ip = new IpRoute();
   const [links] = await ip.list<{ ifname: string }>("ip", ["link show type wireguard"]);
-  const own = Object.values(devicesOf(clusterId)).filter((name) => links!.rows.some(({ ifname }) => ifname === name));
+  const existing = Object.values(devicesOf(clusterId)).filter((name) => links!.rows.some(({ ifname }) => ifname === name));
   await ip.apply(
     "ip",
-    own.map((name) => `link del ${name}`),
+    existing.map((name) => `link del ${name}`),
   );
 }
 

@@ -89,7 +89,7 @@ export class TestNetwork implements AsyncDisposable {
     this.hosts = links.map((link, i) => new TestHost(this.#name, i + 1, link));
   }
 
-  /** Each network with its setup, which may still be running after a test's timeout. */
+  /** Maps each network to its setup, which may still be running after a test's timeout. */
   static readonly #instances = new Map<TestNetwork, Promise<void>>();
 
   /** @param links the link of each host: [0, 0, 1] are two neighbours, and one behind the router */

@@ -34,7 +34,7 @@ export interface WireGuardOptions {
 interface Tunnel {
   device: WireGuardDevice;
   port: number;
-  /** The cluster's networks that it carries. */
+  /** The cluster's networks that the tunnel carries. */
   networks: readonly Network[];
 }
 
@@ -44,7 +44,7 @@ export class WireGuard implements Backend {
   readonly #options: WireGuardOptions;
   readonly #privateKey: string;
   readonly #tunnels: readonly Tunnel[];
-  #own: Lease | undefined;
+  #ownLease: Lease | undefined;
 
   constructor(options: WireGuardOptions) {
     const { config, external, ip, netns, devices, keyFile = "/run/flannel/wgkey" } = options;
@@ -70,8 +70,8 @@ export class WireGuard implements Backend {
     };
   }
 
-  async join(own: Lease): Promise<void> {
-    this.#own = own;
+  async join(ownLease: Lease): Promise<void> {
+    this.#ownLease = ownLease;
     await this.#sync(undefined);
   }
 
@@ -94,7 +94,7 @@ export class WireGuard implements Backend {
       .map((cidr) => `route replace unreachable ${cidr} metric ${LAST_METRIC} protocol ${PROTOCOL}`);
     const done = await runCommands(ip, "ip", guards, errors);
     for (const tunnel of this.#tunnels) {
-      const subnets = tunnel.networks.flatMap(({ family }) => subnetOf(this.#own!, family) ?? []);
+      const subnets = tunnel.networks.flatMap(({ family }) => subnetOf(this.#ownLease!, family) ?? []);
       const peers = others && this.#peers(tunnel, others, errors);
       try {
         done.push(...(await tunnel.device.sync({ privateKey: this.#privateKey, port: tunnel.port, mtu: this.mtu, subnets, peers })));
@@ -142,7 +142,10 @@ export class WireGuard implements Backend {
     return [...peers.values()];
   }
 
-  /** The family in which a host is reached. "auto" takes IPv6 if only that is public on both ends, or if there is no IPv4. */
+  /**
+   * Returns the underlay's IP family for a peer. "auto" uses IPv6 if there is no IPv4, or if the peer's IPv4 address is private and both
+   * IPv6 addresses are public.
+   */
   #outerFamily(inner: Family, { publicIP, publicIPv6 }: LeaseAttributes): Family {
     const { config, external } = this.#options;
     const { mode } = config.backend;

@@ -12,7 +12,7 @@ export interface CniPlugin {
 
 export interface CniConfig {
   cniVersion: string;
-  /** If the configuration offers several: all that the runtime supports, the highest first. */
+  /** If the configuration offers several versions, those that the runtime supports, the highest first. */
   cniVersions?: string[];
   disableGC?: boolean;
   name: string;
@@ -23,7 +23,7 @@ export interface CniResult {
   cniVersion?: string;
   interfaces?: { name: string; mac?: string; sandbox?: string }[];
   ips?: { address: string; gateway?: string; interface?: number }[];
-  /** In place of `ips` before version 0.3.0. */
+  /** Results before version 0.3.0 have these instead of `ips`. */
   ip4?: { ip: string };
   ip6?: { ip: string };
   routes?: { dst: string; gw?: string }[];
@@ -37,7 +37,7 @@ export interface CniCall {
   /** Path of the namespace; empty for DEL when it is gone. */
   netns: string;
   ifName: string;
-  /** K8S_POD_NAME and so on. */
+  /** The CNI_ARGS, such as K8S_POD_NAME. */
   args: Readonly<Record<string, string>>;
   /** The plugin's configuration, with the network's name and the previous plugin's result. */
   config: CniPlugin & { cniVersion?: string; name?: string; prevResult?: CniResult | undefined };

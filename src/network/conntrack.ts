@@ -18,7 +18,7 @@ export interface TrackedFlow {
   backendPort: number;
   /** Both ends have closed the connection. */
   ended?: true;
-  /** Its handshake is complete and neither end has closed it; for UDP, the kernel has seen a stream in both directions. */
+  /** The handshake is complete and neither end has closed. For UDP, the kernel has seen traffic in both directions. */
   established?: true;
 }
 
@@ -68,7 +68,7 @@ export class Conntrack {
     return listed.split("\n").flatMap((line) => parseFlow(line) ?? []);
   }
 
-  /** Ignores flows that no longer exist. */
+  /** Deletes the flows' entries, and ignores those that no longer exist. */
   async delete(family: Family, flows: readonly TrackedFlow[]): Promise<void> {
     if (flows.length === 0) return;
     // With a command prefix, netlink cannot be used directly, so run the slower program.
@@ -80,7 +80,7 @@ export class Conntrack {
     else deleteFlows(flows.flatMap(tupleOf));
   }
 
-  /** Exits with 1 when nothing matches, which is fine. */
+  /** Ignores the exit code, because conntrack exits with 1 when nothing matches. */
   async #run(...args: string[]): Promise<string> {
     if (this.#missing) return "";
     try {

@@ -10,7 +10,7 @@ const NLM_F_CREATE = 0x400;
 
 const families: Readonly<Record<NftFamily, number>> = { inet: 1, ip: 2, arp: 3, netdev: 5, bridge: 7, ip6: 10 };
 
-/** Attributes: of the list, of an element, of its value, and of a verdict. */
+/** The netlink attribute types of an element list, an element, its value, and a verdict. */
 const List = { table: 1, set: 2, elements: 3 } as const;
 const ELEMENT = 1;
 const Element = { key: 1, value: 2, flags: 3 } as const;

@@ -9,7 +9,7 @@ export async function runCommands(ip: IpRoute, program: Program, commands: reado
   return outcomes.flatMap(({ command, failed }) => (failed === undefined ? [command] : []));
 }
 
-/** Why the kernel cannot create a device of this type. Tries it in a network namespace that ends with the command. */
+/** Tries to create a device of this type in a temporary network namespace. Returns the error message if that fails. */
 export const tryDevice = async (type: string): Promise<string | undefined> =>
   (await new IpRoute(["unshare", "--net", "--"]).apply("ip", [`link add name probe type ${type}`]))[0]!.failed;
 

@@ -14,7 +14,10 @@ export interface Listing<Row> extends Outcome {
 }
 
 const FAILURE = /^Command failed -:(\d+)$/;
-/** A batch has a command on each line, and `netns exec` runs any program. Callers parse their values; this is the second guard. */
+/**
+ * Guards against command injection: each line of a batch is a command, and `netns exec` runs any program. Callers also validate their
+ * values.
+ */
 const NOT_ONE_LINE = /[\r\n\0]|\\$/;
 
 /** Maps each failed command's index to its message, which precedes the "Command failed" line. */

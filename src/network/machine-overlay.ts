@@ -19,7 +19,7 @@ const PROTOCOL = "106";
 
 export const overlayLink = (clusterId: string): string => `kx-${clusterId}`;
 
-/** Derived from the node's name, so that no machine has to publish it. */
+/** Derives a VTEP's MAC address from the node's name, so that no machine has to publish it. */
 const macOf = (nodeName: string): string => vtepMac("0E-4B", nodeName);
 
 /** The overlay address of a machine's VTEP. */
@@ -27,13 +27,13 @@ const gatewayOf = ({ family, base }: Network): string => formatAddress({ family,
 
 /** The kernel entries that are needed to reach these machines. */
 export function overlayEntries(dev: string, peers: readonly PeerMachine[]): { vteps: Vtep[]; routes: Route[] } {
-  const ends = peers.flatMap((peer) => peer.podCidrs.map((cidr) => ({ peer, own: parseNetwork(cidr) })));
+  const ends = peers.flatMap((peer) => peer.podCidrs.map((cidr) => ({ peer, podCidr: parseNetwork(cidr) })));
   return {
-    vteps: ends.map(({ peer, own }) => ({ gateway: gatewayOf(own), mac: macOf(peer.name), host: peer.address })),
-    routes: ends.flatMap(({ peer, own }) =>
-      [own, ...peer.behind.map(parseNetwork).filter(({ family }) => family === own.family)].map((subnet) => ({
+    vteps: ends.map(({ peer, podCidr }) => ({ gateway: gatewayOf(podCidr), mac: macOf(peer.name), host: peer.address })),
+    routes: ends.flatMap(({ peer, podCidr }) =>
+      [podCidr, ...peer.behind.map(parseNetwork).filter(({ family }) => family === podCidr.family)].map((subnet) => ({
         subnet,
-        via: gatewayOf(own),
+        via: gatewayOf(podCidr),
         dev,
         onlink: true,
       })),
@@ -75,7 +75,7 @@ export async function syncOverlay(node: NetworkNode, uplink: Uplink, peers: read
     ip.list<ListedForwarding>("bridge", [`fdb show dev ${name}`]),
   ]);
   const { vteps, routes } = overlayEntries(name, peers);
-  const own = (listedRoutes!.rows as ListedRoute[]).filter(({ dev }) => dev === name);
+  const deviceRoutes = (listedRoutes!.rows as ListedRoute[]).filter(({ dev }) => dev === name);
   const scope = { protocol: PROTOCOL, networks: ["0.0.0.0/0", "::/0"].map(parseNetwork), devices: [name] };
   const failures: string[] = [];
   await runCommands(ip, "bridge", forwardingChanges(name, vteps, forwarding!.rows), failures);
@@ -83,7 +83,7 @@ export async function syncOverlay(node: NetworkNode, uplink: Uplink, peers: read
   await runCommands(
     ip,
     "ip",
-    [...neighborChanges(name, vteps, neighbors!.rows as ListedNeighbor[]), ...routeChanges(routes, own, scope)],
+    [...neighborChanges(name, vteps, neighbors!.rows as ListedNeighbor[]), ...routeChanges(routes, deviceRoutes, scope)],
     failures,
   );
   if (failures.length > 0) throw new Error(failures.join("; "));

@@ -89,7 +89,7 @@ export class Nft {
     }
   }
 
-  /** Changes with any table. Undefined with a command prefix. */
+  /** Returns the ruleset generation, which changes with any table. It is undefined with a command prefix. */
   generation(): number | undefined {
     return this.#prefix.length === 0 ? nftablesGeneration() : undefined;
   }
@@ -123,7 +123,7 @@ export class Nft {
     }
   }
 
-  /** Does nothing where there is no such table. */
+  /** Deletes a table, if it exists. */
   async delete({ family, name }: NftTableId): Promise<void> {
     await this.apply(`add table ${family} ${name}\ndelete table ${family} ${name}\n`);
   }

@@ -11,15 +11,17 @@ import type { Wiring } from "./kernel/links.ts";
 /** The interface that leads to the other hosts. */
 export interface Uplink {
   link: string;
-  /** Set if it leads to other machines, and not only to network namespaces of this one. */
+  /**
+   * The host's address on the interface. It is only set if the uplink leads to other machines, and not just to local network namespaces.
+   */
   address?: string | undefined;
-  /** Only beside an IPv4 `address`. */
+  /** The host's IPv6 address, if `address` is an IPv4 address. */
   addressV6?: string | undefined;
-  /** Set with `address`. */
+  /** The interface's MTU, which is set if `address` is. */
   mtu?: number | undefined;
 }
 
-/** A node as its pod network knows it. */
+/** The node settings that a pod network needs. */
 export interface NetworkNode {
   /** The name of the Node object. */
   name: string;
@@ -41,11 +43,11 @@ export interface NetworkNode {
   networkId: string;
   /** The node's InternalIP. */
   address: string;
-  /** Whether its machine joined another's cluster. */
+  /** Whether the node's machine joined a cluster that was started on another machine. */
   hasJoined: boolean;
   /** The underlay's MTU. Pods get it, minus any tunnel's overhead. */
   mtu: number;
-  /** With the permissions of the node's agent. */
+  /** Returns an API transport with the permissions of the node's agent. */
   transport(): ApiTransport;
 }
 
@@ -67,7 +69,7 @@ export interface NodeNetwork {
   readonly podLinks?: string;
 }
 
-/** A host with pods, as others see it. */
+/** Another host's pod CIDR and address. */
 export interface PodHost {
   podCidr: string;
   /** Where the other hosts reach it. */
@@ -86,7 +88,7 @@ export interface PeerMachine {
   /** The address at which this machine reaches it. */
   address: string;
   podCidrs: readonly string[];
-  /** Other networks that it forwards to. */
+  /** Other CIDRs that are routed through this machine. */
   behind: readonly string[];
 }
 
@@ -114,7 +116,7 @@ export const overWireGuard: BetweenMachines = {
   requirement: "WireGuard needs UDP port 51820 (IPv6: 51821) to be reachable on at least one machine of each pair",
 };
 
-/** Seconds between WireGuard's keepalives, which wg(8) recommends to keep the mapping of a NAT. */
+/** Seconds between WireGuard keepalives, as wg(8) recommends for keeping a NAT mapping alive. */
 export const NAT_KEEPALIVE = 25;
 
 export interface NetworkCluster {

@@ -1,4 +1,4 @@
-// Which cluster of this machine has a node port, a host port or an external IP's port.
+// Records which cluster on this machine owns each NodePort, hostPort and external IP port.
 // Such ports are DNAT rules and not sockets, so the kernel does not refuse a second owner.
 //
 // Claims are files in the cluster's run directory. Like the rules, they outlive a crash
@@ -58,7 +58,7 @@ export class PortClaims {
     const held = new Set(readJson<PortClaim[]>(this.#fileOf(holder))?.map(describeClaim));
     const fresh = desired.filter((claim) => !held.has(describeClaim(claim)));
     const refuseTaken = (): void => {
-      const taken = Map.groupBy(this.#ofOthers(), ({ protocol, port }) => `${port}/${protocol}`);
+      const taken = Map.groupBy(this.#claimsOfOtherClusters(), ({ protocol, port }) => `${port}/${protocol}`);
       for (const claim of fresh) {
         const other = taken.get(`${claim.port}/${claim.protocol}`)?.find((o) => overlap(o, claim));
         if (other) refused.set(claim, other.cluster);
@@ -79,7 +79,7 @@ export class PortClaims {
     rmSync(this.#fileOf(holder), { force: true });
   }
 
-  #ofOthers(): (PortClaim & { cluster: string })[] {
+  #claimsOfOtherClusters(): (PortClaim & { cluster: string })[] {
     return entries(this.#root).flatMap((id) => {
       const files = id === this.#clusterId ? [] : entries(this.#dirOf(id)).filter((file) => file.endsWith(".json"));
       if (files.length === 0) return [];

@@ -9,7 +9,7 @@ export class StaticTables {
   /** The ruleset generation at the last check that found no drift. */
   #checkedGeneration: number | undefined;
 
-  /** @param generation changes with any table: nftablesGeneration of the host */
+  /** @param generation returns the host's ruleset generation, which changes with any table */
   constructor(nft: Nft, generation: () => number | undefined, tables: readonly { id: NftTableId; base: NftBase }[]) {
     this.#nft = nft;
     this.#generation = generation;

@@ -13,7 +13,7 @@ const base: NftBase = {
 interface Policy {
   owner: string;
   gone: boolean;
-  /** Policies of one selector share its set, and those of one pod its chain. */
+  /** Policies with the same selector share a set, and those for the same pod share a chain. */
   selector: number;
   members: readonly number[];
   kind: string;

@@ -101,19 +101,19 @@ export class NftTable {
   /** Updates some of an owner's elements, for owners with very many. Undefined deletes one. */
   change(owner: string, elements: ReadonlyMap<string, string | undefined>): void {
     const before = this.#pieces.get(owner);
-    const own = this.#mutableElements.get(owner) ?? new Map(before?.elements);
+    const ownerElements = this.#mutableElements.get(owner) ?? new Map(before?.elements);
     const owners = this.#owners.elements;
     for (const [name, value] of elements) {
       this.#touched.elements.add(name);
       if (value === undefined) {
-        if (own.delete(name)) this.#disown("elements", name, owner);
+        if (ownerElements.delete(name)) this.#disown("elements", name, owner);
         continue;
       }
-      if (!own.has(name)) owners.set(name, [...(owners.get(name) ?? []), owner].sort());
-      own.set(name, value);
+      if (!ownerElements.has(name)) owners.set(name, [...(owners.get(name) ?? []), owner].sort());
+      ownerElements.set(name, value);
     }
-    this.#pieces.set(owner, { ...before, elements: own });
-    this.#mutableElements.set(owner, own);
+    this.#pieces.set(owner, { ...before, elements: ownerElements });
+    this.#mutableElements.set(owner, ownerElements);
   }
 
   #disown(kind: Kind, name: string, owner: string): void {

@@ -12,7 +12,7 @@ import { Resync } from "./resync.ts";
 
 const log = logger("network-watcher");
 
-/** Called after changes, and again for as long as it throws. It must not wait for the API server. */
+/** A listener is called after changes, and retried while it throws. It must not wait for the API server. */
 type Listener = (state: NetworkState) => unknown;
 
 export async function readNetwork(): Promise<NetworkState> {
@@ -24,10 +24,10 @@ export async function readNetwork(): Promise<NetworkState> {
 }
 
 class Watcher {
-  /** Each with its last error. */
+  /** Maps each listener to the error message of its last call, if that failed. */
   readonly listeners = new Map<Listener, string | undefined>();
   readonly end = new AbortController();
-  /** Set for a new listener. Its first call waits for the next poll, and so takes no time from a start. */
+  /** Set when a listener is added. Its first call waits for the next poll, so that it does not slow down startup. */
   isDue = false;
   notifying: Promise<void> | undefined;
 
@@ -56,7 +56,7 @@ class Watcher {
 
 let shared: Watcher | undefined;
 
-/** Calls `listener` within about a second, and after every change. Returns a function that ends this, and waits for a call in progress. */
+/** Calls `listener` within about a second, and after every change. The returned function unsubscribes, and waits for a call in progress. */
 export function watchNetwork(listener: Listener): () => Promise<void> {
   shared ??= new Watcher();
   const watcher = shared;
@@ -71,7 +71,7 @@ export function watchNetwork(listener: Listener): () => Promise<void> {
   };
 }
 
-/** Restores whatever other programs remove of the wiring, until the returned function is called. */
+/** Restores the links and routes of `wiring` that other programs remove, until the returned function is called. */
 export const keepWiring = (wiring: () => Wiring): (() => Promise<void>) =>
   watchNetwork(async (state) => {
     const wanted = wiring();
@@ -83,7 +83,7 @@ export const keepWiring = (wiring: () => Wiring): (() => Promise<void>) =>
     if (errors.length > 0) throw new Error(errors.join("; "));
   });
 
-/** As `watchNetwork`, for changes of addresses, of their links and of gateways. Most others are the links of pods. */
+/** Like `watchNetwork`, but only for changes of addresses, their interfaces and gateways. Most other changes are of pods' interfaces. */
 export function watchAddresses(listener: () => unknown): () => Promise<void> {
   let known = "";
   return watchNetwork(async ({ links, routes }) => {

@@ -127,7 +127,7 @@ class Fields {
     return network.base === 0n && network.prefix === 0 ? undefined : network;
   }
 
-  /** 0n where it is absent. */
+  /** Reads an address field. Returns 0n if it is absent. */
   address(name: string, family: Family): bigint {
     const value = this.get(name);
     if (value === undefined) return 0n;

@@ -67,7 +67,7 @@ export interface Lease {
   expires?: number;
 }
 
-/** The table of leases, from etcd or from Node objects. Every decision on routes comes from it. */
+/** Tracks the subnet leases in etcd or in Node objects. All routes are derived from them. */
 export interface SubnetManager {
   /** Retries while the store is down. Throws if the configuration is invalid. */
   networkConfig(signal: AbortSignal): Promise<NetworkConfig>;
@@ -82,7 +82,7 @@ export interface SubnetManager {
    * Calls `changed` with all other hosts' leases, initially and after each change, and renews the host's own lease
    * until `signal` aborts. Outages cause no call. Rejects if the lease is lost to another host.
    */
-  watchLeases(own: Lease, changed: (others: readonly Lease[]) => void, signal: AbortSignal): Promise<void>;
+  watchLeases(ownLease: Lease, changed: (others: readonly Lease[]) => void, signal: AbortSignal): Promise<void>;
   /** Returns why the manager is not ready, or undefined. */
   notReady(): string | undefined;
 }
@@ -106,7 +106,7 @@ export interface Backend {
   readonly mtu: number;
   readonly attributes: LeaseAttributes;
   /** Configures the backend for the host's own subnet. Idempotent. */
-  join(own: Lease): Promise<void>;
+  join(ownLease: Lease): Promise<void>;
   /**
    * Syncs the kernel with other hosts' leases, and describes the changes. Called after every change, and periodically
    * to repair drift.

@@ -17,7 +17,7 @@ export interface EtcdSubnetManagerOptions extends Partial<Settings<typeof etcdLe
   /** The host's previous subnets, from subnet.env. */
   previous?: Partial<SubnetPair>;
   clock?: Clock;
-  /** From 0 to less than 1. */
+  /** Returns a uniform random number in [0, 1). */
   random?: () => number;
 }
 
@@ -100,8 +100,8 @@ export class EtcdSubnetManager implements SubnetManager {
     });
   }
 
-  async watchLeases(own: Lease, changed: (others: readonly Lease[]) => void, signal: AbortSignal): Promise<void> {
-    const { ipv4, ipv6, attributes } = own;
+  async watchLeases(ownLease: Lease, changed: (others: readonly Lease[]) => void, signal: AbortSignal): Promise<void> {
+    const { ipv4, ipv6, attributes } = ownLease;
     if (!ipv4) throw new Error("a lease in etcd must have an IPv4 subnet");
     const subnets: SubnetPair = { ipv4, ...(ipv6 ? { ipv6 } : {}) };
     const table = new LeaseTable(subnets, attributes);
@@ -170,9 +170,9 @@ export class EtcdSubnetManager implements SubnetManager {
     const watch = this.#registry.watch(
       revision,
       (events) => {
-        const own = events.map(([name, event]) => table.apply(name, event));
+        const touchesOwnLease = events.map(([name, event]) => table.apply(name, event));
         publish();
-        if (own.includes(true)) end();
+        if (touchesOwnLease.includes(true)) end();
       },
       ({ error, compacted }) => done.resolve(compacted === undefined ? error : undefined),
     );

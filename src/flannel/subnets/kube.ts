@@ -154,7 +154,7 @@ export class NodeSubnetManager implements SubnetManager {
     });
   }
 
-  async watchLeases(own: Lease, changed: (others: readonly Lease[]) => void, signal: AbortSignal): Promise<void> {
+  async watchLeases(ownLease: Lease, changed: (others: readonly Lease[]) => void, signal: AbortSignal): Promise<void> {
     const { transport, nodeName, setNodeNetworkUnavailable = true } = this.#options;
     const config = this.#config ?? (await this.networkConfig());
     if (signal.aborted) return;
@@ -179,9 +179,9 @@ export class NodeSubnetManager implements SubnetManager {
     const syncOwnNode = (node: coreV1.Node) => {
       try {
         const subnets = ownSubnets(node, config);
-        if (typeof subnets !== "string" && !deepEqual(formatSubnets(subnets), formatSubnets(own)))
+        if (typeof subnets !== "string" && !deepEqual(formatSubnets(subnets), formatSubnets(ownLease)))
           throw new Error(
-            `the podCIDRs of node ${JSON.stringify(nodeName)} changed to ${formatSubnets(subnets)} from ${formatSubnets(own)}`,
+            `the podCIDRs of node ${JSON.stringify(nodeName)} changed to ${formatSubnets(subnets)} from ${formatSubnets(ownLease)}`,
           );
       } catch (error) {
         return ended.reject(error);
@@ -189,7 +189,9 @@ export class NodeSubnetManager implements SubnetManager {
       const fresh = setNodeNetworkUnavailable && announced !== node.metadata.uid;
       announced = node.metadata.uid;
       patching = patching
-        .then(() => this.#patchNode(() => informer.lister.get(nodeName), own.attributes, signal, fresh ? this.#available() : undefined))
+        .then(() =>
+          this.#patchNode(() => informer.lister.get(nodeName), ownLease.attributes, signal, fresh ? this.#available() : undefined),
+        )
         .catch((error) => (signal.aborted ? undefined : ended.reject(error)));
     };
 
@@ -231,8 +233,8 @@ class NodeTable {
   readonly #leases = new Map<string, Lease>();
   readonly #warnings = new Map<string, string>();
 
-  constructor(own: string, names: AnnotationNames, config: NetworkConfig) {
-    this.#localNodeName = own;
+  constructor(localNodeName: string, names: AnnotationNames, config: NetworkConfig) {
+    this.#localNodeName = localNodeName;
     this.#names = names;
     this.#config = config;
   }

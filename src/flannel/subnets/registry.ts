@@ -75,15 +75,15 @@ export class SubnetRegistry {
     );
     const [, all] = results;
     // The range ran in the same transaction, so all other leases in it are older.
-    const own: StoredLease = { ...subnets, createRevision: revision };
-    const collides = !before && all?.type === "range" && this.#rows(all.kvs).some((row) => precedes(row, own));
+    const created: StoredLease = { ...subnets, createRevision: revision };
+    const collides = !before && all?.type === "range" && this.#rows(all.kvs).some((row) => precedes(row, created));
     if (collides) await this.remove(subnets, revision);
     if (succeeded && !collides) return lease ? { ttl: lease.ttl } : {};
     if (lease) await this.#store.leaseRevoke(lease.id);
     return undefined;
   }
 
-  /** Does nothing where the key was written since that revision. */
+  /** Deletes a lease, unless its key was modified after `modRevision`. */
   async remove(subnets: SubnetPair, modRevision: number): Promise<void> {
     const key = this.#key(subnets);
     await this.#store.txn([{ key, target: "modRevision", op: "=", value: modRevision }], [{ type: "delete", key }]);

@@ -13,7 +13,7 @@ export interface StoreFlags {
   password?: string;
 }
 
-/** Connects when it is first used. Throws an Error that names the flag that is wrong. */
+/** Creates a client that connects on first use. Throws an Error that names an invalid flag. */
 export function openStore({ endpoints, keyfile, certfile, cafile, username, password }: StoreFlags): StoreClient {
   if (!keyfile !== !certfile) throw new Error("--etcd-keyfile and --etcd-certfile must be set together");
   if (!username !== !password) throw new Error("--etcd-username and --etcd-password must be set together");

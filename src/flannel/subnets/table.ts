@@ -42,7 +42,7 @@ interface Entry {
 }
 
 export class LeaseTable {
-  readonly #own: SubnetPair;
+  readonly #ownSubnets: SubnetPair;
   readonly #name: string;
   /** The host's attributes after a round trip through the encoding. */
   readonly #attributes: LeaseAttributes | undefined;
@@ -51,9 +51,9 @@ export class LeaseTable {
   #changed = true;
   #warnings: string[] = [];
 
-  constructor(own: SubnetPair, attributes: LeaseAttributes) {
-    this.#own = own;
-    this.#name = subnetKey(own);
+  constructor(ownSubnets: SubnetPair, attributes: LeaseAttributes) {
+    this.#ownSubnets = ownSubnets;
+    this.#name = subnetKey(ownSubnets);
     this.#attributes = decodeAttributes(encodeAttributes(attributes)).attributes;
   }
 
@@ -89,20 +89,20 @@ export class LeaseTable {
     // The host's own current or previous lease must not become a route.
     if (name === this.#name || publicIP === this.#attributes?.publicIP) return {};
     if (!attributes) return { problem };
-    if (collide({ ipv4, ipv6 }, this.#own)) return { problem: `it overlaps this host's ${this.#name}` };
+    if (collide({ ipv4, ipv6 }, this.#ownSubnets)) return { problem: `it overlaps this host's ${this.#name}` };
     return { lease: { ipv4, ...(ipv6 ? { ipv6 } : {}), attributes } };
   }
 
   ownLeaseState(): OwnLeaseState {
     const row = this.#entries.get(this.#name)?.row;
     if (row?.attributes && deepEqual(row.attributes, this.#attributes)) return { is: "held", row };
-    const subnet = formatNetwork(this.#own.ipv4);
+    const subnet = formatNetwork(this.#ownSubnets.ipv4);
     if (row && row.publicIP === this.#attributes?.publicIP)
       return {
         is: "lost",
         why: `another flannel with public IP ${row.publicIP} has taken over the lease of ${subnet}: run one flannel per host, each with its own address`,
       };
-    const newOwner = row ?? [...this.#entries.values()].find((other) => collide(other.row, this.#own))?.row;
+    const newOwner = row ?? [...this.#entries.values()].find((other) => collide(other.row, this.#ownSubnets))?.row;
     return newOwner ? { is: "lost", why: `the lease of ${subnet} was lost to ${newOwner.publicIP ?? "another host"}` } : { is: "gone" };
   }
 

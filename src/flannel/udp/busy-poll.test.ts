@@ -10,7 +10,7 @@ class Thread implements Poller {
   #polled = 0;
   /** How long other threads keep the CPU after a yield. */
   yieldTakes = 0.001;
-  /** Forwarded between two waits. */
+  /** The number of bytes forwarded between two waits. */
   bytes = 100;
 
   now(): number {

@@ -29,7 +29,7 @@ export interface Poller {
 export class BusyPoll {
   readonly #poller: Poller;
   #streak = 0;
-  /** When the time lost so far is paid off at LOSS_RATE. */
+  /** The time at which the delay lost to contended yields falls back within the LOSS_RATE budget. */
   #paidOffAt = 0;
 
   constructor(poller: Poller) {

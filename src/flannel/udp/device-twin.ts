@@ -1,4 +1,4 @@
-// The twin's writes to the TUN device: packets and ICMP errors.
+// The TypeScript reference for the WebAssembly kernel's writes to the TUN device: packets and ICMP errors.
 import * as L from "../../../wasm/overlay/layout.ts";
 import { icmpTypes, maxQuotedBytes, maySendIcmp } from "./icmp-twin.ts";
 import type { PacketMemory } from "./packet-twin.ts";

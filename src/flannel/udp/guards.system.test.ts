@@ -27,7 +27,7 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
     rmSync(dir, { recursive: true });
   });
 
-  /** A counter of a host. */
+  /** Reads one of a host's metrics. */
   const metric = (host: number, name: string) => {
     const line = backends[host]!.metrics()
       .split("\n")

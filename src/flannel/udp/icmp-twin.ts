@@ -1,4 +1,4 @@
-// Which dropped packets get an ICMP error, and which error.
+// Decides which dropped packets get an ICMP error, and of which type.
 import * as L from "../../../wasm/overlay/layout.ts";
 
 /** Type and code, by the version of IP and the reason. */

@@ -1,4 +1,4 @@
-// The twin's receive path, from the socket to the TUN device.
+// The TypeScript reference for the WebAssembly receive path, from the socket to the TUN device.
 import * as L from "../../../wasm/overlay/layout.ts";
 import { type DeviceTwin, type Flow, VIRTIO } from "./device-twin.ts";
 import type { Kernel } from "./kernel.ts";

@@ -1,5 +1,5 @@
-// The overlay's kernel in TypeScript, for tests and measurements: it leaves the same
-// messages, writes and counters in the memory.
+// A TypeScript reference implementation of the WebAssembly overlay kernel, for tests and benchmarks. It writes the same messages, device
+// writes and counters to memory.
 import * as L from "../../../wasm/overlay/layout.ts";
 import { deviceTwin } from "./device-twin.ts";
 import { inTwin } from "./in-twin.ts";

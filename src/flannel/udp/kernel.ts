@@ -1,4 +1,4 @@
-// Loads the overlay's kernel over its memory.
+// Instantiates the overlay's WebAssembly kernel on the shared memory.
 import { firstSupported } from "../../platform/wasm-kernel.ts";
 import builds from "./gen/kernel.ts";
 

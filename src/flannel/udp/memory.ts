@@ -127,7 +127,7 @@ export class OverlayMemory {
     Atomics.store(this.#words, L.STOP / 4, yes ? 1 : 0);
   }
 
-  /** A counter of "out" (0) or "in" (1). */
+  /** Reads a counter of the send (0) or the receive (1) direction. */
   count(direction: 0 | 1, counter: number): bigint {
     return this.#view.getBigUint64(L.COUNTERS + direction * L.COUNTERS_BYTES + counter * 8, true);
   }

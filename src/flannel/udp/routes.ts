@@ -2,7 +2,7 @@
 import { type Family, type Network, sizeOf, widthOf } from "../../api/rules/ip.ts";
 
 export interface Range {
-  /** Its first address; it ends where the next one starts. */
+  /** The range's first address. A range ends where the next one starts. */
   start: bigint;
   /** Index of the next hop, or -1. */
   hop: number;

@@ -75,7 +75,7 @@ export class Udp implements Backend {
   readonly #families: readonly Family[];
   readonly #memory = new OverlayMemory();
   #running: Running | undefined;
-  #own: Lease | undefined;
+  #ownLease: Lease | undefined;
 
   constructor(options: UdpOptions) {
     const { external, config } = options;
@@ -94,10 +94,10 @@ export class Udp implements Backend {
     };
   }
 
-  async join(own: Lease): Promise<void> {
-    this.#own = own;
+  async join(ownLease: Lease): Promise<void> {
+    this.#ownLease = ownLease;
     for (const family of this.#families) {
-      const subnet = subnetOf(own, family);
+      const subnet = subnetOf(ownLease, family);
       if (!subnet) throw new Error(`the lease has no ${family} subnet, which the configuration requires`);
       this.#memory.setOwnSubnet(family, subnet, { family, value: subnet.base });
     }
@@ -158,7 +158,7 @@ export class Udp implements Backend {
     const commands = [
       ...(link?.mtu === this.mtu ? [] : [`link set ${device} mtu ${this.mtu}`]),
       ...(link?.flags.includes("UP") ? [] : [`link set ${device} up`]),
-      ...this.#families.flatMap((family) => addressChanges(device, subnetOf(this.#own!, family)!, link)),
+      ...this.#families.flatMap((family) => addressChanges(device, subnetOf(this.#ownLease!, family)!, link)),
       ...routeChanges(
         networks.map((subnet) => ({ subnet, dev: device, onlink: false })),
         found,

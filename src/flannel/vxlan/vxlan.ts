@@ -57,7 +57,7 @@ export class Vxlan implements Backend {
   readonly attributes: LeaseAttributes;
   readonly #options: VxlanOptions;
   readonly #familyDevices: readonly FamilyDevice[];
-  #own: Lease | undefined;
+  #ownLease: Lease | undefined;
 
   private constructor(options: VxlanOptions, familyDevices: readonly FamilyDevice[]) {
     this.#options = options;
@@ -112,8 +112,8 @@ export class Vxlan implements Backend {
     return new Vxlan(options, familyDevices);
   }
 
-  async join(own: Lease): Promise<void> {
-    this.#own = own;
+  async join(ownLease: Lease): Promise<void> {
+    this.#ownLease = ownLease;
     const errors: string[] = [];
     await this.#syncDevices(errors);
     if (errors.length > 0) throw new Error(errors.join("; "));
@@ -166,7 +166,7 @@ export class Vxlan implements Backend {
     );
     const done: string[] = [];
     for (const [i, { family, device }] of this.#familyDevices.entries()) {
-      const subnet = this.#own && subnetOf(this.#own, family);
+      const subnet = this.#ownLease && subnetOf(this.#ownLease, family);
       if (!subnet) throw new Error(`the lease has no ${family} subnet, which the configuration requires`);
       const { commands, replaced } = deviceChanges(device, subnet, listed[i]!.rows[0]);
       if (replaced !== undefined) done.push(`recreated ${device.name} because its settings differed (${replaced})`);

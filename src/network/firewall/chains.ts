@@ -29,19 +29,19 @@ export type Hook = (typeof hooks)[number];
 export type Verdict = "stops" | "leaves" | { chain: string };
 
 /**
- * Whether a rule blocks all packets, following jumps. `verdicts` returns those of a chain's rules, and `above` has the
+ * Whether a rule blocks all packets, following jumps. `verdicts` returns those of a chain's rules, and `callers` has the
  * calling chains.
  */
 export function blocksAll(
   verdict: Verdict | undefined,
   verdicts: (chain: string) => readonly (Verdict | undefined)[],
-  above: readonly string[],
+  callers: readonly string[],
 ): boolean {
   if (typeof verdict !== "object") return verdict === "stops";
-  if (above.includes(verdict.chain)) return false;
+  if (callers.includes(verdict.chain)) return false;
   for (const next of verdicts(verdict.chain)) {
     if (next === "leaves") return false;
-    if (blocksAll(next, verdicts, [...above, verdict.chain])) return true;
+    if (blocksAll(next, verdicts, [...callers, verdict.chain])) return true;
   }
   return false;
 }
@@ -64,7 +64,7 @@ export interface Incoming {
 export const incoming = ({ source, destination, protocol, port }: Incoming): string =>
   `from ${source}${destination ? ` to ${destination}` : ""}${protocol ? ` ${protocol} ${port}` : ""}`;
 
-/** Undefined for a peer that is a link or a network. */
+/** Parses a peer that incoming() formatted. Returns undefined for an interface or a CIDR. */
 export function incomingOf(peer: string): Incoming | undefined {
   const [, source, destination, protocol, port] = /^from (\S+)(?: to (\S+))?(?: (\w+) (\d+))?$/.exec(peer) ?? [];
   return source === undefined ? undefined : { source, destination, protocol, port: port === undefined ? undefined : Number(port) };
@@ -77,7 +77,7 @@ export const commentOf = (tag: string, { peer }: Match): string => (incomingOf(p
 export const textIn = (comment: string | undefined, tag: string): string | undefined =>
   comment?.startsWith(`${tag} from `) ? `in ${comment.slice(tag.length + 1)}` : undefined;
 
-/** No link has a slash in its name. */
+/** Whether a peer is a CIDR. Interface names cannot contain a slash. */
 export const isNetwork = (peer: string): boolean => peer.includes("/");
 const familyOf = (network: string): Family => (network.includes(":") ? "IPv6" : "IPv4");
 
@@ -121,7 +121,7 @@ export function changeOf(chain: FirewallChain, peers: readonly string[]): Change
   return { remove: chain.rules.filter((r) => r.ours !== undefined), add: desired, ...(before ? { before } : {}) };
 }
 
-/** As `changeOf`, and removes our rules for other peers. */
+/** Like `changeOf`, but also removes kubun's rules for other peers. */
 export function exactChangeOf(chain: FirewallChain, peers: readonly string[]): Change | undefined {
   const desired = new Set(matches(peers, chain).map(textOf));
   const remove = chain.rules.filter(({ ours }) => ours !== undefined && !desired.has(ours));

@@ -1,5 +1,5 @@
-// Lets a cluster's traffic through the machine's own firewall, such as the
-// FORWARD policy that Docker sets, by rules that carry the cluster's name.
+// Adds rules that accept a cluster's traffic to the host's firewall, which may otherwise drop it, as Docker's FORWARD policy does. A
+// comment with the cluster's name identifies the rules.
 import { existsSync, readFileSync } from "node:fs";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { run as runProgram } from "../../platform/process.ts";
@@ -33,12 +33,12 @@ export class Firewall {
     return this.#prefix.length > 0 || hasLegacy() ? undefined : nftablesGeneration();
   }
 
-  /** Adds what is missing for these links and networks ("10.5.0.0/16"); returns the chains that it changed. */
+  /** Adds the missing accept rules for these interfaces and CIDRs, and returns the names of the changed chains. */
   open(peers: readonly string[]): Promise<string[]> {
     return this.#change((chain) => changeOf(chain, peers));
   }
 
-  /** As `open`, and removes the rules of earlier calls that are not needed any more. */
+  /** Like `open`, but also removes the rules of earlier calls that are no longer needed. */
   openOnly(peers: readonly string[]): Promise<string[]> {
     return this.#change((chain) => exactChangeOf(chain, peers));
   }

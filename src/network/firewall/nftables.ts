@@ -115,7 +115,7 @@ export function chainsOf({ nftables }: Listing, tag: string): FirewallChain[] {
             rules: (rules.get(chain.name) ?? []).map((r) => ({
               at: r.handle,
               stops: blocksAll(verdictOf(r, chain.hook as Hook), verdicts(chain.hook as Hook), [chain.name]),
-              ...withText(r.comment === tag ? oursOf(r) : textIn(r.comment, tag)),
+              ...withText(r.comment === tag ? matchTextOf(r) : textIn(r.comment, tag)),
             })),
           },
         ]
@@ -126,7 +126,7 @@ export function chainsOf({ nftables }: Listing, tag: string): FirewallChain[] {
 const withText = (ours: string | undefined) => (ours === undefined ? {} : { ours });
 
 /** Returns the match text from which one of kubun's rules was built. */
-function oursOf({ expr }: ListedRule): string {
+function matchTextOf({ expr }: ListedRule): string {
   for (const { match } of expr as { match?: ListedMatch }[]) {
     const key = match?.left?.meta?.key ?? match?.left?.payload?.field;
     const right = typeof match?.right === "object" ? `${match.right.prefix?.addr}/${match.right.prefix?.len}` : match?.right;

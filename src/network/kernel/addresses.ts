@@ -7,17 +7,17 @@ export interface ListedAddresses {
 }
 
 /**
- * The commands that make the subnet's first address the device's only one of that family. The host uses it as the source toward pods.
+ * Returns the commands that make the subnet's first address the device's only one of that family. It is the host's source toward pods.
  * @param found Undefined if the device is new.
  */
 export function addressChanges(device: string, subnet: Network, found: ListedAddresses | undefined): string[] {
   const { family } = subnet;
-  const own = formatAddress({ family, value: subnet.base });
+  const desired = formatAddress({ family, value: subnet.base });
   // Use a host address, so that the kernel adds no subnet route.
   const prefix = widthOf(family);
   const addresses = (found?.addr_info ?? []).filter((a) => a.family === (family === "IPv4" ? "inet" : "inet6") && a.scope !== "link");
-  const isOwn = (a: { local: string; prefixlen: number }) => a.local === own && a.prefixlen === prefix;
-  const commands = addresses.filter((a) => !isOwn(a)).map((a) => `address delete ${a.local}/${a.prefixlen} dev ${device}`);
-  if (!addresses.some(isOwn)) commands.push(`address add ${own}/${prefix} dev ${device}${family === "IPv6" ? " nodad" : ""}`);
+  const isDesired = (a: { local: string; prefixlen: number }) => a.local === desired && a.prefixlen === prefix;
+  const commands = addresses.filter((a) => !isDesired(a)).map((a) => `address delete ${a.local}/${a.prefixlen} dev ${device}`);
+  if (!addresses.some(isDesired)) commands.push(`address add ${desired}/${prefix} dev ${device}${family === "IPv6" ? " nodad" : ""}`);
   return commands;
 }

@@ -45,13 +45,13 @@ export const routeCommand = (verb: "append" | "replace", { type, dst, ...options
 const keyOf = ({ type = "unicast", dst, dev, table = "main" }: StaticRoute | ListedRoute): string =>
   `${table} ${dst} ${type === "unicast" ? dev : type}`;
 
-/** The route that the kernel adds with an address, and never again if it is deleted. */
+/** Returns the prefix route that the kernel adds along with an address. The kernel does not restore it if it is deleted. */
 function prefixRoute(dev: string, address: string): StaticRoute {
   const options = address.includes(":") ? { metric: 256 } : { src: address.split("/")[0]! };
   return { dst: formatNetwork(parseNetwork(address)), dev, protocol: "kernel", ...options };
 }
 
-/** Returns the `ip` commands that add what the kernel lacks of `wiring`. */
+/** Returns the `ip` commands that add the missing parts of `wiring`. */
 export function wiringChanges({ bridges = [], ports = [], routes = [], rules = [] }: Wiring, found: NetworkState): string[] {
   const commands: string[] = [];
   const prefixRoutes: StaticRoute[] = [];

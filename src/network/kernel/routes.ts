@@ -23,11 +23,11 @@ export interface ListedRoute {
   metric?: number;
   flags: string[];
   nexthops?: { gateway?: string; dev: string }[];
-  /** Only routes of IPv6 have one. */
+  /** The router preference, which only IPv6 routes have. */
   pref?: string;
 }
 
-/** Undefined for the default route. */
+/** Parses a route's destination. Returns undefined for the default route. */
 function destination(dst: string): Network | undefined {
   const [ip = "", prefix] = dst.split("/");
   const address = parseAddress(ip);
@@ -72,7 +72,7 @@ export function routeChanges(
       ({ listed: l }) =>
         l.dev === dev && l.gateway === via && l.flags.includes("onlink") === onlink && (devices.includes(dev) || l.protocol === protocol),
     );
-    // In IPv6 another route to the subnet may stay beside the new one, or keep its gateway from being accepted.
+    // In IPv6, another route to the subnet could remain next to the new one, or make the kernel reject its gateway.
     const stays = ({ listed: l }: { listed: ListedRoute }) => l.gateway !== via || l.dev !== dev;
     const others = subnet.family === "IPv6" ? same.filter(stays) : [];
     for (const { listed } of others) changes.push(`route delete ${formatRoute(subnet, listed)}`);

@@ -22,7 +22,7 @@ function familyId(socket: Netlink): number {
 
 export interface WantedDevice extends Omit<WireGuardConfig, "peers"> {
   mtu: number;
-  /** The device gets the first address of each. */
+  /** The device gets the first address of each of these subnets. */
   subnets: readonly Network[];
   /** Undefined keeps the kernel's current peers. */
   peers: readonly WireGuardPeer[] | undefined;

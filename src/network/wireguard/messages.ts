@@ -123,7 +123,7 @@ export function decodeDevice(answers: readonly Buffer[]): DeviceState {
 }
 
 export interface Change {
-  /** For the log; contains no secret. */
+  /** A description for the log, which contains no secret. */
   what: string;
   body: Buffer;
 }

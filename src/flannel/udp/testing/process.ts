@@ -3,7 +3,7 @@ import { basename, join } from "node:path";
 import type { TestHost } from "../../testing.ts";
 import type { Offload } from "../udp.ts";
 
-/** Resolves when it carries packets. It ends when its standard input does. */
+/** Resolves once the backend forwards packets. The process exits when its standard input closes. */
 export async function startBackend(host: TestHost, offload: Offload): Promise<Bun.Subprocess<"pipe", "pipe", "inherit">> {
   const network = basename(host.netns).replace(/-\d+$/, "");
   const started = Bun.spawn([process.execPath, join(import.meta.dirname, "host.ts"), network, String(host.n), offload], {
