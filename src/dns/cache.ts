@@ -15,9 +15,9 @@ export interface CacheEntry {
   /** The TTL, in seconds, with which the entry is served after it expires. */
   staleTtl: number;
   /** For `prefetch`: the number of recent hits, the time of the last, and whether a prefetch has started. */
-  uses?: number;
-  used?: number;
-  renewed?: boolean;
+  hits?: number;
+  lastHit?: number;
+  isPrefetching?: boolean;
 }
 
 /**
@@ -60,11 +60,11 @@ export class AnswerCache {
   shouldPrefetch(entry: CacheEntry, now: number): boolean {
     const { prefetch } = this.#config;
     if (!prefetch) return false;
-    entry.uses = now - (entry.used ?? now) < prefetch.within ? (entry.uses ?? 0) + 1 : 1;
-    entry.used = now;
+    entry.hits = now - (entry.lastHit ?? now) < prefetch.within ? (entry.hits ?? 0) + 1 : 1;
+    entry.lastHit = now;
     const left = Math.max(1000, (entry.expires - entry.stored) * prefetch.left);
-    if (entry.uses < prefetch.amount || entry.expires - now > left || entry.renewed) return false;
-    entry.renewed = true;
+    if (entry.hits < prefetch.amount || entry.expires - now > left || entry.isPrefetching) return false;
+    entry.isPrefetching = true;
     return true;
   }
 

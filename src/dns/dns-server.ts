@@ -39,7 +39,7 @@ export interface DnsServerOptions extends Partial<DnsSettings> {
 export class DnsServer implements Component {
   readonly name = "kube-dns";
   readonly metrics = new Metrics();
-  /** Whether the Corefile keeps the metrics from the network. */
+  /** Whether the Corefile restricts the metrics to a loopback address. */
   hasLocalMetrics = false;
   readonly #options: DnsServerOptions & DnsSettings;
   readonly #informers: InformerFactory;

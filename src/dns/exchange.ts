@@ -9,7 +9,7 @@ export interface Question {
   section: Uint8Array;
   dnssecOk: boolean;
   checkingDisabled: boolean;
-  /** Without EDNS. */
+  /** Whether to send the query without EDNS. */
   plain?: boolean;
 }
 
@@ -79,7 +79,7 @@ async function overStream(to: UpstreamAddress, question: Question, ms: number): 
 /** The responses of servers without EDNS support, such as old routers (RFC 6891, section 7). */
 const noEdnsRcodes: readonly number[] = [Rcode.FORMERR, Rcode.NOTIMP];
 
-/** The server's response. Throws when none comes in `ms` milliseconds. */
+/** Returns the server's response. Throws if none arrives within `ms` milliseconds. */
 export async function exchange(to: UpstreamAddress, question: Question, ms: number): Promise<Uint8Array> {
   const isStream = to.tcp || to.tls !== undefined;
   const send = (request: Question) => (isStream ? overStream(to, request, ms) : overUdp(to, request, ms));

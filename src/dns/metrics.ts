@@ -7,7 +7,7 @@ import { RecordType, rcodeName, typeName } from "./wire.ts";
 
 const SERVER = "dns://:53";
 
-/** More than occur in practice; further kinds are counted as the last. */
+/** The limit on kinds of responses. It is not reached in practice, and further kinds are counted as the last one. */
 const MAX_KINDS = 4096;
 const sizeBounds = [0, 100, 200, 300, 400, 511, 1023, 2047, 4095, 8291, 16_000, 32_000, 48_000, 64_000];
 /** Bytes of an OPT record without options. */

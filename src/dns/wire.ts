@@ -1,5 +1,4 @@
-// DNS messages (RFC 1035, 6891): as much as a server needs to read a question,
-// write an answer, and pass on what another server answered.
+// Encodes and decodes DNS messages (RFC 1035, 6891), as far as needed to parse queries, write responses and relay upstream ones.
 
 export const RecordType = {
   A: 1,
@@ -171,7 +170,7 @@ export interface Reply {
   additionals?: readonly ResourceRecord[];
 }
 
-/** Bytes of our OPT record: version 0, 1232 bytes of UDP. */
+/** Writes the server's OPT record (EDNS version 0, a UDP payload size of 1232), and returns the end offset. */
 function writeOpt(b: Uint8Array, at: number, rcode: number, dnssecOk: boolean): number {
   b[at] = 0;
   putU16(b, at + 1, RecordType.OPT);
@@ -204,7 +203,7 @@ class Writer {
     }
   }
 
-  /** False, and nothing written, when the record does not fit. */
+  /** Writes a record. Returns false, and writes nothing, if it does not fit. */
   record({ name, ttl, data }: ResourceRecord): boolean {
     const start = this.at;
     if (start + name.length + 12 + sizeOf(data) > scratch.length) return false;

@@ -55,7 +55,7 @@ export class Zone {
   readonly #services = new Map<string, ServiceRecord>();
   readonly #reverse = new Map<string, Map<string, string>>();
   readonly #podAddresses = new Map<string, number>();
-  /** The generation, for other threads. */
+  /** Holds the generation in memory that the UDP thread shares. */
   readonly shared = new Uint32Array(new SharedArrayBuffer(4)).fill(1);
 
   constructor(options: ZoneOptions) {
@@ -64,7 +64,7 @@ export class Zone {
     this.#pods = options.pods;
   }
 
-  /** Grows with each change; also the zone's serial. */
+  /** The generation increases with each change, and is also the SOA serial. */
   get generation(): number {
     return this.shared[0]!;
   }
@@ -98,10 +98,11 @@ export class Zone {
     if (!service) return;
     const record = this.#compile(service, slices);
     this.#services.set(key, record);
-    const own = new Map<string, string>();
-    for (const e of record.endpoints) own.set(reverseKey(e.address), `${e.hostname}.${record.name}`);
-    for (const a of record.addresses) own.set(reverseKey(a), record.name);
-    for (const [address, name] of own) this.#reverse.set(address, (this.#reverse.get(address) ?? new Map<string, string>()).set(key, name));
+    const ptrNames = new Map<string, string>();
+    for (const e of record.endpoints) ptrNames.set(reverseKey(e.address), `${e.hostname}.${record.name}`);
+    for (const a of record.addresses) ptrNames.set(reverseKey(a), record.name);
+    for (const [address, name] of ptrNames)
+      this.#reverse.set(address, (this.#reverse.get(address) ?? new Map<string, string>()).set(key, name));
   }
 
   /** Adds (1) or removes (-1) a pod's address, for "pods verified". */
@@ -214,8 +215,8 @@ export class Zone {
   }
 
   #nameServer(): Found {
-    const own = this.#services.get("kube-system/kube-dns");
-    return { records: (own?.addresses ?? []).map((a) => ({ data: addressRecord(a) })) };
+    const clusterDns = this.#services.get("kube-system/kube-dns");
+    return { records: (clusterDns?.addresses ?? []).map((a) => ({ data: addressRecord(a) })) };
   }
 
   #pod(label: string, namespace: string): Found {
@@ -240,10 +241,10 @@ export class Zone {
         const protocol = labels[0]!.slice(1);
         return portsOf(service).some((p) => p.protocol === protocol) ? { records: [] } : "no such name";
       }
-      const own = service.endpoints.filter((e) => e.hostname === labels[0]);
-      if (own.length === 0) return "no such name";
-      if (type === RecordType.SRV) return { records: this.#srv({ ...service, headless: true, endpoints: own }, () => true) };
-      return { records: unique(own.map((e) => e.address)).map((a) => ({ data: addressRecord(a) })) };
+      const matching = service.endpoints.filter((e) => e.hostname === labels[0]);
+      if (matching.length === 0) return "no such name";
+      if (type === RecordType.SRV) return { records: this.#srv({ ...service, headless: true, endpoints: matching }, () => true) };
+      return { records: unique(matching.map((e) => e.address)).map((a) => ({ data: addressRecord(a) })) };
     }
     if (labels.length === 5 && labels[0]!.startsWith("_") && labels[1]!.startsWith("_")) {
       const [name, protocol] = [labels[0]!.slice(1), labels[1]!.slice(1)];

@@ -36,7 +36,7 @@ export class FamilyTable {
   readonly #ports = new Map<string, ServicePort[]>();
   /** How many elements each Service has. */
   readonly #elements = new Map<string, number>();
-  /** A cluster without IPv6 has no table for it. */
+  /** Whether the table must exist. A cluster without IPv6 has no IPv6 table. */
   #needed: boolean;
   /** The UDP Services that have changed since the last `takeUdpChanges`. */
   #udpChanged = new Set<string>();
@@ -86,7 +86,7 @@ export class FamilyTable {
     this.#table.set(NETWORKS, piece);
   }
 
-  /** Which addresses serve NodePorts, with `limitsNodePorts`. */
+  /** Sets the CIDRs whose addresses serve NodePorts. It needs `limitsNodePorts`. */
   setNodePortNetworks(networks: readonly string[]): void {
     this.#table.set(NODE_PORTS, nodePortsPiece(this.family, networks));
   }
@@ -126,7 +126,7 @@ export class FamilyTable {
     return script.changes;
   }
 
-  /** If the table was deleted or flushed, the next `apply` recreates it. */
+  /** Whether the table was deleted or flushed, in which case the next `apply` recreates it. */
   isFlushed(nft: Nft): boolean {
     const isFlushed = nft.isFlushed(this.#table);
     if (isFlushed) this.#invalidate();
@@ -148,7 +148,7 @@ export class FamilyTable {
     return false;
   }
 
-  /** A UDP flow that began without the table would stay without NAT for as long as its client sends. */
+  /** Also schedules conntrack cleanup: a UDP flow that began without the table would bypass NAT for as long as its client sends. */
   #invalidate(): void {
     this.#table.invalidate();
     for (const [key, ports] of this.#ports) if (ports.some((p) => p.protocol === "udp")) this.#udpChanged.add(key);

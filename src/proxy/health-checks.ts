@@ -11,7 +11,7 @@ export interface HealthCheck {
   endpoints: number;
 }
 
-/** Undefined for a Service that has none. */
+/** Returns a Service's health check, or undefined if it has none. */
 export function healthCheckOf(
   service: coreV1.Service | undefined,
   slices: readonly discoveryV1.EndpointSlice[],

@@ -73,7 +73,7 @@ describe("the flows that move", () => {
     return moved / points;
   }
 
-  /** The mean over each group of `gone` endpoints, as a row of the table in the docs. */
+  /** Formats a row of the table in the docs: the flows that move, averaged over each group of `gone` removed endpoints. */
   function row(count: number, gone: number): string {
     const all = addresses(count);
     const groups = Array.from({ length: Math.min(10, count / gone) }, (_, group) => all.toSpliced(group * gone, gone));

@@ -1,4 +1,4 @@
-// How a new connection to a Service gets its endpoint: at random, or by Maglev consistent hashing.
+// Selects how a Service's new connections are balanced: at random, or by Maglev consistent hashing.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { tableSize } from "../network/maglev/maglev.ts";
 import { LOAD_BALANCING_ANNOTATION, type LoadBalancing, loadBalancingModes } from "./settings.ts";
@@ -31,15 +31,15 @@ export function hashFor(mode: LoadBalancing, external: boolean): Hash | undefine
 }
 
 /**
- * The slots of a Maglev table. A change of size remaps most keys. Conntrack hides that from flows, but not from a
- * client's next connection, so a table for clients starts with room for 25 endpoints.
+ * Returns the size of a Maglev table. Resizing remaps most keys. Conntrack keeps existing flows in place, but not a client's next
+ * connection, so a client-hash table starts with room for 25 endpoints.
  */
 export const slotCount = (hash: Hash, endpoints: number): number =>
   endpoints === 1 ? 1 : tableSize(hash === "client-hash" ? Math.max(endpoints, 25) : endpoints);
 
 /**
- * The nftables expression for a packet's slot in a Maglev table. Nodes must agree on it, so it leaves out
- * the destination, which for a node port is each node's own, and has a seed, which the kernel would draw at random.
+ * Returns the nftables expression for a packet's slot in a Maglev table. All nodes must compute the same slot. So the hash omits the
+ * destination, which differs between nodes for a NodePort, and has a fixed seed instead of the kernel's random one.
  */
 export const slotExpression = (ip: "ip" | "ip6", hash: Hash, slots: number): string =>
   `jhash ${ip} saddr${hash === "flow-hash" ? " . th sport" : ""} mod ${slots} seed 0x6b756275`;

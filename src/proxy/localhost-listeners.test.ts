@@ -7,7 +7,7 @@ import { realClock } from "../platform/time/clock.ts";
 import { LocalhostListeners } from "./localhost-listeners.ts";
 import type { ServicePort } from "./service-ports.ts";
 
-/** Answers with its name. */
+/** Starts a backend that responds with its name. */
 async function backend(name: string) {
   const server = createServer((socket) => socket.end(name)).listen(0, "127.0.0.1");
   await once(server, "listening");

@@ -22,7 +22,7 @@ interface Listener {
   readonly server: Server;
   readonly sockets: Set<Socket>;
   port: ServicePort;
-  /** The endpoint of the last connection. All clients have one address, so affinity holds for them together. */
+  /** The endpoint of the last connection. All clients have the same address, so they share one session affinity. */
   last?: { endpoint: Endpoint; at: number };
 }
 

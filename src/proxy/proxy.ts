@@ -73,7 +73,7 @@ export interface ProxyOptions extends Partial<ProxySettings> {
   status?: StatusAddresses;
   /** What /flagz shows; by default the settings. */
   flags?: FlagValues;
-  /** Put before nft and conntrack: ["ip", "netns", "exec", NAME]. */
+  /** A command prefix for nft and conntrack, such as ["ip", "netns", "exec", NAME]. */
   commandPrefix?: readonly string[];
   clock?: Clock;
   log?: Logger;
@@ -484,7 +484,7 @@ export async function cleanup(tableName: string, commandPrefix: readonly string[
   const nft = new Nft(commandPrefix);
   for (const { ip } of Object.values(familySyntax)) {
     const id = { family: ip, name: tableName };
-    // A kernel without IPv6 says that it has no such table, and refuses to delete one.
+    // List first, because deleting fails on a kernel without IPv6.
     if ((await nft.list(id)) !== undefined) await nft.delete(id);
   }
   await new Firewall(tableName, commandPrefix).close();

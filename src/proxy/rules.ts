@@ -80,7 +80,7 @@ function addPort(piece: Piece, p: ServicePort, { family, hasPods, hostCidrs = []
   // nftables names cannot contain colons.
   const nameOf = (e: Endpoint) => `${name}__${e.ip.replaceAll(":", ".")}/${e.port}`;
   const endpointChain = (e: Endpoint) => `endpoint-${hashOf(`${name}__${e.ip}/${e.port}`)}-${nameOf(e)}`;
-  // A set's timeout can't be changed, so another timeout is another set.
+  // A set's timeout cannot be changed, so the timeout is part of its name.
   const affinitySet = (e: Endpoint) => `affinity-${hashOf(`${name}__${e.ip}/${e.port}__${p.affinity}`)}-${nameOf(e)}`;
   const allExternalIPs = [...p.externalIPs, ...p.loadBalancerVIPs];
 
@@ -89,12 +89,12 @@ function addPort(piece: Piece, p: ServicePort, { family, hasPods, hostCidrs = []
   /** The endpoint of each value of the hash, or of the random number. */
   const slotsOf = (endpoints: readonly Endpoint[], hash: Hash | undefined): readonly Endpoint[] => {
     if (hash === undefined || endpoints.length === 1) return endpoints;
-    // Without the port, so that a client reaches the same pod on every port of the Service.
+    // Hash the endpoints without their port, so that a client reaches the same pod on every port of the Service.
     const names = endpoints.map((e) => e.ip);
     return Array.from(maglev.table(names, slotCount(hash, names.length)), (i) => endpoints[i]!);
   };
   const chainHash = hashFor(p.loadBalancing, external);
-  /** The choice in one of the Service's own chains. */
+  /** Renders the endpoint selection for one of the Service's own chains. */
   const pick = (endpoints: readonly Endpoint[], kind: "map" | "vmap", target: (e: Endpoint) => string): string => {
     const slots = slotsOf(endpoints, chainHash);
     const slot = chainHash ? slotExpression(proto, chainHash, slots.length) : `numgen random mod ${slots.length}`;

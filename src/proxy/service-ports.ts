@@ -1,5 +1,4 @@
-// Services and their EndpointSlices as the proxy needs them: one entry for each
-// port of a service, with the endpoints that may serve it.
+// Converts a Service and its EndpointSlices to one entry per port, with the endpoints that may serve it.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import { contains, type Family, formatNetwork, parseAddress, parseNetwork } from "../api/rules/ip.ts";

@@ -1,4 +1,4 @@
-// Node ports and external IPs of Services, which other clusters on the machine may want too.
+// Claims the NodePorts and external IPs of Services, which other clusters on the machine may also use.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { describeClaim, type PortClaim, type PortClaims } from "../network/port-claims.ts";
 import { addressesOf } from "./family.ts";
@@ -17,7 +17,7 @@ function claimsOf(service: coreV1.Service | undefined): PortClaim[] {
 export class SharedPorts {
   readonly #claims: Pick<PortClaims, "claim">;
   readonly #onConflict: (key: string, message: string) => void;
-  /** By the key of the Service. */
+  /** The desired claims, by Service key. */
   readonly #wanted = new Map<string, PortClaim[]>();
   /** Descriptions of the claims that other clusters have, by the key of the Service. */
   #refused = new Map<string, string[]>();

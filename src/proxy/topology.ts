@@ -4,7 +4,7 @@ import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 /** The node on which the proxy runs. */
 export interface LocalNode {
   node: string;
-  /** Undefined while the node has no label for it. */
+  /** The node's zone, or undefined while it has no zone label. */
   zone?: string | undefined;
   addresses?: readonly string[];
 }

@@ -1,4 +1,4 @@
-/** The configuration of a server without a Corefile, laid out like kubeadm's so that scripts that patch that one apply. */
+/** The default configuration as a Corefile. It is laid out like kubeadm's, so that scripts that patch kubeadm's also work on it. */
 export const defaultCorefile = (domain: string): string => `.:53 {
     errors
     health

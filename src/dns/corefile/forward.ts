@@ -16,7 +16,7 @@ export interface ForwardContext {
   note(at: Directive, what: string): void;
 }
 
-/** tls [CERT KEY] [CA], in files. */
+/** Parses `tls [CERT KEY] [CA]`, whose arguments are file paths. */
 function tlsOf({ args }: Directive, at: Directive, { read }: ForwardContext): UpstreamTls {
   const text = (path: string | undefined) => {
     try {

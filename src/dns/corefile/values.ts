@@ -17,7 +17,7 @@ function reverseZone(text: string): string | undefined {
   return [...labels.slice(0, prefix / bits).reverse(), family === "IPv4" ? "in-addr.arpa" : "ip6.arpa"].join(".");
 }
 
-/** A name or a network as a zone. Throws a ConfigError. */
+/** Parses a domain name or a CIDR as a zone. Throws a ConfigError. */
 export function zoneOf(text: string, at: Directive): string {
   if (text.includes("/")) {
     let zone: string | undefined;

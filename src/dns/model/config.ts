@@ -5,7 +5,7 @@ export interface ServerConfig {
   /** A query goes to the block with the most specific zone. "" is the root zone. */
   zones: readonly string[];
   log?: LogConfig;
-  /** Its `prometheus` names a loopback address. */
+  /** Set if the block's `prometheus` directive has a loopback address. */
   hasLocalMetrics?: true;
   rewrites: readonly RewriteRule[];
   hosts?: HostsConfig;
@@ -89,7 +89,7 @@ export interface CacheConfig {
   };
 }
 
-/** Which names a rule is for. Strings end with a dot, as in CoreDNS: they match whole labels at that end. */
+/** Matches the names that a rule applies to. As in CoreDNS, strings end with a dot, and so match whole labels at that end. */
 export type NameMatch = { kind: "exact" | "prefix" | "suffix" | "substring"; text: string } | { kind: "regex"; pattern: RegExp };
 
 /** Rewrites matching names in the response. "{1}" in `to` is the first capture group. */

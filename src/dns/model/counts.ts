@@ -1,5 +1,5 @@
-// Answers by kind, in memory that the UDP thread shares: for each kind, their number and the
-// bytes of the queries and of the responses.
+// Response counters in memory that is shared with the UDP thread. Each kind of response has a count, and the total bytes of queries and of
+// responses.
 const SLOTS = 3;
 
 export const newCounts = (kinds: number): Int32Array => new Int32Array(new SharedArrayBuffer(4 * SLOTS * kinds));

@@ -1,4 +1,4 @@
-// Queries that wait for the main thread, which the API server and the kubelet share.
+// Queues queries fairly by source while they wait for the main thread, which the API server and the kubelet share.
 
 /** Queries handled in one turn of the event loop. */
 export const BATCH_SIZE = 64;
@@ -7,9 +7,9 @@ const CAPACITY = 4096;
 /** A bounded queue that serves its sources in rotation. When it is full, the source with the most items loses one. */
 export class FairQueue<T> {
   readonly #capacity: number;
-  /** In the order in which they are served next. None is empty. */
+  /** Each source's non-empty queue, in the order in which they are served next. */
   readonly #queues = new Map<string, T[]>();
-  /** The longest queue at its last push. A flooding source takes this place again with its next item. */
+  /** The queue that was longest at its last push. A flooding source becomes the longest again with its next item. */
   #longest: { source: string; items: T[] } | undefined;
   #size = 0;
 
