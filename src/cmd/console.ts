@@ -1,11 +1,14 @@
 // `kubun console`: opens the web console, signed in with the permissions of a kubeconfig.
+
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { HttpTransport, type RestConfig } from "../client/http.ts";
+import { currentContext } from "../cluster/kubeconfig/user-config.ts";
 import { sudoUser } from "../cluster/model/owner.ts";
 import { browserCommand } from "../console/local/browser.ts";
 import { type LocalConsole, startLocalConsole } from "../console/local/server.ts";
 import { CODE_LIFETIME } from "../console/local/sessions.ts";
+import { type ClusterFacts, FACTS_PATH } from "../console/protocol.ts";
 import { isForeground } from "../platform/process-table.ts";
 import { which } from "../platform/runtime/which.ts";
 import { isLinux } from "../platform/system.ts";
@@ -25,6 +28,18 @@ async function checkConnection(config: RestConfig): Promise<void> {
   } finally {
     api.close();
   }
+}
+
+/** A cluster that does not say its name, such as one that is not kubun's, is called by its context. */
+async function factsOf(config: RestConfig, kubeconfig: string): Promise<ClusterFacts> {
+  const api = new HttpTransport(config, { timeout: CONNECT_TIMEOUT });
+  const facts = await api
+    .raw(FACTS_PATH)
+    .then((body) => body as ClusterFacts)
+    .catch((): ClusterFacts => ({}))
+    .finally(() => api.close());
+  const context = await currentContext(kubeconfig ? [kubeconfig] : undefined);
+  return { ...facts, name: facts.name ?? (context?.server === config.server ? context.name : new URL(config.server).host) };
 }
 
 /** Returns whether there is a browser to open. */
@@ -57,19 +72,20 @@ export default command({
     browser: bool(true, "open a browser; with false, only print the sign-in link"),
   },
   examples: [
-    ["kubun console", "Open the console of the running cluster"],
+    ["kubun console --name dev", "Open the console of the cluster dev"],
     ["kubun console --port 8080 --browser=false", "Print a sign-in link, to use through 'ssh -L 8080:127.0.0.1:8080'"],
   ],
   async run(values) {
     const config = await apiConfig(values.kubeconfig, values);
     await checkConnection(config);
-    await using local = await startLocalConsole(config, values.port).catch((error: NodeJS.ErrnoException) => {
+    const facts = () => factsOf(config, values.kubeconfig);
+    await using local = await startLocalConsole(config, { port: values.port, facts }).catch((error: NodeJS.ErrnoException) => {
       throw error.code ? new UsageError(`cannot listen on 127.0.0.1:${values.port} (${error.code}); choose another --port`) : error;
     });
     const stopped = new Promise((resolve) => process.on("SIGINT", resolve).on("SIGTERM", resolve));
     const printLink = () =>
       process.stdout.write(`Sign-in link (works once, for ${CODE_LIFETIME / 60_000} minutes):\n\n  ${local.signInUrl()}\n\n`);
-    process.stdout.write(`Serving the console for ${config.server}.\n`);
+    process.stdout.write(`Serving the console of the cluster ${(await facts()).name} at ${config.server}.\n`);
     printLink();
     if (values.browser && openBrowser(local)) process.stdout.write("Opening your browser.\n");
     // A background job that reads from its terminal is stopped, so the link is renewed only in the foreground.

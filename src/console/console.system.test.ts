@@ -1,4 +1,5 @@
 // Drives the console in Chromium with the keyboard. Tests that need a whole cluster are in test/e2e/console.test.ts.
+
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,6 +9,7 @@ import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
 import { type BrowserPage, openPage } from "../testing/chromium.ts";
 import { executable } from "../testing/executable.ts";
 import { lacks } from "../testing/needs.ts";
+import { FACTS_PATH } from "./protocol.ts";
 import { type ConsoleCommand, startConsoleCommand } from "./testing/command.ts";
 import { type User, userOf } from "./testing/user.ts";
 
@@ -24,6 +26,8 @@ beforeAll(async () => {
   s = await startApiServer({
     // The API server has no controllers, so that tests can write statuses. The page is the one built into the executable.
     async console({ target }) {
+      // The command asks this server for them.
+      if (target === FACTS_PATH) return { status: 200, headers: { "content-type": "application/json" }, body: '{"name": "dev"}' };
       const response = await fetch(new URL(target, shipped.signInUrl), { headers: { "accept-encoding": "identity" } });
       const headers = Object.fromEntries([...response.headers].filter(([name]) => /^content-(type|security-policy)$/.test(name)));
       return { status: response.status, headers, body: await response.bytes() };
@@ -83,6 +87,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
 
   test("a user without a stored token signs in by entering one", async () => {
     await user.loaded();
+    await shows("Cluster dev");
     for (const [token, then] of [
       ["wrong", "The token is not valid"],
       ["ann-1", "Overview"],
@@ -188,6 +193,37 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     expect((await s.call("GET", "/api/v1/namespaces/default/configmaps/made")).body.data).toEqual({ a: "b" });
   });
 
+  test("a CRD and a List of its objects are created together, and a second attempt creates only what failed", async () => {
+    const schema = "{openAPIV3Schema: {type: object, properties: {size: {type: integer}}}}";
+    const manifest = (field: string) => `apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: boxes.example.com}
+spec: {group: example.com, scope: Cluster, names: {plural: boxes, kind: Box}, versions: [{name: v1, served: true, storage: true, schema: ${schema}}]}
+---
+apiVersion: v1
+kind: List
+items:
+- {apiVersion: example.com/v1, kind: Box, metadata: {name: a}}
+- apiVersion: example.com/v1
+  kind: Box
+  metadata: {name: b}
+  ${field}: 2
+`;
+    await go("#/configmaps?new=");
+    await page.until("document.querySelector('.cm-content')");
+    for (const [field, outcome] of [
+      ["weight", 'Line 13: unknown field "weight"'],
+      ["size", "Created CustomResourceDefinition boxes.example.com, Box a, Box b."],
+    ] as const) {
+      await page.evaluate("document.querySelector('.cm-content').focus()");
+      await press("a", 2);
+      await type(manifest(field));
+      await user.click("Create");
+      await shows(outcome);
+    }
+    expect((await read("/apis/example.com/v1/boxes/b")).size).toBe(2);
+  });
+
   test("a summary shows boolean fields, and omits empty sections", async () => {
     const spec = { policyTypes: ["Ingress"], podSelector: {} };
     await s.call("POST", "/apis/networking.k8s.io/v1/namespaces/kube-public/networkpolicies", { metadata: { name: "bare" }, spec });
@@ -207,6 +243,7 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     await go("#/configmaps/default/old");
     await shows("Created");
     await user.click("Delete");
+    await shows("In cluster dev, namespace default");
     await user.click("Cancel");
     await page.until("!document.querySelector('dialog')");
     expect((await s.call("GET", path)).code).toBe(200);

@@ -15,3 +15,33 @@ export const BEARER_PROTOCOL = "base64url.bearer.authorization.k8s.io.";
  * the Accept header; the server sends the status code, then the body.
  */
 export const STREAM_PROTOCOL = "stream.console.kubun.dev";
+
+/** GET returns ClusterFacts. It needs no credentials, so that the sign-in page can name the cluster. */
+export const FACTS_PATH = "/console/cluster.json";
+
+/** What the Kubernetes API does not say about a cluster. */
+export interface ClusterFacts {
+  name?: string | undefined;
+  /** The ports on which the cluster's machine serves Ingresses at *.localhost. */
+  ingressPorts?: { http?: number; https?: number };
+}
+
+/** GET lists the port forwards, POST adds a ForwardRequest, and DELETE of FORWARDS_PATH/LOCAL-PORT stops one. */
+export const FORWARDS_PATH = "/console/forwards";
+
+export interface ForwardRequest {
+  namespace: string;
+  pod: string;
+  port: number;
+  /** On 127.0.0.1. By default `defaultLocalPort`, or any free port if that is in use. */
+  localPort?: number | undefined;
+}
+
+export interface Forward extends ForwardRequest {
+  localPort: number;
+  /** Why its last connection failed. */
+  problem?: string | undefined;
+}
+
+/** Ports below 1024 need root. */
+export const defaultLocalPort = (port: number): number => (port < 1024 ? 8000 + port : port);

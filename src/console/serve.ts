@@ -1,8 +1,10 @@
-// The console's static files. They contain nothing about the cluster, so they need no authentication.
+// The console's static files and the cluster's name. They hold no secret, so they need no authentication.
+
 import { promisify } from "node:util";
 import { brotliCompress, constants, gzip } from "node:zlib";
 import type { PageFile } from "../platform/bundled-page.ts";
 import { isBun } from "../platform/runtime/runtime.ts";
+import { type ClusterFacts, FACTS_PATH } from "./protocol.ts";
 
 export interface PageRequest {
   readonly method: string;
@@ -11,6 +13,8 @@ export interface PageRequest {
   /** A header by its lower-case name. */
   header(name: string): string | undefined;
 }
+
+export type FactSource = () => ClusterFacts | Promise<ClusterFacts>;
 
 export interface PageResponse {
   readonly status: number;
@@ -71,12 +75,18 @@ const text = (status: number, body: string): PageResponse => ({
 });
 
 /** Responds to a request for the page or one of its files. */
-export async function servePage(incoming: PageRequest): Promise<PageResponse> {
+export async function servePage(incoming: PageRequest, facts: FactSource = () => ({})): Promise<PageResponse> {
   if (incoming.method !== "GET" && incoming.method !== "HEAD") return { status: 405, headers: { ...headers, allow: "GET, HEAD" } };
   if (!isBun) return text(501, "the console needs Bun, whose bundler makes its page: this apiserver runs on Deno\n");
   const [path = ""] = incoming.target.split("?");
   // The page's relative URLs need the trailing slash.
   if (path === "/console") return { status: 302, headers: { ...headers, location: "console/" } };
+  if (path === FACTS_PATH)
+    return {
+      status: 200,
+      headers: { ...headers, "content-type": "application/json", "cache-control": "no-store" },
+      body: JSON.stringify(await facts()),
+    };
   files ??= load().catch((error) => {
     files = undefined;
     throw error;

@@ -36,7 +36,7 @@ async function waitFor<T>(condition: () => T | undefined | Promise<T | undefined
 }
 
 /** The codes of non-character keys. */
-const keyCodes: Readonly<Record<string, number>> = { Enter: 13, Backspace: 8, Escape: 27, End: 35, ArrowDown: 40 };
+const keyCodes: Readonly<Record<string, number>> = { Enter: 13, Tab: 9, Backspace: 8, Escape: 27, End: 35, ArrowDown: 40 };
 
 function mustRun(command: string[]): void {
   const { exitCode, stderr } = Bun.spawnSync(command, { stdout: "ignore", stderr: "pipe" });
@@ -156,7 +156,7 @@ async function connectTo(address: string, end: () => Promise<void>): Promise<Bro
     async press(key, modifiers = 0) {
       // Like a user, wait until the typed text has been rendered.
       await evaluate("new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)))");
-      const text = key === "Enter" ? "\r" : key.length === 1 ? key : undefined;
+      const text = key === "Enter" ? "\r" : key.length === 1 && !modifiers ? key : undefined;
       await send("Input.dispatchKeyEvent", { type: "keyDown", key, modifiers, text, windowsVirtualKeyCode: keyCodes[key] });
       await send("Input.dispatchKeyEvent", { type: "keyUp", key, modifiers, windowsVirtualKeyCode: keyCodes[key] });
     },

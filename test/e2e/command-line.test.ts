@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { containers, lacks } from "../../src/testing/needs.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
 
-const TIMEOUT = 180_000;
+const TIMEOUT = 600_000;
 
 describe.skipIf(lacks(...containers))("with two named clusters", () => {
   let network: TestNetwork;

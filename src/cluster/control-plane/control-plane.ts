@@ -8,6 +8,7 @@ import { LoadBalancerClaims } from "../../calico/kube-controllers/claims.ts";
 import type { StoreClient } from "../../client/etcd.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { serveConsole } from "../../console/mod.ts";
+import type { ClusterFacts } from "../../console/protocol.ts";
 import { ControllerManager } from "../../controllers/mod.ts";
 import type { Component } from "../../platform/component.ts";
 import type { ComponentGroup } from "../../platform/component-group.ts";
@@ -20,6 +21,7 @@ import { describeHosts } from "../model/bind-address.ts";
 import { rangesOf } from "../model/dual-stack.ts";
 import { explainers } from "../model/explainers.ts";
 import { historyOptions } from "../model/history-settings.ts";
+import { readIngressPorts } from "../model/ingress-ports.ts";
 import { type ClusterSpec, isEnabled, storageOptions } from "../model/spec.ts";
 import { LeaderElected } from "./leader-elected.ts";
 import { type Measured, Monitoring, monitoredComponents } from "./monitoring.ts";
@@ -97,6 +99,12 @@ export async function controlPlane(spec: ClusterSpec, pki: PlanePki, store: Stor
   return { api, transport, standForElection };
 }
 
+/** The spec of a cluster of `kubun up` is its whole record. That of the library has no ID and no data directory. */
+const consoleFacts = ({ name, id, path }: ClusterSpec & { id?: string; path?: string }): ClusterFacts => ({
+  name: name ?? id,
+  ...(path && { ingressPorts: readIngressPorts(path) }),
+});
+
 /** An API server that is not started yet. It follows the renewals of its certificates. */
 export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: StoreClient, place: Placement): Promise<ApiServer> {
   // Not a static import: a cluster's start would wait for the whole API server before it makes its first key.
@@ -125,7 +133,7 @@ export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: S
     enabledAdmission: ["NodeRestriction"],
     explainers,
     history: historyOptions(spec, place.historyDir),
-    console: isEnabled(spec, "console") ? serveConsole : undefined,
+    console: isEnabled(spec, "console") ? (request) => serveConsole(request, () => consoleFacts(spec)) : undefined,
     testing: place.testing,
     now: clock && (() => clock.now()),
   };

@@ -4,7 +4,7 @@ import { startKubelet } from "../../apiserver/grpc/testing/kubelet.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { until } from "../../testing/until.ts";
-import { BEARER_PROTOCOL, SESSION_PATH, STREAM_PROTOCOL } from "../protocol.ts";
+import { BEARER_PROTOCOL, FORWARDS_PATH, SESSION_PATH, STREAM_PROTOCOL } from "../protocol.ts";
 import { browserCommand } from "./browser.ts";
 import { type LocalConsole, startLocalConsole } from "./server.ts";
 import { CODE_LIFETIME, SESSION_LIFETIME } from "./sessions.ts";
@@ -16,7 +16,7 @@ let local: LocalConsole;
 beforeAll(async () => {
   s = await startApiServer();
   kubelet = await startKubelet(s);
-  local = await startLocalConsole({ server: s.server, ca: s.ca, ...s.admin }, 0, clock);
+  local = await startLocalConsole({ server: s.server, ca: s.ca, ...s.admin }, { clock });
 });
 afterAll(async () => {
   for (const one of [local, kubelet, s]) await one?.[Symbol.asyncDispose]();
@@ -98,7 +98,7 @@ test("a watch is relayed in a WebSocket, and a terminal is tunneled", async () =
 
 test("a server with another CA is not trusted with the credentials", async () => {
   await using other = await startApiServer();
-  await using wrong = await startLocalConsole({ server: s.server, ca: other.ca, token: "secret" }, 0);
+  await using wrong = await startLocalConsole({ server: s.server, ca: other.ca, token: "secret" });
   const response = await send("/api", await signIn(wrong), {}, wrong);
   expect([response.status, await response.json()]).toMatchObject([502, { message: expect.stringContaining("certificate") }]);
 });
@@ -117,4 +117,20 @@ test("the browser is $BROWSER or the desktop's, and under sudo that of the invok
   expect(browserCommand({ BROWSER: "missing:firefox" }, isInstalled)).toEqual(["firefox"]);
   expect(browserCommand({ WAYLAND_DISPLAY: "wayland-0" }, isInstalled)).toEqual(["xdg-open"]);
   expect(browserCommand({ DISPLAY: ":0" }, isInstalled, 1000)!.join(" ")).toMatch(/^sudo -n -H -u #1000 -- env DISPLAY=:0 .* xdg-open$/);
+});
+
+test("a port forward needs a session, a valid port and a pod", async () => {
+  const token = await signIn();
+  const add = async (bearer: string, fields: object) => {
+    const response = await send(FORWARDS_PATH, bearer, {
+      method: "POST",
+      body: JSON.stringify({ namespace: "default", pod: "p", port: 80, ...fields }),
+    });
+    return `${response.status} ${((await response.json()) as { message: string }).message}`;
+  };
+  expect(await add("none", {})).toStartWith("401 ");
+  expect(await add(token, { localPort: 70_000 })).toBe("400 A port must be a number from 1 to 65535.");
+  expect(await add(token, { pod: "a/b" })).toStartWith("400 A port forward needs the names");
+  expect(await add(token, { pod: "gone" })).toBe('400 pods "gone" not found');
+  expect(await (await send(FORWARDS_PATH, token)).json()).toEqual([]);
 });

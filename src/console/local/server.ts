@@ -4,17 +4,20 @@
 // Every local user and every web page can reach that port, so each API request needs a
 // session token. It travels in a header and not in a cookie: browsers send a cookie to all
 // ports of a host, and with requests that other pages cause.
+
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
+import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import type { RestConfig } from "../../client/http.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { relay, relayUpgrade } from "../../rpc/proxy/relay.ts";
 import { requestedProtocols } from "../../rpc/websocket/connection.ts";
-import { BEARER_PROTOCOL, NO_SESSION, SESSION_PATH, STREAM_PROTOCOL } from "../protocol.ts";
-import { servePage } from "../serve.ts";
+import { BEARER_PROTOCOL, FORWARDS_PATH, NO_SESSION, SESSION_PATH, STREAM_PROTOCOL } from "../protocol.ts";
+import { type FactSource, servePage } from "../serve.ts";
+import { Forwards, parseForwardRequest } from "./forwards.ts";
 import { socketOwner } from "./peer.ts";
 import { Sessions } from "./sessions.ts";
 import { type Upstream, upstreamOf } from "./upstream.ts";
@@ -28,6 +31,13 @@ export interface LocalConsole extends AsyncDisposable {
    * @param uid the only local user for whom it works, for a URL that appears in a process list
    */
   signInUrl(uid?: number): string;
+}
+
+export interface LocalOptions {
+  /** By default a free one. */
+  port?: number;
+  facts?: FactSource;
+  clock?: Clock;
 }
 
 /** Whatever the API returns, such as a pod's page, is data to the browser and never a document of this origin. */
@@ -61,6 +71,16 @@ async function serveSession(sessions: Sessions, request: IncomingMessage, respon
   else reject(response, 401, NO_SESSION, "This sign-in link has expired or was already used.");
 }
 
+async function serveForwards(forwards: Forwards, request: IncomingMessage, response: ServerResponse): Promise<void> {
+  try {
+    if (request.method === "POST") return reply(response, 201, await forwards.add(parseForwardRequest(await text(request))));
+  } catch (error) {
+    return reject(response, 400, "BadRequest", (error as Error).message);
+  }
+  if (request.method === "DELETE") forwards.remove(Number.parseInt(request.url!.slice(FORWARDS_PATH.length + 1), 10));
+  reply(response, 200, forwards.list());
+}
+
 async function forward(upstream: Upstream, request: IncomingMessage, response: ServerResponse): Promise<void> {
   const closed = new AbortController();
   response.on("close", () => closed.abort());
@@ -78,12 +98,15 @@ async function forward(upstream: Upstream, request: IncomingMessage, response: S
 
 /**
  * Listens on 127.0.0.1. Signed-in browsers have the permissions of `config`.
- * @param port 0 takes a free one
  * @throws an Error with a code, such as EADDRINUSE
  */
-export async function startLocalConsole(config: RestConfig, port: number, clock: Clock = realClock): Promise<LocalConsole> {
+export async function startLocalConsole(
+  config: RestConfig,
+  { port = 0, facts, clock = realClock }: LocalOptions = {},
+): Promise<LocalConsole> {
   const upstream = upstreamOf(config);
   const sessions = new Sessions(clock);
+  const forwards = new Forwards(upstream);
   const upgraded = new Set<Duplex>();
 
   const serve = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
@@ -91,12 +114,13 @@ export async function startLocalConsole(config: RestConfig, port: number, clock:
     if (!isOwnOrigin(request)) return reject(response, 403, "Forbidden", "The console accepts requests only from its own page.");
     if (target === "/") return void response.writeHead(302, { location: "/console/" }).end();
     if (target === SESSION_PATH) return serveSession(sessions, request, response);
-    if (/^\/console([/?]|$)/.test(target)) {
-      const { status, headers, body } = await servePage({ method, target, header: (name) => request.headers[name]?.toString() });
+    const isForwards = target.startsWith(FORWARDS_PATH);
+    if (!isForwards && /^\/console([/?]|$)/.test(target)) {
+      const { status, headers, body } = await servePage({ method, target, header: (name) => request.headers[name]?.toString() }, facts);
       return void response.writeHead(status, headers).end(body);
     }
     if (!sessions.isValid(bearerOf(request))) return reject(response, 401, NO_SESSION, "This browser is not signed in.");
-    await forward(upstream, request, response);
+    await (isForwards ? serveForwards(forwards, request, response) : forward(upstream, request, response));
   };
 
   const upgrade = async (request: IncomingMessage, socket: Duplex, head: Uint8Array): Promise<void> => {
@@ -126,6 +150,7 @@ export async function startLocalConsole(config: RestConfig, port: number, clock:
     signInUrl: (uid) => `${origin}/console/#code=${sessions.issueCode(uid)}`,
     async [Symbol.asyncDispose]() {
       const closed = new Promise((resolve) => server.close(resolve));
+      forwards[Symbol.dispose]();
       for (const socket of upgraded) socket.destroy();
       server.closeAllConnections();
       await closed;

@@ -2,12 +2,15 @@
 // The layout around every view, and the global keyboard shortcuts.
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { token } from "./client/api.ts";
+import { cluster } from "./client/cluster.ts";
 import { useKinds } from "./client/discover.ts";
-import { KindDialog } from "./kind-dialog.tsx";
+import { Dock } from "./dock.tsx";
+import { Finder } from "./finder.tsx";
 import { type Kind, titleOf } from "./model/kind.ts";
 import { NamespaceField } from "./namespace-field.tsx";
 import { networkViews, Sidebar } from "./sidebar.tsx";
 import { Icon } from "./ui/icons.tsx";
+import { useKeys } from "./ui/keys.ts";
 import { linkTo, listLink, Namespace, type Route, setQuery, useRoute } from "./ui/route.ts";
 import { Flows } from "./views/flows.tsx";
 import { HistoryView } from "./views/history.tsx";
@@ -22,9 +25,6 @@ const NAMESPACE_KEY = "kubun-namespace";
 
 /** Where the console opens without a route: the overview of the namespace that was chosen last. */
 export const startLink = (): string => linkTo("", localStorage.getItem(NAMESPACE_KEY) ?? "");
-
-const isTyping = ({ target }: KeyboardEvent) =>
-  target instanceof HTMLElement && (target.matches("input, textarea, select") || target.closest(".terminal, .editor, dialog") !== null);
 
 const pageTitle = (kind: Kind | undefined, { name, kind: at }: Route): string =>
   kind ? (name ? `${name} · ${kind.kind}` : titleOf(kind)) : ({ ...networkViews, history: "History" }[at ?? ""] ?? "Overview");
@@ -79,24 +79,19 @@ export function Frame({ user, leave }: { user: string; leave(): void }) {
   const place = [route.kind, route.namespace, route.name].join("/");
 
   useEffect(() => {
-    document.title = `${pageTitle(kind, route)} · kubun`;
+    document.title = `${cluster.name} · ${pageTitle(kind, route)} · kubun`;
     setMenuOpen(false);
   }, [kind, route]);
   useLayoutEffect(() => main.current!.scrollTo(0, 0), [place]);
 
-  useLayoutEffect(() => {
-    const onKeyDown = (event: KeyboardEvent) => {
-      if (event.ctrlKey || event.metaKey || event.altKey || isTyping(event) || document.querySelector("dialog[open]")) return;
-      if (event.key === ":") setFinding(true);
-      else if (event.key === "/") main.current?.querySelector<HTMLInputElement>("input[type=search]")?.focus();
-      else if (event.key === "Escape" && route.kind)
-        location.hash = kind && route.name ? parentLink(kind, namespace, route.namespace) : linkTo("", namespace);
-      else return;
-      event.preventDefault();
-    };
-    addEventListener("keydown", onKeyDown);
-    return () => removeEventListener("keydown", onKeyDown);
-  }, [route, kind, namespace]);
+  useKeys((key) => {
+    if (key === ":") setFinding(true);
+    else if (key === "/") main.current?.querySelector<HTMLInputElement>("input[type=search]")?.focus();
+    else if (key === "Escape" && route.kind)
+      location.hash = kind && route.name ? parentLink(kind, namespace, route.namespace) : linkTo("", namespace);
+    else return false;
+    return true;
+  }, "frame");
 
   const skip = (event: Event) => {
     event.preventDefault();
@@ -119,14 +114,14 @@ export function Frame({ user, leave }: { user: string; leave(): void }) {
           >
             <Icon name="menu" />
           </button>
-          <a class="brand" href={linkTo("", namespace)} aria-label="kubun">
+          <a class="brand" href={linkTo("", namespace)} title={`Cluster ${cluster.name}`}>
             <Icon name="logo" />
-            <span>kubun</span>
+            <span>{cluster.name}</span>
           </a>
           <NamespaceField value={namespace} choose={chooseNamespace} />
-          <button type="button" class="find" aria-label="Go to a kind" onClick={() => setFinding(true)}>
+          <button type="button" class="find" aria-label="Search" onClick={() => setFinding(true)}>
             <Icon name="search" />
-            <span>Go to a kind</span>
+            <span>Search</span>
             <kbd>:</kbd>
           </button>
           <span class="user" title={user}>
@@ -142,8 +137,9 @@ export function Frame({ user, leave }: { user: string; leave(): void }) {
         <main id="main" ref={main} tabIndex={-1}>
           <View key={place} route={route} kind={kind} />
         </main>
+        <Dock />
       </div>
-      {isFinding && <KindDialog kinds={kinds} close={() => setFinding(false)} />}
+      {isFinding && <Finder kinds={kinds} close={() => setFinding(false)} />}
     </Namespace.Provider>
   );
 }

@@ -1,13 +1,16 @@
 /** @jsxImportSource preact */
+
 import { render } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { NO_SESSION } from "../protocol.ts";
 import { type ApiError, redeem, sendJson, signOut, token, UNAUTHORIZED } from "./client/api.ts";
+import { cluster, loadClusterFacts } from "./client/cluster.ts";
 import { discover, Kinds } from "./client/discover.ts";
 import { usePolled } from "./client/objects.ts";
 import { Frame, startLink } from "./frame.tsx";
 import type { Kind } from "./model/kind.ts";
 import { SignIn, type SignInProps } from "./sign-in.tsx";
+import { drafts, terminals } from "./ui/open-work.ts";
 import { useRoute } from "./ui/route.ts";
 
 interface Session {
@@ -66,6 +69,8 @@ function App() {
   const enter = async (given?: string) => {
     if (given !== undefined) token.set(given);
     const code = takeCode();
+    await loadClusterFacts();
+    document.title = `${cluster.name} · kubun`;
     // An already used link is not an error while its session is still valid.
     const linkProblem = code && (await redeem(code).catch((error: ApiError) => error.message));
     try {
@@ -88,9 +93,19 @@ function App() {
     return () => removeEventListener(UNAUTHORIZED, check);
   }, [state]);
 
+  const leave = async () => {
+    if (drafts.value.size > 0 && !confirm("Discard your unsaved edits and sign out?")) return;
+    drafts.set(new Map());
+    for (const { close } of terminals.value.values()) close?.();
+    await signOut();
+    await enter();
+  };
+
   if (!state) return null;
-  return "user" in state ? <SignedIn session={state} leave={() => signOut().then(() => enter())} /> : <SignIn enter={enter} {...state} />;
+  return "user" in state ? <SignedIn session={state} leave={leave} /> : <SignIn enter={enter} {...state} />;
 }
+
+addEventListener("beforeunload", (event) => drafts.value.size > 0 && event.preventDefault());
 
 const root = document.querySelector("#app")!;
 root.replaceChildren();

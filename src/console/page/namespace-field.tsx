@@ -1,14 +1,13 @@
 /** @jsxImportSource preact */
 import type { KubeObject } from "../../api/object.ts";
 import { getJson } from "./client/api.ts";
-import { usePolled } from "./client/objects.ts";
+import { METADATA_LIST, usePolled } from "./client/objects.ts";
 
 /** Milliseconds. */
 const PERIOD = 10_000;
 
 async function namespaces(signal: AbortSignal): Promise<string[]> {
-  const accept = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
-  const { items } = await getJson<{ items: KubeObject[] }>("/api/v1/namespaces", { accept, signal });
+  const { items } = await getJson<{ items: KubeObject[] }>("/api/v1/namespaces", { accept: METADATA_LIST, signal });
   return items.map(({ metadata }) => metadata.name!);
 }
 

@@ -1,5 +1,7 @@
 /** @jsxImportSource preact */
+
 import { useState } from "preact/hooks";
+import { cluster } from "./client/cluster.ts";
 import { Icon } from "./ui/icons.tsx";
 
 export interface SignInProps {
@@ -24,6 +26,9 @@ export function SignIn({ enter, problem, isLocal }: SignInProps) {
         <Icon name="logo" />
         kubun
       </h1>
+      <p>
+        Cluster <strong>{cluster.name}</strong>
+      </p>
       {problem && (
         <p id="problem" role="alert">
           {problem}

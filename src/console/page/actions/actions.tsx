@@ -1,22 +1,30 @@
 /** @jsxImportSource preact */
 // The buttons that change an object.
 import { useState } from "preact/hooks";
+import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
-import { sendJson } from "../client/api.ts";
+import { hasLocalSession } from "../client/api.ts";
 import { type Permission, usePermissions } from "../client/permissions.ts";
+import { isFinished } from "../model/health.ts";
 import type { Kind } from "../model/kind.ts";
+import { keyLabel, useKeys } from "../ui/keys.ts";
+import { toast } from "../ui/open-work.ts";
 import type { TabProps } from "../ui/tab.ts";
 import { type ActionDialog, type ActionProps, objectPath, patch } from "./action.ts";
+import { Debug } from "./debug.tsx";
+import { Delete } from "./delete.tsx";
 import { Confirm } from "./dialog.tsx";
 import { Drain } from "./drain.tsx";
+import { Forward } from "./forward.tsx";
 import { Restart, RollBack, Scale, Trigger } from "./workload-actions.tsx";
 
 type Flag = "paused" | "suspend" | "unschedulable";
 
 const isSet = (object: KubeObject, flag: Flag): boolean => (object as { spec?: Record<Flag, unknown> }).spec?.[flag] === true;
 
-interface Action {
+export interface Action {
   verb: string;
+  keys?: readonly string[];
   appliesTo(kind: Kind): boolean;
   needs: Permission;
   Dialog: ActionDialog;
@@ -51,26 +59,10 @@ function setFlagAction(id: string, flag: Flag, value: boolean, texts: { verb: st
   return { verb: texts.verb, appliesTo: oneOf(id), needs: patchPermission, Dialog, isOffered: (object) => isSet(object, flag) !== value };
 }
 
-const deletionEffects: Readonly<Record<string, string>> = {
-  namespaces: "Every object in the namespace is deleted with it.",
-  "customresourcedefinitions.apiextensions.k8s.io": "Every object of this kind is deleted with it.",
-  persistentvolumeclaims: "If its volume’s reclaim policy is Delete, the data is deleted too.",
-};
+const isFinishedPod = (object: KubeObject): boolean => isFinished(object as core.Pod);
 
-function Delete(action: ActionProps) {
-  // The UID protects an object that has replaced this one. Without a policy, a Job's pods would be orphaned.
-  const options = {
-    apiVersion: "v1",
-    kind: "DeleteOptions",
-    propagationPolicy: "Background",
-    preconditions: { uid: action.object.metadata.uid },
-  };
-  return (
-    <Confirm action={action} isDestructive run={() => sendJson("DELETE", objectPath(action), options).then(() => "")}>
-      <p>{deletionEffects[action.kind.id] ?? "Objects that it owns are deleted with it."} This cannot be undone.</p>
-    </Confirm>
-  );
-}
+/** The keys are those of k9s. */
+export const deleteKeys = ["Control+d", "Delete"];
 
 const actions: readonly Action[] = [
   {
@@ -118,10 +110,39 @@ const actions: readonly Action[] = [
     needs: { verb: "create", subresource: "eviction", on: { group: "", resource: "pods" } },
     Dialog: Drain,
   },
-  { verb: "Delete", appliesTo: ({ verbs }) => verbs.includes("delete"), needs: { verb: "delete" }, Dialog: Delete },
+  {
+    verb: "Debug",
+    appliesTo: oneOf("pods"),
+    needs: { verb: "patch", subresource: "ephemeralcontainers" },
+    Dialog: Debug,
+    isOffered: (object) => !isFinishedPod(object),
+  },
+  {
+    verb: "Port forward",
+    keys: ["F"],
+    appliesTo: oneOf("pods", "services"),
+    needs: { verb: "create", subresource: "portforward", on: { group: "", resource: "pods" } },
+    Dialog: Forward,
+    isOffered: (object) => !isFinishedPod(object),
+    disabledReason: () => (hasLocalSession() ? undefined : "Port forwarding needs the command kubun console."),
+  },
+  { verb: "Delete", keys: deleteKeys, appliesTo: ({ verbs }) => verbs.includes("delete"), needs: { verb: "delete" }, Dialog: Delete },
 ];
 
-export function Actions({ kind, object, report }: TabProps & { report(message: string | undefined): void }) {
+export const actionForKey = (kind: Kind, key: string): Action | undefined =>
+  actions.find(({ keys, appliesTo }) => keys?.includes(key) && appliesTo(kind));
+
+/** Shows the action's dialog, and afterwards its result. */
+export function Running({ action, close, kind, object }: TabProps & { action: Action; close(): void }) {
+  const done = (text?: string) => {
+    if (text) toast.set({ text });
+    close();
+  };
+  return <action.Dialog kind={kind} object={object as never} verb={action.verb} close={done} />;
+}
+
+/** A button for each action on the object. Their keys work while no dialog is open. */
+export function ActionButtons({ kind, object, choose }: TabProps & { choose(action: Action): void }) {
   const applicable = actions.filter(({ appliesTo }) => appliesTo(kind));
   const forbidden = usePermissions(
     kind,
@@ -129,31 +150,40 @@ export function Actions({ kind, object, report }: TabProps & { report(message: s
     object.metadata.namespace,
     object.metadata.name,
   );
+  const offered = applicable.filter(({ isOffered }) => isOffered?.(object) ?? true);
+  const disabledReason = (action: Action) => forbidden(action.needs) ?? action.disabledReason?.(object);
+  useKeys((key) => {
+    const action = offered.find(({ keys }) => keys?.includes(key));
+    const text = action && disabledReason(action);
+    if (text) toast.set({ text });
+    else if (action) choose(action);
+    return action !== undefined;
+  });
+  return (
+    <>
+      {offered.map((action) => (
+        <button
+          key={action.verb}
+          type="button"
+          class={action.verb === "Delete" ? "bad" : undefined}
+          disabled={disabledReason(action) !== undefined}
+          title={disabledReason(action)}
+          data-key={action.keys && keyLabel(action.keys[0]!)}
+          onClick={() => choose(action)}
+        >
+          {action.verb}
+        </button>
+      ))}
+    </>
+  );
+}
+
+export function Actions(props: TabProps) {
   const [open, setOpen] = useState<Action>();
-  const close = (message?: string) => {
-    setOpen(undefined);
-    report(message);
-  };
   return (
     <div class="actions">
-      {applicable
-        .filter(({ isOffered }) => isOffered?.(object) ?? true)
-        .map((action) => {
-          const disabledReason = forbidden(action.needs) ?? action.disabledReason?.(object);
-          return (
-            <button
-              key={action.verb}
-              type="button"
-              class={action.verb === "Delete" ? "bad" : undefined}
-              disabled={disabledReason !== undefined}
-              title={disabledReason}
-              onClick={() => setOpen(action)}
-            >
-              {action.verb}
-            </button>
-          );
-        })}
-      {open && <open.Dialog kind={kind} object={object as never} verb={open.verb} close={close} />}
+      <ActionButtons {...props} choose={setOpen} />
+      {open && <Running {...props} action={open} close={() => setOpen(undefined)} />}
     </div>
   );
 }

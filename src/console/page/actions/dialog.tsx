@@ -1,12 +1,17 @@
 /** @jsxImportSource preact */
 // The confirmation dialog that every action shows before it changes anything.
+
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { KubeObject } from "../../../api/object.ts";
+import { cluster } from "../client/cluster.ts";
 import { Alert } from "../ui/parts.tsx";
 import type { ActionProps } from "./action.ts";
 
 interface Props {
-  action: ActionProps;
+  action: Pick<ActionProps, "verb" | "kind" | "close"> & { object: Pick<KubeObject, "metadata"> };
+  /** What the title calls the objects, if there are several. */
+  subject?: string | undefined;
   /** Resolves with a message for the user. The signal aborts when the dialog is closed. */
   run(signal: AbortSignal): Promise<string>;
   isBlocked?: boolean;
@@ -14,7 +19,7 @@ interface Props {
   children: ComponentChildren;
 }
 
-export function Confirm({ action: { verb, kind, object, close }, run, isBlocked, isDestructive, children }: Props) {
+export function Confirm({ action: { verb, kind, object, close }, subject, run, isBlocked, isDestructive, children }: Props) {
   const dialog = useRef<HTMLDialogElement>(null);
   const [end] = useState(() => new AbortController());
   const [isRunning, setRunning] = useState(false);
@@ -40,8 +45,12 @@ export function Confirm({ action: { verb, kind, object, close }, run, isBlocked,
     <dialog ref={dialog} aria-labelledby="action" onClose={({ currentTarget }) => close(currentTarget.returnValue || undefined)}>
       <form onSubmit={submit}>
         <h2 id="action">
-          {verb} {kind.kind} {object.metadata.name}
+          {verb} {subject ?? `${kind.kind} ${object.metadata.name}`}
         </h2>
+        <p>
+          In cluster <strong>{cluster.name}</strong>
+          {object.metadata.namespace && `, namespace ${object.metadata.namespace}`}
+        </p>
         {children}
         <Alert of={problem} />
         <div class="buttons">

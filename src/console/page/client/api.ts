@@ -1,15 +1,26 @@
 // The client for the REST API of the server that served the page.
+
 import { BEARER_PROTOCOL, SESSION_PATH, STREAM_PROTOCOL } from "../../protocol.ts";
+import { parseWarnings } from "../model/text.ts";
+import { Shared } from "./shared.ts";
+
+interface Cause {
+  field?: string;
+  message?: string;
+}
 
 /** An error response from the API. The code is 0 if the server was unreachable. */
 export class ApiError extends Error {
   override name = "ApiError";
   readonly code: number;
   readonly reason: string | undefined;
-  constructor(code: number, message: string, reason?: string) {
+  /** The invalid fields of an object. */
+  readonly causes: readonly Cause[];
+  constructor(code: number, message: string, reason?: string, causes: readonly Cause[] = []) {
     super(message);
     this.code = code;
     this.reason = reason;
+    this.causes = causes;
   }
 }
 
@@ -41,7 +52,8 @@ export const token = {
   },
 };
 
-const hasLocalSession = (): boolean => localStorage.getItem(SESSION_KEY) !== null;
+/** Whether `kubun console` serves the page. */
+export const hasLocalSession = (): boolean => localStorage.getItem(SESSION_KEY) !== null;
 
 /** Exchanges a sign-in code of `kubun console` for a session. */
 export async function redeem(code: string): Promise<void> {
@@ -80,6 +92,18 @@ async function send(path: string, init: RequestInit & { method: string }): Promi
   return fetch(root + path, init);
 }
 
+/** The server's warnings that the user has not dismissed. */
+export const warnings = new Shared<readonly string[]>([]);
+const warningsOfReads = new Set<string>();
+
+/** Views read the same objects again and again, so a read's warning is shown only once. */
+function collectWarnings({ headers }: Response, method: string): void {
+  for (const text of parseWarnings(headers.get("warning") ?? "")) {
+    if (!warningsOfReads.has(text) && !warnings.value.includes(text)) warnings.set([...warnings.value, text]);
+    if (method === "GET") warningsOfReads.add(text);
+  }
+}
+
 /** Throws an ApiError for an error response, or if the server is unreachable. */
 export async function request(
   path: string,
@@ -95,6 +119,7 @@ export async function request(
     if (signal?.aborted) throw error;
     throw new ApiError(0, "Cannot reach the server.");
   }
+  collectWarnings(response, method);
   if (response.status === 401) dispatchEvent(new Event(UNAUTHORIZED));
   return throwIfError(response);
 }
@@ -102,13 +127,13 @@ export async function request(
 async function throwIfError(response: Response): Promise<Response> {
   if (response.ok) return response;
   const text = await response.text();
-  let status: { message?: string; reason?: string } = {};
+  let status: { message?: string; reason?: string; details?: { causes?: Cause[] } } = {};
   try {
     status = JSON.parse(text) ?? {};
   } catch {
     // A proxy responds in plain text.
   }
-  throw new ApiError(response.status, status.message ?? (text.trim() || `HTTP ${response.status}`), status.reason);
+  throw new ApiError(response.status, status.message ?? (text.trim() || `HTTP ${response.status}`), status.reason, status.details?.causes);
 }
 
 /** How many logs a view may follow. Through `kubectl proxy`, all tabs share six HTTP/1.1 connections. */

@@ -16,23 +16,41 @@ export interface Changes {
   changes: ChangeJson[];
   gaps: { from?: string; to: string }[];
   hasMore: boolean;
+  /** How many changes were read to find these, and their users. */
+  searched: number;
+  users: Set<string>;
 }
 
-export async function listChanges(query: ChangesQuery, limit: number, signal: AbortSignal): Promise<Changes> {
-  const all: Changes = { changes: [], gaps: [], hasMore: true };
-  for (let next = query.continue; all.hasMore && all.changes.length < limit; ) {
-    const body = JSON.stringify({ ...query, limit: limit - all.changes.length, continue: next });
+/** The server cannot filter by user, so this many changes are read for each one that is wanted, at most. */
+const SEARCH_FACTOR = 40;
+const SEARCH_PAGE = 500;
+
+/** Controllers, kubelets and service accounts have names that Kubernetes reserves. */
+export const isByPerson = ({ user, impersonator }: ChangeJson): boolean => !(impersonator ?? user ?? "system:").startsWith("system:");
+
+/** Returns up to `limit` changes, or a few more if one revision has several. */
+export async function listChanges(
+  query: ChangesQuery,
+  limit: number,
+  signal: AbortSignal,
+  keep?: (change: ChangeJson) => boolean,
+): Promise<Changes> {
+  const all: Changes = { changes: [], gaps: [], hasMore: true, searched: 0, users: new Set() };
+  for (let next = query.continue; all.hasMore && all.changes.length < limit && all.searched < limit * SEARCH_FACTOR; ) {
+    const body = JSON.stringify({ ...query, limit: keep ? SEARCH_PAGE : limit - all.changes.length, continue: next });
     const response = await request("/kubun.cluster.v1.ObjectHistory/ListChanges", {
       method: "POST",
       type: "application/json",
       body,
       signal,
     });
-    const page = (await response.json()) as Partial<Changes> & { continue?: string };
-    all.changes.push(...(page.changes ?? []));
-    all.gaps.push(...(page.gaps ?? []));
-    next = page.continue;
+    const { changes = [], gaps = [], continue: rest } = (await response.json()) as Partial<Changes> & { continue?: string };
+    all.changes.push(...(keep ? changes.filter(keep) : changes));
+    all.gaps.push(...gaps);
+    all.searched += changes.length;
+    for (const { user } of changes) if (user) all.users.add(user);
+    next = rest;
     all.hasMore = next !== undefined;
   }
-  return all;
+  return keep && all.changes.length > limit ? { ...all, changes: all.changes.slice(0, limit), gaps: [], hasMore: true } : all;
 }

@@ -15,8 +15,10 @@ export interface LogOptions {
   /** Reads the log of the container's previous instance. */
   previous: boolean;
   follow: boolean;
-  tailLines: number;
-  signal: AbortSignal;
+  /** Without it and `sinceTime`, the whole log is read. */
+  tailLines?: number;
+  sinceTime?: string;
+  signal?: AbortSignal;
 }
 
 /** Resolves at the end of the log. Throws an ApiError where the server rejects the request. */
@@ -43,8 +45,8 @@ export async function readLog(source: LogSource, { signal, ...options }: LogOpti
   if (rest) onLines([lineOf(rest)]);
 }
 
-/** The `tailLines` of the first request for each container. */
-const TAIL_LINES = 1000;
+/** The `tailLines` of the first request for each container, unless the whole log is asked for. */
+export const TAIL_LINES = 1000;
 /** Milliseconds before a lost connection is opened again. */
 const RETRY_DELAY = 1000;
 
@@ -58,6 +60,12 @@ function instanceOf({ pod: { metadata, status = {} }, container, label }: LogSou
   return [metadata.uid, label, statuses.find(({ name }) => name === container)?.containerID].join(" ");
 }
 
+export interface LogChoice {
+  previous: boolean;
+  /** Reads from the first line, instead of the last TAIL_LINES. */
+  isWhole: boolean;
+}
+
 export interface LogEvents {
   lines(more: Line[]): void;
   /** Why some sources have no log at present. */
@@ -66,15 +74,15 @@ export interface LogEvents {
 
 /** Follows a changing set of containers across their restarts, without reading a line twice. */
 export class LogFollower {
-  readonly #previous: boolean;
+  readonly #choice: LogChoice;
   readonly #events: LogEvents;
   /** The active readers, keyed by `instanceOf`. */
   readonly #readers = new Map<string, { end: AbortController; problem?: string }>();
   /** The time of each source's last line, by label. */
   readonly #latest = new Map<string, string>();
 
-  constructor(previous: boolean, events: LogEvents) {
-    this.#previous = previous;
+  constructor(choice: LogChoice, events: LogEvents) {
+    this.#choice = choice;
     this.#events = events;
   }
 
@@ -103,11 +111,13 @@ export class LogFollower {
   }
 
   async #read(source: LogSource, signal: AbortSignal): Promise<void> {
-    const previous = this.#previous;
+    const { previous, isWhole } = this.#choice;
     while (!signal.aborted) {
       const after = this.#latest.get(source.label);
+      // After a lost connection or a restart, a tail could leave out lines. sinceTime has whole seconds.
+      const start = after ? { sinceTime: after.replace(/\.\d+/, "") } : isWhole ? {} : { tailLines: TAIL_LINES };
       try {
-        return await readLog(source, { previous, follow: !previous, tailLines: TAIL_LINES, signal }, (lines) => {
+        return await readLog(source, { previous, follow: !previous, ...start, signal }, (lines) => {
           const fresh = after ? lines.filter(({ time }) => time > after) : lines;
           if (signal.aborted || fresh.length === 0) return;
           this.#latest.set(source.label, fresh.at(-1)!.time);

@@ -106,6 +106,9 @@ export function usePolled<T>(load: (signal: AbortSignal) => Promise<T>, inputs: 
   return state;
 }
 
+/** The Accept header for a list with only the objects' metadata. */
+export const METADATA_LIST = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
+
 export interface ListQuery {
   labelSelector?: string;
   fieldSelector?: string;

@@ -11,12 +11,14 @@ export interface Line {
   spans: readonly Span[];
 }
 
-const MAX_LINES = 20_000;
+export const MAX_LINES = 100_000;
+
+export const byTime = (a: Line, b: Line): number => (a.time < b.time ? -1 : a.time > b.time ? 1 : 0);
 
 /** Appends lines and keeps the newest MAX_LINES. Lines from another container may arrive late, and are sorted in. */
 export function mergeLines(before: readonly Line[], more: readonly Line[]): Line[] {
   const all = [...before, ...more];
   const isInOrder = more.every(({ time }, i) => time >= (all[before.length + i - 1]?.time ?? ""));
-  if (!isInOrder) all.sort((a, b) => (a.time < b.time ? -1 : a.time > b.time ? 1 : 0));
+  if (!isInOrder) all.sort(byTime);
   return all.slice(-MAX_LINES);
 }

@@ -41,6 +41,12 @@ export function size(bytes: number): string {
 /** "1 pod", "2 pods" */
 export const count = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? "" : "s"}`;
 
+/** The texts of Warning headers (RFC 7234, section 5.5), which `fetch` joins with commas and decodes as Latin-1. */
+export const parseWarnings = (header: string): string[] =>
+  [...header.matchAll(/\d{3} \S+ "((?:[^"\\]|\\.)*)"/g)].map(([, quoted]) =>
+    new TextDecoder().decode(Uint8Array.from(quoted!.replace(/\\(.)/g, "$1"), (char) => char.charCodeAt(0))),
+  );
+
 export type Tone = "good" | "busy" | "bad" | undefined;
 
 const tones: readonly [RegExp, Tone][] = [

@@ -1,5 +1,6 @@
 /** @jsxImportSource preact */
 // Summaries of Services, Ingresses, EndpointSlices and NetworkPolicies.
+
 import type { ComponentChildren } from "preact";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type * as discovery from "../../../api/gen/discovery/v1.ts";
@@ -7,12 +8,12 @@ import type * as meta from "../../../api/gen/meta/v1.ts";
 import type * as networking from "../../../api/gen/networking/v1.ts";
 import { useList } from "../client/objects.ts";
 import { podQuery, selectorText } from "../client/workloads.ts";
+import { ENDPOINT_SLICES, ingressCheck, SERVICE_NAME } from "../model/endpoints.ts";
+import { IngressHost } from "../ui/ingress-host.tsx";
 import { Badge, chips, pairs, Ref, ref, stacked, TableCard } from "../ui/parts.tsx";
 import { Pods } from "./pod-list.tsx";
 import { address, portForward } from "./ports.tsx";
 import type { Summary } from "./summary-parts.ts";
-
-const SERVICE_NAME = "kubernetes.io/service-name";
 
 const balancerAddresses = ({ status }: core.Service | networking.Ingress): string[] =>
   status?.loadBalancer?.ingress?.flatMap(({ ip, hostname }) => ip ?? hostname ?? []) ?? [];
@@ -57,7 +58,7 @@ export const service: Summary<core.Service> = {
   },
   Sections({ kind, object }) {
     const { metadata, spec = {} } = object;
-    const slices = useList<discovery.EndpointSlice>("endpointslices.discovery.k8s.io", metadata.namespace, {
+    const slices = useList<discovery.EndpointSlice>(ENDPOINT_SLICES, metadata.namespace, {
       labelSelector: `${SERVICE_NAME}=${metadata.name}`,
     });
     const hosts = [...externalAddresses(object), ...(spec.clusterIPs ?? []).filter((ip) => ip !== "None")];
@@ -105,7 +106,16 @@ function backend(of: networking.IngressBackend | undefined, namespace: string | 
   return of?.service && [ref("Service", of.service.name, namespace), `:${of.service.port?.number ?? of.service.port?.name}`];
 }
 
+const hasTls = ({ spec }: networking.Ingress, host: string): boolean =>
+  spec?.tls?.some(({ hosts = [] }) => hosts.includes(host) || hosts.includes(host.replace(/^[^.]+/, "*"))) === true;
+
 export const ingress: Summary<networking.Ingress> = {
+  Lead({ object }) {
+    const services = useList<core.Service>("services", object.metadata.namespace, {}).value;
+    const slices = useList<discovery.EndpointSlice>(ENDPOINT_SLICES, object.metadata.namespace, {}).value;
+    const problem = services && slices && ingressCheck(services, slices)(object);
+    return problem ? <p role="alert">{problem.detail}, so requests fail.</p> : null;
+  },
   details(object) {
     const { metadata, spec = {} } = object;
     return [
@@ -124,14 +134,19 @@ export const ingress: Summary<networking.Ingress> = {
       ],
     ];
   },
-  Sections: ({ object: { metadata, spec } }) => (
+  Sections: ({ object, object: { metadata, spec } }) => (
     <TableCard
       title="Rules"
       columns={["Host", "Path", "Path type", "Backend"]}
       rows={(spec?.rules ?? []).flatMap(({ host = "*", http }) =>
         http
-          ? http.paths.map((one) => [host, one.path, one.pathType, backend(one.backend, metadata.namespace)])
-          : [[host, "", "", "Default backend"]],
+          ? http.paths.map((one) => [
+              <IngressHost host={host} path={one.path} isTls={hasTls(object, host)} />,
+              one.path,
+              one.pathType,
+              backend(one.backend, metadata.namespace),
+            ])
+          : [[<IngressHost host={host} isTls={hasTls(object, host)} />, "", "", "Default backend"]],
       )}
     />
   ),

@@ -1,6 +1,8 @@
 /** @jsxImportSource preact */
 // Shows how to reach a port of a pod or a Service.
+
 import type { ComponentChildren } from "preact";
+import { defaultLocalPort } from "../../protocol.ts";
 import { External } from "../ui/parts.tsx";
 
 export interface Port {
@@ -22,7 +24,6 @@ export function address(host: string, port: Port): ComponentChildren {
 
 /** @param target "pod/NAME" or "service/NAME" */
 export function portForward(namespace: string | undefined, target: string, port: Port): ComponentChildren {
-  // Ports below 1024 need root.
-  const local = port.number < 1024 ? 8000 + port.number : port.number;
+  const local = defaultLocalPort(port.number);
   return isTcp(port) && <code>{`kubectl port-forward -n ${namespace} ${target} ${local}:${port.number}`}</code>;
 }

@@ -1,17 +1,20 @@
 /** @jsxImportSource preact */
 // The logs of a pod's containers, or of all pods of a workload, as they are written.
+
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { maxStreams } from "../client/api.ts";
-import { LogFollower, type LogSource } from "../client/log.ts";
+import { type LogChoice, LogFollower, type LogSource, readLog, TAIL_LINES } from "../client/log.ts";
 import { podQuery, usePods } from "../client/workloads.ts";
-import { type Line, mergeLines } from "../model/lines.ts";
+import { byTime, type Line, MAX_LINES, mergeLines } from "../model/lines.ts";
+import { count } from "../model/text.ts";
 import { LogLines } from "../ui/log-lines.tsx";
+import { toast } from "../ui/open-work.ts";
 import { Alert, FilterField } from "../ui/parts.tsx";
 import { setQuery, useRoute } from "../ui/route.ts";
 import type { TabProps } from "../ui/tab.ts";
 
-/** The maximum number of rendered lines. The filter and the download cover all buffered lines. */
+/** The maximum number of rendered lines. The filter and the download cover the whole log. */
 const MAX_SHOWN = 5000;
 const MAX_PROBLEMS = 3;
 /** Milliseconds for which new lines are collected before they are shown. */
@@ -23,7 +26,7 @@ const containersOf = ({ spec }: core.Pod): string[] =>
 /** @param selection changes when the user chooses other logs, which empties the view */
 function useLog(
   sources: readonly LogSource[],
-  previous: boolean,
+  { previous, isWhole }: LogChoice,
   selection: string,
 ): { lines: readonly Line[]; problems: readonly string[] } {
   const [lines, setLines] = useState<readonly Line[]>([]);
@@ -41,16 +44,30 @@ function useLog(
       batch.push(more);
       timer ??= setTimeout(flush, BATCH);
     };
-    const newFollower = new LogFollower(previous, { lines: collect, problems: setProblems });
+    const newFollower = new LogFollower({ previous, isWhole }, { lines: collect, problems: setProblems });
     follower.current = newFollower;
     return () => {
       newFollower.follow([]);
       clearTimeout(timer);
       setLines([]);
     };
-  }, [previous, selection]);
+  }, [previous, isWhole, selection]);
   useEffect(() => follower.current!.follow(sources));
   return { lines, problems };
+}
+
+const matches = ({ text, source }: Line, filter: string): boolean => `${source} ${text}`.toLowerCase().includes(filter.toLowerCase());
+
+/** Reads the logs again, since the view may have only their end. */
+async function readWhole(sources: readonly LogSource[], previous: boolean, filter: string): Promise<Line[]> {
+  const parts: Line[][] = [];
+  const failures: string[] = [];
+  for (const source of sources)
+    await readLog(source, { previous, follow: false }, (more) => parts.push(more.filter((line) => matches(line, filter)))).catch(
+      ({ message }: Error) => failures.push(`${source.label}: ${message}`),
+    );
+  if (failures.length > 0) toast.set({ text: `The download lacks ${count(failures.length, "container")}. ${failures[0]}` });
+  return parts.flat().sort(byTime);
 }
 
 function download(name: string, lines: readonly Line[], withSource: boolean): void {
@@ -72,11 +89,16 @@ function Logs({ name, pods, withPod }: { name: string; pods: readonly core.Pod[]
     return containerNames.filter((one) => !container || one === container).map((one) => ({ pod, container: one, label: labelOf(one) }));
   });
   const sources = all.slice(0, maxStreams());
-  const { lines, problems } = useLog(sources, Boolean(previous), container);
-  const matching = useMemo(
-    () => lines.filter(({ text, source }) => `${source} ${text}`.toLowerCase().includes(filter.toLowerCase())),
-    [lines, filter],
+  const [isWhole, setWhole] = useState(filter !== "");
+  const { lines, problems } = useLog(sources, { previous: Boolean(previous), isWhole }, container);
+  const mayLackLines = useMemo(
+    () => !isWhole && [...Map.groupBy(lines, ({ source }) => source).values()].some(({ length }) => length >= TAIL_LINES),
+    [lines, isWhole],
   );
+  useEffect(() => {
+    if (filter && mayLackLines) setWhole(true);
+  }, [filter, mayLackLines]);
+  const matching = useMemo(() => (filter ? lines.filter((line) => matches(line, filter)) : lines), [lines, filter]);
   const withSource = withPod || all.length > 1;
 
   const box = useRef<HTMLDivElement>(null);
@@ -107,7 +129,11 @@ function Logs({ name, pods, withPod }: { name: string; pods: readonly core.Pod[]
         {toggle("previous", previous, "Previous container")}
         {toggle("timestamps", timestamps, "Timestamps")}
         <div class="actions">
-          <button type="button" disabled={matching.length === 0} onClick={() => download(name, matching, withSource)}>
+          <button
+            type="button"
+            disabled={lines.length === 0}
+            onClick={async () => download(name, await readWhole(all, Boolean(previous), filter), withSource)}
+          >
             Download
           </button>
         </div>
@@ -117,6 +143,15 @@ function Logs({ name, pods, withPod }: { name: string; pods: readonly core.Pod[]
           Following {sources.length} of {all.length} containers.
         </p>
       )}
+      {mayLackLines && (
+        <p class="bar" role="status">
+          Earlier lines than the last {TAIL_LINES} of a container are not loaded.
+          <button type="button" onClick={() => setWhole(true)}>
+            Load the whole log
+          </button>
+        </p>
+      )}
+      {lines.length >= MAX_LINES && <p role="status">This view has only the last {MAX_LINES} lines. Download has all of them.</p>}
       {problems.length > 0 && <p class="notice">{problems.slice(0, MAX_PROBLEMS).join("\n")}</p>}
       <div
         ref={box}

@@ -1,32 +1,57 @@
 /** @jsxImportSource preact */
 // The YAML tab, which edits an object and shows the result of a dry run before it applies a change.
-import { useEffect, useRef, useState } from "preact/hooks";
+
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { type ApiError, request } from "../client/api.ts";
 import { usePermissions } from "../client/permissions.ts";
 import { pathOf } from "../model/kind.ts";
+import type { Problem } from "../model/manifests.ts";
 import { merge } from "../model/merge.ts";
 import { DiffView } from "../ui/diff-view.tsx";
 import { lazy } from "../ui/lazy.tsx";
+import { drafts } from "../ui/open-work.ts";
+import { Problems } from "../ui/problems.tsx";
+import { linkTo, useRoute } from "../ui/route.ts";
 import type { TabProps } from "../ui/tab.ts";
 
 const Editor = lazy(async () => (await import("../ui/editor.tsx")).Editor);
 const update = { verb: "update" };
+
+const noProblems: readonly Problem[] = [];
 
 const YAML = "application/yaml";
 
 /** managedFields is hidden, because it is longer than the rest of the object. */
 const withoutManagedFields = (yaml: string) => yaml.replace(/^ {2}managedFields:\n(?: {2}[- ].*\n)*/m, "");
 
+class InvalidText extends Error {
+  readonly problems: readonly Problem[];
+  constructor(problems: readonly Problem[]) {
+    super(problems.map(({ message }) => message).join("; "));
+    this.problems = problems;
+  }
+}
+
 export function YamlTab({ kind, object }: TabProps) {
   const { name, namespace, resourceVersion } = object.metadata;
   const path = pathOf(kind, namespace, name);
-  const [stored, setStored] = useState<string>();
-  const [text, setText] = useState("");
+  const [stored, setStored] = useState(() => drafts.value.get(path)?.stored);
+  const [text, setText] = useState(() => drafts.value.get(path)?.text ?? "");
+  const [problems, setProblems] = useState(noProblems);
+  const { query } = useRoute();
   /** The object that the dry run returned. */
   const [preview, setPreview] = useState<string>();
   const [notice, setNotice] = useState<{ text: string; bad?: boolean }>();
   const forbidden = usePermissions(kind, [update], namespace, name)(update);
   const isChanged = stored !== undefined && text !== stored;
+
+  useLayoutEffect(() => {
+    const close = () => confirm(`Discard your changes to ${kind.kind} ${name}?`) && drafts.put(path, undefined);
+    const draft = { title: `${kind.kind} ${name}`, link: linkTo(kind.id, namespace, name, "yaml"), text, stored };
+    drafts.put(path, isChanged ? draft : undefined);
+    // While the editor is not shown, the dock offers to discard the edit, as the object may be deleted meanwhile.
+    return () => drafts.put(path, isChanged && drafts.value.has(path) ? { ...draft, close } : undefined);
+  }, [text, stored]);
 
   const read = async () => withoutManagedFields(await (await request(path, { accept: YAML })).text());
   const show = (yaml: string) => {
@@ -47,8 +72,20 @@ export function YamlTab({ kind, object }: TabProps) {
   const discard = () => attempt(async () => show(await read()));
 
   const put = async (body: string, dryRun: boolean): Promise<string> => {
-    const response = await request(`${path}${dryRun ? "?dryRun=All" : ""}`, { method: "PUT", type: YAML, accept: YAML, body });
-    return withoutManagedFields(await response.text());
+    const { parseManifests, problemsOf } = await import("../model/manifests.ts");
+    const { manifests, problems } = parseManifests(body);
+    const [manifest, second] = manifests;
+    // The server would read the first document and ignore the rest.
+    if (second) problems.push({ line: second.lineOf("kind"), message: "this tab edits one object; create others with Create in a list" });
+    if (problems.length > 0) throw new InvalidText(problems);
+    try {
+      const url = `${path}?fieldValidation=Strict${dryRun ? "&dryRun=All" : ""}`;
+      return withoutManagedFields(await (await request(url, { method: "PUT", type: YAML, accept: YAML, body })).text());
+    } catch (error) {
+      const { code } = error as ApiError;
+      // After a merge, the lines are not those of the editor.
+      throw manifest && body === text && (code === 400 || code === 422) ? new InvalidText(problemsOf(manifest, error as ApiError)) : error;
+    }
   };
   /** After a conflict, merges the user's edits into the latest version of the object. */
   const mergeWithLatest = async () => {
@@ -69,12 +106,14 @@ export function YamlTab({ kind, object }: TabProps) {
   const attempt = async (act: () => Promise<void>) => {
     try {
       setNotice(undefined);
+      setProblems(noProblems);
       await act().catch((error: ApiError) => {
         if (error.code !== 409) throw error;
         return mergeWithLatest();
       });
     } catch (error) {
-      setNotice({ text: (error as Error).message, bad: true });
+      if (error instanceof InvalidText) setProblems(error.problems);
+      else setNotice({ text: (error as Error).message, bad: true });
     }
   };
   const check = () => attempt(async () => setPreview(await put(text, true)));
@@ -109,11 +148,14 @@ export function YamlTab({ kind, object }: TabProps) {
         {forbidden && <span class="busy">{forbidden}</span>}
         {notice && <span role={notice.bad ? "alert" : "status"}>{notice.text}</span>}
       </div>
+      <Problems of={problems} />
       <div class="halves">
         <Editor
           kind={kind}
           label={`${name} as YAML`}
           value={text}
+          problems={problems}
+          autoFocus={query.has("edit")}
           readOnly={!kind.verbs.includes("update") || forbidden !== undefined}
           change={(value) => {
             touched.current = true;

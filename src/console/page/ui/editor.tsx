@@ -1,16 +1,18 @@
 /** @jsxImportSource preact */
 // CodeMirror, for manifests.
+
 import { autocompletion, type CompletionContext, type CompletionResult, completionKeymap } from "@codemirror/autocomplete";
 import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
 import { yaml } from "@codemirror/lang-yaml";
 import { HighlightStyle, indentUnit, syntaxHighlighting } from "@codemirror/language";
-import { Annotation, EditorState } from "@codemirror/state";
-import { drawSelection, EditorView, keymap, lineNumbers } from "@codemirror/view";
+import { Annotation, EditorState, StateEffect, StateField } from "@codemirror/state";
+import { Decoration, type DecorationSet, drawSelection, EditorView, keymap, lineNumbers } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import { getJson } from "../client/api.ts";
 import { cursorPosition, type Document, suggestions } from "../model/complete.ts";
 import type { Kind } from "../model/kind.ts";
+import type { Problem } from "../model/manifests.ts";
 
 const highlighting = HighlightStyle.define([
   { tag: [tags.propertyName, tags.definition(tags.propertyName)], color: "var(--link)" },
@@ -28,11 +30,30 @@ const theme = EditorView.theme({
   "&.cm-focused > .cm-scroller > .cm-selectionLayer .cm-selectionBackground, .cm-selectionBackground": { backgroundColor: "var(--chosen)" },
   ".cm-tooltip": { color: "var(--ink)", backgroundColor: "var(--raised)", border: "1px solid var(--edge)" },
   ".cm-tooltip.cm-tooltip-autocomplete > ul > li[aria-selected]": { color: "var(--paper)", backgroundColor: "var(--link)" },
+  ".cm-problem": { backgroundColor: "color-mix(in srgb, var(--bad) 12%, transparent)", boxShadow: "inset 3px 0 var(--bad)" },
   ".cm-completionInfo": { maxWidth: "26rem", whiteSpace: "normal" },
 });
 
 /** Marks changes that the page made, rather than the user. */
 const programmatic = Annotation.define<boolean>();
+
+const markLines = StateEffect.define<DecorationSet>();
+
+/** The lines that have a problem. The marks move with the text. */
+const marks = StateField.define<DecorationSet>({
+  create: () => Decoration.none,
+  update: (before, { effects, changes }) => effects.find((effect) => effect.is(markLines))?.value ?? before.map(changes),
+  provide: (field) => EditorView.decorations.from(field),
+});
+
+function showProblems(editor: EditorView, problems: readonly Problem[]): void {
+  const { doc } = editor.state;
+  const starts = [...new Set(problems.map(({ line }) => doc.line(Math.max(1, Math.min(line, doc.lines))).from))].sort((a, b) => a - b);
+  const lines = Decoration.set(starts.map((start) => Decoration.line({ class: "cm-problem" }).range(start)));
+  editor.dispatch({
+    effects: [markLines.of(lines), ...starts.slice(0, 1).map((start) => EditorView.scrollIntoView(start, { y: "center" }))],
+  });
+}
 
 const documents = new Map<string, Promise<Document>>();
 
@@ -80,10 +101,12 @@ interface Props {
   label: string;
   value: string;
   readOnly?: boolean;
+  autoFocus?: boolean;
+  problems: readonly Problem[];
   change(value: string): void;
 }
 
-export function Editor({ kind, label, value, readOnly = false, change }: Props) {
+export function Editor({ kind, label, value, readOnly = false, autoFocus, problems, change }: Props) {
   const box = useRef<HTMLDivElement>(null);
   const view = useRef<EditorView>(null);
   const changed = useRef(change);
@@ -102,6 +125,7 @@ export function Editor({ kind, label, value, readOnly = false, change }: Props) 
           indentUnit.of("  "),
           syntaxHighlighting(highlighting),
           theme,
+          marks,
           autocompletion({ override: [(context) => complete(kind, context)] }),
           // Tab leaves the field, as in the rest of the page.
           keymap.of([...completionKeymap, ...historyKeymap, ...defaultKeymap.filter(({ key }) => key !== "Mod-Enter")]),
@@ -114,6 +138,7 @@ export function Editor({ kind, label, value, readOnly = false, change }: Props) 
       }),
     });
     view.current = editor;
+    if (autoFocus) editor.focus();
     return () => editor.destroy();
   }, [kind, label, readOnly]);
 
@@ -123,6 +148,8 @@ export function Editor({ kind, label, value, readOnly = false, change }: Props) 
     if (doc !== undefined && doc !== value)
       view.current!.dispatch({ changes: minimalChange(doc, value), annotations: programmatic.of(true) });
   }, [value]);
+
+  useEffect(() => showProblems(view.current!, problems), [problems]);
 
   return <div ref={box} class="editor" />;
 }

@@ -1,13 +1,14 @@
 /** @jsxImportSource preact */
 // Changes of objects, the newest first. It is loaded when first shown, since it needs a YAML writer.
+import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { parseExact } from "../../../api/codec/exact.ts";
 import { encodeYaml } from "../../../api/codec/yaml.ts";
-import { type ChangeJson, type ChangesQuery, listChanges } from "../client/history.ts";
+import { type ChangeJson, type ChangesQuery, isByPerson, listChanges } from "../client/history.ts";
 import { usePolled } from "../client/objects.ts";
 import { DiffView } from "./diff-view.tsx";
 import { Alert, ago } from "./parts.tsx";
-import { linkTo } from "./route.ts";
+import { linkTo, setQuery, useRoute } from "./route.ts";
 
 /** Polling periods in milliseconds. A single change is immutable, so it is never polled again. */
 const PERIOD = 5000;
@@ -62,16 +63,58 @@ function Entry({ change, isSingleObject, isOpen }: { change: ChangeJson; isSingl
   );
 }
 
-export function Timeline({ query }: { query: ChangesQuery }) {
+/** Values of the URL's `by` parameter. Any other is "user:NAME". */
+const [PEOPLE, EVERYONE] = ["people", "everyone"];
+
+function filterOf(by: string): ((change: ChangeJson) => boolean) | undefined {
+  if (by === EVERYONE) return undefined;
+  return by === PEOPLE ? isByPerson : ({ user }) => by === `user:${user}`;
+}
+
+function UserField({ by, users }: { by: string; users: Iterable<string> }) {
+  const names = new Set([...users, ...(by.startsWith("user:") ? [by.slice("user:".length)] : [])]);
+  return (
+    <label class="field">
+      Changed by
+      <select name="by" value={by} onChange={(event) => setQuery({ by: event.currentTarget.value })}>
+        <option value={PEOPLE}>People</option>
+        <option value={EVERYONE}>People and controllers</option>
+        {[...names].sort().map((name) => (
+          <option key={name} value={`user:${name}`}>
+            {name}
+          </option>
+        ))}
+      </select>
+    </label>
+  );
+}
+
+/** @param children further filters */
+export function Timeline({ query, children }: { query: ChangesQuery; children?: ComponentChildren }) {
   const [limit, setLimit] = useState(PAGE_SIZE);
-  const { value, problem } = usePolled((signal) => listChanges(query, limit, signal), [JSON.stringify(query), limit], PERIOD);
   const isSingleObject = query.name !== undefined;
+  // Many objects, such as pods, are changed only by controllers.
+  const by = useRoute().query.get("by") ?? (isSingleObject ? EVERYONE : PEOPLE);
+  const { value, problem } = usePolled(
+    (signal) => listChanges(query, limit, signal, filterOf(by)),
+    [JSON.stringify(query), limit, by],
+    PERIOD,
+  );
   return (
     <>
+      <div class="bar filters">
+        <UserField by={by} users={value?.users ?? []} />
+        {children}
+      </div>
       <Alert of={problem} />
       {value && (
         <section class="card timeline" aria-label="Timeline">
-          {value.changes.length === 0 && <p>No changes.</p>}
+          {value.searched > value.changes.length && (
+            <p class="aside">
+              {value.changes.length} of the last {value.searched} changes are shown.
+            </p>
+          )}
+          {value.searched === 0 && <p>No changes.</p>}
           <ol>
             {value.changes.map((change, i) => (
               <Entry

@@ -1,19 +1,34 @@
 /** @jsxImportSource preact */
 // The history of changes, for the cluster and for one object.
+import { useKinds } from "../client/discover.ts";
 import type { Kind } from "../model/kind.ts";
 import { lazy } from "../ui/lazy.tsx";
-import { useNamespace } from "../ui/route.ts";
+import { setQuery, useNamespace, useRoute } from "../ui/route.ts";
 
 const Timeline = lazy(async () => (await import("../ui/timeline.tsx")).Timeline);
 
 export function HistoryView() {
   const namespace = useNamespace();
+  const resource = useRoute().query.get("kind") ?? "";
+  const kinds = useKinds().toSorted((a, b) => a.kind.localeCompare(b.kind));
   return (
     <article class="view">
       <div class="heading">
         <h1>History</h1>
       </div>
-      <Timeline query={{ namespace }} />
+      <Timeline query={{ namespace, resource }}>
+        <label class="field">
+          Kind
+          <select name="kind" value={resource} onChange={(event) => setQuery({ kind: event.currentTarget.value })}>
+            <option value="">All kinds</option>
+            {kinds.map(({ id, kind, group }) => (
+              <option key={id} value={id}>
+                {kinds.some((other) => other.kind === kind && other.id !== id) ? `${kind} (${group || "core"})` : kind}
+              </option>
+            ))}
+          </select>
+        </label>
+      </Timeline>
     </article>
   );
 }

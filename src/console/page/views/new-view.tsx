@@ -1,10 +1,13 @@
 /** @jsxImportSource preact */
-// The view that creates an object from YAML.
+// The view that creates objects from YAML.
 import { useState } from "preact/hooks";
-import type { KubeObject } from "../../../api/object.ts";
-import { type ApiError, getJson } from "../client/api.ts";
-import { type Kind, pathOf } from "../model/kind.ts";
+import type { Outcome } from "../client/create.ts";
+import { useKinds } from "../client/discover.ts";
+import { useShared } from "../client/shared.ts";
+import type { Kind } from "../model/kind.ts";
 import { lazy } from "../ui/lazy.tsx";
+import { drafts } from "../ui/open-work.ts";
+import { Problems } from "../ui/problems.tsx";
 import { linkTo } from "../ui/route.ts";
 
 const Editor = lazy(async () => (await import("../ui/editor.tsx")).Editor);
@@ -16,20 +19,38 @@ kind: ${kind}
 metadata:
 ${namespaced ? `  namespace: ${namespace}\n` : ""}  name: `;
 
-export function NewView({ kind, namespace }: { kind: Kind; namespace: string }) {
-  const [targetNamespace, setTargetNamespace] = useState(namespace || "default");
-  const [text, setText] = useState(() => skeleton(kind, targetNamespace));
-  const [notice, setNotice] = useState<{ text: string; bad?: boolean }>();
+const untried: Outcome = { created: [], problems: [] };
 
+export function NewView({ kind, namespace }: { kind: Kind; namespace: string }) {
+  const kinds = useKinds();
+  const [targetNamespace, setTargetNamespace] = useState(namespace || "default");
+  const draftKey = `new ${kind.id}`;
+  const [text, setText] = useState(() => drafts.value.get(draftKey)?.text ?? skeleton(kind, targetNamespace));
+  const [{ created, problems }, setOutcome] = useState(untried);
+  const [state, setState] = useState<"running" | "checked">();
+  const hasDraft = useShared(drafts).has(draftKey);
+
+  const edit = (value: string) => {
+    setText(value);
+    setState((before) => (before === "checked" ? undefined : before));
+    drafts.put(draftKey, value.trim() ? { title: `New ${kind.kind}`, link: location.hash, text: value } : undefined);
+  };
+  const discard = () => {
+    drafts.put(draftKey, undefined);
+    setText(skeleton(kind, targetNamespace));
+    setOutcome(untried);
+  };
   const post = async (dryRun: boolean) => {
-    try {
-      const path = `${pathOf(kind, targetNamespace)}${dryRun ? "?dryRun=All" : ""}`;
-      const { metadata } = await getJson<KubeObject>(path, { method: "POST", type: "application/yaml", body: text });
-      if (dryRun) setNotice({ text: "The dry run succeeded." });
-      else location.hash = linkTo(kind.id, metadata.namespace, metadata.name);
-    } catch (error) {
-      setNotice({ text: (error as ApiError).message, bad: true });
-    }
+    setState("running");
+    const outcome = await import("../client/create.ts")
+      .then(({ createAll }) => createAll(text, { kinds, namespace: targetNamespace, dryRun, created }))
+      .catch(({ message }: Error): Outcome => ({ created, problems: [{ line: 1, message }] }));
+    setOutcome(outcome);
+    setState(dryRun && outcome.problems.length === 0 ? "checked" : undefined);
+    if (dryRun || outcome.problems.length > 0) return;
+    drafts.put(draftKey, undefined);
+    const [only, second] = outcome.created;
+    if (only && !second) location.hash = linkTo(only.kind.id, only.namespace, only.name);
   };
   return (
     <section class="view" aria-labelledby="title">
@@ -43,24 +64,38 @@ export function NewView({ kind, namespace }: { kind: Kind; namespace: string }) 
               value={targetNamespace}
               spellcheck={false}
               onChange={({ currentTarget: { value } }) => {
-                setText(text.replace(`\n  namespace: ${targetNamespace}\n`, `\n  namespace: ${value}\n`));
+                (hasDraft ? edit : setText)(text.replace(`\n  namespace: ${targetNamespace}\n`, `\n  namespace: ${value}\n`));
                 setTargetNamespace(value);
               }}
             />
           </label>
         )}
         <div class="actions">
-          <button type="button" onClick={() => post(true)}>
+          <button type="button" disabled={!hasDraft} onClick={discard}>
+            Discard
+          </button>
+          <button type="button" disabled={state === "running"} onClick={() => post(true)}>
             Dry run
           </button>
-          <button type="button" class="main" onClick={() => post(false)}>
+          <button type="button" class="main" disabled={state === "running"} onClick={() => post(false)}>
             Create
           </button>
         </div>
       </div>
-      {notice && <p role={notice.bad ? "alert" : "status"}>{notice.text}</p>}
+      {state === "checked" && <p role="status">The dry run succeeded.</p>}
+      {created.length > 0 && (
+        <p role="status">
+          Created{" "}
+          {created.map((one, i) => [
+            i > 0 && ", ",
+            <a href={linkTo(one.kind.id, one.namespace, one.name)}>{`${one.kind.kind} ${one.name}`}</a>,
+          ])}
+          .
+        </p>
+      )}
+      <Problems of={problems} />
       <div class="halves">
-        <Editor kind={kind} label="The object as YAML" value={text} change={setText} />
+        <Editor kind={kind} label="The objects as YAML" value={text} problems={problems} change={edit} />
       </div>
     </section>
   );

@@ -1,9 +1,9 @@
 /** @jsxImportSource preact */
 // The page of an object.
 import type { FunctionComponent } from "preact";
-import { useEffect, useState } from "preact/hooks";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { Actions } from "../actions/actions.tsx";
+import { followShortcut, workloadKinds } from "../actions/shortcuts.ts";
 import { useObject } from "../client/objects.ts";
 import { type Permission, usePermissions } from "../client/permissions.ts";
 import { healthOf } from "../model/health.ts";
@@ -13,6 +13,7 @@ import { EventsTab } from "../tabs/events-tab.tsx";
 import { PodLogsTab, WorkloadLogsTab } from "../tabs/logs.tsx";
 import { PlacementTab } from "../tabs/placement.tsx";
 import { YamlTab } from "../tabs/yaml-view.tsx";
+import { useKeys } from "../ui/keys.ts";
 import { lazy } from "../ui/lazy.tsx";
 import { useNow } from "../ui/now.ts";
 import { Alert, Badge } from "../ui/parts.tsx";
@@ -37,7 +38,7 @@ const tabs: readonly Tab[] = [
     id: "logs",
     title: "Logs",
     Body: WorkloadLogsTab,
-    kinds: ["deployments.apps", "statefulsets.apps", "daemonsets.apps", "replicasets.apps", "jobs.batch", "services"],
+    kinds: workloadKinds,
     needs: { verb: "get", subresource: "log", on: { group: "", resource: "pods" } },
   },
   {
@@ -53,9 +54,6 @@ const tabs: readonly Tab[] = [
   { id: "yaml", title: "YAML", Body: YamlTab },
 ];
 
-/** Milliseconds for which the result of an action is shown. */
-const TOAST_DURATION = 8000;
-
 /** Links to the object's list: across all namespaces if the user chose that, and otherwise in the object's namespace. */
 export const parentLink = (kind: Kind, chosen: string, objectNamespace: string | undefined): string =>
   listLink(kind, chosen && (objectNamespace ?? ""));
@@ -64,11 +62,7 @@ export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespa
   const { object, gone, problem } = useObject(kind, namespace, name);
   const chosen = useNamespace();
   const now = useNow();
-  const [result, setResult] = useState<string>();
-  useEffect(() => {
-    const timer = setTimeout(() => setResult((shown) => (shown === result ? undefined : shown)), TOAST_DURATION);
-    return () => clearTimeout(timer);
-  }, [result]);
+  useKeys((key) => followShortcut(key, kind, namespace, name));
   const kindTabs = tabs.filter(({ kinds }) => kinds?.includes(kind.id) ?? true);
   const forbidden = usePermissions(
     kind,
@@ -91,7 +85,7 @@ export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespa
             {object && !gone && <Badge of={healthOf(kind.id, object, now)} />}
           </div>
         </div>
-        {object && !gone && <Actions kind={kind} object={object} report={setResult} />}
+        {object && !gone && <Actions kind={kind} object={object} />}
       </div>
       <nav class="tabs" aria-label="Views of the object">
         {kindTabs.map((one) => {
@@ -114,9 +108,6 @@ export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespa
       {forbiddenReason && <p role="alert">{forbiddenReason}</p>}
       {object && !forbiddenReason && current.Body && <current.Body kind={kind} object={object as never} />}
       {!current.Body && <ObjectHistory kind={kind} namespace={namespace} name={name} />}
-      <div class="toast" role="status">
-        {result}
-      </div>
     </article>
   );
 }

@@ -1,10 +1,14 @@
 /** @jsxImportSource preact */
 // The health of the cluster, or of one namespace.
+
 import type * as core from "../../../api/gen/core/v1.ts";
+import type * as discovery from "../../../api/gen/discovery/v1.ts";
+import type * as networking from "../../../api/gen/networking/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { type ApiError, getJson } from "../client/api.ts";
 import { useKinds } from "../client/discover.ts";
-import { useLoaded, usePolled } from "../client/objects.ts";
+import { list, useLoaded, usePolled } from "../client/objects.ts";
+import { INGRESSES, ingressCheck } from "../model/endpoints.ts";
 import { failuresOf } from "../model/failures.ts";
 import { type Health, healthOf, needsAttention } from "../model/health.ts";
 import { type Kind, pathOf, titleOf } from "../model/kind.ts";
@@ -24,7 +28,7 @@ const MAX_UNHEALTHY = 50;
 
 /** The kinds that have a tile, and all kinds whose health is checked. */
 const tileKinds = ["nodes", "pods", "deployments.apps"];
-const checkedKinds = [...tileKinds, "statefulsets.apps", "daemonsets.apps", "jobs.batch", "persistentvolumeclaims"];
+const checkedKinds = [...tileKinds, "statefulsets.apps", "daemonsets.apps", "jobs.batch", "persistentvolumeclaims", INGRESSES];
 
 interface KindList {
   kind: Kind;
@@ -33,13 +37,26 @@ interface KindList {
   problem?: ApiError;
 }
 
+/** Undefined for a user who may not list Services or EndpointSlices. */
+function loadIngressCheck(namespace: string, signal: AbortSignal): Promise<ReturnType<typeof ingressCheck> | undefined> {
+  const path = (group: string, plural: string) => pathOf({ group, version: "v1", plural, namespaced: true }, namespace);
+  return Promise.all([
+    list<core.Service>(path("", "services"), {}, signal),
+    list<discovery.EndpointSlice>(path("discovery.k8s.io", "endpointslices"), {}, signal),
+  ]).then(
+    (lists) => ingressCheck(...lists),
+    () => undefined,
+  );
+}
+
 async function listOf(kind: Kind, namespace: string, signal: AbortSignal): Promise<KindList> {
   try {
     const warnings = kind.id === "events" ? "&fieldSelector=type%3DWarning" : "";
     // resourceVersion=0 reads from the watch cache, which is fresh enough here.
     const { items } = await getJson<{ items: KubeObject[] }>(`${pathOf(kind, namespace)}?resourceVersion=0${warnings}`, { signal });
+    const check = kind.id === INGRESSES && items.length > 0 ? await loadIngressCheck(namespace, signal) : undefined;
     const unhealthy = items.flatMap((object) => {
-      const health = healthOf(kind.id, object);
+      const health = healthOf(kind.id, object) ?? check?.(object as networking.Ingress);
       return health && needsAttention(health) ? [{ object, health }] : [];
     });
     return { kind, objects: items, unhealthy };

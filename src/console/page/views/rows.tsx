@@ -1,11 +1,18 @@
 /** @jsxImportSource preact */
 // A virtualized table, which renders only the visible rows. It uses positioned elements, because a browser lays out a
 // whole <table> again for each added row.
+
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Column, Row } from "../client/watch-table.ts";
+import { INGRESSES } from "../model/endpoints.ts";
+import type { Kind } from "../model/kind.ts";
 import type { Tone } from "../model/text.ts";
+import { Icon } from "../ui/icons.tsx";
+import { IngressHost } from "../ui/ingress-host.tsx";
+import { useKeys } from "../ui/keys.ts";
 import { linkTo } from "../ui/route.ts";
 import { cellTone, type RowsProps, SortButton, sortOrder, textOf } from "./cells.tsx";
+import type { Selection } from "./selection.tsx";
 
 /** Pixels, as in the style sheet. */
 const ROW_HEIGHT = 36;
@@ -13,6 +20,9 @@ const ROW_HEIGHT = 36;
 const BLOCK = 4;
 /** How many rows are measured to choose a column's width. */
 const SAMPLE = 300;
+
+/** In `ch`, with the gap beside it. */
+const CHECKBOX_WIDTH = 3;
 
 const phone = matchMedia("(max-width: 40rem)");
 
@@ -53,14 +63,10 @@ const stepsOf = (page: number, all: number): Record<string, number> => ({
   End: all,
 });
 
-export function Rows({ kind, columns, chosen, rows, sorting, sort, now }: RowsProps) {
+export function Rows({ kind, columns, chosen, rows, sorting, sort, now, selection }: RowsProps & { selection: Selection }) {
   const box = useRef<HTMLDivElement>(null);
   /** The first visible row, rounded down to a block, and how many rows fit. */
   const [view, setView] = useState({ first: 0, count: 40 });
-  /** The selected row's UID. An index would change as rows are added above it. */
-  const [current, setCurrent] = useState<string>();
-  /** The same UID, updated without waiting for a render, because keys may repeat faster. */
-  const last = useRef<string | undefined>(undefined);
   const isPhone = useIsPhone();
   const shown = useMemo(() => {
     const all = columns.map((column, i) => ({ column, i })).filter(({ column }) => chosen.has(column.name));
@@ -69,8 +75,8 @@ export function Rows({ kind, columns, chosen, rows, sorting, sort, now }: RowsPr
   const template = useMemo(
     () =>
       shown
-        .map(({ column, i }) => 0.9 * widthOf(column, i, rows) + (column.name === "Status" ? 6 : 3.5))
-        .map((width, n) => (isPhone && n === 0 ? `min(${width}ch, 48vw)` : `minmax(${width}ch, ${width}fr)`))
+        .map(({ column, i }) => 0.9 * widthOf(column, i, rows) + (column.name === "Status" ? 6 : 3.5) + (i === 0 ? CHECKBOX_WIDTH : 0))
+        .map((width, n) => (isPhone && n === 0 ? `min(${width}ch, 52vw)` : `minmax(${width}ch, ${width}fr)`))
         .join(" "),
     [shown, rows],
   );
@@ -94,25 +100,28 @@ export function Rows({ kind, columns, chosen, rows, sorting, sort, now }: RowsPr
   const linkOf = ({ namespace, name }: Row) => linkTo(kind.id, namespace, name);
 
   const moveSelection = (step: number) => {
-    const at = rows.findIndex(({ uid }) => uid === last.current);
-    const next = Math.max(0, Math.min(rows.length - 1, at + step));
-    last.current = rows[next]?.uid;
-    setCurrent(last.current);
+    const next = Math.max(0, Math.min(rows.length - 1, rows.indexOf(selection.current()!) + step));
+    selection.setCurrent(rows[next]);
+    box.current!.focus();
     const { scrollTop, clientHeight } = box.current!;
     // The header covers one row at the top.
     const [above, below] = [next * ROW_HEIGHT, (next + 2) * ROW_HEIGHT - clientHeight];
     if (scrollTop > above) box.current!.scrollTop = above;
     else if (scrollTop < below) box.current!.scrollTop = below;
   };
-  const onKeyDown = (event: KeyboardEvent) => {
+  useKeys((key, { target }) => {
+    // These keys belong to a button or a link that has the focus.
+    const isOnControl = (target as HTMLElement).matches("a, button, summary, input");
+    if (isOnControl && (key === "Enter" || key === " ")) return false;
     const page = Math.floor(box.current!.clientHeight / ROW_HEIGHT) - 2;
-    const step = stepsOf(page, rows.length)[event.key];
-    const row = rows.find(({ uid }) => uid === last.current);
+    const step = stepsOf(page, rows.length)[key];
     if (step) moveSelection(step);
-    else if (event.key === "Enter" && event.target === box.current && row) location.hash = linkOf(row);
-    else return;
-    event.preventDefault();
-  };
+    else if (key === "Enter") location.hash = linkOf(selection.current()!);
+    else return selection.act(key);
+    return true;
+  });
+  const current = selection.current();
+  const markedCount = selection.marked().length;
   return (
     <div
       ref={box}
@@ -120,16 +129,27 @@ export function Rows({ kind, columns, chosen, rows, sorting, sort, now }: RowsPr
       role="region"
       aria-label={`${kind.plural}: arrow keys select a row, Enter opens it`}
       tabIndex={0}
-      onKeyDown={onKeyDown}
       onScroll={updateViewport}
     >
-      <div role="table" aria-label={kind.plural} aria-rowcount={rows.length + 1} style={{ "--columns": template }}>
+      <div role="table" aria-label={kind.plural} aria-rowcount={rows.length + 1} style={{ "--columns": `${template} 2.5rem` }}>
         <div role="row" class="head" aria-rowindex={1}>
           {shown.map(({ column, i }) => (
             <div key={column.name} role="columnheader" aria-sort={sortOrder(sorting, i)}>
+              {i === 0 && (
+                <input
+                  type="checkbox"
+                  aria-label="Select all"
+                  checked={markedCount === rows.length}
+                  indeterminate={markedCount > 0 && markedCount < rows.length}
+                  onChange={(event) => selection.mark(rows, event.currentTarget.checked)}
+                />
+              )}
               <SortButton column={column} i={i} sorting={sorting} sort={sort} />
             </div>
           ))}
+          <div role="columnheader" class="more">
+            <span class="unseen">Actions</span>
+          </div>
         </div>
         <div role="rowgroup" style={{ height: `${rows.length * ROW_HEIGHT}px` }}>
           {rows.slice(from, to).map((row, i) => (
@@ -138,10 +158,19 @@ export function Rows({ kind, columns, chosen, rows, sorting, sort, now }: RowsPr
               key={(from + i) % (view.count + 3 * BLOCK)}
               role="row"
               aria-rowindex={from + i + 2}
-              class={row.uid === current ? "current" : undefined}
+              class={row === current ? "current" : undefined}
+              onClick={() => selection.setCurrent(row)}
               style={{ top: `${(from + i) * ROW_HEIGHT}px` }}
             >
-              <Cells row={row} shown={shown} link={linkOf(row)} now={now} toneAt={(at) => cellTone(kind, columns, row, at, now)} />
+              <Cells
+                kind={kind}
+                selection={selection}
+                row={row}
+                shown={shown}
+                link={linkOf(row)}
+                now={now}
+                toneAt={(at) => cellTone(kind, columns, row, at, now)}
+              />
             </div>
           ))}
         </div>
@@ -150,13 +179,20 @@ export function Rows({ kind, columns, chosen, rows, sorting, sort, now }: RowsPr
   );
 }
 
+/** The cell is "a.example,b.example,c.example + 2 more...". */
+const hostLinks = (cell: string) => cell.split(/(,| .*)/).map((part) => (/^[a-z0-9]/.test(part) ? <IngressHost host={part} /> : part));
+
 function Cells({
+  kind,
+  selection,
   row,
   shown,
   link,
   now,
   toneAt,
 }: {
+  kind: Kind;
+  selection: Selection;
   row: Row;
   shown: readonly VisibleColumn[];
   link: string;
@@ -164,10 +200,18 @@ function Cells({
   toneAt(i: number): Tone;
 }) {
   const [name, ...others] = shown;
+  const isHosts = (column: Column) => kind.id === INGRESSES && column.name === "Hosts";
   return (
     <>
       <div role="cell">
-        {/* The link is not a tab stop, because the table has the focus and Enter opens the selected row. */}
+        {/* A row's controls are not tab stops, because the table has the focus and keys act on its current row. */}
+        <input
+          type="checkbox"
+          tabIndex={-1}
+          aria-label={`Select ${row.name}`}
+          checked={selection.isMarked(row)}
+          onChange={(event) => selection.mark([row], event.currentTarget.checked)}
+        />
         <a href={link} tabIndex={-1}>
           {textOf(name!.column, row, name!.i, now)}
         </a>
@@ -176,10 +220,21 @@ function Cells({
         const text = textOf(column, row, i, now);
         return (
           <div key={column.name} role="cell" class={text === "<none>" ? "soft" : toneAt(i)}>
-            {column.name === "Status" && text ? <span class={`badge ${toneAt(i) ?? ""}`}>{text}</span> : text}
+            {column.name === "Status" && text ? (
+              <span class={`badge ${toneAt(i) ?? ""}`}>{text}</span>
+            ) : isHosts(column) ? (
+              hostLinks(text)
+            ) : (
+              text
+            )}
           </div>
         );
       })}
+      <div role="cell" class="more">
+        <button type="button" tabIndex={-1} aria-label={`Actions for ${row.name}`} onClick={() => selection.openMenu(row)}>
+          <Icon name="Other" />
+        </button>
+      </div>
     </>
   );
 }

@@ -1,5 +1,6 @@
 /** @jsxImportSource preact */
 // All objects of a kind.
+
 import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
 import type { Usage } from "../../../api/rules/machines.ts";
 import { usageKey, useUsage } from "../client/metrics.ts";
@@ -14,6 +15,7 @@ import { type Sorting, timeSortKey } from "./cells.tsx";
 import { ColumnChoice, useColumns } from "./columns.tsx";
 import { EventRows } from "./event-rows.tsx";
 import { Rows } from "./rows.tsx";
+import { SelectionBar, useSelection } from "./selection.tsx";
 
 const compare = new Intl.Collator(undefined, { numeric: true }).compare;
 
@@ -82,10 +84,16 @@ export function TableView({ kind, query }: { kind: Kind; query: URLSearchParams 
   const total = table.rows.size;
   const [chosen, choose] = useColumns(kind, columns);
   const createForbidden = usePermissions(kind, [create], namespace)(create);
-  const Body = kind.id === "events" ? EventRows : Rows;
+  const selection = useSelection(kind, rows);
   const sortBy = ({ column, descending }: Sorting) => setQuery({ sort: `${descending ? "-" : ""}${columns[column]!.name}` });
+  const list = { kind, columns, chosen, rows, sorting, sort: sortBy, now };
+  const leaveFilter = (event: KeyboardEvent & { currentTarget: HTMLElement }) => {
+    if (!(event.target as HTMLElement).matches("[type=search]") || (event.key !== "Enter" && event.key !== "ArrowDown")) return;
+    event.preventDefault();
+    event.currentTarget.querySelector<HTMLElement>(".rows")?.focus();
+  };
   return (
-    <section class="view" aria-labelledby="title">
+    <section class="view" aria-labelledby="title" onKeyDown={leaveFilter}>
       <div class="bar">
         <h1 id="title">{titleOf(kind)}</h1>
         <span role="status">
@@ -114,7 +122,16 @@ export function TableView({ kind, query }: { kind: Kind; query: URLSearchParams 
           No {titleOf(kind)} {total > 0 ? "match the filter" : namespace ? `in namespace ${namespace}` : "in this cluster"}.
         </p>
       )}
-      {rows.length > 0 && <Body kind={kind} columns={columns} chosen={chosen} rows={rows} sorting={sorting} sort={sortBy} now={now} />}
+      {rows.length > 0 &&
+        (kind.id === "events" ? (
+          <EventRows {...list} />
+        ) : (
+          <>
+            <Rows {...list} selection={selection} />
+            <SelectionBar kind={kind} selection={selection} />
+          </>
+        ))}
+      {selection.dialog}
     </section>
   );
 }

@@ -1,0 +1,62 @@
+/** @jsxImportSource preact */
+// The actions of a row in a list: a menu of all, or at once the one that a key chose.
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { KubeObject } from "../../../api/object.ts";
+import { useObject } from "../client/objects.ts";
+import type { Row } from "../client/watch-table.ts";
+import type { Kind } from "../model/kind.ts";
+import { keyLabel, keyName } from "../ui/keys.ts";
+import { toast } from "../ui/open-work.ts";
+import { type Action, ActionButtons, Running } from "./actions.tsx";
+import { shortcutsOf } from "./shortcuts.ts";
+
+interface Props {
+  kind: Kind;
+  row: Row;
+  action: Action | undefined;
+  close(): void;
+}
+
+function Menu({ kind, row, object, choose, close }: Omit<Props, "action"> & { object: KubeObject; choose(action: Action): void }) {
+  const dialog = useRef<HTMLDialogElement>(null);
+  useLayoutEffect(() => dialog.current!.showModal(), []);
+  const onKeyDown = (event: KeyboardEvent) => {
+    const entries = [...dialog.current!.querySelectorAll<HTMLElement>("[data-key]")];
+    const entry = entries.find(({ dataset }) => dataset.key === keyLabel(keyName(event)));
+    if (!entry || event.metaKey || event.altKey) return;
+    event.preventDefault();
+    entry.click();
+  };
+  return (
+    <dialog ref={dialog} class="row-menu" aria-labelledby="row-menu" onClose={close} onKeyDown={onKeyDown}>
+      <h2 id="row-menu">{row.name}</h2>
+      {shortcutsOf(kind, row.namespace, row.name).map(({ key, title, link }) => (
+        <a key={key} class="button" href={link} data-key={keyLabel(key)}>
+          {title}
+        </a>
+      ))}
+      <ActionButtons kind={kind} object={object} choose={choose} />
+      <button type="button" onClick={close}>
+        Cancel
+      </button>
+    </dialog>
+  );
+}
+
+export function RowActions({ kind, row, action: given, close }: Props) {
+  // A row has only the columns of its table.
+  const { object, problem } = useObject(kind, row.namespace, row.name);
+  const [action, setAction] = useState(given);
+  const refusal = object ? action?.disabledReason?.(object) : problem?.message;
+  useLayoutEffect(() => {
+    if (!refusal) return;
+    toast.set({ text: refusal });
+    close();
+  }, [refusal]);
+  if (!object || refusal) return null;
+  return action ? (
+    <Running kind={kind} object={object} action={action} close={close} />
+  ) : (
+    <Menu kind={kind} row={row} object={object} choose={setAction} close={close} />
+  );
+}

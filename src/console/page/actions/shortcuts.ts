@@ -1,0 +1,34 @@
+// The tabs that one key opens, from a row of a list or from the object's page. The keys are those of k9s.
+import type { Kind } from "../model/kind.ts";
+import { linkTo, withQuery } from "../ui/route.ts";
+
+/** The kinds whose Logs tab shows those of their pods. */
+export const workloadKinds = ["deployments.apps", "statefulsets.apps", "daemonsets.apps", "replicasets.apps", "jobs.batch", "services"];
+
+interface Shortcut {
+  key: string;
+  title: string;
+  tab: string;
+  query?: Record<string, string>;
+  /** By default, all. */
+  kinds?: readonly string[];
+}
+
+const shortcuts: readonly Shortcut[] = [
+  { key: "l", title: "Logs", tab: "logs", kinds: ["pods", ...workloadKinds] },
+  { key: "p", title: "Previous logs", tab: "logs", query: { previous: "1" }, kinds: ["pods", ...workloadKinds] },
+  { key: "s", title: "Shell", tab: "terminal", kinds: ["pods"] },
+  { key: "e", title: "Edit", tab: "yaml", query: { edit: "1" } },
+];
+
+export const shortcutsOf = (kind: Kind, namespace: string | undefined, name: string): (Shortcut & { link: string })[] =>
+  shortcuts
+    .filter(({ kinds }) => kinds?.includes(kind.id) ?? true)
+    .map((one) => ({ ...one, link: withQuery(linkTo(kind.id, namespace, name, one.tab), one.query ?? {}) }));
+
+/** Returns whether the key is one of them. */
+export function followShortcut(key: string, ...object: Parameters<typeof shortcutsOf>): boolean {
+  const found = shortcutsOf(...object).find((one) => one.key === key);
+  if (found) location.hash = found.link;
+  return found !== undefined;
+}

@@ -1,0 +1,11 @@
+// Which cluster the page shows.
+import { type ClusterFacts, FACTS_PATH } from "../../protocol.ts";
+import { getJson } from "./api.ts";
+
+/** It is loaded before the first view. A cluster without a name is called by its address. */
+export const cluster: ClusterFacts & { name: string } = { name: location.host };
+
+export async function loadClusterFacts(): Promise<void> {
+  const facts = await getJson<ClusterFacts>(FACTS_PATH).catch((): ClusterFacts => ({}));
+  Object.assign(cluster, facts);
+}

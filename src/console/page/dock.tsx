@@ -1,0 +1,80 @@
+/** @jsxImportSource preact */
+// Below every view: the server's warnings, and the terminals, port forwards and unsaved edits that stay open.
+import type { ComponentChildren } from "preact";
+import { useEffect } from "preact/hooks";
+import { warnings } from "./client/api.ts";
+import { forwards, loadForwards, stopForward } from "./client/forwards.ts";
+import { usePolled } from "./client/objects.ts";
+import { useShared } from "./client/shared.ts";
+import { drafts, type OpenWork, terminals, toast } from "./ui/open-work.ts";
+import { External } from "./ui/parts.tsx";
+
+/** Milliseconds. */
+const FORWARDS_PERIOD = 3000;
+const TOAST_DURATION = 8000;
+
+function Item({ label, close, children }: { label: string; close: (() => void) | undefined; children: ComponentChildren }) {
+  return (
+    <li>
+      <span>{children}</span>
+      {close && (
+        <button type="button" aria-label={label} title={label} onClick={close}>
+          ×
+        </button>
+      )}
+    </li>
+  );
+}
+
+const items = (what: string, all: ReadonlyMap<string, OpenWork>) =>
+  [...all].map(([key, { title, link, close }]) => (
+    <Item key={key} label={`Close ${title}`} close={close}>
+      <small>{what}</small> <a href={link}>{title}</a>
+    </Item>
+  ));
+
+function Toast() {
+  const shown = useShared(toast);
+  useEffect(() => {
+    const timer = setTimeout(() => toast.set(undefined), TOAST_DURATION);
+    return () => clearTimeout(timer);
+  }, [shown]);
+  return (
+    <div class="toast" role="status">
+      {shown?.text}
+    </div>
+  );
+}
+
+export function Dock() {
+  usePolled(loadForwards, [], FORWARDS_PERIOD);
+  const warned = useShared(warnings);
+  const open = [
+    ...items("Unsaved", useShared(drafts)),
+    ...items("Terminal", useShared(terminals)),
+    ...useShared(forwards).map((forward) => {
+      const { localPort, pod, port, problem } = forward;
+      const stop = () => stopForward(forward).catch(({ message }: Error) => toast.set({ text: message }));
+      return (
+        <Item key={localPort} label={`Stop forwarding port ${localPort}`} close={stop}>
+          <External href={`http://127.0.0.1:${localPort}/`}>127.0.0.1:{localPort}</External> → {pod}:{port}{" "}
+          {problem && <span role="alert">{problem}</span>}
+        </Item>
+      );
+    }),
+  ];
+  return (
+    <aside class="dock" aria-label="Open work and messages">
+      {warned.length > 0 && (
+        <div class="notice warnings" role="status">
+          <p>{warned.map((text) => `Warning: ${text}`).join("\n")}</p>
+          <button type="button" onClick={() => warnings.set([])}>
+            Dismiss
+          </button>
+        </div>
+      )}
+      {open.length > 0 && <ul>{open}</ul>}
+      <Toast />
+    </aside>
+  );
+}

@@ -1,0 +1,54 @@
+// Ranks kinds and objects by a part of their name.
+import type { Kind } from "./kind.ts";
+
+/** A kind, or with a name one of its objects. */
+export interface Match {
+  kind: Kind;
+  namespace?: string | undefined;
+  name?: string | undefined;
+}
+
+/** Among objects that match equally well, these come first. */
+const everydayKinds = [
+  "pods",
+  "deployments.apps",
+  "statefulsets.apps",
+  "daemonsets.apps",
+  "services",
+  "ingresses.networking.k8s.io",
+  "nodes",
+];
+
+const Rank = { shortName: 0, kindPrefix: 1, wholeName: 2, partOfName: 3, partOfKind: 4 } as const;
+
+function rankOf({ kind, namespace = "", name }: Match, wanted: string): number | undefined {
+  if (name === undefined) {
+    if (kind.shortNames.includes(wanted)) return Rank.shortName;
+    if (kind.id.startsWith(wanted)) return Rank.kindPrefix;
+    return `${kind.id} ${kind.kind.toLowerCase()}`.includes(wanted) ? Rank.partOfKind : undefined;
+  }
+  const lower = name.toLowerCase();
+  if (lower === wanted) return Rank.wholeName;
+  // Further words narrow it down by kind or namespace: "web svc", "shop web".
+  const words = wanted.split(/[\s/]+/);
+  const describes = (word: string) => namespace.startsWith(word) || kind.id.startsWith(word) || kind.shortNames.includes(word);
+  const isNamed = words.some((word) => word && lower.includes(word));
+  return isNamed && words.every((word) => lower.includes(word) || describes(word)) ? Rank.partOfName : undefined;
+}
+
+/** Returns the matches, best first. @param namespace the one that the user has chosen, whose objects are preferred */
+export function search(all: readonly Match[], text: string, namespace: string): Match[] {
+  const wanted = text.trim().toLowerCase();
+  const ranked = all.flatMap((match) => {
+    const rank = rankOf(match, wanted);
+    if (rank === undefined) return [];
+    const place = match.name === undefined ? 0 : everydayKinds.indexOf(match.kind.id);
+    const isElsewhere = Boolean(namespace && match.namespace && match.namespace !== namespace);
+    return { match, rank, isElsewhere, place: place < 0 ? everydayKinds.length : place };
+  });
+  return ranked.sort((a, b) => a.rank - b.rank || +a.isElsewhere - +b.isElsewhere || a.place - b.place).map(({ match }) => match);
+}
+
+/** Whether no object could be a better match, so that there is no need to wait for the objects. */
+export const isCertain = (match: Match | undefined, text: string): boolean =>
+  match !== undefined && rankOf(match, text.trim().toLowerCase())! <= Rank.kindPrefix;

@@ -1,0 +1,34 @@
+// Keyboard shortcuts. They apply wherever the focus is, except in a field or a dialog.
+import { useLayoutEffect, useRef } from "preact/hooks";
+
+const isTyping = ({ target }: KeyboardEvent): boolean =>
+  target instanceof HTMLElement &&
+  (target.matches("input:not([type=checkbox]), textarea, select") || target.closest(".terminal, .editor") !== null);
+
+/** As `aria-keyshortcuts` writes it, but with capitals for Shift: "l", "F", "Control+d". */
+export const keyName = ({ key, ctrlKey }: KeyboardEvent): string => (ctrlKey ? `Control+${key}` : key);
+
+/** "Ctrl+D", "Shift+F", "L" */
+export const keyLabel = (key: string): string =>
+  key
+    .replace(/^[A-Z]$/, "Shift+$&")
+    .replace("Control", "Ctrl")
+    .replace(/\b[a-z]$/, (letter) => letter.toUpperCase());
+
+/**
+ * Views come before the frame, and a handler that returns true ends the key's way.
+ * @param handle gets the key's name
+ */
+export function useKeys(handle: (key: string, event: KeyboardEvent) => boolean, level: "view" | "frame" = "view"): void {
+  const latest = useRef(handle);
+  latest.current = handle;
+  useLayoutEffect(() => {
+    const onKeyDown = (event: KeyboardEvent) => {
+      if (event.defaultPrevented || event.metaKey || event.altKey || isTyping(event) || document.querySelector("dialog[open]")) return;
+      if (latest.current(keyName(event), event)) event.preventDefault();
+    };
+    const capture = level === "view";
+    addEventListener("keydown", onKeyDown, capture);
+    return () => removeEventListener("keydown", onKeyDown, capture);
+  }, []);
+}

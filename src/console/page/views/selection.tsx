@@ -1,0 +1,115 @@
+/** @jsxImportSource preact */
+// The current row of a list, its marked rows, and the keys and dialogs that act on them.
+import type { ComponentChildren } from "preact";
+import { useReducer, useRef, useState } from "preact/hooks";
+import { type Action, actionForKey, deleteKeys } from "../actions/actions.tsx";
+import { DeleteAll } from "../actions/delete.tsx";
+import { RowActions } from "../actions/row-actions.tsx";
+import { followShortcut, shortcutsOf } from "../actions/shortcuts.ts";
+import type { Row } from "../client/watch-table.ts";
+import type { Kind } from "../model/kind.ts";
+import { keyLabel } from "../ui/keys.ts";
+import { toast } from "../ui/open-work.ts";
+
+export interface Selection {
+  /** The first row, until the user chooses one. */
+  current(): Row | undefined;
+  setCurrent(row: Row | undefined): void;
+  isMarked(row: Row): boolean;
+  /** Only rows that the filter shows count, so that no hidden one is deleted. */
+  marked(): Row[];
+  mark(rows: readonly Row[], isMarked: boolean): void;
+  openMenu(row: Row): void;
+  /** Asks to delete the marked rows, or else the current one. */
+  askToDelete(): void;
+  /** Returns whether the key is an action's. */
+  act(key: string): boolean;
+  dialog: ComponentChildren;
+}
+
+export function useSelection(kind: Kind, rows: readonly Row[]): Selection {
+  // Rows are identified by UID, as indexes change. Keys may repeat faster than the page renders, so this is not state.
+  const chosen = useRef<{ current?: string | undefined; marked: Set<string> }>({ marked: new Set() }).current;
+  const [, render] = useReducer<number, void>((n) => n + 1, 0);
+  const [dialog, setDialog] = useState<ComponentChildren>();
+  const close = () => setDialog(undefined);
+  const open = (row: Row, action?: Action) => setDialog(<RowActions kind={kind} row={row} action={action} close={close} />);
+  const selection: Selection = {
+    dialog,
+    current: () => (chosen.current && rows.find(({ uid }) => uid === chosen.current)) || rows[0],
+    setCurrent(row) {
+      chosen.current = row?.uid;
+      render();
+    },
+    isMarked: ({ uid }) => chosen.marked.has(uid),
+    marked: () => (chosen.marked.size === 0 ? [] : rows.filter(selection.isMarked)),
+    mark(some, isMarked) {
+      for (const { uid } of some) chosen.marked[isMarked ? "add" : "delete"](uid);
+      render();
+    },
+    openMenu(row) {
+      selection.setCurrent(row);
+      open(row);
+    },
+    askToDelete() {
+      const marked = selection.marked();
+      const targets = marked.length > 0 ? marked : [selection.current()!];
+      const done = (text?: string) => {
+        close();
+        if (!text) return;
+        toast.set({ text });
+        selection.mark(targets, false);
+      };
+      setDialog(<DeleteAll kind={kind} targets={targets} close={done} />);
+    },
+    act(key) {
+      const row = selection.current();
+      if (!row || dialog) return false;
+      const action = actionForKey(kind, key);
+      if (action && deleteKeys.includes(key)) selection.askToDelete();
+      else if (action || key === "a") open(row, action);
+      else if (key === " ") selection.mark([row], !selection.isMarked(row));
+      else if (key === "Escape" && selection.marked().length > 0) selection.mark(rows, false);
+      else return followShortcut(key, kind, row.namespace, row.name);
+      return true;
+    },
+  };
+  return selection;
+}
+
+/** Below the list: what can be done with the marked rows, or else the keys. */
+export function SelectionBar({ kind, selection }: { kind: Kind; selection: Selection }) {
+  const marked = selection.marked();
+  const canDelete = kind.verbs.includes("delete");
+  if (marked.length === 0) {
+    const keys = [
+      ...shortcutsOf(kind, "", "").map(({ key, title }) => [key, title]),
+      ...(actionForKey(kind, "F") ? [["F", "Port forward"]] : []),
+      ...(canDelete ? [[deleteKeys[0], "Delete"]] : []),
+      ["Space", "Select"],
+      ["a", "All actions"],
+    ];
+    return (
+      <p class="bar of-keys">
+        {keys.map(([key, title]) => (
+          <small key={key}>
+            <kbd>{keyLabel(key!)}</kbd> {title}
+          </small>
+        ))}
+      </p>
+    );
+  }
+  return (
+    <div class="bar">
+      <strong role="status">{marked.length} selected</strong>
+      {canDelete && (
+        <button type="button" class="bad" onClick={selection.askToDelete}>
+          Delete
+        </button>
+      )}
+      <button type="button" onClick={() => selection.mark(marked, false)}>
+        Clear selection
+      </button>
+    </div>
+  );
+}
