@@ -1,23 +1,31 @@
 // Requests over one HTTP/2 connection, which costs the servers much less than a TLS handshake for each.
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
+import type { Endpoint } from "../../../src/apiserver/testing/contract.ts";
 import { type RawRequest, type RawResponse, types } from "../../../src/apiserver/testing/raw-requests.ts";
-import type { TestApiServer } from "../../../src/testing/api-server.ts";
 
 /** Milliseconds. A server that takes a request for a watch would never end it. */
 const TIMEOUT = 90_000;
 
 export class Client implements Disposable {
-  readonly #session: ClientHttp2Session;
+  readonly #endpoint: Endpoint;
+  #session: ClientHttp2Session | undefined;
 
-  constructor({ server, ca, admin }: Pick<TestApiServer, "server" | "ca" | "admin">) {
+  constructor(endpoint: Endpoint) {
+    this.#endpoint = endpoint;
+  }
+
+  /** Servers close a connection that is idle while other tests run. */
+  #connected(): ClientHttp2Session {
+    if (this.#session && !this.#session.closed && !this.#session.destroyed) return this.#session;
+    const { server, ca, admin } = this.#endpoint;
     this.#session = connect(server, { ca, cert: admin.cert, key: admin.key });
     // Each request fails with it too.
-    this.#session.on("error", () => {});
+    return this.#session.on("error", () => {});
   }
 
   /** @param isComplete ends a watch, given the text so far */
   send({ method, path, body, type = types.json, headers }: RawRequest, isComplete?: (text: string) => boolean): Promise<RawResponse> {
-    const stream: ClientHttp2Stream = this.#session.request(
+    const stream: ClientHttp2Stream = this.#connected().request(
       { ":method": method, ":path": path, "content-type": type, ...headers },
       { endStream: !body },
     );
@@ -49,6 +57,6 @@ export class Client implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#session.destroy();
+    this.#session?.destroy();
   }
 }
