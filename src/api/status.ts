@@ -129,6 +129,12 @@ export interface FieldError {
   message: string;
 }
 
+/** Several errors as one message, in the form of upstream's aggregate errors. */
+export function aggregated(errors: readonly string[]): string {
+  const distinct = [...new Set(errors)];
+  return distinct.length === 1 ? distinct[0]! : `[${distinct.join(", ")}]`;
+}
+
 /** Causes in one Status, and characters of the field and the message of each. */
 export const MAX_CAUSES = 200;
 export const MAX_CAUSE_LENGTH = 8192;

@@ -5,6 +5,7 @@ import { dirname, isAbsolute, resolve } from "node:path";
 import type { Fields, Shape } from "../../api/config/shape.ts";
 import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
+import { aggregated } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { ReviewClient } from "../auth/webhooks/review-client.ts";
 import { type ConfigKind, readConfig, readFields } from "../model/config-file.ts";
@@ -36,7 +37,7 @@ const tolerations: Shape = [{ key: "string", operator: "string", value: "string"
 /** Throws an Error that lists all validation errors. */
 function check(errors: Errors): void {
   const found = errors.list.map(({ field, message }) => `${field}: ${message}`);
-  if (found.length) throw new Error(found.length === 1 ? found[0] : `[${found.join(", ")}]`);
+  if (found.length) throw new Error(aggregated(found));
 }
 
 function eventLimits(text: string): readonly EventLimit[] {

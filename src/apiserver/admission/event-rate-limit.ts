@@ -1,6 +1,6 @@
 // The EventRateLimit plugin, which keeps floods of Events out of etcd.
 import type * as core from "../../api/gen/core/v1.ts";
-import { tooManyRequests } from "../../api/status.ts";
+import { aggregated, tooManyRequests } from "../../api/status.ts";
 import { LruCache } from "../../platform/lru-cache.ts";
 import { TokenBucket } from "../../platform/time/token-bucket.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
@@ -47,7 +47,7 @@ export const eventRateLimit: MakePlugin = (_source, _settings, { EventRateLimit:
         const of = key(request);
         return buckets.take(of, performance.now()) ? [] : [`limit reached on type ${type} for key ${of}`];
       });
-      if (refusals.length) throw tooManyRequests(refusals.length === 1 ? refusals[0]! : `[${refusals.join(", ")}]`, RETRY);
+      if (refusals.length) throw tooManyRequests(aggregated(refusals), RETRY);
     },
   };
 };

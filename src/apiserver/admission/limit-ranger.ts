@@ -3,7 +3,7 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import { formatQuantity, parseQuantity, thousandths } from "../../api/quantity.ts";
 import { containerLimits, containerRequests, type Quantities, quantities } from "../../api/rules/resources.ts";
-import { forbidden } from "../../api/status.ts";
+import { aggregated, forbidden } from "../../api/status.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
 import type { MakePlugin } from "./model/admission.ts";
 
@@ -33,7 +33,7 @@ export const limitRanger: MakePlugin = (source) => {
           kind.kind === "Pod" ? podViolations(object as core.Pod, limits) : claimViolations(object as core.PersistentVolumeClaim, limits);
         const sentences = [...new Set(wrong)];
         if (sentences.length === 0) continue;
-        const why = sentences.length === 1 ? sentences[0]! : `[${sentences.join(", ")}]`;
+        const why = aggregated(sentences);
         throw forbidden({ resource: kind.plural }, object.metadata.name ?? "", why);
       }
     },

@@ -6,6 +6,7 @@ import { conform, type Shape } from "../../api/config/shape.ts";
 import { isObject } from "../../api/equal.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import { dns1123Subdomain } from "../../api/names.ts";
+import { aggregated } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { type AuditLevel, auditLevels } from "../model/audit.ts";
 import type { Attributes } from "../model/request.ts";
@@ -120,7 +121,7 @@ export function parsePolicy(text: string, warn: (text: string) => void, gates?: 
   checkStages(policy.omitStages, errors, "omitStages");
   for (const [i, rule] of (policy.rules ?? []).entries()) checkRule(rule, errors, `rules[${i}]`);
   const wrong = errors.list.map(({ field, message }) => `${field}: ${message}`);
-  if (wrong.length > 0) throw new Error(wrong.length === 1 ? wrong[0] : `[${wrong.join(", ")}]`);
+  if (wrong.length > 0) throw new Error(aggregated(wrong));
   if (!policy.rules?.length) throw new Error("loaded illegal policy with 0 rules");
   return policy;
 }

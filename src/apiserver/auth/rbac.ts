@@ -1,7 +1,7 @@
 // Role-based access control (k8s.io/kubernetes/plugin/pkg/auth/authorizer/rbac):
 // what a user may do is the union of the rules of every role bound to it.
 import type * as rbac from "../../api/gen/rbac/v1.ts";
-import { forbidden, type StatusError } from "../../api/status.ts";
+import { aggregated, forbidden, type StatusError } from "../../api/status.ts";
 import type { Attributes, Decision, UserInfo } from "../model/request.ts";
 import { type Grant, Grants } from "./grants.ts";
 
@@ -62,30 +62,32 @@ export class RbacAuthorizer {
     this.#source = source;
   }
 
+  /** The reason of a refusal names the user's bound roles that do not exist. */
   authorize(a: Attributes): Decision {
-    for (const [rules, grant] of this.#rules(a.user, a.resource?.namespace))
-      if (rulesAllow(rules, a)) return { allowed: true, reason: `RBAC: allowed by ${described(grant)}` };
-    return { allowed: false, reason: "" };
+    const absent: string[] = [];
+    for (const grant of this.#grants(a.user, a.resource?.namespace)) {
+      const role = this.#roleOf(grant);
+      if (!role)
+        absent.push(`${grant.roleRef.kind.toLowerCase()}.rbac.authorization.k8s.io ${JSON.stringify(grant.roleRef.name)} not found`);
+      else if (rulesAllow(role.rules ?? [], a)) return { allowed: true, reason: `RBAC: allowed by ${described(grant)}` };
+    }
+    return { allowed: false, reason: absent.length > 0 ? `RBAC: ${aggregated(absent)}` : "" };
   }
 
   /** The rules of all roles bound to a user in a namespace, or in the whole cluster. */
   held(user: UserInfo, namespace: string | undefined): rbac.PolicyRule[] {
-    return [...this.#rules(user, namespace)].flatMap(([rules]) => rules);
+    return [...this.#grants(user, namespace)].flatMap((grant) => this.#roleOf(grant)?.rules ?? []);
   }
 
-  *#rules(user: UserInfo, namespace: string | undefined): Generator<readonly [rules: readonly rbac.PolicyRule[], grant: Grant]> {
+  *#grants(user: UserInfo, namespace: string | undefined): Generator<Grant> {
     this.#refresh();
-    for (const grant of this.#cluster.of(user)) {
-      if (grant.roleRef.kind !== "ClusterRole") continue;
-      const rules = this.#source.clusterRole(grant.roleRef.name)?.rules;
-      if (rules) yield [rules, grant];
-    }
-    if (!namespace) return;
-    for (const grant of this.#inNamespace(namespace).of(user)) {
-      const { kind, name } = grant.roleRef;
-      const rules = (kind === "ClusterRole" ? this.#source.clusterRole(name) : this.#source.role(namespace, name))?.rules;
-      if (rules) yield [rules, grant];
-    }
+    yield* this.#cluster.of(user);
+    if (namespace) yield* this.#inNamespace(namespace).of(user);
+  }
+
+  #roleOf({ roleRef: { kind, name }, namespace }: Grant): rbac.Role | rbac.ClusterRole | undefined {
+    if (kind === "ClusterRole") return this.#source.clusterRole(name);
+    return namespace === undefined ? undefined : this.#source.role(namespace, name);
   }
 
   #refresh(): void {

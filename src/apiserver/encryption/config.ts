@@ -3,6 +3,7 @@
 
 import { parseDuration } from "../../api/codec/time.ts";
 import type { Shape } from "../../api/config/shape.ts";
+import { aggregated } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { type ConfigKind, readConfig } from "../model/config-file.ts";
 
@@ -84,7 +85,7 @@ export function parseEncryptionConfig(text: string): EncryptionConfig {
   }
   masked(config.resources ?? [], errors);
   const wrong = errors.list.map(({ field, message }) => `${field}: ${message}`);
-  if (wrong.length > 0) throw new Error(wrong.length === 1 ? wrong[0] : `[${wrong.join(", ")}]`);
+  if (wrong.length > 0) throw new Error(aggregated(wrong));
   return config;
 }
 

@@ -19,6 +19,7 @@ import {
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type * as admission from "../../../api/gen/admission/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
+import { aggregated } from "../../../api/status.ts";
 import type { Attributes, UserInfo } from "../../model/request.ts";
 import { authorizerFunctions, authorizerTypes, authorizerValue, requestResource } from "./authorizer.ts";
 import { patchTypes } from "./patch-types.ts";
@@ -224,5 +225,5 @@ export function areMet(conditions: readonly Expression[], variables: Variables, 
   }
   if (errors.length === 0) return true;
   if (failurePolicy === "Ignore") return false;
-  return { error: errors.length === 1 ? errors[0]! : `[${[...new Set(errors)].join(", ")}]` };
+  return { error: aggregated(errors) };
 }

@@ -1,7 +1,9 @@
 // The file of --authentication-config: an AuthenticationConfiguration
 // (k8s.io/apiserver/pkg/apis/apiserver).
+
 import { X509Certificate } from "node:crypto";
 import type { Shape } from "../../../api/config/shape.ts";
+import { aggregated } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { type ConfigKind, readConfig } from "../../model/config-file.ts";
 
@@ -104,7 +106,7 @@ export function parseAuthenticationConfig(text: string, own: readonly string[]):
 
 export function refuse(errors: Errors): void {
   const wrong = errors.list.map(({ field, message }) => `${field}: ${message}`);
-  if (wrong.length > 0) throw new Error(wrong.length === 1 ? wrong[0] : `[${wrong.join(", ")}]`);
+  if (wrong.length > 0) throw new Error(aggregated(wrong));
 }
 
 function checkUrl(text: string, at: string, errors: Errors): void {

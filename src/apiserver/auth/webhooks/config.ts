@@ -1,8 +1,10 @@
 // The file of --authorization-config: an AuthorizationConfiguration
 // (k8s.io/apiserver/pkg/apis/apiserver).
+
 import { parseDuration } from "../../../api/codec/time.ts";
 import type { Shape } from "../../../api/config/shape.ts";
 import { dns1123Subdomain } from "../../../api/names.ts";
+import { aggregated } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { type ConfigKind, readConfig } from "../../model/config-file.ts";
 
@@ -62,7 +64,7 @@ export function parseAuthorizationConfig(text: string): readonly AuthorizerConfi
     else if (a.webhook) checkWebhook(a.webhook, at, errors);
   }
   const wrong = errors.list.map(({ field, message }) => `${field}: ${message}`);
-  if (wrong.length > 0) throw new Error(wrong.length === 1 ? wrong[0] : `[${wrong.join(", ")}]`);
+  if (wrong.length > 0) throw new Error(aggregated(wrong));
   return authorizers;
 }
 
