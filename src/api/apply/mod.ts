@@ -88,7 +88,7 @@ function resetSet(paths: readonly string[] | undefined): FieldSet {
 const empties = new WeakMap<MessageSchema, Json>();
 
 /** The zero value of a message. */
-function emptyObject(schema: MessageSchema): Json {
+export function emptyObject(schema: MessageSchema): Json {
   let object = empties.get(schema);
   if (!object) {
     object = deepFreeze(decodeJson(schema, {}).object);

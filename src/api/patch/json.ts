@@ -182,3 +182,22 @@ export function applyJsonPatch(original: unknown, patch: unknown): unknown {
   if (isDeeperThan(root.value, MAX_DEPTH)) throw failed(`exceeded max depth of ${MAX_DEPTH}`);
   return root.value;
 }
+
+/** The values that a patch adds, each at its path, in the shape of a merge patch. List indexes become keys. */
+export function addedBy(patch: unknown): unknown {
+  const root: Record<string, unknown> = {};
+  // The operations' own values must not be changed.
+  const made = new Set<unknown>();
+  for (const operation of Array.isArray(patch) ? patch : []) {
+    if (typeof operation?.path !== "string" || !["add", "replace", "remove"].includes(operation.op)) continue;
+    const tokens = ["value", ...pointer(operation.path)].slice(0, MAX_DEPTH);
+    let node = root;
+    for (const token of tokens.slice(0, -1)) {
+      if (!made.has(node[token])) setKey(node, token, {});
+      node = node[token] as Record<string, unknown>;
+      made.add(node);
+    }
+    setKey(node, tokens.at(-1)!, operation.value);
+  }
+  return root.value;
+}

@@ -56,6 +56,17 @@ export function withEmptyFields<T>(schema: MessageSchema, object: T, sent: unkno
     // Patches and admission move the elements of a list.
     const idOf = (key: string, element: unknown): unknown => (field.list && (element as Json | null)?.name) || key;
     const byId = new Map(Object.entries(given).map(([key, element]) => [idOf(key, element), element]));
-    return mapped(value, Object.keys(value), (key) => withEmptyFields(inner, value[key], byId.get(idOf(key, value[key])), paths, at));
+    const sentFor = (key: string): unknown => byId.get(idOf(key, value[key])) ?? byId.get(key);
+    return mapped(value, Object.keys(value), (key) => withEmptyFields(inner, value[key], sentFor(key), paths, at));
   }) as T;
+}
+
+/**
+ * The object with the empty lists and maps of the request's body that decoding has turned into null. Their creator owns them.
+ * @param zero the zero value of the type, which has null for each of them
+ */
+export function withEmptyForNull<T>(zero: unknown, object: T, sent: unknown): T {
+  if (zero === null && object === null && isComposite(sent)) return sent as T;
+  if (!isComposite(zero) || !isComposite(object) || !isComposite(sent)) return object;
+  return mapped(object, Object.keys(zero), (name) => withEmptyForNull(zero[name], object[name], sent[name])) as T;
 }

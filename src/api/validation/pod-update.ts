@@ -23,9 +23,10 @@ function deadline(next: number | undefined, old: number | undefined, errors: Err
     if (old !== undefined) errors.invalid(field, next, "must not update from a positive integer to nil value");
     return true;
   }
-  const isRaised = old !== undefined && next > old;
-  if (isRaised) errors.invalid(field, next, "must be less than or equal to previous value");
-  return !isRaised && next >= 0 && next < 2 ** 31;
+  if (next < 0 || next >= 2 ** 31) errors.invalid(field, next, "must be between 0 and 2147483647, inclusive");
+  else if (old !== undefined && next > old) errors.invalid(field, next, "must be less than or equal to previous value");
+  else return true;
+  return false;
 }
 
 type Term = core.NodeSelectorTerm;

@@ -31,6 +31,9 @@ describe("pods", () => {
     expect(to({ image: "" })).toEqual(["spec.containers[0].image: Required value"]);
     expect(to({ image: " x " })).toEqual(['spec.containers[0].image: Invalid value: " x ": must not have leading or trailing whitespace']);
     expect(change("Pod", spec(), spec({ activeDeadlineSeconds: 0 }))).toHaveLength(1);
+    expect(change("Pod", spec(), spec({ activeDeadlineSeconds: -1 }))).toContain(
+      "spec.activeDeadlineSeconds: Invalid value: -1: must be between 0 and 2147483647, inclusive",
+    );
     expect(change("Pod", spec({ activeDeadlineSeconds: 9 }), spec())).toEqual([
       "spec.activeDeadlineSeconds: Invalid value: null: must not update from a positive integer to nil value",
     ]);

@@ -1,6 +1,6 @@
 // The steps of a write, in the order of pipeline.ts.
 
-import { decodeJson } from "../../api/codec/json.ts";
+import { emptyObject } from "../../api/apply/mod.ts";
 import { copy, deepEqual, setKey } from "../../api/equal.ts";
 import { dropDisabled, unimplementedWarnings } from "../../api/features/fields.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
@@ -8,12 +8,12 @@ import type { ManagedFieldsEntry } from "../../api/gen/meta/v1.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { apiVersion, fieldAt, type KubeObject } from "../../api/object.ts";
 import { timestamp } from "../../api/rules/time.ts";
-import type { MessageSchema } from "../../api/schema.ts";
-import { badRequest, conflict, type FieldError, invalid } from "../../api/status.ts";
-import { withEmptyFields } from "../../api/validation/empty-fields.ts";
+import { badRequest, conflict, type FieldError, invalid, type StatusError } from "../../api/status.ts";
+import { withEmptyFields, withEmptyForNull } from "../../api/validation/empty-fields.ts";
 import { IMMUTABLE } from "../../api/validation/errors.ts";
 import { existsIn } from "../../api/version.ts";
 import type { Fresh, Stored } from "../model/object.ts";
+import { objectKey } from "../storage/keys.ts";
 import { withConversions } from "./manager-versions.ts";
 import { named } from "./read.ts";
 import type { AdmissionRequest, Registry, Resource } from "./registry.ts";
@@ -97,14 +97,31 @@ function newIdentity({ object: { metadata }, registry }: Write): void {
   for (const field of ["deletionTimestamp", "deletionGracePeriodSeconds", "selfLink"] as const) delete metadata[field];
 }
 
-function sameIdentity({ resource, object, name = "", options: { unconditional, isPatch } }: Write, old: Stored): void {
+/** The 409 of a write that was meant for another object, or another version of it. Operators match on "StorageError: invalid object". */
+export function failedPrecondition(
+  { resource, context }: Pick<Write, "resource" | "context">,
+  key: string,
+  field: "UID" | "ResourceVersion",
+  wanted: string,
+  found = "",
+): StatusError {
+  const { storage, bucket } = resource;
+  // A dry run does not reach the layer that adds etcd's prefix.
+  const path = context.dryRun ? `/${bucket.prefix}/${key}` : Buffer.from(storage.key(bucket, key)).toString();
+  const why = `Precondition failed: ${field} in precondition: ${wanted}, ${field} in object meta: ${found}`;
+  const message = `StorageError: invalid object, Code: 4, Key: ${path}, ResourceVersion: 0, AdditionalErrorMsg: ${why}`;
+  return conflict(named(resource), key.slice(key.indexOf("/") + 1), message);
+}
+
+function sameIdentity(write: Write, old: Stored): void {
+  const { resource, object, name = "" } = write;
+  const { unconditional, isPatch } = write.options;
   checkNamespace(resource, object, old.metadata.namespace);
   const meta = object.metadata;
   meta.name ??= name;
   if (meta.name !== name) throw nameMismatch(meta.name, name);
   const isOther = meta.uid && meta.uid !== old.metadata.uid;
-  if (isOther && !isPatch)
-    throw conflict(named(resource), name, `Precondition failed: UID in precondition: ${meta.uid}, UID in object meta: ${old.metadata.uid}`);
+  if (isOther && !isPatch) throw failedPrecondition(write, objectKey(meta.namespace, name), "UID", meta.uid!, old.metadata.uid);
   if (meta.resourceVersion && meta.resourceVersion !== "0" && !unconditional) {
     if (meta.resourceVersion !== old.metadata.resourceVersion) throw conflict(named(resource), name, MODIFIED_TEXT);
   } else if (!resource.info.unconditionalUpdate && !unconditional) {
@@ -134,7 +151,8 @@ export function storageVersion(write: Write): void {
 export function fieldManagers(write: Write): Promise<void> | void {
   const { registry, resource, kind: info, old, object, context, subresource, options, large = false } = write;
   if (options.tracked) return;
-  const next = fromStored(resource, object) as Fresh;
+  const written = fromStored(resource, object) as Fresh;
+  const next = old ? written : withEmptyForNull(emptyObject(info.schema), written, options.sent);
   const input = { live: old && fromStored(resource, old), next, subresource, time: timestamp(registry.now()) };
   const record = (entries: ManagedFieldsEntry[] | undefined) => {
     if (entries) object.metadata.managedFields = entries;
@@ -158,7 +176,7 @@ export function strategy(write: Write): void {
   const { registry, resource, subresource, object, old, context, options } = write;
   if (!old) {
     if (resource.info.subresources.includes("status") && !resource.info.statusWithSpec) {
-      const status = emptyStatus(resource.stored);
+      const status = copy(emptyObject(resource.stored.schema).status);
       if (status === undefined) delete object.status;
       else object.status = status;
     }
@@ -207,14 +225,6 @@ export function validation({ registry, resource, object, old, subresource, conte
 function writtenPart(sent: unknown, subresource: string): unknown {
   if (subresource !== "ephemeralcontainers") return subresource ? undefined : sent;
   return { spec: { ephemeralContainers: (sent as { spec?: { ephemeralContainers?: unknown } } | null)?.spec?.ephemeralContainers } };
-}
-
-const statuses = new WeakMap<MessageSchema, unknown>();
-
-/** A kind's initial status: Go's encoding of the zero value. */
-function emptyStatus({ schema }: Kind): unknown {
-  if (!statuses.has(schema)) statuses.set(schema, decodeJson(schema, {}).object.status);
-  return copy(statuses.get(schema));
 }
 
 /** Preserves the metadata that only the server sets. */

@@ -14,7 +14,7 @@ import { objectKey } from "../storage/keys.ts";
 import { run } from "./pipeline.ts";
 import { named } from "./read.ts";
 import { hookOf, type Registry, type Resource } from "./registry.ts";
-import { checkNamespace, fromStored, MODIFIED_TEXT, nameMismatch, type Write, type WriteOptions } from "./steps.ts";
+import { checkNamespace, failedPrecondition, fromStored, MODIFIED_TEXT, nameMismatch, type Write, type WriteOptions } from "./steps.ts";
 import { viewed } from "./view.ts";
 import { WriteAttempt } from "./write-attempt.ts";
 
@@ -166,6 +166,8 @@ export async function update(
       ending = new WriteAttempt();
       absent = answer = undefined;
       if (!current) {
+        // Upstream goes on to create a Service from a write to its status, so it reports a malformed apply first.
+        if (options.create && options.subresource && info.createOnUpdate) await transform(undefined);
         if (!options.create || options.subresource) throw notFound(named(resource), name);
         await options.create();
         absent = await transform(undefined);
@@ -219,8 +221,7 @@ export async function update(
   if (absent) {
     created = true;
     absent.metadata ??= {};
-    if (absent.metadata.uid)
-      throw conflict(named(resource), name, `Precondition failed: UID in precondition: ${absent.metadata.uid}, UID in object meta: `);
+    if (absent.metadata.uid) throw failedPrecondition({ resource, context }, key, "UID", absent.metadata.uid);
     if (absent.metadata.resourceVersion && absent.metadata.resourceVersion !== "0") throw conflict(named(resource), name, MODIFIED_TEXT);
     delete absent.metadata.resourceVersion;
     absent.metadata.name ??= name;

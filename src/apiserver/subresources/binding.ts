@@ -10,7 +10,9 @@ import { annotations as checkAnnotations, labels as checkLabels } from "../../ap
 import { podAnnotations, podAnnotationsUpdate } from "../../api/validation/pod-annotations.ts";
 import { topologyLabels } from "../admission/topology.ts";
 import type { Subresource } from "../registry/registry.ts";
+import { failedPrecondition } from "../registry/steps.ts";
 import { update } from "../registry/write.ts";
+import { objectKey } from "../storage/keys.ts";
 import { success, successMeta } from "./success.ts";
 
 const info = kindOf({ group: "", version: "v1", kind: "Binding" })!;
@@ -54,12 +56,10 @@ export const binding: Subresource<core.Binding> = {
       target.name,
       (current) => {
         const pod = current as core.Pod;
-        if (uid && uid !== pod.metadata.uid)
-          throw refuse(`Precondition failed: UID in precondition: ${uid}, UID in object meta: ${pod.metadata.uid}`);
+        const key = objectKey(target.namespace, target.name);
+        if (uid && uid !== pod.metadata.uid) throw failedPrecondition({ resource, context }, key, "UID", uid, pod.metadata.uid);
         if (resourceVersion && resourceVersion !== pod.metadata.resourceVersion)
-          throw refuse(
-            `Precondition failed: ResourceVersion in precondition: ${resourceVersion}, ResourceVersion in object meta: ${pod.metadata.resourceVersion}`,
-          );
+          throw failedPrecondition({ resource, context }, key, "ResourceVersion", resourceVersion, pod.metadata.resourceVersion);
         if (pod.metadata.deletionTimestamp) throw refuse(`pod ${target.name} is being deleted, cannot be assigned to a host`);
         if (pod.spec?.nodeName) throw refuse(`pod ${target.name} is already assigned to node ${JSON.stringify(pod.spec.nodeName)}`);
         if (pod.spec?.schedulingGates?.length) throw refuse(`pod ${target.name} has non-empty .spec.schedulingGates`);

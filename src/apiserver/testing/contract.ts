@@ -195,6 +195,23 @@ function decoding({ call }: Client): void {
     const body = { metadata: { name: "a" }, spec: { ingress: [] } };
     await call("POST", path, body);
     expect((await call("PUT", `${path}/a`, body)).metadata.generation).toBe(2);
+    const patch = [{ op: "add", path: "/spec/ingress", value: [] }];
+    expect((await call("PATCH", `${path}/a`, patch, types.jsonPatch)).metadata.generation).toBe(3);
+  });
+
+  test("the creator owns an empty list that is stored as null", async () => {
+    const role = await call("POST", "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-public/roles", {
+      metadata: { name: "a" },
+      rules: [],
+    });
+    expect([role.rules, role.metadata.managedFields[0].fieldsV1]).toEqual([null, { "f:rules": {} }]);
+  });
+
+  test("a malformed apply to the status of an absent Service is reported before its absence", async () => {
+    const body = { apiVersion: "v1", kind: "Service", metadata: { name: "absent", finalizers: ["a/b", "a/b"] } };
+    expect((await call("PATCH", `${CORE}/services/absent/status?fieldManager=a`, body, types.apply)).message).toContain(
+      "duplicate entries",
+    );
   });
 
   test("each type of patch treats a wrong kind and a null in its own way", async () => {
@@ -292,6 +309,25 @@ function responses({ call, get }: Client): void {
     const binding = { metadata: { name: "a" }, roleRef: { kind: "Role", name: "a" }, subjects: [{ kind: "Robot", name: "a" }] };
     const { message } = await call("POST", "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-public/rolebindings", binding);
     expect(message).toEndWith('supported values: "ServiceAccount", "User", "Group"');
+  });
+
+  test("a write for another UID is a storage error", async () => {
+    const metadata = { name: "recreated", uid: "other" };
+    const pod = await call("POST", `${CORE}/pods`, { metadata, spec: podSpec });
+    const conflict = (prefix: string): string =>
+      `Operation cannot be fulfilled on pods "recreated": StorageError: invalid object, Code: 4, Key: ${prefix}/pods/kube-public/recreated, ResourceVersion: 0, AdditionalErrorMsg: Precondition failed: UID in precondition: other, UID in object meta: ${pod.metadata.uid}`;
+    const path = `${CORE}/pods/recreated`;
+    expect((await call("PUT", `${path}/status`, { metadata, spec: podSpec })).message).toBe(conflict("/registry"));
+    expect((await call("PUT", `${path}?dryRun=All`, { metadata, spec: podSpec })).message).toBe(conflict(""));
+    expect((await call("POST", `${path}/binding`, { metadata, target: { name: "n" } })).message).toBe(conflict("/registry"));
+  });
+
+  test("a refusal names a bound role that does not exist", async () => {
+    const binding = { metadata: { name: "b" }, roleRef: { kind: "Role", name: "absent" }, subjects: [{ kind: "User", name: "bound" }] };
+    await call("POST", "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-public/rolebindings", binding);
+    const refusal = async (): Promise<string> => (await get(`${CORE}/secrets`, { "impersonate-user": "bound" })).text();
+    await until("the binding", async () => (await refusal()).includes("RBAC"), 60_000);
+    expect(JSON.parse(await refusal()).message).toEndWith('"kube-public": RBAC: role.rbac.authorization.k8s.io "absent" not found');
   });
 
   test("authorization comes before the method and the query", async () => {

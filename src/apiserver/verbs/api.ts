@@ -5,6 +5,7 @@ import { subresourceOf } from "../../api/discovery/discovery.ts";
 import { copy } from "../../api/equal.ts";
 import { type Kind, patchTypesOf } from "../../api/kinds/model/kind.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { addedBy } from "../../api/patch/json.ts";
 import { type FieldRequirement, fieldRequirements } from "../../api/rules/selectors.ts";
 import { badRequest, internalError, isForbidden, methodNotAllowed, notFound, unsupportedMediaType } from "../../api/status.ts";
 import type { ListOptions, PatchType, Target, WatchOptions } from "../../client/transport.ts";
@@ -286,7 +287,8 @@ export class Api {
       return sub.write(this.registry, resource, context, target, next, type);
     }
     if (sub && !subresourceOf(resource.info, target.subresource!).verbs.includes("patch")) throw methodNotAllowed();
-    const options = { subresource: target.subresource, prepare: sub?.prepare, isPatch: true, sent: body.value };
+    const values = type === "json" ? addedBy(body.value) : body.value;
+    const options = { subresource: target.subresource, prepare: sub?.prepare, isPatch: true, sent: values };
     const applying = type === "apply" && { create: () => this.authorize(context, "create", target), tracked: true };
     const transform = async (current: KubeObject | undefined) => {
       const next = await patch(this.registry.resources, this.#scope(info, context), {

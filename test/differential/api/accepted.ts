@@ -133,31 +133,6 @@ export const apiDifferences: readonly Row<Pattern>[] = [
   },
   {
     accepts: [
-      object(/^(LimitRange|Role|ClusterRole)$/, MANAGERS, ABSENT, /"f:(limits|rules)":\{\}/, { hasEmpty: true }),
-      object(/^(LimitRange|Role|ClusterRole)$/, /\.f:(spec|limits|rules)$/, ABSENT, /^(\{\}|\{"f:limits":\{\}\})$/, { hasEmpty: true }),
-    ],
-    difference: "The creator of a role with `rules: []`, or of a LimitRange with `limits: []`, does not own that list.",
-    reason: "Both servers store it as `null`.",
-  },
-  {
-    accepts: [
-      object(/^(NetworkPolicy|\w+WebhookConfiguration)$/, GENERATION, NUMBER, NUMBER, {
-        verb: "jsonPatch",
-        hasEmpty: true,
-        isUnchanged: true,
-      }),
-      error("ResourceClaimTemplate", /^spec\.metadata\./, OK, /^422 Forbidden: cannot be set/, { verb: "jsonPatch", hasEmpty: true }),
-    ],
-    difference: "An empty list or map that a JSON patch adds always means the same as none.",
-    reason: "Nothing is stored for it. In other writes, kubun distinguishes the two where upstream does.",
-  },
-  {
-    accepts: [error(WITH_METADATA, "", /^409 .*": Precondition failed: UID/, /^409 .*StorageError: .*Precondition failed: UID/)],
-    difference: "The 409 for an update with another object's UID does not quote the storage key.",
-    reason: "The rest of the message is upstream's.",
-  },
-  {
-    accepts: [
       error("Pod", "spec", /^422 Forbidden: only cpu and memory/, /^422 \(.*Limit must be set for non overcommitable/, {
         subresource: "resize",
       }),
@@ -250,6 +225,10 @@ export const apiDifferences: readonly Row<Pattern>[] = [
   {
     difference: "An update of a new PVC or Job that changes nothing causes no watch event.",
     reason: "Upstream stores some of their defaults only then.",
+  },
+  {
+    difference: "An update that only sets a CSR's `certificate` or a webhook's `caBundle` to `\"\"` causes no watch event.",
+    reason: "Upstream stores the empty value, and sends an event whose object differs only in its resourceVersion.",
   },
   {
     accepts: [
@@ -501,12 +480,6 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     accepts: [error("ResourceClaim", /^spec\.devices/, /^422 \(.*field is immutable/, INVALID)],
     difference: "A ResourceClaim's changed spec is only reported as immutable.",
     reason: "k8s.io/api v0.35 marks the spec `+k8s:immutable`, which ends its validation.",
-    onlyAgainst: "1.34",
-  },
-  {
-    accepts: [error("CSINode", "spec.drivers", OK, /^422 .*immutable/)],
-    difference: "A CSINode's count of allocatable volumes can be changed.",
-    reason: "CHANGELOG-1.35.md, pull request 134647, turns on `MutableCSINodeAllocatableCount`.",
     onlyAgainst: "1.34",
   },
   {

@@ -23,7 +23,7 @@ const withoutSample = ["authorization.k8s.io/v1/SelfSubjectRulesReview", "v1/Bin
 
 /** What 1.35 adds, turns on or treats differently. It is not sent to 1.34. */
 const CHANGED_IN_135 =
-  /hostnameOverride|restartPolicyRules|ontainers.*restartPolicy|image"?[=:]\{|terminatingReplicas|tolerance|serviceAccountTokenInSecrets|workloadRef|declaredFeatures|userAnnotations|PreferClose|nodeAllocatableUpdatePeriodSeconds|errorCode|distinctAttribute|allocationTimestamp|^\w* status\.(resources|allocatedResources)=|requests.*tolerations|^binding metadata\.(labels|annotations)/;
+  /hostnameOverride|restartPolicyRules|ontainers.*restartPolicy|image"?[=:]\{|terminatingReplicas|tolerance|serviceAccountTokenInSecrets|workloadRef|declaredFeatures|userAnnotations|PreferClose|distinctAttribute|allocationTimestamp|^\w* status\.(resources|allocatedResources)=|requests.*tolerations|^binding metadata\.(labels|annotations)/;
 
 const report = ({ script, difference }: Finding): string =>
   [
@@ -84,8 +84,9 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
     1_800_000,
   );
 
+  // An access review sees the bindings of other scripts, which each server's cache gets at its own time.
   for (const { kind, sample } of starts)
-    test.concurrent(
+    test.concurrentIf(!kind.endsWith("AccessReview"))(
       `answer alike for ${kind}, sample ${sample}`,
       async () => {
         if (!theirs.includes(kind)) return;

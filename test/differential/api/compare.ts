@@ -67,10 +67,13 @@ const withoutVersion = (line: string): string => line.replace(/"resourceVersion"
 function isIncidental(line: string, before: string): boolean {
   const [{ type, object }, previous] = [normalized(line), normalized(before)];
   if (type !== "MODIFIED" || !between(object, previous.object).next().done) return false;
+  const kind = (object as JsonObject).kind as string;
   // Upstream stores a new PVC or Job without some defaults, so the first update is a write even if it changes nothing.
-  const storesDefaults = previous.type === "ADDED" && ["PersistentVolumeClaim", "Job"].includes((object as JsonObject).kind as string);
+  const storesDefaults = previous.type === "ADDED" && ["PersistentVolumeClaim", "Job"].includes(kind);
+  // Protobuf has a form for empty bytes, which JSON omits.
+  const storesEmptyBytes = /^(CertificateSigningRequest|\w+WebhookConfiguration)$/.test(kind);
   // Whether a write changes only times depends on the second in which each server got the request.
-  return storesDefaults || withoutVersion(line) !== withoutVersion(before);
+  return storesDefaults || storesEmptyBytes || withoutVersion(line) !== withoutVersion(before);
 }
 
 /** The events of a watch. */

@@ -21,6 +21,9 @@ export interface Servers extends AsyncDisposable {
 
 const BETA_POLICIES = "admissionregistration.k8s.io/v1beta1=true";
 
+/** Feature gates that 1.34 already has, and that 1.35 turns on. */
+const onSince135 = ["ClearingNominatedNodeNameAfterBinding", "EnvFiles", "MutableCSINodeAllocatableCount"];
+
 /** These depend on objects of other scripts, which each server's cache sees at its own time, or on controllers. */
 const racingAdmission = [
   "ServiceAccount",
@@ -74,7 +77,7 @@ export async function startServers({ hasPolicies = false } = {}): Promise<Server
     "watch-cache": false,
     "etcd-count-metric-poll-period": "0",
     "feature-gates": [
-      ...(versions.upstream === OLDER_UPSTREAM ? ["EnvFiles=true"] : []),
+      ...(versions.upstream === OLDER_UPSTREAM ? onSince135.map((gate) => `${gate}=true`) : []),
       ...(needsBeta ? ["MutatingAdmissionPolicy=true"] : []),
     ].join(),
     ...(needsBeta && { "runtime-config": BETA_POLICIES }),

@@ -1,7 +1,7 @@
 // Validates a Service's cluster IPs, independently of the cluster's CIDRs (pkg/apis/core/validation,
 // ValidateServiceClusterIPsRelatedFields).
 import type * as core from "../../gen/core/v1.ts";
-import { parseAddress } from "../../rules/ip.ts";
+import { parseAddress, unmapped } from "../../rules/ip.ts";
 import { clusterIPsOf } from "../../rules/services.ts";
 import { address } from "../../validation/addresses.ts";
 import type { Errors } from "../../validation/errors.ts";
@@ -29,7 +29,7 @@ export function serviceAddresses(spec: core.ServiceSpec, errors: Errors): void {
   const wrong = ips.filter((ip, i) => !address(ip, `${all}[${i}]`, errors));
   if (ips.length > 2) errors.invalid(all, ips, "may only hold up to 2 values");
   if (wrong.length > 0) return;
-  const families = ips.map((ip) => parseAddress(ip)!.family);
+  const families = ips.map((ip) => unmapped(parseAddress(ip)!).family);
   if (new Set(families).size < families.length) errors.invalid(all, ips, "may specify no more than one IP for each IP family");
   ips.forEach((ip, i) => {
     const wanted = ipFamilies[i];
