@@ -1,5 +1,6 @@
 // Validates objects before they are stored, with upstream's errors. Start at `validate`.
 
+import { decodeJson } from "../codec/json.ts";
 import { copy, deepEqual } from "../equal.ts";
 import type { FeatureGates } from "../features/gates.ts";
 import { fieldAt, type KubeObject } from "../object.ts";
@@ -24,7 +25,9 @@ function immutable(kind: Checked, object: KubeObject, old: KubeObject, errors: E
     // An earlier release may have stored the object without a default that every update now gets.
     const defaulted = copy(old);
     kind.defaults?.(defaulted, errors.gates);
-    if (!deepEqual(value, fieldAt(defaulted, field))) errors.invalid(field, value, IMMUTABLE);
+    // Decoding drops the empty lists and maps of the request, which are no change.
+    const decoded = decodeJson(kind.schema, object).object;
+    if (!deepEqual(fieldAt(decoded, field), fieldAt(defaulted, field))) errors.invalid(field, value, IMMUTABLE);
   }
 }
 

@@ -199,6 +199,16 @@ function decoding({ call }: Client): void {
     expect((await call("PATCH", `${path}/a`, patch, types.jsonPatch)).metadata.generation).toBe(3);
   });
 
+  test("an empty value is no change of an immutable field", async () => {
+    const map = { metadata: { name: "sealed" }, immutable: true };
+    await call("POST", `${CORE}/configmaps`, map);
+    expect((await call("PUT", `${CORE}/configmaps/sealed`, { ...map, data: {} })).code).toBe(200);
+    const path = "/apis/resource.k8s.io/v1/namespaces/kube-public/resourceclaimtemplates";
+    await call("POST", path, { metadata: { name: "a" }, spec: { spec: {} } });
+    const { details } = await call("PATCH", `${path}/a`, { spec: { metadata: { finalizers: [] } } }, types.merge);
+    expect(new Set(details.causes.map(({ field }: { field: string }) => field))).toEqual(new Set(["spec.metadata.finalizers"]));
+  });
+
   test("the creator owns an empty list that is stored as null", async () => {
     const role = await call("POST", "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-public/roles", {
       metadata: { name: "a" },

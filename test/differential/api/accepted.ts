@@ -473,7 +473,7 @@ export const apiDifferences: readonly Row<Pattern>[] = [
   {
     accepts: [object("ResourceClaim", /^metadata\.managedFields/, OWNERSHIP, OWNERSHIP, { subresource: "status" })],
     difference: "A write to a ResourceClaim's status manages no metadata.",
-    reason: "1.34.3 records the metadata that it discards.",
+    reason: "In 1.34, `GetResetFields` in pkg/registry/resource/resourceclaim/strategy.go names only the spec, not the discarded metadata.",
     onlyAgainst: "1.34",
   },
   {

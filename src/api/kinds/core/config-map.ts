@@ -16,7 +16,8 @@ export const configMap: Rules<core.ConfigMap> = {
       size += decodedSize(value);
     }
     if (size > MAX_DATA) errors.tooLong("[]", MAX_DATA);
-    sealed(c, old, ["data", "binaryData"], errors);
+    // Upstream defaults `data` to an empty map, but not `binaryData`.
+    sealed({ data: {}, ...c }, old && { data: {}, ...old }, ["data", "binaryData"], errors);
   },
   table: {
     columns: [nameColumn, text("Data"), ageColumn],
