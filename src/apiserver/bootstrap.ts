@@ -28,7 +28,7 @@ const priorityClasses: [name: string, value: number, description: string][] = [
 ];
 
 /** Objects that are recreated at run time if deleted. The others are recreated at the next start. */
-const kept = (creationTimestamp: string): KubeObject[] => [
+const systemObjects = (creationTimestamp: string): KubeObject[] => [
   ...namespaces.map((name) => ({ kind: "Namespace", apiVersion: "v1", metadata: { name } })),
   ...fairnessObjects(creationTimestamp),
 ];
@@ -54,18 +54,18 @@ function resourceFor({ apiVersion = "", kind = "" }: KubeObject, resources: Reso
 
 /** Creates missing objects in bulk, and reconciles the roles. The cache must be loaded. */
 export async function bootstrap(resources: Resources, now: number, gates: FeatureGates): Promise<void> {
-  const all = [...kept(timestamp(now)), ...objects(gates), ...builtinServices(now, resources.off)];
+  const all = [...systemObjects(timestamp(now)), ...objects(gates), ...builtinServices(now, resources.off)];
   const { bucket: roles } = resources.need("rbac.authorization.k8s.io", "v1", "clusterroles");
   const wanted = all.filter((o) => o.kind === "ClusterRole") as rbac.ClusterRole[];
   keepAdditions(wanted, (name) => roles.get(name)?.object as rbac.ClusterRole | undefined, withdrawn);
-  await makeAll(resources, all, now, gates);
+  await ensureObjects(resources, all, now, gates);
 }
 
 /** Ensures that the system namespaces and the flow control configuration exist. */
 export const keepSystemObjects = (resources: Resources, now: number, gates: FeatureGates): Promise<void> =>
-  makeAll(resources, kept(timestamp(now)), now, gates);
+  ensureObjects(resources, systemObjects(timestamp(now)), now, gates);
 
-async function makeAll(resources: Resources, all: readonly KubeObject[], now: number, gates: FeatureGates): Promise<void> {
+async function ensureObjects(resources: Resources, all: readonly KubeObject[], now: number, gates: FeatureGates): Promise<void> {
   const creationTimestamp = timestamp(now);
   await update(resources, all);
   const missing = all.flatMap((o) => {
@@ -82,7 +82,7 @@ async function makeAll(resources: Resources, all: readonly KubeObject[], now: nu
 }
 
 /** The reconciled object, or undefined if it needs no update. */
-function renewed(live: KubeObject, wanted: KubeObject): KubeObject | undefined {
+function reconciledObject(live: KubeObject, wanted: KubeObject): KubeObject | undefined {
   if (wanted.kind === "FlowSchema" || wanted.kind === "PriorityLevelConfiguration") return upToDate(live as never, wanted as never);
   return reconciled(live, wanted, wanted.kind === "ClusterRole" ? withdrawn[wanted.metadata.name!] : undefined);
 }
@@ -92,9 +92,9 @@ async function update(resources: Resources, wanted: readonly KubeObject[]): Prom
     const { storage, bucket } = resourceFor(o, resources);
     const key = objectKey(o.metadata.namespace, o.metadata.name!);
     const live = bucket.get(key);
-    if (!live || !renewed(live.object, o)) continue;
+    if (!live || !reconciledObject(live.object, o)) continue;
     await storage.update(bucket, key, (current) => {
-      const put = current && renewed(current.object, o);
+      const put = current && reconciledObject(current.object, o);
       return put ? { put } : { keep: true };
     });
   }

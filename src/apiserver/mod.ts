@@ -22,5 +22,5 @@ export function checkNetworks(text: string): string | undefined {
   }
 }
 
-/** The public key of a private one, both PEM. */
+/** Derives the public key from a private key. Both are in PEM. */
 export const publicKeyOf = (privatePem: string): string => String(createPublicKey(privatePem).export({ type: "spki", format: "pem" }));

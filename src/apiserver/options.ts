@@ -27,19 +27,19 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   storageMediaType?: StorageMediaType;
   /** Port 0 takes a free one. */
   listen: { host: string; port: number }[];
-  /** PEM. */
+  /** The serving certificate, its key and the client CAs, in PEM. */
   tls: { cert: string; key: string; clientCa: string };
   /** The address to publish as an endpoint of the Service "kubernetes". */
   advertiseAddress?: string;
   serviceAccount: {
     issuer: string;
-    /** Their tokens are accepted too. */
+    /** Additional issuers whose tokens are accepted. */
     otherIssuers?: readonly string[];
     signingKeyPem?: string;
     publicKeysPem: string[];
     /** Signs and verifies tokens in place of these keys. */
     signer?: Signer | undefined;
-    /** By default the issuers. */
+    /** The API server's audiences. Defaults to the issuers. */
     apiAudiences?: string[];
   };
   serviceCidr: string;
@@ -68,9 +68,9 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   authorization?: Authorization | undefined;
   /** Whether bootstrap tokens are accepted. Defaults to false. */
   bootstrapTokens?: boolean;
-  /** Names of admission plugins to have beside those that are on by default. */
+  /** The admission plugins to enable in addition to the default ones. */
   enabledAdmission?: readonly string[];
-  /** Names of admission plugins to leave out. */
+  /** The admission plugins to disable. */
   disabledAdmission?: readonly string[];
   /** The configuration of admission plugins, by name. */
   configuredAdmission?: PluginConfigurations;
@@ -93,5 +93,5 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   now?: () => number;
 }
 
-/** With the defaults filled in. */
+/** The options with their defaults filled in. */
 export type CompleteOptions = ApiServerOptions & ApiServerSettings;

@@ -37,7 +37,7 @@ export interface OwnObjectsOptions {
 export class OwnObjects {
   readonly #identity: Identity | undefined;
   readonly #peerLease: PeerLease | undefined;
-  readonly #upkeep: BootstrapController;
+  readonly #controller: BootstrapController;
   readonly #authentication: Task;
 
   constructor({ registry, networks, address, peerAddress, trusted }: OwnObjectsOptions) {
@@ -56,7 +56,7 @@ export class OwnObjects {
       };
     };
     this.#authentication = configMap((stored) => authenticationConfig(...trusted(), stored?.data, registry.now()), ["data"]);
-    this.#upkeep = new BootstrapController([
+    this.#controller = new BootstrapController([
       {
         name: "service kubernetes",
         every: SERVICE_INTERVAL,
@@ -78,17 +78,17 @@ export class OwnObjects {
 
   /** Resolves after the first attempt to write each object. */
   start(): Promise<void> {
-    return this.#upkeep.start();
+    return this.#controller.start();
   }
 
   /** Publishes changed CAs to aggregated API servers. */
   trustChanged(): void {
-    this.#upkeep.hasten(this.#authentication);
+    this.#controller.runSoon(this.#authentication);
   }
 
   async stop(): Promise<void> {
     const leave = async () => {
-      await this.#upkeep.stop();
+      await this.#controller.stop();
       await Promise.all([this.#identity?.release(), this.#peerLease?.release()]);
     };
     const left = leave().catch((error: unknown) =>

@@ -85,7 +85,7 @@ export class ApiServer implements Component {
         start: async () => peers.start(identityOf(nodeNameOf(), this.#url)),
         stop: async () => peers.stop(),
       });
-    await this.#base.startTogether(this.#storeUpkeep());
+    await this.#base.startTogether(this.#etcdMaintenance());
     this.#serving.startMeasuring();
     this.#problem = undefined;
   }
@@ -111,7 +111,7 @@ export class ApiServer implements Component {
     return [own, { name: "endpoint leases", start: () => leases.start(Number(new URL(address).port || 443)), stop: () => leases.stop() }];
   }
 
-  #storeUpkeep(): Member[] {
+  #etcdMaintenance(): Member[] {
     const { storages, sizes } = this.#parts;
     const { compactionInterval, sizeInterval } = this.#options;
     const every = (interval: number, name: string, part: Compactor | StorageSizes): Member[] =>
@@ -122,7 +122,7 @@ export class ApiServer implements Component {
     ];
   }
 
-  /** Listens on one more address, with the same port. Resolves with a function that ends that. */
+  /** Listens on one more address, with the same port. Resolves with a function that closes that listener. */
   listenAlso(host: string): Promise<() => Promise<void>> {
     return this.#serving.listen({ host, port: 0 });
   }
@@ -194,7 +194,7 @@ export class ApiServer implements Component {
     return localFetch(app, user)(url, init);
   }
 
-  /** The API as a user sees it, without sockets. */
+  /** Returns an in-process transport that acts as this user. */
   transport(user: UserInfo): ApiTransport {
     const { resources } = this.#parts.registry;
     const raw = async (path: string): Promise<unknown> => {

@@ -76,7 +76,7 @@ export class Serving {
           frontProxy:
             this.requestHeaders && new FrontProxy(this.requestHeaders, this.#parts.registry.now, () => this.requestHeaders!.clientCa),
           anonymous: (path) => this.#options.authentication?.allowsAnonymous(path) ?? this.#options.anonymous ?? true,
-          ...this.#gate(InFlight, Fairness),
+          ...this.#concurrencyLimits(InFlight, Fairness),
           health: this.#health,
           described: describe("apiserver", apiServerOptions, this.#options, [...healthPaths, "/metrics", "/version"]),
           documents: this.#parts.documents,
@@ -95,7 +95,7 @@ export class Serving {
   }
 
   /** With API Priority and Fairness, the two in-flight limits only set the total number of seats. */
-  #gate(makeInFlight: typeof InFlight, makeFairness: typeof Fairness): Pick<AppOptions, "inflight" | "fairness"> {
+  #concurrencyLimits(makeInFlight: typeof InFlight, makeFairness: typeof Fairness): Pick<AppOptions, "inflight" | "fairness"> {
     const { maxRequestsInFlight: reads, maxMutatingRequestsInFlight: writes, fairness, requestTimeout } = this.#options;
     if (!fairness) return { inflight: new makeInFlight(reads, writes), fairness: undefined };
     const source = fairnessSource(this.#parts.registry.resources, this.#parts.registry.now);
@@ -171,7 +171,7 @@ export class Serving {
     return this.#recorder;
   }
 
-  /** Begins to measure what only a server with listeners reports. */
+  /** Starts the statistics recorder and the stall monitor, which only a listening server needs. */
   startMeasuring(): void {
     this.#recorder?.start();
     if (this.isListening) this.#stalls.start();
@@ -189,6 +189,6 @@ export class Serving {
   }
 }
 
-/** Loaded at the first call of gRPC. */
+/** Loads the gRPC services, on the first call. */
 const loadCalls = () =>
   (lacksRequire ? createRequire(import.meta.url)("./grpc/mod.ts") : require("./grpc/mod.ts")) as typeof import("./grpc/mod.ts");

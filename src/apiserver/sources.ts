@@ -68,7 +68,7 @@ export function fairnessSource(resources: Resources, now: () => number): Fairnes
     levels: () => all(levels) as Iterable<flowcontrol.PriorityLevelConfiguration>,
     schemas: () => all(schemas) as Iterable<flowcontrol.FlowSchema>,
     generation: () => levels.generation + schemas.generation,
-    tell({ metadata, spec }, condition) {
+    setCondition({ metadata, spec }, condition) {
       const conditions = [{ ...condition, lastTransitionTime: timestamp(now()) }];
       const updating = storage.update(schemas, metadata.name!, (current) => {
         const live = current?.object as flowcontrol.FlowSchema | undefined;

@@ -13,14 +13,14 @@ import type { Checker } from "./registry/checks.ts";
 import type { Strategy } from "./registry/registry.ts";
 import type { TaskMessage, TaskResult } from "./registry/tasks.ts";
 
-/** More warnings than fit in a response. */
+/** Caps the collected warnings. Even this many do not fit in a response. */
 const MAX_WARNINGS = 1000;
-/** Milliseconds of work that leave tens of MiB of garbage, and beside which a collection costs little. */
+/** A task that takes this many milliseconds leaves tens of MiB of garbage, so a collection follows it. */
 const LONG_TASK = 50;
 
 type Rules = Pick<Checker, "info" | "strategy">;
 
-/** The steps of one write have the same definition, whose CEL rules are compiled once. */
+/** Caches the last CRD's kinds, so that the steps of one write compile its CEL rules only once. */
 let lastDefined: { definition: string; kinds: readonly Rules[] } | undefined;
 
 async function rulesOf({ kind, definition }: TaskMessage): Promise<Rules> {
@@ -30,7 +30,7 @@ async function rulesOf({ kind, definition }: TaskMessage): Promise<Rules> {
   }
   if (lastDefined?.definition !== definition) {
     const { kindsOf } = await import("./customresources/kind/kind.ts");
-    // Its gates matter only for OpenAPI, which no task builds.
+    // The host's feature gates matter only for OpenAPI, which no task builds.
     const host = { gates: defaultGates, isTerminating: () => false, ask: () => Promise.reject(new Error("tasks do not convert objects")) };
     lastDefined = { definition, kinds: kindsOf(JSON.parse(definition), host) };
   }
@@ -51,7 +51,7 @@ async function runTask(message: TaskMessage): Promise<TaskResult> {
   }
 }
 
-/** The main thread has to read the result. */
+/** Rejects a result that is too large, because the main thread has to deserialize it. */
 function bounded<T>(value: T): T {
   const tooLarge = (limit: string) => entityTooLarge(`with its defaults and managed fields, an object may not exceed ${limit}`);
   if (jsonSize(value, MAX_OBJECT_BYTES) > MAX_OBJECT_BYTES) throw tooLarge(`${MAX_OBJECT_BYTES} bytes as JSON`);

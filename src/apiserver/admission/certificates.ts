@@ -19,7 +19,7 @@ const isRequest = ({ kind }: AdmissionRequest): boolean => kind.group === GROUP 
 const refusal = ({ object }: AdmissionRequest, why: string) =>
   forbidden({ group: GROUP, resource: "certificatesigningrequests" }, object.metadata.name ?? "", why);
 
-async function need(verb: "approve" | "sign", request: AdmissionRequest, source: AdmissionSource): Promise<void> {
+async function requireSignerPermission(verb: "approve" | "sign", request: AdmissionRequest, source: AdmissionSource): Promise<void> {
   const { signerName } = (request.old as Request).spec;
   if (await isAllowedForSigner(source.allowed, request.context.user, verb, signerName)) return;
   throw refusal(request, `user not permitted to ${verb} requests with signerName ${JSON.stringify(signerName)}`);
@@ -27,7 +27,7 @@ async function need(verb: "approve" | "sign", request: AdmissionRequest, source:
 
 export const certificateApproval: MakePlugin = (source) => ({
   validate(request) {
-    if (isRequest(request) && request.subresource === "approval") return need("approve", request, source);
+    if (isRequest(request) && request.subresource === "approval") return requireSignerPermission("approve", request, source);
   },
 });
 
@@ -35,7 +35,7 @@ export const certificateSigning: MakePlugin = (source) => ({
   validate(request) {
     if (!isRequest(request) || request.subresource !== "status") return;
     const signed = ({ status }: Request) => [status?.certificate, status?.conditions?.filter((c) => c.type === "Failed") ?? []];
-    if (!deepEqual(signed(request.object as Request), signed(request.old as Request))) return need("sign", request, source);
+    if (!deepEqual(signed(request.object as Request), signed(request.old as Request))) return requireSignerPermission("sign", request, source);
   },
 });
 

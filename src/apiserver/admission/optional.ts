@@ -92,7 +92,7 @@ export const namespaceExists: MakePlugin = (source) => ({
   },
 });
 
-/** "a=b,c=d". */
+/** Parses labels in the form "a=b,c=d". */
 const labelsOf = (text: string) =>
   Object.fromEntries(
     text

@@ -32,7 +32,7 @@ function defaultClass(source: Parameters<MakePlugin>[0]): scheduling.PriorityCla
   return found;
 }
 
-/** Resolves the name of a priority class to its number, and keeps the classes that pods count on. */
+/** Resolves a pod's priorityClassName to a priority. Also protects system classes, and allows only one default class. */
 export const priority: MakePlugin = (source) => ({
   async admit(request) {
     if (!isPodWrite(request)) return;

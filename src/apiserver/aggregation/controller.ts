@@ -16,7 +16,7 @@ import { update } from "../registry/write.ts";
 import { type Availability, failedCheck, local, passed, serviceProblem, withAvailable } from "./availability.ts";
 import { identityHeaders } from "./headers.ts";
 import { ask } from "./relay.ts";
-import { type Backend, isRemote, type ProxyClient, placeOf, type RemoteService } from "./service-resolver.ts";
+import { type Backend, isRemote, type ProxyClient, backendOf, type RemoteService } from "./service-resolver.ts";
 
 const log = logger("kube-apiserver");
 const self: RequestContext = { user: loopback, fieldManager: "kube-apiserver" };
@@ -131,12 +131,12 @@ export class AvailabilityController {
     const path = `/apis/${group}/${version}`;
     let url = path;
     try {
-      const place = await placeOf(this.#registry.resources, service, this.#client);
-      url = place.origin + path;
-      const { code, body } = await this.#get(place, path);
+      const backend = await backendOf(this.#registry.resources, service, this.#client);
+      url = backend.origin + path;
+      const { code, body } = await this.#get(backend, path);
       if (code < 200 || code > 299) throw new Error(`bad status from ${url}: ${code}`);
       // OpenAPI is optional, and does not affect availability.
-      const index = await this.#get(place, "/openapi/v3").catch(() => undefined);
+      const index = await this.#get(backend, "/openapi/v3").catch(() => undefined);
       const before = this.#openapi.get(name);
       const document = index?.code === 200 ? documentOf(index.body.toString(), path.slice(1)) : undefined;
       if (document) this.#openapi.set(name, document);
@@ -149,10 +149,10 @@ export class AvailabilityController {
     }
   }
 
-  async #get(place: Backend, path: string): Promise<{ code: number; body: Buffer }> {
+  async #get(backend: Backend, path: string): Promise<{ code: number; body: Buffer }> {
     const signal = AbortSignal.any([this.#ending.signal, AbortSignal.timeout(CHECK_TIMEOUT)]);
     const headers = [["accept", "application/json"] as const, ...identityHeaders(aggregatorUser)];
-    const { status, body } = await ask({ ...place, method: "GET", path, headers }, signal);
+    const { status, body } = await ask({ ...backend, method: "GET", path, headers }, signal);
     return { code: status, body: Buffer.from(await new Response(body).arrayBuffer()) };
   }
 

@@ -12,7 +12,7 @@ export type Fields = readonly (readonly [name: string, value: string])[];
 export const identityNames = { user: "X-Remote-User", uid: "X-Remote-Uid", group: "X-Remote-Group", extra: "X-Remote-Extra-" } as const;
 
 /** Credentials and hop-by-hop headers, which are not forwarded. */
-const own = new Set(["authorization", "connection", "te", "upgrade"]);
+const notForwarded = new Set(["authorization", "connection", "te", "upgrade"]);
 
 /** The client's headers, without any that could spoof an identity. */
 export function passedOn({ fields, remote }: Incoming): Fields {
@@ -21,7 +21,7 @@ export function passedOn({ fields, remote }: Incoming): Fields {
   const kept: [string, string][] = [];
   for (let i = 0; i < headers.length; i += 2) {
     const name = headers[i]!;
-    if (!own.has(name) && !name.startsWith("x-remote-") && !name.startsWith("impersonate-")) kept.push([name, headers[i + 1]!]);
+    if (!notForwarded.has(name) && !name.startsWith("x-remote-") && !name.startsWith("impersonate-")) kept.push([name, headers[i + 1]!]);
   }
   const from = ipOf(remote);
   return from ? [...kept, ["x-forwarded-for", from]] : kept;

@@ -1,4 +1,4 @@
-// Where each API server can be reached by its peers (k8s.io/apiserver/pkg/reconcilers).
+// Publishes each API server's address to its peers in a lease (k8s.io/apiserver/pkg/reconcilers).
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { Registry } from "../registry/registry.ts";

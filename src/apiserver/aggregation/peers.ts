@@ -1,4 +1,4 @@
-// What a cluster's other API servers serve, for the time in which their versions differ
+// Discovers the resources that peer API servers serve, for use during version skew
 // (UnknownVersionInteroperabilityProxy; k8s.io/apiserver/pkg/util/peerproxy).
 import { type GroupDiscovery, groupNameOf } from "../../api/discovery/peer-discovery.ts";
 import type { CustomResourceDefinition } from "../../api/gen/apiextensions/v1.ts";
@@ -67,16 +67,16 @@ export class Peers {
   }
 
   /** A random peer that serves a resource. */
-  placeOf({ group, version, resource }: Target): Backend | undefined {
+  backendOf({ group, version, resource }: Target): Backend | undefined {
     const serving = [...this.#peers.values()].filter(({ groups }) => {
       const served = groups.find((each) => groupNameOf(each) === group)?.versions?.find((each) => each.version === version);
       return served?.resources?.some((each) => each.resource === resource);
     });
     const peer = serving[Math.floor(Math.random() * serving.length)];
-    return peer && this.#placeAt(peer.origin);
+    return peer && this.#backendAt(peer.origin);
   }
 
-  #placeAt(origin: string): Backend {
+  #backendAt(origin: string): Backend {
     const { client, ca } = this.#options;
     return { origin, tls: { ...client, ca, serverName: "kubernetes.default.svc" } };
   }
@@ -120,7 +120,7 @@ export class Peers {
   async #fetchGroups(origin: string, path: string): Promise<GroupDiscovery[]> {
     const headers = [["accept", OWN_DISCOVERY] as const, ...identityHeaders(apiServerUser)];
     const signal = AbortSignal.any([this.#stopping.signal, AbortSignal.timeout(TIMEOUT)]);
-    const { status, body } = await ask({ ...this.#placeAt(origin), method: "GET", path, headers }, signal);
+    const { status, body } = await ask({ ...this.#backendAt(origin), method: "GET", path, headers }, signal);
     const text = await new Response(body).text();
     if (status !== 200) throw new Error(`GET ${path}: HTTP ${status}`);
     return (JSON.parse(text) as { items?: GroupDiscovery[] }).items ?? [];

@@ -14,7 +14,7 @@ import type { Api } from "../verbs/api.ts";
 import { type Fields, identityHeaders, passedOn } from "./headers.ts";
 import type { Peers } from "./peers.ts";
 import { passOn, passUpgrade, replyOf } from "./relay.ts";
-import { type Backend, type ProxyClient, placeOf, type RemoteService, remoteServiceOf } from "./service-resolver.ts";
+import { type Backend, type ProxyClient, backendOf, type RemoteService, remoteServiceOf } from "./service-resolver.ts";
 
 const log = logger("kube-apiserver");
 
@@ -57,7 +57,7 @@ export class AggregationProxy {
   /** A peer that serves a resource which this server lacks. */
   peerOf(incoming: Incoming, { target }: RequestInfo): Backend | undefined {
     if (!target || this.#api.kind(target) || incoming.header(PEER_PROXIED) === "true") return undefined;
-    return this.#peers.placeOf(target);
+    return this.#peers.backendOf(target);
   }
 
   async handleAtPeer(peer: Backend, request: Forwarded): Promise<Response> {
@@ -95,16 +95,16 @@ export class AggregationProxy {
 
   async handle(service: RemoteService, request: Forwarded): Promise<Response> {
     await this.#authorize(request);
-    const place = await this.#placeOf(service);
-    if (!place) return text(503, "service unavailable\n");
-    return this.#pass(request, place, [], { apiService: service.metadata.name });
+    const backend = await this.#backendOf(service);
+    if (!backend) return text(503, "service unavailable\n");
+    return this.#pass(request, backend, [], { apiService: service.metadata.name });
   }
 
   /** @param about names the other server in the log */
-  async #pass(request: Forwarded, place: Backend, more: Fields, about: Record<string, string | undefined>): Promise<Reply> {
+  async #pass(request: Forwarded, backend: Backend, more: Fields, about: Record<string, string | undefined>): Promise<Reply> {
     const { incoming, target, path } = request;
     const isDiscovery = !target && path.split("/").filter(Boolean).length === 3;
-    const to = { ...place, path: pathOf(request), headers: [...headersOf(request), ...more] };
+    const to = { ...backend, path: pathOf(request), headers: [...headersOf(request), ...more] };
     try {
       const answer = await passOn(
         incoming,
@@ -131,16 +131,16 @@ export class AggregationProxy {
   async upgrade(service: RemoteService, request: Forwarded): Promise<Reply> {
     const { incoming } = request;
     await this.#authorize(request);
-    const place = await this.#placeOf(service);
-    if (!place) return text(503, "service unavailable\n");
+    const backend = await this.#backendOf(service);
+    if (!backend) return text(503, "service unavailable\n");
     const method = incoming.method === "GET" ? "GET" : "POST";
-    return passUpgrade(incoming, { ...place, method, path: pathOf(request), headers: headersOf(request) });
+    return passUpgrade(incoming, { ...backend, method, path: pathOf(request), headers: headersOf(request) });
   }
 
-  async #placeOf(service: RemoteService): Promise<Backend | undefined> {
+  async #backendOf(service: RemoteService): Promise<Backend | undefined> {
     if (condition(service, "Available")?.status !== "True") return undefined;
     try {
-      return await placeOf(this.#api.registry.resources, service, this.#client);
+      return await backendOf(this.#api.registry.resources, service, this.#client);
     } catch (error) {
       log.error("Failed to resolve the service of an aggregated API server", error, { apiService: service.metadata.name });
       return undefined;

@@ -116,7 +116,7 @@ export class Registration {
   }
 }
 
-/** An earlier release created it for the built-in metrics API. Helm refuses to install metrics-server while it exists. */
+/** Matches the APIService that an earlier release created for built-in metrics. It keeps Helm from installing metrics-server. */
 const isMetricsPlaceholder = ({ metadata: { name, managedFields = [] }, spec }: apiregistration.APIService): boolean =>
   name === "v1beta1.metrics.k8s.io" && !spec?.service && managedFields.every(({ manager }) => manager === self.fieldManager);
 

@@ -1,5 +1,5 @@
-// Passes requests on to aggregated API servers, kubelets and pods, by the reverse proxy of rpc/.
-// That is loaded on first use, because few clusters need it.
+// Forwards requests to aggregated API servers, kubelets and pods through the reverse proxy in rpc/.
+// The proxy is loaded on first use, because few clusters need it.
 import { serviceUnavailable } from "../../api/status.ts";
 import type { Relayed, RelayedResponse } from "../../rpc/proxy/relay.ts";
 import type { Incoming } from "../http/incoming.ts";

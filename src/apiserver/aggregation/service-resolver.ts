@@ -27,7 +27,7 @@ export interface Backend {
  * An endpoint of the APIService, with its TLS settings.
  * @throws {Error} if no endpoint is ready
  */
-export async function placeOf(collections: Collections, { spec }: RemoteService, client: ProxyClient): Promise<Backend> {
+export async function backendOf(collections: Collections, { spec }: RemoteService, client: ProxyClient): Promise<Backend> {
   const { origin, serverName } = await endpointOf(collections, spec.service);
   const ca = Buffer.from(spec.caBundle ?? "", "base64")
     .toString()

@@ -91,7 +91,7 @@ export class Audit {
     const payload = this.#webhook && shortened(event, most);
     if (payload && this.#options.webhook?.strict && event.fields.stage === "RequestReceived")
       this.#deliveries.set(record, this.#webhook!.deliver(payload.trimEnd()));
-    else if (payload) this.#webhook?.tell(payload.trimEnd());
+    else if (payload) this.#webhook?.enqueue(payload.trimEnd());
     else if (this.#webhook) this.#errors.inc(1, webhookLabels);
     return !this.#options.path || this.#writeLine(event);
   }

@@ -46,7 +46,7 @@ function withoutManagedFields(json: string): string {
 
 export class AuditRecord implements Audited {
   readonly #received: Received;
-  readonly #kept: AuditConfig;
+  readonly #config: AuditConfig;
   readonly #write: (event: Event) => boolean;
   readonly #at = Date.now();
   readonly #annotations = new Map<string, string>();
@@ -60,9 +60,9 @@ export class AuditRecord implements Audited {
   #isOver = false;
 
   /** @param write returns whether the event was recorded */
-  constructor(received: Received, kept: AuditConfig, write: (event: Event) => boolean) {
+  constructor(received: Received, config: AuditConfig, write: (event: Event) => boolean) {
     this.#received = received;
-    this.#kept = kept;
+    this.#config = config;
     this.#write = write;
   }
 
@@ -76,7 +76,7 @@ export class AuditRecord implements Audited {
   }
 
   keeps(level: AuditLevel): boolean {
-    return auditLevels.indexOf(this.#kept.level) >= auditLevels.indexOf(level);
+    return auditLevels.indexOf(this.#config.level) >= auditLevels.indexOf(level);
   }
 
   annotate(key: string, value: string): void {
@@ -115,7 +115,7 @@ export class AuditRecord implements Audited {
   }
 
   #bodyOf(json: string): string {
-    return this.#kept.omitManagedFields ? withoutManagedFields(json) : json;
+    return this.#config.omitManagedFields ? withoutManagedFields(json) : json;
   }
 
   /** Records the response code. */
@@ -128,7 +128,7 @@ export class AuditRecord implements Audited {
     if (this.#isOver || (stage === "ResponseStarted" && this.#hasBegun)) return true;
     this.#hasBegun ||= stage === "ResponseStarted";
     this.#isOver = stage === "ResponseComplete" || stage === "Panic" || this.isUnknown;
-    return this.#kept.omitStages.includes(stage) || this.#write(this.#event(stage));
+    return this.#config.omitStages.includes(stage) || this.#write(this.#event(stage));
   }
 
   #event(stage: Stage): Event {
@@ -136,7 +136,7 @@ export class AuditRecord implements Audited {
     const agent = userAgent.length > MAX_USER_AGENT_LENGTH ? `${userAgent.slice(0, MAX_USER_AGENT_LENGTH)}...TRUNCATED` : userAgent;
     const annotations = Object.fromEntries([...this.#annotations].sort(([a], [b]) => (a < b ? -1 : 1)));
     const before = {
-      ...{ kind: "Event", apiVersion: "audit.k8s.io/v1", level: this.#kept.level, auditID: id, stage },
+      ...{ kind: "Event", apiVersion: "audit.k8s.io/v1", level: this.#config.level, auditID: id, stage },
       ...{ requestURI: uri, verb: attributes.verb, user: isUnknown ? {} : userOf(attributes.user) },
       ...(this.#impersonated && { impersonatedUser: userOf(this.#impersonated) }),
       ...(this.#constraint && { authenticationMetadata: { impersonationConstraint: this.#constraint } }),

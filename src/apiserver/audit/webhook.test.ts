@@ -53,7 +53,7 @@ test("events that the webhook rejects are counted as lost", async () => {
   const webhook = new AuditWebhook({ client, bufferSize: 2, batchSize: 10, batchBytes: 100, wait: 60_000 }, (n) => {
     lost += n;
   });
-  expect([1, 2, 3].map((n) => webhook.tell(String(n)))).toEqual([true, true, false]);
+  expect([1, 2, 3].map((n) => webhook.enqueue(String(n)))).toEqual([true, true, false]);
   await webhook.flush();
   expect(lost).toBe(3);
 });

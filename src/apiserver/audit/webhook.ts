@@ -35,7 +35,7 @@ export class AuditWebhook {
    * Buffers an event.
    * @param event its JSON
    */
-  tell(event: string): boolean {
+  enqueue(event: string): boolean {
     const { bufferSize, batchSize, wait } = this.#options;
     if (this.#waiting.length >= bufferSize) {
       this.#lost(1);

@@ -110,7 +110,7 @@ export class Authenticator {
   async #authenticateExternally(token: string, audiences: readonly string[]): Promise<Reviewed | undefined> {
     for (const source of this.#options.sources?.() ?? []) {
       try {
-        const identity = await source.vouch(token, audiences);
+        const identity = await source.authenticateToken(token, audiences);
         if (!identity) continue;
         const own = this.#options.serviceAccounts?.audiences ?? [];
         const matching = identity.audiences ?? own.filter((a) => audiences.includes(a));
@@ -126,7 +126,7 @@ export class Authenticator {
   }
 }
 
-/** A static token file: `token,user,uid,"group1,group2"` a line. Throws with the line that is wrong. */
+/** Parses a static token file with lines of `token,user,uid,"group1,group2"`. An error names the invalid line. */
 export function parseTokenFile(text: string): StaticToken[] {
   return text
     .split("\n")

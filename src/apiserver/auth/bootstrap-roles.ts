@@ -13,7 +13,7 @@ import { components } from "./roles/components.ts";
 import { controllers } from "./roles/controllers.ts";
 import { namespaced } from "./roles/namespaced.ts";
 import { ALL, READ, type Rules, rule, urls, WRITE } from "./roles/rule.ts";
-import { people } from "./roles/user-facing.ts";
+import { userFacing } from "./roles/user-facing.ts";
 
 const GROUP = "rbac.authorization.k8s.io";
 const CALICO = "projectcalico.org crd.projectcalico.org";
@@ -125,7 +125,7 @@ const aggregated: readonly [name: string, partOf?: string][] = [["view", "edit"]
 const labelFor = (name: string) => ({ [`${GROUP}/aggregate-to-${name}`]: "true" });
 const labelsOf = (name: string): Record<string, string> => {
   if (name === METRICS_READER) return labelFor("view");
-  return name in people ? labelFor(name.slice("system:aggregate-to-".length)) : {};
+  return name in userFacing ? labelFor(name.slice("system:aggregate-to-".length)) : {};
 };
 
 const writesEndpoints = rule(
@@ -135,7 +135,7 @@ const writesEndpoints = rule(
 );
 const deletesEvictions = { ...writesEndpoints, resources: writesEndpoints.resources!.filter((r) => r !== "endpoints") };
 
-/** Rules that earlier versions gave a role and should not have, by its name. */
+/** Rules that earlier releases granted by mistake, by role name. */
 export const withdrawn: Rules = { admin: [writesEndpoints, deletesEvictions], edit: [writesEndpoints, deletesEvictions] };
 
 const group = (name: string): rbac.Subject => ({ kind: "Group", apiGroup: GROUP, name });
@@ -187,7 +187,7 @@ function clusterRoles(gates: FeatureGates): rbac.ClusterRole[] {
   // The identity that our controllers share needs what a version or a gate gives to any one of them.
   const added = Object.entries(versioned).flatMap(([name, rules]) => (name.startsWith(CONTROLLER) ? rules : []));
   const shared: Rules = { "system:kube-controller-manager": added.filter((rule) => uncovered(ourControllers, [rule]).length > 0) };
-  const tables = [components, people, ofControllers, versioned, own, shared];
+  const tables = [components, userFacing, ofControllers, versioned, own, shared];
   const names = new Set(tables.flatMap(Object.keys));
   const roles = [...names].map((name) =>
     clusterRole(
@@ -226,7 +226,7 @@ const ofNamespaces = (): KubeObject[] =>
     } as KubeObject,
   ]);
 
-/** The objects of the tables, ready to be created. */
+/** Builds the bootstrap roles and bindings from the tables above. */
 export function bootstrapRbac(gates: FeatureGates = defaultGates): KubeObject[] {
   const roles = clusterRoles(gates);
   const names = roles.map((role) => role.metadata.name!);

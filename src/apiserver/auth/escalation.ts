@@ -62,8 +62,8 @@ const may = ({ allowed }: EscalationOptions, user: UserInfo, verb: string, on: O
 const missing = ({ held }: EscalationOptions, { context, object }: GuardedWrite<KubeObject>, rules: readonly rbac.PolicyRule[]) =>
   uncovered(held(context.user, object.metadata.namespace), rules);
 
-/** Throws 403 with what the user lacks. */
-function confirm(rights: EscalationOptions, resource: string, write: GuardedWrite<KubeObject>, rules: readonly rbac.PolicyRule[]): void {
+/** Throws a 403 that lists the permissions which the user lacks. */
+function confirmNoEscalation(rights: EscalationOptions, resource: string, write: GuardedWrite<KubeObject>, rules: readonly rbac.PolicyRule[]): void {
   const refusal = (why: string) => forbidden({ group: GROUP, resource }, write.object.metadata.name ?? "", why);
   if (rules.reduce((sum, rule) => sum + combinations(rule), 0) > MAX_COMBINATIONS)
     throw refusal(
@@ -93,7 +93,7 @@ export const guardRoles =
       })
     )
       return;
-    confirm(rights, resource, write, object.rules ?? []);
+    confirmNoEscalation(rights, resource, write, object.rules ?? []);
     // An aggregationRule can collect any permission, and removing it keeps the collected rules.
     if ((aggregates(object) || aggregates(old)) && missing(rights, write, fullAuthority).length)
       throw forbidden(
@@ -124,5 +124,5 @@ export const guardBindings =
     const bound = roleResources.get(ref.kind);
     const on = { group: ref.apiGroup, name: ref.name, ...(namespace ? { namespace } : {}) };
     if (bound && (await may(rights, write.context.user, "bind", { ...on, resource: bound }))) return;
-    confirm(rights, resource, write, await referenced(rights, ref, namespace));
+    confirmNoEscalation(rights, resource, write, await referenced(rights, ref, namespace));
   };

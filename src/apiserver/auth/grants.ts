@@ -36,7 +36,7 @@ export class Grants {
       for (const subject of subjects ?? []) this.#add({ binding: metadata.name ?? "", namespace, roleRef, subject });
   }
 
-  /** What is granted to a user or to a group that it is in. */
+  /** Yields the grants of a user and of the user's groups. */
   *of(user: UserInfo): Generator<Grant> {
     yield* this.#users.get(user.name) ?? none;
     for (const group of user.groups) yield* this.#groups.get(group) ?? none;

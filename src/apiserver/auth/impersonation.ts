@@ -6,7 +6,7 @@ import { LruCache } from "../../platform/lru-cache.ts";
 import type { Attributes, UserInfo } from "../model/request.ts";
 import { forbiddenFor } from "./rbac.ts";
 
-/** Throws 403 if the authorizers do not allow it. */
+/** Throws 403 unless the request is authorized. */
 type Check = (attributes: Attributes) => Promise<void> | void;
 
 export interface Impersonated {
@@ -18,7 +18,7 @@ export interface Impersonated {
 const GROUP = "authentication.k8s.io";
 const NODE_PREFIX = "system:node:";
 /** From this many groups or extra values on, one check for all names is tried first. */
-const MANY = 4;
+const WILDCARD_CHECK_THRESHOLD = 4;
 const MAX_USERS = 10_000;
 
 function serviceAccountOf(username: string): { namespace: string; name: string } | undefined {
@@ -38,7 +38,7 @@ function runsOn(requester: UserInfo, node: string | undefined): boolean {
   return serviceAccountOf(requester.name) !== undefined && names?.length === 1 && names[0] === node;
 }
 
-/** Which identities each mode is for, in the order in which they are tried. */
+/** The impersonation modes in the order in which they are tried, each with a test of whether it applies. */
 const modes = {
   "associated-node": (wanted, requester) => hasOnlyName(wanted) && runsOn(requester, nodeOf(wanted.name)),
   "arbitrary-node": (wanted) => hasOnlyName(wanted) && nodeOf(wanted.name) !== undefined,
@@ -107,7 +107,7 @@ async function authorizeIn(mode: Mode, request: Attributes, wanted: UserInfo, ch
     return { user, verb, resource: { group, version: "v1", resource, name, ...more }, path: "" };
   };
   const checkEach = async (each: readonly Attributes[], all: Attributes) => {
-    if (!isLegacy && each.length >= MANY && (await allows(check, all))) return;
+    if (!isLegacy && each.length >= WILDCARD_CHECK_THRESHOLD && (await allows(check, all))) return;
     for (const attributes of each) await check(attributes);
   };
 

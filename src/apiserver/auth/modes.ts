@@ -7,7 +7,7 @@ import { nodeOf } from "./node-identity.ts";
 import { MASTERS, type RbacAuthorizer } from "./rbac.ts";
 import type { Step } from "./webhooks/mod.ts";
 
-/** What a SelfSubjectRulesReview answers. */
+/** The result of a SelfSubjectRulesReview. */
 export interface KnownRules {
   resourceRules: rbac.PolicyRule[];
   nonResourceRules: rbac.PolicyRule[];
@@ -33,7 +33,7 @@ export class ModesAuthorizer {
     this.#rbac = rbac;
   }
 
-  /** A promise only if a webhook has to be asked. */
+  /** Returns a promise only if a webhook has to be called. */
   authorize(attributes: Attributes): Decision | Promise<Decision> {
     if (attributes.user.groups.includes(MASTERS)) return { allowed: true, reason: "" };
     return this.#decide(this.#steps(), 0, attributes, "");

@@ -28,7 +28,7 @@ export interface NodeSource {
 
 type ResourceAttributes = NonNullable<Attributes["resource"]>;
 
-/** Allowed, or why not. */
+/** True if the request is allowed, or else the reason for the denial. */
 type Answer = true | string;
 
 interface NodeRequest extends Omit<ResourceAttributes, "version" | "fieldSelector"> {
@@ -38,7 +38,7 @@ interface NodeRequest extends Omit<ResourceAttributes, "version" | "fieldSelecto
   readonly namespace: string;
   readonly name: string;
   readonly subresource: string;
-  /** Whether a list is narrowed to those where this field names the node. */
+  /** Whether the request's field selector requires this field to equal the node's name. */
   narrowedBy(field: string): boolean;
 }
 

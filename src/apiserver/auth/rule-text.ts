@@ -6,7 +6,7 @@ type Rule = rbac.PolicyRule;
 /** Strings as Go's %q prints a slice of them. */
 export const quoted = (list: readonly string[]): string => `[${list.map((x) => JSON.stringify(x)).join(" ")}]`;
 
-/** Puts the verbs for one and the same resource together; rules with names or paths stay as they are. */
+/** Merges the verbs of rules for the same resource. Rules with resource names or URLs are unchanged. */
 function compact(parts: readonly Rule[]): Rule[] {
   const byResource = new Map<string, Rule>();
   const others: Rule[] = [];

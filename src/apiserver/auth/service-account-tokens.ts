@@ -16,9 +16,9 @@ type Lookup = (namespace: string, name: string) => KubeObject | undefined;
 
 export interface ServiceAccountTokenOptions {
   issuer: string;
-  /** Their tokens are accepted too. */
+  /** Additional issuers whose tokens are accepted. */
   otherIssuers?: readonly string[] | undefined;
-  /** PEM; without it tokens are only checked. */
+  /** The private key in PEM. Without it, tokens can be verified but not issued. */
   signingKeyPem?: string;
   publicKeysPem: readonly string[];
   /** An external signer, which replaces both key options. */
@@ -64,7 +64,7 @@ const EXTRA = "authentication.kubernetes.io";
 const MIN_SECONDS = 600;
 const MAX_SECONDS = 2 ** 32;
 /** The number of verified tokens that are cached. */
-const CACHE = 1000;
+const MAX_CACHED = 1000;
 
 const accountInfo = ({ namespace, name, uid }: { namespace: string } & Reference): UserInfo => ({
   name: accountUser(namespace, name),
@@ -135,7 +135,7 @@ export class ServiceAccountTokens {
         const { payload } = await jwtVerify(token, key, options);
         // An external signer can withdraw its key at any time.
         if (this.#options.signer) return payload as Claims;
-        if (this.#checked.size >= CACHE) this.#checked.clear();
+        if (this.#checked.size >= MAX_CACHED) this.#checked.clear();
         this.#checked.set(token, payload as Claims);
         return payload as Claims;
       } catch (e) {
@@ -234,7 +234,7 @@ async function signWith(key: KeyObject, claims: Record<string, unknown>): Promis
   return new SignJWT(claims).setProtectedHeader({ alg: signingAlgorithm(key) }).sign(key);
 }
 
-/** Undefined for a malformed JWT, and "" for one without a key ID. */
+/** Returns a JWT's key ID: "" if it has none, and undefined if the JWT is malformed. */
 function keyIdOf(token: string): string | undefined {
   try {
     return String(JSON.parse(Buffer.from(token.split(".")[0]!, "base64url").toString()).kid ?? "");

@@ -29,7 +29,7 @@ interface Served {
 
 const self: RequestContext = { user: loopback, fieldManager: "kube-apiserver" };
 
-/** Whether two states of a definition make the same kinds. */
+/** Whether two revisions of a CRD yield the same served kinds. */
 const isSame = (a: CustomResourceDefinition, b: CustomResourceDefinition): boolean =>
   a.metadata.uid === b.metadata.uid &&
   isShared(a) === isShared(b) &&
@@ -47,7 +47,7 @@ export class Definitions {
   readonly #registry: Registry;
   readonly #resource: Resource;
   readonly #served = new Map<string, Served>();
-  /** The finalizer that definitions have until their objects are gone. */
+  /** The finalizer that keeps a CRD until its custom resources are deleted. */
   readonly #cleanup: string;
   /** Serializes the syncs of each CRD. */
   readonly #steps = new Map<string, Promise<void>>();
@@ -62,7 +62,7 @@ export class Definitions {
     this.#cleanup = this.#resource.strategy.cleanup!;
   }
 
-  /** Resolves when the kinds of all definitions are served. The cache is loaded. */
+  /** Resolves when the kinds of all CRDs are served. The cache must be loaded. */
   async start(): Promise<void> {
     const { bucket, storage } = this.#resource;
     this.#undo.push(bucket.listen(({ entry }) => void this.#reconcile(entry.key)));
@@ -201,7 +201,7 @@ export class Definitions {
 
   async #cleanUp(name: string): Promise<void> {
     const [kind] = this.#served.get(name)?.kinds ?? [];
-    const say = (status: "True" | "False", reason: string, message: string, finalizers?: (before: readonly string[]) => string[]) =>
+    const setTerminating = (status: "True" | "False", reason: string, message: string, finalizers?: (before: readonly string[]) => string[]) =>
       this.#updateStatus(
         name,
         ({ status: current = {} }) => ({
@@ -215,19 +215,19 @@ export class Definitions {
         finalizers,
       );
     const release = (before: readonly string[]) => before.filter((f) => f !== this.#cleanup);
-    if (!kind) return say("False", "NeverEstablished", "resource was never established", release);
+    if (!kind) return setTerminating("False", "NeverEstablished", "resource was never established", release);
     const { info } = kind;
     const definition = this.#find(name);
     const twin = this.#find(twinOf(name) ?? name);
     // Objects that two CRDs share are deleted with the last of them.
     if (definition && twin && !twin.metadata.deletionTimestamp && storageGroupOf(twin) === storageGroupOf(definition))
-      return say("False", "InstancesShared", `the instances are kept for ${twin.metadata.name}`, release);
+      return setTerminating("False", "InstancesShared", `the instances are kept for ${twin.metadata.name}`, release);
     const before = condition({ status: { conditions: definition?.status?.conditions ?? [] } }, "Terminating");
     if (before?.reason !== "InstanceDeletionInProgress")
-      await say("True", "InstanceDeletionInProgress", "CustomResource deletion is in progress");
+      await setTerminating("True", "InstanceDeletionInProgress", "CustomResource deletion is in progress");
     const resource = this.#registry.resources.need(info.group, info.version, info.plural);
     await deleteObjects(this.#registry, resource, self, () => this.#stopped);
     if (this.#stopped) return;
-    await say("False", "InstanceDeletionCompleted", "removed all instances", release);
+    await setTerminating("False", "InstanceDeletionCompleted", "removed all instances", release);
   }
 }

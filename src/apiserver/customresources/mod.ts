@@ -17,7 +17,7 @@ export class CustomResources {
     this.#bucket = registry.resources.need("apiextensions.k8s.io", "v1", "customresourcedefinitions").bucket;
   }
 
-  /** Resolves when the kinds of all definitions in the store are served. The cache is loaded. */
+  /** Resolves when the kinds of all stored CRDs are served. The cache must be loaded. */
   async start(): Promise<void> {
     if (this.#bucket.size > 0) await this.#begin();
     else this.#undo = this.#bucket.listen(() => void this.#begin());

@@ -6,7 +6,7 @@ import { aesGcm, type Cipher, derivedGcm } from "./ciphers.ts";
 
 export type Envelope = Pick<EncryptedObject, "keyID" | "encryptedDEKSource" | "encryptedDEKSourceType" | "annotations">;
 
-/** Bytes. */
+/** The length of a DEK seed in bytes. */
 export const SEED_LENGTH = 32;
 const MAX_FIELD_SIZE = 1024;
 const MAX_ANNOTATIONS_SIZE = 32 * 1024;

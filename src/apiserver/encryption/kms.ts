@@ -191,7 +191,7 @@ export class KmsPlugin {
     return seed.cipher;
   }
 
-  /** One call for all values of a seed. Never rejects: `#open` reports the failure. */
+  /** Decrypts a seed once for all values that share it. Never rejects, because `#open` reports the failure. */
   #decryptSeed(envelope: Envelope): Promise<void> | undefined {
     const id = cacheKeyOf(envelope);
     if (this.#seeds.has(id) || this.#decrypting.has(id)) return this.#decrypting.get(id);

@@ -12,7 +12,7 @@ import { isEncrypted, type Rules, rulesOf, sealingsFor } from "./providers.ts";
 import { EncryptedStore } from "./store.ts";
 
 const log = logger("kube-apiserver");
-/** Milliseconds that KMS plugins have to become healthy: at least in a reload, and at the start. */
+/** How long to wait for healthy KMS plugins, in milliseconds: the minimum on a reload, and the limit at startup. */
 const RELOAD_WAIT = 10_000;
 const START_WAIT = 60_000;
 
@@ -30,7 +30,7 @@ async function problemOf({ plugins }: Loaded): Promise<string | undefined> {
   return (await Promise.all(plugins.map((plugin) => plugin.check()))).filter(Boolean).join(", ") || undefined;
 }
 
-/** Milliseconds in which all calls in progress end. */
+/** The time within which all running KMS calls finish, in milliseconds. */
 const gracePeriodOf = ({ plugins }: Loaded): number => 2 * plugins.reduce((sum, { timeout }) => sum + timeout, 0);
 
 function closePlugins({ plugins }: Loaded): void {
@@ -106,8 +106,8 @@ export class Encryption {
   }
 
   /**
-   * A value as it would be written to etcd. One that is empty or encrypted already stays as it is.
-   * @param prefix of the key, with its last slash
+   * Encrypts a value as a write to etcd would. An empty or already encrypted value is returned unchanged.
+   * @param prefix the storage prefix, including its trailing slash
    */
   seal(prefix: string, path: string, value: Uint8Array): Uint8Array {
     if (value.length === 0 || isEncrypted(value)) return value;

@@ -1,4 +1,4 @@
-// The providers of a configuration, and which of them each resource has.
+// Builds the encryption providers of a configuration, and maps each resource to its providers.
 import { aesCbc, aesGcm, type Cipher, secretbox } from "./ciphers.ts";
 import { type EncryptionConfig, type GroupResource, type Key, type KmsConfig, type Provider, parseGroupResource } from "./config.ts";
 

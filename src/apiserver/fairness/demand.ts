@@ -21,14 +21,14 @@ export class Demand {
 
   /** Records the number of executing and waiting seats. */
   set(value: number, now: number): void {
-    this.#pass(now);
+    this.#accumulate(now);
     this.#value = value;
     if (value > this.#highest) this.#highest = value;
   }
 
   /** Ends a period. Smoothed demand rises immediately and decays slowly. */
   turn(now: number): DemandStats {
-    this.#pass(now);
+    this.#accumulate(now);
     const average = this.#seconds ? this.#sum / this.#seconds : this.#value;
     const deviation = this.#seconds ? Math.sqrt(Math.max(0, this.#squares / this.#seconds - average ** 2)) : 0;
     const envelope = average + deviation;
@@ -41,7 +41,7 @@ export class Demand {
     return this.stats;
   }
 
-  #pass(now: number): void {
+  #accumulate(now: number): void {
     const seconds = this.#at ? (now - this.#at) / 1000 : 0;
     this.#at = now;
     this.#seconds += seconds;

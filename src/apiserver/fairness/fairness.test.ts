@@ -29,7 +29,7 @@ const source = (more: { schemas?: flowcontrol.FlowSchema[]; levels?: flowcontrol
   levels: () => [...levels, ...(more.levels ?? [])],
   schemas: () => [...schemas, ...(more.schemas ?? [])],
   generation: () => 0,
-  tell: () => undefined,
+  setCondition: () => undefined,
 });
 
 test("requests match the same FlowSchemas as upstream", () => {

@@ -25,11 +25,11 @@ export interface FairnessSource {
   /** Changes whenever a level or schema does. */
   generation(): number;
   /** Updates a FlowSchema's status condition. */
-  tell(schema: flowcontrol.FlowSchema, condition: flowcontrol.FlowSchemaCondition): void;
+  setCondition(schema: flowcontrol.FlowSchema, condition: flowcontrol.FlowSchemaCondition): void;
 }
 
 export interface FairnessOptions {
-  /** Seats of the whole server. */
+  /** The server's total concurrency limit, in seats. */
   readonly seats: number;
   /** Milliseconds that a request may wait. */
   readonly maxQueueWait: number;
@@ -191,7 +191,7 @@ export class Fairness {
   #updateCondition(schema: flowcontrol.FlowSchema, hasLevel: boolean): void {
     const wanted = found(schema.spec.priorityLevelConfiguration.name, hasLevel);
     const existing = schema.status?.conditions?.find((c) => c.type === wanted.type);
-    if (existing?.status !== wanted.status || existing?.message !== wanted.message) this.#source.tell(schema, wanted);
+    if (existing?.status !== wanted.status || existing?.message !== wanted.message) this.#source.setCondition(schema, wanted);
   }
 
   #level(name: string, config: flowcontrol.PriorityLevelConfiguration, shares: number): void {

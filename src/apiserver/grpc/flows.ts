@@ -44,7 +44,7 @@ async function askNode(
   }
 }
 
-/** Milliseconds since the epoch. A permission in a namespace does not cover an earlier namespace of that name. */
+/** The time of the oldest flow that the caller may see, in milliseconds since the epoch. A recreated namespace hides older flows. */
 async function visibleSince(grant: Grant, resources: Resources, namespace: string): Promise<number> {
   if (!namespace || (await grant.covers(pods))) return 0;
   const { object } = await get(resources.need("", "v1", "namespaces"), undefined, namespace);
@@ -58,7 +58,7 @@ export function flows(rest: Rest, resources: Resources, tls: TlsClientOptions): 
         const { namespace, since } = original;
         const earliest = await visibleSince(await rest.authorize(context, "GET", pathOf({ ...pods, namespace })), resources, namespace);
         const request = since < earliest ? { ...original, since: BigInt(earliest) } : original;
-        // With the server's own permissions: the caller need not see Nodes.
+        // Nodes are listed with the server's own permissions, so the caller needs none for them.
         const { entries } = await list(resources.need("", "v1", "nodes"), undefined, { resourceVersion: "0" });
         const waiting = entries.map((entry) => entry.object as core.Node).values();
         const kubelets = new KubeletClient({ tls, tunnels: resources.tunnels });

@@ -64,7 +64,7 @@ const propagations: Readonly<Record<Propagation, string | undefined>> = {
   [Propagation.ORPHAN]: "Orphan",
 };
 
-/** Whether an object that was deleted is still there. */
+/** Whether a deleted object still exists, waiting for its grace period or finalizers. */
 function isPending(object: KubeObject & { spec?: { finalizers?: string[] } }): boolean {
   const { deletionTimestamp, deletionGracePeriodSeconds, finalizers } = object.metadata ?? {};
   return deletionTimestamp !== undefined && Boolean(deletionGracePeriodSeconds || finalizers?.length || object.spec?.finalizers?.length);

@@ -10,11 +10,11 @@ import { invalid } from "./refusal.ts";
 export interface ObjectLocation extends KindName {
   /** Empty for cluster-scoped kinds, and for all namespaces. */
   namespace: string;
-  /** Absent: the collection. */
+  /** If absent, the path is that of the collection. */
   name?: string;
 }
 
-/** A name as part of a path. The server decodes an escaped slash, so one would lead to another resource than the method's. */
+/** Escapes a name as a path segment. Slashes are rejected: the server would decode them and reach another resource. */
 export function segment(name: string): string {
   if (name.includes("/")) throw invalid(`${JSON.stringify(name)} may not contain '/'`);
   return encodeURIComponent(name);

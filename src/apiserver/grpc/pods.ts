@@ -25,7 +25,7 @@ function podPath({ namespace, pod }: PodName, subresource: string, query: URLSea
 
 /**
  * A command's output in order, followed by its exit status.
- * @param fed a rejection ends the stream
+ * @param fed the task that forwards input; if it rejects, the stream ends
  */
 function outputOf(command: RemoteCommand, fed?: Promise<void>): AsyncIterable<Output> {
   let held = 0;

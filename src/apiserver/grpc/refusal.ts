@@ -23,7 +23,7 @@ const codes: Readonly<Record<number, Code>> = {
   504: Code.DeadlineExceeded,
 };
 
-/** The error that a Status stands for; the Status itself is in its details. */
+/** Converts a Status to a gRPC error that carries the Status in its details. */
 export function refusal(status: Status): RpcError {
   const { code: http = 500, reason, message = reason ?? `HTTP ${http}` } = status;
   const code = reason === "AlreadyExists" ? Code.AlreadyExists : (codes[http] ?? Code.Internal);

@@ -22,7 +22,7 @@ export interface RestHandler {
 
 export interface RestRequest {
   method?: string;
-  /** With the query. */
+  /** The path, including the query string. */
   path: string;
   accept?: string;
   contentType?: string;
@@ -67,7 +67,7 @@ export class Rest {
     this.#port = port;
   }
 
-  /** The body of the answer. Throws the RpcError of a refusal. */
+  /** Makes a request and returns the response body. Throws an RpcError if the request fails. */
   async whole(context: HandlerContext, request: RestRequest): Promise<Uint8Array> {
     const { response, done } = await this.#request(context, { ...request, path: plain(request.path) });
     let sent = 0;
@@ -183,7 +183,7 @@ export class Rest {
     }
   }
 
-  /** Runs a command that the path names. */
+  /** Opens an exec session. The path identifies the pod and the command. */
   async exec(context: HandlerContext, path: string, streams: ExecStreams): Promise<RemoteCommand> {
     const request = (headers: readonly (readonly [string, string])[]): Duplex => {
       const [ours, theirs] = duplexPair();

@@ -7,7 +7,7 @@ import type { TestControls } from "../faults/controls.ts";
 import { invalid } from "./refusal.ts";
 import type { Rest } from "./rest.ts";
 
-/** Each timer on the way runs, so a much longer step would keep the cluster busy for hours. */
+/** Advancing the clock runs every timer that falls due, so a much longer step would keep the cluster busy for hours. */
 const MAX_ADVANCE = 366 * 86_400_000;
 
 const messageOf = ({ id, rule, hits }: InjectedFault) => ({ id, rule: messageOfRule(rule), hits });

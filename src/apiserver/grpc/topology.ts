@@ -14,13 +14,13 @@ interface Peer {
   since: string;
 }
 
-/** What is read of a CalicoNodeStatus. */
+/** The fields of a CalicoNodeStatus that the topology uses. */
 export interface NodeStatus extends KubeObject {
   spec: { node: string };
   status?: { lastUpdated?: string; bgp?: { peersV4?: Peer[] | null; peersV6?: Peer[] | null } | null };
 }
 
-/** What is read of Calico's IPPool. */
+/** The fields of a Calico IPPool that the topology uses. */
 export interface Pool extends KubeObject {
   spec: { vxlanMode?: string; ipipMode?: string };
 }

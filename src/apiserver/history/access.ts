@@ -1,4 +1,4 @@
-// Which changes a caller may see. Permissions are for names, and names are reused, so each reaches back only so far:
+// Decides which changes a caller may see. Names are reused, so the scope of a permission limits how far back it reaches:
 //
 //   across the cluster   every change
 //   in a namespace       those since the present namespace was created
@@ -17,7 +17,7 @@ export interface AccessOptions {
   /** Asks the authorizer about a get or, without a name, a list. Rejects unless it is allowed. */
   authorize(target: Target): Promise<Grant>;
   versionOf(target: ObjectName): string;
-  /** Of a key below the storage prefix; undefined if it does not exist. */
+  /** The create revision of a key below the storage prefix, or undefined if the key does not exist. */
   createRevision(path: string): Promise<number | undefined>;
 }
 
@@ -37,7 +37,7 @@ export class HistoryAccess {
     this.#options = options;
   }
 
-  /** Undefined if the caller may not read the target today. */
+  /** Resolves with the caller's grant, or with undefined if the caller may not currently read the target. */
   grant(target: ObjectName): Promise<Grant | undefined> {
     const { authorize, versionOf } = this.#options;
     return once(this.#grants, target, () =>

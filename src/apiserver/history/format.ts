@@ -31,7 +31,7 @@ export interface ChangeHead extends Author {
   revision: number;
 }
 
-/** Empty where the object does not exist. */
+/** The stored values before and after a change. A value is empty if the object does not exist then. */
 export interface Values {
   before: Uint8Array;
   after: Uint8Array;
@@ -97,7 +97,7 @@ function decodeBlock(block: Buffer): Block {
   };
 }
 
-/** The blocks before the first one that is torn or damaged. None for a file of another version. */
+/** Splits a file into blocks, up to the first torn or corrupt one. A file of another format version yields none. */
 export function splitSegment(file: Buffer): Buffer[] {
   const blocks: Buffer[] = [];
   if (!file.subarray(0, segmentHeader.length).equals(segmentHeader)) return blocks;
@@ -112,7 +112,7 @@ export function splitSegment(file: Buffer): Buffer[] {
 
 export const decodeSegment = (file: Buffer): Block[] => splitSegment(file).map(decodeBlock);
 
-/** An encoded block without some changes. It keeps its span, so that it leaves no gap. */
+/** Re-encodes a block without the dropped changes. It keeps its span, so that it leaves no gap. */
 export function withoutChanges(block: Buffer, isDropped: (change: ChangeHead) => boolean): Buffer {
   const { changes, values, ...span } = decodeBlock(block);
   if (!changes.some(isDropped)) return block;

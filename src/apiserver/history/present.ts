@@ -27,7 +27,7 @@ export function changedFields(before: unknown, after: unknown, path: readonly st
   return fields.length > 0 || path.length === 0 ? fields : [path.join(".")];
 }
 
-/** Whether a kubelet only reported that it is still there. */
+/** Whether a Node update changed only the heartbeat times of its conditions. */
 export function isHeartbeat(sides: Sides): boolean {
   const [before, after] = (sides as Sides<core.Node>).map((node) => ({
     ...node,
@@ -36,7 +36,7 @@ export function isHeartbeat(sides: Sides): boolean {
   return deepEqual(before, after);
 }
 
-/** With the placeholders of `kubectl diff`, which show that a value changed. */
+/** Replaces a Secret's values with the placeholders of `kubectl diff`, which show whether a value changed. */
 export function hideSecretValues(sides: Sides): Sides {
   const [before, after] = sides as Sides<core.Secret>;
   const hide = (own: core.Secret | undefined, other: core.Secret | undefined, side: string): core.Secret | undefined =>

@@ -11,7 +11,7 @@ const MAX_CHANGES = 1000;
 /** Many gRPC clients accept no more than 4 MiB. */
 const PAGE_BYTES = 2 ** 20;
 /** Milliseconds of work after which other requests get a turn. */
-const SLICE = 5;
+const TIME_SLICE = 5;
 
 export interface ObjectName extends GroupResource {
   /** Empty if it is cluster-scoped. */
@@ -24,16 +24,16 @@ export interface Query {
   selects(object: ObjectName, change: ChangeHead): boolean | Promise<boolean>;
   /** Milliseconds since the epoch. */
   since: number;
-  /** Only changes before this revision. */
+  /** Only changes before this revision are returned. */
   below: number;
-  /** 0 for the most that a page can have. */
+  /** The page size. Zero means the maximum. */
   limit: number;
   withObjects: boolean;
   showSecrets: boolean;
 }
 
 export interface HistorySource {
-  /** The newest first. */
+  /** Yields the blocks, newest first. */
   blocks(): AsyncIterable<Block>;
   /** The revision at which the newest block should end. */
   readonly revision: number;
@@ -44,7 +44,7 @@ export interface FoundChange extends Omit<ChangeHead, "path"> {
   object: ObjectName;
   type: "created" | "updated" | "deleted";
   fields: string[];
-  /** JSON. */
+  /** The old and the new object as JSON. */
   before?: string | undefined;
   after?: string | undefined;
   problem?: string;
@@ -53,13 +53,13 @@ export interface FoundChange extends Omit<ChangeHead, "path"> {
 export interface Page {
   changes: FoundChange[];
   gaps: { from: number; to: number }[];
-  /** `below` of the next page, if there is one. */
+  /** The value of `Query.below` for the next page, if there is one. */
   next?: number;
 }
 
 export const isCore = ({ group, resource }: GroupResource, plural: string): boolean => group === "" && resource === plural;
 
-/** Undefined for a write that changed nothing of interest. */
+/** Describes a change. Returns undefined for an update of only bookkeeping fields or Node heartbeats. */
 async function describe(
   source: HistorySource,
   { path, ...head }: ChangeHead,
@@ -94,7 +94,7 @@ async function describe(
 export async function findChanges(source: HistorySource, query: Query, signal?: AbortSignal): Promise<Page> {
   const page: Page = { changes: [], gaps: [] };
   const limit = Math.min(query.limit || MAX_CHANGES, MAX_CHANGES);
-  let [bytes, sliceEnd] = [0, performance.now() + SLICE];
+  let [bytes, sliceEnd] = [0, performance.now() + TIME_SLICE];
   let newer: Pick<Block, "after" | "since"> | undefined;
   for await (const block of source.blocks()) {
     signal?.throwIfAborted();
@@ -104,7 +104,7 @@ export async function findChanges(source: HistorySource, query: Query, signal?: 
     for (let i = block.changes.length - 1; i >= 0; i--) {
       const head = block.changes[i]!;
       const object = head.revision < query.below && head.time >= query.since ? locate(head.path) : undefined;
-      if (performance.now() > sliceEnd) sliceEnd = await nextTurn().then(() => performance.now() + SLICE);
+      if (performance.now() > sliceEnd) sliceEnd = await nextTurn().then(() => performance.now() + TIME_SLICE);
       if (!object || !(await query.selects(object, head))) continue;
       const last = page.changes.at(-1)?.revision;
       if ((page.changes.length >= limit || bytes >= PAGE_BYTES) && last !== head.revision) return { ...page, next: head.revision + 1 };

@@ -37,7 +37,7 @@ export interface RecorderOptions {
   dir: string;
   maxBytes: number;
   encryption?: Pick<Encryption, "scope" | "seal" | "unseal"> | undefined;
-  /** For timers. */
+  /** The clock that drives the timers. */
   clock?: Clock;
 }
 
@@ -68,7 +68,7 @@ export class HistoryRecorder {
     this.#writer = new SegmentWriter(options.dir, options.maxBytes);
   }
 
-  /** Never fails: a cluster runs without its history. */
+  /** Starts recording. It never rejects, because a cluster can run without its history. */
   async start(revision: number): Promise<void> {
     this.#restartAt(revision);
     try {
@@ -95,7 +95,7 @@ export class HistoryRecorder {
     this.#writer.close();
   }
 
-  /** The newest first, with every change that was acknowledged before. Throws if the recorder is behind. */
+  /** Yields the blocks, newest first, including every change acknowledged so far. Throws if the recorder is behind. */
   async *blocks(): AsyncGenerator<Block> {
     await this.#sync();
     yield* readBlocks(this.#options.dir);
@@ -117,7 +117,7 @@ export class HistoryRecorder {
     return count;
   }
 
-  /** Of a key below the storage prefix; undefined if it does not exist. */
+  /** The create revision of a key below the storage prefix, or undefined if the key does not exist. */
   async createRevision(path: string): Promise<number | undefined> {
     const { store, prefix } = this.#options;
     return (await store.range(Buffer.from(prefix + path))).kvs[0]?.createRevision;
@@ -257,7 +257,7 @@ export class HistoryRecorder {
     else if (this.#clock.elapsed() >= this.#checkpointDue) this.#flush();
   }
 
-  /** Returns whether it succeeded. */
+  /** Writes the pending changes as a block, and returns whether that succeeded. */
   #flush(): boolean {
     if (!this.#watch) return false;
     const { prefix, encryption } = this.#options;

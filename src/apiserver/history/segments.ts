@@ -16,11 +16,11 @@ const DIGITS = 12;
 const namesIn = (dir: string): string[] =>
   (existsSync(dir) ? readdirSync(dir) : []).filter((name) => /^\d{12}\.history$/.test(name)).sort();
 
-/** Undefined if it has been deleted since it was listed. */
+/** Reads a segment file. Returns undefined if it was deleted after it was listed. */
 const readSegment = (path: string): Promise<Buffer | undefined> =>
   readFile(path).catch((error: NodeJS.ErrnoException) => (error.code === "ENOENT" ? undefined : Promise.reject(error)));
 
-/** The newest first. Another process may be writing meanwhile. */
+/** Yields the blocks, newest first. Another process may be writing concurrently. */
 export async function* readBlocks(dir: string): AsyncGenerator<Block> {
   for (const name of namesIn(dir).reverse()) {
     const file = await readSegment(join(dir, name));

@@ -1,10 +1,10 @@
-// What `kubun history forget` has erased. Each request is a key in etcd, so that every control plane carries it out,
-// also one that is down at the time or is killed half-way. It covers what was written before the key's revision.
+// Tombstones record what `kubun history forget` has erased. Each is a key in etcd, so that every control plane applies it,
+// even one that is down at the time or is killed half-way. It covers what was written before the key's revision.
 import { TOMBSTONE_PREFIX } from "../storage/author.ts";
 import { locate } from "../storage/paths.ts";
 import type { ObjectName } from "./query.ts";
 
-/** Below the storage prefix. It has no slash and no dot, which would make it an object's key. */
+/** A tombstone's key below the storage prefix. It has no slash or dot, so it cannot be mistaken for an object's key. */
 export const tombstonePath = ({ group, resource, namespace, name }: ObjectName): string =>
   TOMBSTONE_PREFIX + Buffer.from(`${group}/${resource}/${namespace}/${name}`).toString("base64url");
 
@@ -18,7 +18,7 @@ export class Tombstones {
   readonly #revisions = new Map<string, number>();
   #newest = 0;
 
-  /** A revision; 0 if there are none. */
+  /** The revision of the newest tombstone, or 0 if there is none. */
   get newest(): number {
     return this.#newest;
   }

@@ -58,7 +58,7 @@ export class BodyReader implements StreamListener {
     return this.#complete;
   }
 
-  /** The client has left before the answer was complete. */
+  /** Whether the client disconnected before the response was complete. */
   get gone(): boolean {
     return this.#gone;
   }

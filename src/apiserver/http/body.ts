@@ -52,7 +52,7 @@ function patchError(type: PatchType, format: Format, gates: FeatureGates, cause:
 
 /**
  * The body of a create, update or delete; undefined where there is none. Throws 415 on a type that is not known.
- * @param isExact keeps whole numbers that are beyond what a double holds, which only custom kinds take
+ * @param isExact preserves integers beyond 2^53, which only custom resources accept
  */
 export async function readBody({ incoming, user }: Sender, kind: string, isExact = false): Promise<Body | undefined> {
   const format = bodyFormat(incoming.header("content-type"));

@@ -1,11 +1,11 @@
-// --cors-allowed-origins. As upstream, it comes before authentication: a preflight has no credentials.
+// Implements --cors-allowed-origins. As upstream, CORS precedes authentication, because a preflight has no credentials.
 import { RE2JS } from "re2js";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import { fieldOf } from "../../rpc/web/base.ts";
 import { addingHeaders, callHeaders, callPreflightHeaders } from "../../rpc/web/cors.ts";
 
-/** kube-apiserver's values. */
+/** The CORS response headers that kube-apiserver sends. */
 const restHeaders = Object.entries({
   "access-control-allow-methods": "POST, GET, OPTIONS, PUT, DELETE, PATCH",
   "access-control-allow-headers":
@@ -38,9 +38,9 @@ export class AllowedOrigins {
   }
 
   /**
-   * For a request from an allowed origin, the exchange whose response the page may read, or "answered" after a preflight.
+   * Adds CORS headers to the exchange of an allowed origin. Returns "answered" after responding to a preflight.
    *
-   * @param isCall it is for a gRPC service, whose clients send and read more headers
+   * @param isCall whether the request is for a gRPC service, whose clients send and read more headers
    */
   admit(exchange: Exchange, fields: readonly string[], isCall: boolean): Exchange | "answered" | undefined {
     const origin = fieldOf(fields, "origin");

@@ -1,7 +1,7 @@
 /** Enforces the same timeout on many operations with a single timer. */
 export class Deadlines<T> {
   readonly #limit: number;
-  readonly #late: (thing: T) => void;
+  readonly #onExpired: (operation: T) => void;
   /** Start times, oldest first. That is also the order of expiry. */
   readonly #since = new Map<T, number>();
   #timer: ReturnType<typeof setTimeout> | undefined;
@@ -9,26 +9,26 @@ export class Deadlines<T> {
 
   /**
    * @param limit milliseconds; expiry is detected up to 25% late
-   * @param late called once for each expired operation, which is then removed
+   * @param onExpired called once for each expired operation, which is then removed
    */
-  constructor(limit: number, late: (thing: T) => void) {
+  constructor(limit: number, onExpired: (operation: T) => void) {
     this.#limit = limit;
-    this.#late = late;
+    this.#onExpired = onExpired;
   }
 
   get size(): number {
     return this.#since.size;
   }
 
-  add(thing: T): void {
-    this.#since.set(thing, performance.now());
+  add(operation: T): void {
+    this.#since.set(operation, performance.now());
     if (this.#timer) return;
     this.#timer = setInterval(() => this.#sweep(), this.#limit / 4);
     this.#timer.unref();
   }
 
-  delete(thing: T): void {
-    this.#since.delete(thing);
+  delete(operation: T): void {
+    this.#since.delete(operation);
     if (this.#since.size === 0) this.#idle?.();
   }
 
@@ -44,10 +44,10 @@ export class Deadlines<T> {
 
   #sweep(): void {
     const now = performance.now();
-    for (const [thing, since] of this.#since) {
+    for (const [operation, since] of this.#since) {
       if (now - since < this.#limit) return;
-      this.delete(thing);
-      this.#late(thing);
+      this.delete(operation);
+      this.#onExpired(operation);
     }
     if (this.#since.size > 0) return;
     clearInterval(this.#timer);

@@ -27,7 +27,7 @@ export interface DocumentsOptions {
   resources(): Iterable<Kind>;
   /** The group versions of aggregated API servers. */
   remote?(): Iterable<RemoteVersion>;
-  /** What the cluster's other API servers serve. */
+  /** The groups that peer API servers serve. */
   peers?(): readonly GroupDiscovery[];
   /** "host:port" as clients reach it. */
   serverAddress(): string;
@@ -40,22 +40,22 @@ export class Documents {
   readonly #options: DocumentsOptions;
   #discovery: Discovery | undefined;
   #api: Promise<OpenApi> | undefined;
-  readonly #made = new Map<string, { body: Uint8Array; etag: string }>();
+  readonly #cache = new Map<string, { body: Uint8Array; etag: string }>();
 
   constructor(options: DocumentsOptions) {
     this.#options = options;
   }
 
-  /** Forgets what depends on the set of resources. */
+  /** Invalidates the documents that depend on the set of resources. */
   changed(): void {
     this.#discovery = undefined;
     this.#api = undefined;
-    this.#made.clear();
+    this.#cache.clear();
   }
 
-  /** Forgets what depends on the resources of peers. */
+  /** Invalidates the documents that depend on the resources of peers. */
   peersChanged(): void {
-    this.#made.clear();
+    this.#cache.clear();
   }
 
   get discovery(): Discovery {
@@ -97,7 +97,7 @@ export class Documents {
     return reply;
   }
 
-  /** The index, with the documents of other servers. */
+  /** Adds the documents of aggregated API servers to the OpenAPI v3 index. */
   #withRemote(index: Document): Document {
     const others = [...(this.#options.remote?.() ?? [])];
     if (others.length === 0) return index;
@@ -169,11 +169,11 @@ export class Documents {
     const pretty = wantsPretty(incoming, parseRequestInfo(incoming).query);
     const encoder = await encoderOf(format, pretty);
     const key = `${name} ${pretty}`;
-    let found = this.#made.get(key);
+    let found = this.#cache.get(key);
     if (!found) {
       const body = Buffer.concat(terminated({ format, pretty }, encoder.object(make() ?? {})));
       found = { body, etag: `"${createHash("sha512").update(body).digest("hex").toUpperCase()}"` };
-      this.#made.set(key, found);
+      this.#cache.set(key, found);
     }
     const fields = { "content-type": type, etag: found.etag, vary: "Accept", "cache-control": as ? "public" : "no-cache, private" };
     if (incoming.header("if-none-match") === found.etag) return new Reply(304, fields);

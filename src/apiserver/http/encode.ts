@@ -67,7 +67,7 @@ export const jsonEncoder: Encoder = {
   event: (type, object) => [heads[type]!, object, tail],
 };
 
-/** The encoder of a format; its code is loaded when it is first asked for. */
+/** Returns the encoder of a format, loading its code on first use. */
 export async function encoderOf(format: Format, pretty = false): Promise<Encoder> {
   if (format === "json" && !pretty) return jsonEncoder;
   if (format === "json")
@@ -111,7 +111,7 @@ export interface Form {
   readonly negotiated: Negotiated;
   readonly include: IncludeObject;
   readonly encoder: Encoder;
-  /** Decides the columns of a table. */
+  /** The Kubernetes version, which determines the columns of a table. */
   readonly version: KubernetesVersion;
 }
 
@@ -165,7 +165,7 @@ function itemOf(info: Kind, entry: Entry, { negotiated: n, encoder }: Form): Uin
   return compared.has(info) ? entry.encoded("go-json", (o) => utf8(goJson(withGoKeyOrder(info.schema, o)))) : entry.json(info.schema);
 }
 
-/** One object. */
+/** Encodes a single object in the negotiated form. */
 export function encodeEntry(info: Kind, entry: Entry, form: Form): Uint8Array {
   const { negotiated: n, encoder } = form;
   if (isTable(n)) {
@@ -274,7 +274,7 @@ export class EventEncoder {
     this.#form = form;
   }
 
-  /** The frames of some events, joined. */
+  /** Encodes events and concatenates their frames. */
   frames(items: readonly WatchItem[]): Uint8Array {
     const parts: Uint8Array[] = [];
     const { encoder, negotiated: n } = this.#form;

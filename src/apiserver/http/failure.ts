@@ -1,4 +1,4 @@
-// Errors as responses.
+// Turns a Status into an HTTP error response.
 import { goEscaped } from "../../api/codec/go-json.ts";
 import { mediaTypes, negotiate } from "../../api/codec/media.ts";
 import { resourceKinds } from "../../api/kinds/mod.ts";

@@ -21,17 +21,17 @@ const lower = (names: readonly string[]) => names.map((name) => name.trim().toLo
 
 export class FrontProxy {
   readonly #given: RequestHeaders;
-  readonly #authorities: () => string;
+  readonly #cas: () => string;
   readonly #now: () => number;
   readonly #names: Readonly<Record<"user" | "uid" | "group" | "extra", readonly string[]>>;
   readonly #exact: ReadonlySet<string>;
   /** Caches the verification of each connection's certificate until the CAs change. */
-  readonly #spans = new WeakMap<Uint8Array, { authorities: string; span: Validity }>();
+  readonly #spans = new WeakMap<Uint8Array, { cas: string; span: Validity }>();
 
-  /** @param authorities returns the current front proxy CAs */
-  constructor(given: RequestHeaders, now: () => number, authorities = () => given.clientCa) {
+  /** @param cas returns the current front proxy CAs */
+  constructor(given: RequestHeaders, now: () => number, cas = () => given.clientCa) {
     this.#given = given;
-    this.#authorities = authorities;
+    this.#cas = cas;
     this.#now = now;
     const [user, uid, group] = [lower(given.usernameHeaders), lower(given.uidHeaders), lower(given.groupHeaders)];
     this.#names = { user, uid, group, extra: lower(given.extraHeadersPrefix) };
@@ -64,19 +64,19 @@ export class FrontProxy {
 
   #isProxy(certificate: Uint8Array | undefined): boolean {
     if (!certificate) return false;
-    const [authorities, known] = [this.#authorities(), this.#spans.get(certificate)];
-    const span = known?.authorities === authorities ? known.span : this.#spanOf(new X509Certificate(certificate), authorities);
-    this.#spans.set(certificate, { authorities, span });
+    const [cas, known] = [this.#cas(), this.#spans.get(certificate)];
+    const span = known?.cas === cas ? known.span : this.#spanOf(new X509Certificate(certificate), cas);
+    this.#spans.set(certificate, { cas, span });
     const now = this.#now();
     return span.from <= now && now <= span.to;
   }
 
   /** Verifies against the proxy CA. The TLS layer must not trust that CA, or its certificates would authenticate as users. */
-  #spanOf(shown: X509Certificate, authorities: string): Validity {
+  #spanOf(shown: X509Certificate, cas: string): Validity {
     const { allowedNames } = this.#given;
     if (shown.keyUsage && !shown.keyUsage.some((usage) => clientUsages.has(usage))) return never;
     if (allowedNames.length > 0 && !allowedNames.includes(subjectOf(shown.raw).commonName)) return never;
-    const issuers = certificatesIn(authorities)
+    const issuers = certificatesIn(cas)
       .map((pem) => new X509Certificate(pem))
       .filter((ca) => ca.raw.equals(shown.raw) || (ca.ca && shown.checkIssued(ca) && shown.verify(ca.publicKey)));
     // A renewed CA appears twice with the same key.

@@ -4,7 +4,7 @@ import { constants, crc32, deflateRaw } from "node:zlib";
 import type { Sink } from "./reply.ts";
 
 const header = Uint8Array.of(0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff);
-/** Bytes from which a chunk is compressed. Single events are smaller, and would cost CPU once for each watcher. */
+/** The minimum chunk size for compression, in bytes. Single events are smaller, and would cost CPU once per watcher. */
 const COMPRESS_FROM = 16 * 1024;
 
 const deflate = promisify(deflateRaw);

@@ -33,10 +33,10 @@ export interface Port {
 
 export interface ListenerOptions {
   host: string;
-  /** 0 takes a free one. */
+  /** Port 0 picks a free port. */
   port: number;
   tls: TlsServerOptions;
-  /** Added to every response of `handler`: names and values in turn. */
+  /** Headers for every response of `handler`, as alternating names and values. */
   headers?: readonly string[];
   handler: Handler;
   upgrade: UpgradeHandler;
@@ -47,15 +47,15 @@ export interface ListenerOptions {
   late?(request: Incoming): Response;
   /** Milliseconds for a request and its answer, unless Incoming.unhurried. */
   requestTimeout: number;
-  /** Streams that a connection of HTTP/2 may have open; 0 for 100, as upstream's. */
+  /** The maximum number of concurrent streams per HTTP/2 connection. Zero means upstream's default of 100. */
   maxStreams: number;
   /** Called when a TLS handshake fails. */
   handshakeFailed?(): void;
   /** The fraction of HTTP/2 requests that trigger a GOAWAY. Defaults to 0. */
   goawayChance?: number;
-  /** Milliseconds that a connection may be idle; 90 000. */
+  /** The idle timeout of a connection, in milliseconds. Defaults to 90 seconds. */
   idleTimeout?: number;
-  /** Milliseconds for the handshake and the head of the first request; 32 000. */
+  /** The timeout for the TLS handshake and the first request's headers, in milliseconds. Defaults to 32 seconds. */
   headTimeout?: number;
 }
 
@@ -65,7 +65,7 @@ const protocols = new Set(["websocket", "spdy/3.1", TUNNEL_PROTOCOL]);
 const STREAM_WINDOW = 256 * 1024;
 /** Upstream's header size limit. It is large because exec commands are in the URL. */
 const MAX_HEAD = 1024 * 1024;
-/** Milliseconds, as upstream has it. */
+/** Upstream's TCP keep-alive period, in milliseconds. */
 const TCP_KEEP_ALIVE = 180_000;
 /** Milliseconds that streams and tunnels get at shutdown, after other requests have finished. */
 const STREAM_CLOSE_GRACE = 200;
@@ -173,7 +173,7 @@ export class Listener {
     await this.#listener?.close(Math.min(grace, STREAM_CLOSE_GRACE));
   }
 
-  /** Answers a request from a page of an allowed origin, which is never native gRPC. Undefined for any other. */
+  /** Handles a cross-origin request from an allowed origin, which is never native gRPC. Returns undefined for other requests. */
   #crossOrigin(plain: Exchange, fields: readonly string[], end: boolean, peer: Peer): StreamListener | undefined {
     const exchange = this.#options.cors?.admit(plain, fields, isCall(fields));
     if (!exchange) return undefined;

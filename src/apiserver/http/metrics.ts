@@ -7,7 +7,7 @@ const durations = [0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1, 1.25, 1.5, 2,
 const sliDurations = durations.filter((seconds) => seconds >= 0.05);
 const lifetimes = [0, 1800, 3600, 7200, 21_600, 43_200, 86_400, 172_800, 345_600, 604_800, 2_592_000, 7_776_000, 15_552_000, 31_104_000];
 
-/** By client certificate, when it expires in milliseconds since the epoch. A connection's is parsed once. */
+/** Caches the expiry of each connection's client certificate, in milliseconds since the epoch. */
 const expiries = new WeakMap<Uint8Array, number>();
 
 export interface RequestLabels {
@@ -64,8 +64,8 @@ export class ApiMetrics {
   readonly total = { count: 0, seconds: 0 };
 
   /**
-   * Counts a request that is over.
-   * @param waited seconds of `seconds` that it spent in webhooks and queues
+   * Records a completed request.
+   * @param waited the part of `seconds` that it spent in webhooks and queues
    */
   observe(labels: RequestLabels, code: number, seconds: number, bytes: number, waited: number, dryRun = ""): void {
     if (labels.verb !== "WATCH" && labels.verb !== "CONNECT") {
@@ -86,7 +86,7 @@ export class ApiMetrics {
     series.size?.observe(bytes);
   }
 
-  /** No deprecated API that kubun serves by default has a release in which it is removed. */
+  /** Records the use of a deprecated API. removed_release is empty, since none that kubun serves by default has a removal date. */
   deprecated({ group, version, resource, subresource }: RequestLabels): void {
     this.#deprecated.set(1, { group, removed_release: "", resource, subresource, version });
   }

@@ -6,7 +6,7 @@ export interface ResourcePath extends Target {
   rest?: string;
 }
 
-/** Subresources of a namespace itself; everything else in that place is a resource in it. */
+/** The subresources of a Namespace. Any other segment in that position names a namespaced resource. */
 const ofNamespace = new Set(["status", "finalize"]);
 
 const ESCAPED = /%[0-9A-Fa-f]{2}/g;
@@ -28,7 +28,7 @@ const character = (hex: string) => String.fromCharCode(Number.parseInt(hex.slice
 
 const MALFORMED = /;|%(?![0-9A-Fa-f]{2})/;
 
-/** Without such a pair, a request would change more than its client meant. */
+/** Whether a query parameter restricts a write. Dropping it would make the request change more than the client intended. */
 const limitsWrite = (pair: string, method: string): boolean =>
   pair.startsWith("dryRun") || (method === "DELETE" && /^\w+Selector/.test(pair));
 

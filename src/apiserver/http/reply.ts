@@ -4,7 +4,7 @@
 import { internalError, type Status, StatusError } from "../../api/status.ts";
 import type { Upgrade } from "../../rpc/remotecommand/mod.ts";
 
-/** Takes the chunks of a streamed answer. */
+/** Receives the chunks of a streamed response. */
 export interface Sink {
   /** Resolves when more may be written. Never rejects: see `signal`. */
   write(chunk: Uint8Array | string): Promise<void> | void;
@@ -35,7 +35,7 @@ export async function pass(body: ReadableStream<Uint8Array>, sink: Sink): Promis
 
 export class Reply extends Response {
   readonly code: number;
-  /** Names in lower case. */
+  /** The response headers, with lowercase names. */
   readonly fields: Record<string, string | string[]>;
   readonly payload: Payload;
   /** A streamed payload is sent with gzip to clients that accept it. */

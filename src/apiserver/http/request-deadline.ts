@@ -3,7 +3,7 @@ import { parseDuration } from "../../api/codec/time.ts";
 import { badRequest, timeout } from "../../api/status.ts";
 import { withTimeout } from "../../platform/time/wait.ts";
 
-/** Milliseconds, or undefined for the server's default. Throws a StatusError for an invalid duration. */
+/** The requested timeout in milliseconds, or undefined for the server's default. Throws a StatusError for an invalid duration. */
 export function requestedTimeout(query: URLSearchParams): number | undefined {
   const text = query.get("timeout");
   if (!text) return undefined;

@@ -102,7 +102,7 @@ async function writePieces(parts: readonly Uint8Array[], length: number, sink: S
   }
 }
 
-/** Parts joined into pieces of at most `most` bytes, unless one is larger by itself. A piece is valid until the next is taken. */
+/** Joins parts into chunks of at most `most` bytes, unless a part is larger. A chunk is valid only until the next is taken. */
 function* piecesOf(parts: readonly Uint8Array[], most: number): Generator<Uint8Array> {
   // The buffer is reused, because allocating one per chunk triggers repeated full garbage collections.
   const piece = new Uint8Array(most);

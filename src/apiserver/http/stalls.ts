@@ -9,7 +9,7 @@ import type { RequestLabels } from "./metrics.ts";
 
 const log = logger("kube-apiserver");
 
-/** Milliseconds between ticks, and of the shortest delay that counts. */
+/** The tick interval, and the shortest delay that counts as a stall, in milliseconds. */
 export const TICK = 100;
 /** Milliseconds of a delay that is logged even if the process used no CPU: a blocking system call, or an overloaded machine. */
 const LONG_DELAY = 2000;
@@ -60,7 +60,7 @@ export class StallMonitor {
     clearInterval(this.#timer);
   }
 
-  /** What the thread works on from now on; undefined if it is no request. */
+  /** Records the request that the thread works on from now on, or undefined for other work. */
   mark(cause: Cause | undefined): void {
     const now = this.#clock.elapsed();
     if (now - this.#since > this.#longest.duration) this.#longest = { cause: this.#current, duration: now - this.#since };

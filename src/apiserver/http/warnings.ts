@@ -1,6 +1,6 @@
 // The Warning headers of a response, within upstream's limits (k8s.io/apiserver/pkg/endpoints/filters).
 
-/** Characters of all warnings, past which each is truncated and no more are added. */
+/** The limit on the total length of warnings. Beyond it, each is truncated and no more are added. */
 const MAX_TOTAL = 4096;
 const MAX_TRUNCATED = 256;
 
@@ -17,7 +17,7 @@ export class Warnings {
     this.#truncatedLength += Math.min(text.length, MAX_TRUNCATED);
   }
 
-  /** Undefined if there are no warnings. */
+  /** The Warning headers, or undefined if there are none. */
   get fields(): { warning: string[] } | undefined {
     if (this.#texts.size === 0) return undefined;
     const limit = this.#length > MAX_TOTAL ? MAX_TRUNCATED : MAX_TOTAL;

@@ -29,7 +29,7 @@ export async function sendMessages(incoming: Incoming, socket: Duplex, head: Uin
   const upgrade = { request: incoming.message, socket, head };
   const type = String(fields["content-type"]);
   const isLog = type === "text/plain";
-  // A watch has one form, and agrees to any name for it. A browser's token travels as a subprotocol too.
+  // A watch has only one encoding, so it accepts any subprotocol except the one that carries a browser's token.
   const offered = isLog
     ? ["binary.k8s.io", BASE64]
     : requestedProtocols(upgrade.request).filter((name) => !name.startsWith("base64url.bearer."));

@@ -32,7 +32,7 @@ export class KubeletClient {
     return { url: routed + path, tls: routed === origin ? this.tls : { ...this.tls, serverName: node! } };
   }
 
-  /** The answer to a GET, as a stream. Throws the Status that the kubelet's error stands for. */
+  /** Sends a GET and returns the streaming response. Converts a kubelet's error response to a StatusError. */
   async get(location: KubeletLocation, signal?: AbortSignal): Promise<Response> {
     const response = await this.#fetch(location, { signal, timeout: false });
     if (response.ok) return response;

@@ -8,7 +8,7 @@ const SNIFFED_BYTES = 512;
 /** Milliseconds after which upstream's proxy sends the headers of a stream that is still silent. */
 const FLUSH_INTERVAL = 200;
 
-/** The common ones of https://mimesniff.spec.whatwg.org, over Latin-1. */
+/** The common signatures of https://mimesniff.spec.whatwg.org, matched against Latin-1 text. */
 const signatures: readonly (readonly [start: RegExp, type: string])[] = [
   [
     /^[\t\n\f\r ]*<(!DOCTYPE HTML|HTML|HEAD|SCRIPT|IFRAME|H1|DIV|FONT|TABLE|A|STYLE|TITLE|B|BODY|BR|P|!--)[ >]/i,

@@ -7,7 +7,7 @@ export type Phase = "admit" | "validate";
 export const secondsSince = (started: number): number => (performance.now() - started) / 1000;
 
 const bounds = [0.005, 0.025, 0.1, 0.5, 1, 2.5];
-/** A webhook chooses its status code. */
+/** Caps the code label, because a webhook can return any status code. */
 const MAX_CODE = 600;
 
 const celSet = new MetricSet();

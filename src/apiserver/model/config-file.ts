@@ -6,7 +6,7 @@ import { isObject } from "../../api/equal.ts";
 export interface ConfigKind {
   readonly kind: string;
   readonly group: string;
-  /** The newest first. They have the same fields here. */
+  /** The accepted API versions, newest first. All have the same fields. */
   readonly versions: readonly string[];
   readonly fields: Fields;
 }

@@ -16,7 +16,7 @@ export type Stored = Readonly<ApiObject>;
 /** A write that is about to be stored, as a guard sees it. */
 export interface GuardedWrite<T = ApiObject> {
   readonly object: T;
-  /** Absent: there is no such object yet. */
+  /** The stored object. It is absent on create. */
   readonly old?: T;
   /** The path's name; absent for a POST. */
   readonly name?: string;

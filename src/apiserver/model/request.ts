@@ -25,7 +25,7 @@ export const loopback: UserInfo = { name: "system:apiserver", groups: ["system:m
 export interface RequestContext {
   readonly user: UserInfo;
   readonly dryRun?: boolean;
-  /** Admission has seen the request that this write is a part of, such as the eviction that a pod is deleted for. */
+  /** Skips admission, because it already ran for the enclosing request, such as the eviction that deletes a pod. */
   readonly admitted?: boolean;
   /** Owner of the fields that a write sets; by default the first part of the user agent. */
   readonly fieldManager?: string;
@@ -37,7 +37,7 @@ export interface RequestContext {
   /** Called when work on the request goes on after a wait, so that a stall is attributed to it. */
   readonly resumed?: (() => void) | undefined;
   readonly waits?: Waits;
-  /** Collects what goes into `Warning:` headers. */
+  /** Adds a `Warning` header to the response. */
   warn?(text: string): void;
 }
 
@@ -75,6 +75,6 @@ export type Allowed = (attributes: Attributes) => boolean | Promise<boolean>;
 /** A request that the authorizer has allowed. */
 export interface Grant {
   readonly user: UserInfo;
-  /** Whether the same caller may use the same verb on a wider target. The question is not audited. */
+  /** Whether the same caller may use the same verb on a wider target. This check is not audited. */
   covers(resource: NonNullable<Attributes["resource"]>): Promise<boolean>;
 }

@@ -1,4 +1,4 @@
-// --runtime-config: which versions and resources of Kubernetes' own are served.
+// Implements --runtime-config, which selects the built-in API versions and resources that are served.
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import type { Option } from "../../api/options/option.ts";

@@ -5,8 +5,8 @@ import type { Settings } from "../../api/options/settings.ts";
 import { tlsOptions } from "../../api/options/tls.ts";
 import { runtimeConfig } from "./runtime-config.ts";
 
-/** The same setting under the name of upstream's flag. */
-const as = <T>(flag: string, option: Option<T>): Option<T> => ({ ...option, flag });
+/** Gives an option the name of upstream's flag. */
+const withFlag = <T>(flag: string, option: Option<T>): Option<T> => ({ ...option, flag });
 
 const portRange: Option<{ from: number; to: number }> = {
   placeholder: "FROM-TO",
@@ -78,23 +78,23 @@ export const apiServerOptions = {
   kubernetesVersion,
   featureGates: planeGates,
   runtimeConfig,
-  authorizationModes: as("authorization-mode", authorizationModes),
-  compactionInterval: as(
+  authorizationModes: withFlag("authorization-mode", authorizationModes),
+  compactionInterval: withFlag(
     "etcd-compaction-interval",
     duration(300_000, "interval between etcd compactions; 0 disables compaction by this server"),
   ),
-  healthcheckTimeout: as("etcd-healthcheck-timeout", duration(2_000, "timeout of the etcd check in /livez and /healthz")),
-  readycheckTimeout: as("etcd-readycheck-timeout", duration(2_000, "timeout of the etcd check in /readyz")),
-  countPeriod: as("etcd-count-metric-poll-period", duration(60_000, "maximum age of the object counts in /metrics; 0 disables the counts")),
-  sizeInterval: as(
+  healthcheckTimeout: withFlag("etcd-healthcheck-timeout", duration(2_000, "timeout of the etcd check in /livez and /healthz")),
+  readycheckTimeout: withFlag("etcd-readycheck-timeout", duration(2_000, "timeout of the etcd check in /readyz")),
+  countPeriod: withFlag("etcd-count-metric-poll-period", duration(60_000, "maximum age of the object counts in /metrics; 0 disables the counts")),
+  sizeInterval: withFlag(
     "etcd-db-metric-poll-interval",
     duration(30_000, "interval between polls of the etcd database size; 0 disables polling"),
   ),
-  leaseReuse: as(
+  leaseReuse: withFlag(
     "lease-reuse-duration-seconds",
     integer("N", 60, "seconds for which an etcd lease is reused for objects with a TTL", [0, 86_400]),
   ),
-  endpointReconciler: as(
+  endpointReconciler: withFlag(
     "endpoint-reconciler-type",
     choice(
       ["lease", "none"],
@@ -102,25 +102,25 @@ export const apiServerOptions = {
       "how the endpoints of the kubernetes Service are maintained: from the API servers' leases, or not at all",
     ),
   ),
-  nodePorts: as("service-node-port-range", portRange),
-  notReadyToleration: as(
+  nodePorts: withFlag("service-node-port-range", portRange),
+  notReadyToleration: withFlag(
     "default-not-ready-toleration-seconds",
     integer("N", 300, "tolerationSeconds for the not-ready:NoExecute taint, added to pods that have no such toleration", [0, 2 ** 31]),
   ),
-  unreachableToleration: as(
+  unreachableToleration: withFlag(
     "default-unreachable-toleration-seconds",
     integer("N", 300, "tolerationSeconds for the unreachable:NoExecute taint, added to pods that have no such toleration", [0, 2 ** 31]),
   ),
-  fairness: as(
+  fairness: withFlag(
     "enable-priority-and-fairness",
     bool(true, "enable API Priority and Fairness, configured by FlowSchemas and PriorityLevelConfigurations"),
   ),
-  maxRequestsInFlight: as("max-requests-inflight", integer("N", 400, "maximum number of concurrent read-only requests", [1, 1_000_000])),
-  maxMutatingRequestsInFlight: as(
+  maxRequestsInFlight: withFlag("max-requests-inflight", integer("N", 400, "maximum number of concurrent read-only requests", [1, 1_000_000])),
+  maxMutatingRequestsInFlight: withFlag(
     "max-mutating-requests-inflight",
     integer("N", 200, "maximum number of concurrent mutating requests", [1, 1_000_000]),
   ),
-  maxStreams: as(
+  maxStreams: withFlag(
     "http2-max-streams-per-connection",
     integer("N", 0, "maximum number of concurrent streams per HTTP/2 connection; 0 means 100", [0, 1_000_000]),
   ),
@@ -136,7 +136,7 @@ export const apiServerOptions = {
   grpcExecThroughProxy: bool(false, "allow the gRPC methods Pods/Run and Pods/Exec through an HTTP proxy, such as kubectl proxy"),
   /** As upstream, 0 selects the default. */
   requestTimeout: { ...requestTimeout, parse: (s: string) => requestTimeout.parse(s) || requestTimeout.fallback },
-  shutdownDelay: as("shutdown-delay-duration", duration(0, "how long to keep serving after a termination signal, while /readyz fails")),
+  shutdownDelay: withFlag("shutdown-delay-duration", duration(0, "how long to keep serving after a termination signal, while /readyz fails")),
 };
 
 export type ApiServerSettings = Settings<typeof apiServerOptions>;

@@ -3,7 +3,7 @@ import type { KeyObject } from "node:crypto";
 export interface SignerKey {
   readonly id: string;
   readonly key: KeyObject;
-  /** It is listed in /openid/v1/jwks. */
+  /** Whether the key is listed in /openid/v1/jwks. */
   readonly isPublished: boolean;
 }
 

@@ -8,7 +8,7 @@ import { CONNECTED, TunnelEnd } from "../../rpc/tunnel.ts";
 
 const log = logger("kube-apiserver");
 
-/** Idle connections of one node. */
+/** The maximum number of idle connections per node. */
 const MAX_IDLE = 16;
 /** Milliseconds that a node has to connect to the target, and to replace a connection that was used. */
 const ANSWER_TIMEOUT = 5000;
@@ -37,7 +37,7 @@ class NodePool {
     end.start();
   }
 
-  /** Splices the client to the target, which is "HOST PORT". Returns why not. */
+  /** Splices the client to the target, which is "HOST PORT". Resolves with an error message if that fails. */
   async connect(client: Socket, target: string): Promise<string | undefined> {
     for (let end = await this.#take(); end && !client.destroyed; end = await this.#take()) {
       const answer = await this.#request(end, client, target);

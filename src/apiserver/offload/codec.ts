@@ -8,10 +8,10 @@ import { isDeeperThan, MAX_INDENTED_DEPTH, MAX_OBJECT_BYTES } from "../../api/li
 import { badRequest } from "../../api/status.ts";
 import { taskThread } from "./thread.ts";
 
-/** Bytes that take a few milliseconds. The YAML library is a hundred times slower than the other codecs. */
+/** The largest inputs for the main thread, which take a few milliseconds. YAML is a hundred times slower than the other codecs. */
 const INLINE_BYTES = 128 * 1024;
 const INLINE_YAML_BYTES = 4 * 1024;
-/** A manifest of 3 MiB has about half as many. */
+/** A manifest of 3 MiB has about half as many tokens. */
 const MAX_YAML_TOKENS = 1_000_000;
 
 const utf8 = new TextDecoder();
@@ -86,7 +86,7 @@ function asPlainJson(bytes: Uint8Array, isExact: boolean): Parsed | undefined {
 /**
  * The value of a request body. Throws 400 with the parser's message.
  * @param isExact keeps integers that a double would round, as BigInts
- * @param user whose turn in the worker it takes
+ * @param user the user in whose queue the work waits for the worker
  */
 export async function parseBody(bytes: Uint8Array, format: Format, isExact: boolean, user: string): Promise<Parsed> {
   if (bytes.length <= (format === "yaml" ? INLINE_YAML_BYTES : INLINE_BYTES)) return parse(bytes, format, isExact);
@@ -94,7 +94,7 @@ export async function parseBody(bytes: Uint8Array, format: Format, isExact: bool
   return json ?? inWorker(user, { codec: "parse", args: [bytes, format, isExact] });
 }
 
-/** A JSON text as YAML. One that is too large or too deep for block style stays as it is, which is YAML in flow style. */
+/** Converts JSON to YAML. Text that is too large or too deep for block style is returned as is, being valid flow-style YAML. */
 export async function yamlOf(json: Uint8Array, user: string): Promise<Uint8Array> {
   if (json.length > MAX_OBJECT_BYTES) return json;
   return json.length <= INLINE_YAML_BYTES ? toYaml(json) : inWorker(user, { codec: "toYaml", args: [json] });

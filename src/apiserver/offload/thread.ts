@@ -26,7 +26,7 @@ interface Job {
 export class TaskThread {
   readonly #spawn: () => TaskWorker;
   readonly #clock: Clock;
-  /** By user, in the order of their turns. Flow control bounds their length. */
+  /** The job queues by user, in round-robin order. Flow control bounds their length. */
   readonly #queues = new Map<string, Job[]>();
   #worker: TaskWorker | undefined;
   #running: { user: string; job: Job } | undefined;
@@ -107,7 +107,7 @@ export class TaskThread {
   }
 }
 
-/** One for the process, started by the first large request. */
+/** The process-wide worker thread, which the first large request starts. */
 export const taskThread = new TaskThread(() => {
   const file = threadFile("apiserver/worker.ts");
   // With `smol`, Bun collects the garbage of one task before the next has doubled the heap.

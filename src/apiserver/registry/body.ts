@@ -21,7 +21,7 @@ export interface Scope {
 }
 
 export interface Body {
-  /** Parsed JSON, YAML or CBOR, or an object of the kind that protobuf held. */
+  /** The parsed JSON, YAML or CBOR, or the object decoded from protobuf. */
   readonly value: unknown;
   /** Paths of duplicate fields. */
   readonly duplicates?: readonly string[];
@@ -45,7 +45,7 @@ export class Undecodable extends StatusError {
   }
 }
 
-const cannot = (info: Kind, why: string) => new Undecodable(info, why);
+const undecodable = (info: Kind, why: string) => new Undecodable(info, why);
 
 /** The API version and kind that a body names, or else those of its path. */
 function typeOf(info: Kind, body: { kind?: unknown; apiVersion?: unknown }): [apiVersion: string, kind: string] {
@@ -95,7 +95,7 @@ function checkType(info: Kind, body: object, alike: readonly string[]): void {
 export function decodeBody({ info, gates, context }: Scope, body: Body, alike: readonly string[] = []): Fresh {
   const { value } = body;
   if (typeof value !== "object" || value === null || Array.isArray(value))
-    throw cannot(
+    throw undecodable(
       info,
       `json: cannot unmarshal ${Array.isArray(value) ? "array" : typeof value} into Go value of type ${info.version}.${info.kind}`,
     );
@@ -104,7 +104,7 @@ export function decodeBody({ info, gates, context }: Scope, body: Body, alike: r
   try {
     decoded = decodeJson(schemaIn(gates.version, info.schema), value, { keepsNulls: body.isApplied });
   } catch (error) {
-    if (error instanceof DecodeError) throw cannot(info, error.message);
+    if (error instanceof DecodeError) throw undecodable(info, error.message);
     throw error;
   }
   // Protobuf has no strict decoding: what a newer client adds is skipped.
@@ -120,6 +120,6 @@ export function report(info: Kind, found: readonly string[], context: RequestCon
   if (found.length === 0) return;
   const problems = found.slice(0, MAX_STRICT_ERRORS).map((text) => truncated(text, MAX_CAUSE_LENGTH));
   const { fieldValidation = "Warn" } = context;
-  if (fieldValidation === "Strict") throw cannot(info, `strict decoding error: ${problems.join(", ")}`);
+  if (fieldValidation === "Strict") throw undecodable(info, `strict decoding error: ${problems.join(", ")}`);
   if (fieldValidation === "Warn") for (const p of problems) context.warn?.(p);
 }

@@ -113,7 +113,7 @@ function deletionStep(resource: Resource, object: Stored, options: DeleteOptions
 const isDue = ({ strategy }: Resource, { object: { metadata } }: Entry): boolean =>
   strategy.gracePeriod !== undefined && metadata.deletionGracePeriodSeconds === 0 && !metadata.finalizers?.length;
 
-/** Removes it in a second write, as upstream does: operators act on the MODIFIED event that has the deletionTimestamp. */
+/** Removes a marked object in a second write, as upstream does. Operators act on the MODIFIED event with the deletionTimestamp. */
 async function removeMarked({ storage, bucket }: Resource, context: RequestContext, marked: Entry): Promise<Entry> {
   if (context.dryRun) return marked;
   // Another request may have removed it, and created a new one of that name.
@@ -125,7 +125,7 @@ async function removeMarked({ storage, bucket }: Resource, context: RequestConte
 
 export interface Deleted {
   entry: Entry;
-  /** False where it waits for a grace period or finalizers. */
+  /** False if the object still waits for a grace period or finalizers. */
   gone: boolean;
   /** Only the name of the object is known. */
   unreadable?: true;
@@ -194,7 +194,7 @@ export async function remove(
 /** Objects deleted at the same time by one DELETE of a collection. */
 const DELETE_WORKERS = 16;
 
-/** Deletes what a list selects; returns that list. */
+/** Deletes the objects that match a selection, and returns them. */
 export async function removeCollection(
   registry: Registry,
   resource: Resource,

@@ -16,7 +16,7 @@ interface Needed {
   readonly to: string;
 }
 
-/** In the order in which the task asked for them. */
+/** The results of conversions, in the order in which the task requested them. */
 export type Conversions = readonly ({ readonly object: KubeObject } | { readonly error: string })[];
 
 export type Attempt<T> = { readonly result: T } | { readonly needed: Needed };

@@ -32,7 +32,7 @@ export function parseVersion(text: string | undefined): number {
   return Number(text);
 }
 
-/** One object. Without a resourceVersion it is the newest; with one, at least as new. */
+/** Gets an object. Without a resourceVersion the read is consistent. With one, the result is at least that new. */
 export async function get(resource: Resource, namespace: string | undefined, name: string, resourceVersion?: string): Promise<Entry> {
   const { storage } = resource;
   const key = objectKey(namespace, name);
@@ -80,7 +80,7 @@ function decodeToken(text: string): ContinueToken {
   return { rv: rv!, start: start.replace(/^\//, "") };
 }
 
-/** Upstream fails the whole list for one such object. Here the others are served, and the client is told. */
+/** Warns about objects that cannot be decoded. Upstream fails the whole list, while this server returns the others. */
 export function unreadableWarning({ bucket }: Resource, namespace: string | undefined): string | undefined {
   if (bucket.unreadable.size === 0) return undefined;
   const count = [...bucket.unreadable].filter((key) => !namespace || key.startsWith(objectKey(namespace, ""))).length;
@@ -88,7 +88,7 @@ export function unreadableWarning({ bucket }: Resource, namespace: string | unde
   return `the list lacks ${count} stored object(s) that cannot be decoded: the API server's log has their keys`;
 }
 
-/** A collection, or a page of it. */
+/** Lists a collection, or one page of it. */
 export async function list(
   resource: Resource,
   namespace: string | undefined,
@@ -127,9 +127,9 @@ async function listed(
     const place = decodeToken(options.continue);
     if (resourceVersion && resourceVersion !== "0") throw badRequest("specifying resource version is not allowed when using continue");
     const from = belowOf(selection) + place.start;
-    if (place.rv < 0) return newest(resource, selection, { from }, limit, cached);
+    if (place.rv < 0) return listLatest(resource, selection, { from }, limit, cached);
     try {
-      return await past(resource, selection, { from, revision: place.rv }, limit, cached);
+      return await listAtRevision(resource, selection, { from, revision: place.rv }, limit, cached);
     } catch (error) {
       throw isCompacted(error) ? tooOldToContinue(place.start) : error;
     }
@@ -137,12 +137,12 @@ async function listed(
   const wanted = parseVersion(resourceVersion);
   if (match && !resourceVersion) throw badRequest("resourceVersionMatch is forbidden unless resourceVersion is provided");
   if (match === "Exact" && wanted === 0) throw badRequest('resourceVersionMatch "exact" is forbidden for resourceVersion "0"');
-  if (!resourceVersion) return newest(resource, selection, {}, limit, cached);
+  if (!resourceVersion) return listLatest(resource, selection, {}, limit, cached);
   await storage.until(wanted);
   // A limit with a resourceVersion implies an exact match.
   if (match !== "Exact" && (match || !limit || wanted === 0)) return cached({}, wanted === 0 ? 0 : limit);
   try {
-    return await past(resource, selection, { revision: wanted }, limit, cached);
+    return await listAtRevision(resource, selection, { revision: wanted }, limit, cached);
   } catch (error) {
     throw isCompacted(error) ? gone("The resourceVersion for the provided list is too old.") : error;
   }
@@ -151,7 +151,7 @@ async function listed(
 type Cached = (where: ListPosition) => ListResult;
 
 /** A consistent list at the latest revision. */
-function newest(resource: Resource, selection: Selection, where: ListPosition, limit: number, cached: Cached): Promise<ListResult> {
+function listLatest(resource: Resource, selection: Selection, where: ListPosition, limit: number, cached: Cached): Promise<ListResult> {
   const { storage, bucket } = resource;
   // An unfiltered page is cheap to read from etcd.
   const isSmall = limit > 0 && !selection.matches && limit < bucket.count(spanOf(selection.namespace));
@@ -159,8 +159,8 @@ function newest(resource: Resource, selection: Selection, where: ListPosition, l
   return storage.fresh(bucket, scopeOf(resource, selection), () => cached(where), direct);
 }
 
-/** The state of a revision: from the cache, which remembers the last minute at least, or else from the store. */
-async function past(
+/** Lists at a past revision: from the cache, which keeps at least the last minute, or else from etcd. */
+async function listAtRevision(
   resource: Resource,
   selection: Selection,
   where: ListPosition & { revision: number },

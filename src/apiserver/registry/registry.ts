@@ -41,7 +41,7 @@ export interface Resources {
   /** Built-in kinds that are disabled for clients. The server may still use them internally. */
   readonly off: ReadonlySet<Kind>;
   find(group: string, version: string, plural: string): Resource | undefined;
-  /** A resource that is known to be there. Throws a RangeError on one that is not. */
+  /** Like `find`, but throws a RangeError if the resource is not served. */
   need(group: string, version: string, plural: string): Resource;
   all(): Iterable<Resource>;
   /** Adds or replaces a kind, once its objects are loaded. Rejects if loading fails. */

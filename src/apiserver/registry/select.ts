@@ -25,7 +25,7 @@ export interface Selection {
   readonly name?: string;
   /** Index terms that all matches have, in order of expected selectivity. */
   readonly traits: readonly IndexTerm[];
-  /** Absent: every object of the namespace. */
+  /** The selector's predicate. If absent, every object in the namespace matches. */
   readonly matches?: (entry: Entry) => boolean;
 }
 
@@ -94,7 +94,7 @@ export function select(resource: Resource, namespace: string | undefined, labels
 
 const nameTrait = { name: "metadata.name", of: (e: Entry) => e.object.metadata.name };
 
-/** Resources whose fields are not those of the stored object, each with a number. */
+/** Assigns a number to each resource that converts stored objects, to keep its index names distinct. */
 const converted = new WeakMap<Resource, number>();
 let conversions = 0;
 
@@ -126,7 +126,7 @@ function traitsOf(
   return [...traits, ...fields.filter(declared), ...labels, ...fields.filter((t) => !declared(t))];
 }
 
-/** The part of a selection that is in a shard; all of it without one. */
+/** Narrows a selection to a shard, if there is one. */
 export function inShard(selection: Selection, shard: Shard | undefined): Selection {
   const { matches } = selection;
   return shard ? { ...selection, matches: (entry) => (matches?.(entry) ?? true) && shard.has(entry.object) } : selection;

@@ -12,11 +12,11 @@ import type { Resource } from "./registry.ts";
 const OPTION = "ignoreStoreReadErrorWithClusterBreakingPotential";
 const exclusive = ["propagationPolicy", "orphanDependents", "gracePeriodSeconds", "preconditions"] as const;
 
-/** Without its gate the option is ignored. */
+/** Whether the request asks for an unsafe deletion. The option is ignored unless its feature gate is on. */
 export const isUnsafe = (options: DeleteOptions, gates: FeatureGates): boolean =>
   options[OPTION] === true && gates.enabled("AllowUnsafeMalformedObjectDeletion");
 
-/** 422 for the option. */
+/** Builds the 422 error for an invalid use of the option. */
 export function misused(reasons: readonly string[]): StatusError {
   const errors = new Errors();
   for (const why of reasons) errors.invalid(OPTION, true, why);

@@ -44,7 +44,7 @@ export class Watcher {
     this.#resource = resource;
   }
 
-  /** Everything since the last call, waiting for at least one event; undefined at the end. */
+  /** Returns the events since the last call, waiting for at least one. Returns undefined once the watch has ended. */
   async next(): Promise<WatchItem[] | undefined> {
     for (;;) {
       if (this.#queue.length) {
@@ -168,7 +168,7 @@ export async function watch(
   const wanted = parseVersion(options.resourceVersion);
   checkOptions(options);
   const begin = async () => {
-    const start = () => started(resource, selection, options, wanted);
+    const start = () => startFromCache(resource, selection, options, wanted);
     if (!options.resourceVersion) return storage.fresh(resource.bucket, scopeOf(resource, selection), start);
     await storage.until(wanted);
     return start();
@@ -177,7 +177,7 @@ export async function watch(
 }
 
 /** Starts a watch from the cache. This is synchronous, so that no change is missed or duplicated. */
-function started(resource: Resource, selection: Selection, options: WatchOptions, wanted: number): Watcher {
+function startFromCache(resource: Resource, selection: Selection, options: WatchOptions, wanted: number): Watcher {
   const { storage, bucket } = resource;
   const part = partOf(resource, selection);
   bucket.checkDecrypted(part);

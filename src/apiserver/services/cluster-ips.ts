@@ -47,7 +47,7 @@ function rangeOf(networks: readonly Network[], ip: string): readonly Network[] {
   return found ? [found] : networks;
 }
 
-/** An address of the first range that has one left. */
+/** Picks a free address from the first CIDR that has one. */
 function firstFree(networks: readonly Network[], isTaken: (ip: string) => boolean): string {
   let full: unknown;
   for (const network of networks) {
@@ -87,7 +87,7 @@ export interface ClusterIpOptions {
 export class ClusterIps {
   readonly #options: ClusterIpOptions;
   /** Addresses of this process's in-flight writes. etcd resolves races with other servers. */
-  readonly #underWay = new Set<string>();
+  readonly #inFlight = new Set<string>();
 
   constructor(options: ClusterIpOptions) {
     this.#options = options;
@@ -104,7 +104,7 @@ export class ClusterIps {
   async assign(service: core.Service, before: Spec | undefined): Promise<{ along: TxnPart; end: () => void }> {
     const taken: string[] = [];
     const end = () => {
-      for (const ip of taken.splice(0)) this.#underWay.delete(ip);
+      for (const ip of taken.splice(0)) this.#inFlight.delete(ip);
     };
     try {
       const writes = await this.#assign(service, before, taken);
@@ -148,7 +148,7 @@ export class ClusterIps {
         continue;
       }
       const { ip, along } = await this.#take(service, this.#networks(family), wanted);
-      this.#underWay.add(ip);
+      this.#inFlight.add(ip);
       taken.push(ip);
       given.push(ip);
       writes.push(along);
@@ -176,11 +176,11 @@ export class ClusterIps {
     try {
       const ip = wanted
         ? checkAddress(rangeOf(networks, wanted), wanted)
-        : firstFree(networks, (x) => this.#underWay.has(x) || bucket.get(x) !== undefined);
+        : firstFree(networks, (x) => this.#inFlight.has(x) || bucket.get(x) !== undefined);
       const there = wanted ? await storage.get(bucket, ip) : undefined;
       // A server allocated the address for this Service, but crashed before writing the Service.
       const orphan = there !== undefined && heldFor(there, service) && !this.#services.get(serviceKey(service));
-      if (wanted && ((there && !orphan) || this.#underWay.has(ip))) throw new AllocationError("provided IP is already allocated");
+      if (wanted && ((there && !orphan) || this.#inFlight.has(ip))) throw new AllocationError("provided IP is already allocated");
       return { ip, along: storage.along(bucket, ip, there?.revision ?? 0, this.#addressObject(ip, service)) };
     } catch (error) {
       if (!(error instanceof AllocationError)) throw error;
@@ -230,7 +230,7 @@ export class ClusterIps {
           });
         else holders.set(ip, service);
       }
-    for (const [ip, service] of holders) if (!addresses.get(ip)) await this.#makeFor(service, ip);
+    for (const [ip, service] of holders) if (!addresses.get(ip)) await this.#createIPAddress(service, ip);
     for (const address of addresses.all()) {
       const old = Date.parse(address.object.metadata.creationTimestamp ?? "") < now() - GRACE;
       if (holders.has(address.key) || !old || !isOurs(address)) continue;
@@ -241,7 +241,7 @@ export class ClusterIps {
   }
 
   /** The write is conditional on the Service's revision, since it may be deleted concurrently. */
-  async #makeFor(service: Entry, ip: string): Promise<void> {
+  async #createIPAddress(service: Entry, ip: string): Promise<void> {
     const { storage } = this.#options;
     const { compare } = storage.along(this.#services, service.key, service.revision, undefined);
     try {

@@ -12,9 +12,9 @@ const log = logger("kube-apiserver");
 const TTL = 15;
 const INTERVAL = 10_000;
 /** Milliseconds until a renewal that failed is tried again. */
-const RETRY = 2000;
+const RETRY_INTERVAL = 2000;
 /** Milliseconds to release the lease. Without a quorum, it expires instead. */
-const RELEASE = 1000;
+const RELEASE_TIMEOUT = 1000;
 
 export interface EndpointLeasesOptions {
   registry: Registry;
@@ -56,7 +56,7 @@ export class EndpointLeases {
     // Start both writes together, so that they share a disk sync.
     this.#requestSync();
     await this.#renew();
-    this.#schedule(this.#refusal === undefined ? INTERVAL : RETRY);
+    this.#schedule(this.#refusal === undefined ? INTERVAL : RETRY_INTERVAL);
     await this.#running;
   }
 
@@ -77,7 +77,7 @@ export class EndpointLeases {
     const left = leave().catch((error: unknown) =>
       log.warn("Failed to remove this API server from the kubernetes service endpoints; its lease will expire", { err: error as Error }),
     );
-    await waitAtMost(left, RELEASE);
+    await waitAtMost(left, RELEASE_TIMEOUT);
   }
 
   #schedule(delay: number): void {
@@ -97,7 +97,7 @@ export class EndpointLeases {
       // Log once per etcd outage.
       if (!this.#failing) log.warn("Failed to renew this API server's lease for the kubernetes service endpoints", { err: error as Error });
       this.#failing = true;
-      this.#schedule(RETRY);
+      this.#schedule(RETRY_INTERVAL);
     }
   }
 
@@ -127,7 +127,7 @@ export class EndpointLeases {
         const err = error as Error;
         if (this.#refusal !== err.message) log.warn("Failed to update the endpoints of the kubernetes Service; retrying", { err });
         this.#refusal = err.message;
-        this.#schedule(RETRY);
+        this.#schedule(RETRY_INTERVAL);
       }
     }
   }

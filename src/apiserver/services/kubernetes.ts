@@ -29,20 +29,20 @@ export async function ensure(
   fields: string[],
 ): Promise<void> {
   const resource = registry.resources.need(group, "v1", plural);
-  const inViewOf = (stored?: KubeObject) => (typeof wanted === "function" ? wanted(stored as Wanted) : structuredClone(wanted));
-  const { namespace, name } = inViewOf().metadata;
+  const desiredFrom = (stored?: KubeObject) => (typeof wanted === "function" ? wanted(stored as Wanted) : structuredClone(wanted));
+  const { namespace, name } = desiredFrom().metadata;
   const once = async () => {
     try {
       const found = (await get(resource, namespace, name!)).object as Wanted;
-      const next = inViewOf(found);
+      const next = desiredFrom(found);
       if (fields.every((f) => deepEqual(found[f], next[f]))) return;
       await update(registry, resource, context, namespace, name!, (current) => {
-        const next = inViewOf(current);
+        const next = desiredFrom(current);
         return { ...(structuredClone(current) as Fresh), ...Object.fromEntries(fields.map((f) => [f, next[f]])) };
       });
     } catch (error) {
       if (!isNotFound(error)) throw error;
-      await create(registry, resource, context, namespace, inViewOf() as Fresh);
+      await create(registry, resource, context, namespace, desiredFrom() as Fresh);
     }
   };
   await retry(once, {

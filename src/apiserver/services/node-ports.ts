@@ -120,7 +120,7 @@ export class NodePorts {
   async repair(): Promise<void> {
     const { storage, used } = this.#options;
     const stored = this.#bucket.get(KEY);
-    // A cluster that never had a node port needs no list of them.
+    // A cluster that never had a node port needs no bitmap.
     if (!stored && used().size === 0) return;
     await storage.whole();
     const leaks = new Map<number, number>();

@@ -1,4 +1,4 @@
-// Which node ports are taken, as upstream keeps it in the store: the bits of a
+// The allocated node ports in upstream's storage format: the bits of a
 // big number, written with its highest byte first and without leading zeros
 // (k8s.io/kubernetes/pkg/registry/core/service/allocator, AllocationBitmap).
 import { AllocationError, type PortRange } from "./allocator.ts";

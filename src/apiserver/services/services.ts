@@ -10,7 +10,7 @@ import { needsPlan, nodePortsOf, PortRefused, planPorts, wantsHealthPort } from 
 
 const log = logger("kube-apiserver");
 /** Milliseconds between two repairs (upstream's). */
-const REPAIR = 180_000;
+const REPAIR_INTERVAL = 180_000;
 
 export interface ServiceAllocationOptions extends ClusterIpOptions {
   nodePorts: PortRange;
@@ -35,7 +35,7 @@ export class ServiceAllocation implements Hook<core.Service> {
     await this.repair();
     this.#timer = setInterval(() => {
       this.repair().catch((error: unknown) => log.error("Failed to repair ClusterIP and node port allocations", error));
-    }, REPAIR);
+    }, REPAIR_INTERVAL);
     this.#timer.unref?.();
   }
 

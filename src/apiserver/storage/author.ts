@@ -1,11 +1,11 @@
-// Who made a change, and when. Each write also puts that into one key of etcd, in the same transaction. So it
+// Records who made a change, and when. Each write also puts its author into one etcd key, in the same transaction. So the record
 // is as durable as the change, also for a delete, and every API server finds it in its watch.
 import type { Op } from "../../client/etcd.ts";
 import { impersonators, loopback, type RequestContext } from "../model/request.ts";
 
-/** Below the storage prefix. Without a slash, it is in no collection. */
+/** The author's key below the storage prefix. It has no slash, so it belongs to no collection. */
 export const AUTHOR_KEY = "kubun-author";
-/** Begins the keys of history/tombstones.ts. */
+/** The prefix of the keys of history/tombstones.ts. */
 export const TOMBSTONE_PREFIX = "kubun-forget-";
 
 export interface Author {
@@ -29,7 +29,7 @@ export function authorOp(key: Uint8Array, { user, fieldManager }: Writer = { use
   return { type: "put", key, value: Buffer.from(JSON.stringify(author)) };
 }
 
-/** Undefined for a value that another program has put there. */
+/** Parses the author key's value. Returns undefined if another program has overwritten it. */
 export function parseAuthor(value: Uint8Array): Author | undefined {
   try {
     const author = JSON.parse(Buffer.from(value).toString()) as Author;

@@ -6,7 +6,7 @@ import type { WatchCache } from "./watch-cache.ts";
 /** An object's state after all in-flight writes. */
 interface Chain {
   last: KubeObject;
-  underWay: number;
+  inFlight: number;
 }
 
 export interface Link {
@@ -33,16 +33,16 @@ export class Chains {
     const known = this.#chains.get(id);
     const next = { ...rest, metadata: { ...metadata, resourceVersion: undefined } } as KubeObject;
     const along = storage.along(bucket, key, known?.last ?? bucket.get(key)?.revision ?? 0, next);
-    const chain = known ?? { last: next, underWay: 0 };
+    const chain = known ?? { last: next, inFlight: 0 };
     chain.last = next;
-    chain.underWay++;
+    chain.inFlight++;
     this.#chains.set(id, chain);
     return {
       along,
       settle: (stored) => {
-        chain.underWay--;
+        chain.inFlight--;
         // Once all writes are stored, the cache is current. After a failure, all later links fail too.
-        if ((!stored || chain.underWay === 0) && this.#chains.get(id) === chain) this.#chains.delete(id);
+        if ((!stored || chain.inFlight === 0) && this.#chains.get(id) === chain) this.#chains.delete(id);
       },
     };
   }

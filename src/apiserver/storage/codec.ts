@@ -1,4 +1,4 @@
-// Objects as the store holds them: in upstream's protobuf form, or as compact
+// Encodes and decodes stored objects: in upstream's protobuf form, or as compact
 // JSON, without resourceVersion. Both are read whichever is written, as upstream does.
 import { parseExact } from "../../api/codec/exact.ts";
 import { objectJson } from "../../api/codec/object-json.ts";
@@ -56,7 +56,7 @@ export class Codec {
   }
 
   /**
-   * The frozen object of a stored pair, resourceVersion set.
+   * Decodes a stored key-value pair to a frozen object with its resourceVersion set.
    * @param like a frozen object with which it shares the parts that are equal
    */
   decode(kv: Pick<KeyValue, "value" | "modRevision" | "decryptionError">, like?: KubeObject): KubeObject {

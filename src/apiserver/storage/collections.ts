@@ -133,8 +133,8 @@ export class Collections {
   }
 
   /**
-   * Adds the objects that can be decrypted by now.
-   * @param revision returns the cache's
+   * Retries the values that could not be decrypted, and adds those that succeed to the cache.
+   * @param revision returns the cache's current revision
    */
   async decryptAgain(store: Pick<RenewingStore, "decrypt">, revision: () => number): Promise<void> {
     const waiting = [...this.#buckets.values()].flatMap((bucket) => [...bucket.undecrypted].map(([key, kv]) => ({ bucket, key, kv })));

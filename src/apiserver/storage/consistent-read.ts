@@ -40,7 +40,7 @@ export class ConsistentReader {
   #read: Promise<number> | undefined;
   readonly #changeQueries = new Map<string, CoalescedTask<RangeResult>>();
 
-  /** `everything` begins with the first key of the cache. */
+  /** @param everything has the first key of the cached range */
   constructor(feed: Feed, everything: Pick<Part, "key">) {
     this.#feed = feed;
     this.#everything = everything;

@@ -7,7 +7,7 @@ const MAX_OBJECTS = 1000;
 
 interface Lease {
   id: Promise<bigint>;
-  /** On the monotonic clock, in milliseconds. */
+  /** Until when the lease is reused, in milliseconds on the monotonic clock. */
   until: number;
   objects: number;
 }

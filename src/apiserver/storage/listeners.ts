@@ -40,7 +40,7 @@ export class Listeners {
     };
   }
 
-  tell(change: Change): void {
+  dispatch(change: Change): void {
     this.#notify(change, "");
     const { namespace } = change.entry.object.metadata;
     if (namespace) this.#notify(change, namespace);

@@ -1,4 +1,4 @@
-// Which object a key of etcd holds, by its path below the storage prefix, such as "secrets/default/a".
+// Maps an etcd key to its object, by its path below the storage prefix, such as "secrets/default/a".
 import { resourceKinds } from "../../api/kinds/mod.ts";
 
 interface GroupResource {
@@ -14,7 +14,7 @@ const builtin = new Map(
     .map((k): [string, GroupResource] => [k.collection, { group: k.group, resource: k.plural }]),
 );
 
-/** Undefined for a key that holds no API object. */
+/** The resource of a key, or undefined if the key holds no API object. */
 export function resourceAt(path: string): GroupResource | undefined {
   const [first = "", second = ""] = path.split("/", 2);
   const known = builtin.get(first) ?? builtin.get(`${first}/${second}`);

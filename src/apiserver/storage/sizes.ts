@@ -13,9 +13,9 @@ export class StorageSizes {
 
   /** Polls every `interval` milliseconds. */
   start(interval: number): void {
-    const ask = () => void Promise.all(this.#stores.map((store, i) => this.#ask(store, `etcd-${i}`)));
-    ask();
-    this.#timer = setInterval(ask, interval);
+    const poll = () => void Promise.all(this.#stores.map((store, i) => this.#poll(store, `etcd-${i}`)));
+    poll();
+    this.#timer = setInterval(poll, interval);
     this.#timer.unref?.();
   }
 
@@ -23,12 +23,12 @@ export class StorageSizes {
     clearInterval(this.#timer);
   }
 
-  /** Bytes by upstream's id of a store. */
+  /** The database sizes in bytes, by upstream's storage_cluster_id. */
   all(): ReadonlyMap<string, number> {
     return this.#sizes;
   }
 
-  async #ask(store: StoreClient, id: string): Promise<void> {
+  async #poll(store: StoreClient, id: string): Promise<void> {
     try {
       this.#sizes.set(id, (await store.status()).dbSize);
     } catch (error) {

@@ -36,7 +36,7 @@ const decryptionBackoff = { initial: 100, max: 3000 };
 export interface StorageOptions {
   /** The encoding of new values. Defaults to JSON. */
   mediaType?: StorageMediaType;
-  /** Seconds for which objects that expire share a lease; 60. */
+  /** Seconds for which expiring objects share a lease. Defaults to 60. */
   leaseReuse?: number;
   /** Whether writes record who made them, for the history. */
   recordsAuthors?: boolean;
@@ -120,7 +120,7 @@ export class Storage {
     return this.#ready;
   }
 
-  /** Loads everything and follows it from there. */
+  /** Loads all collections, and watches etcd from that revision. */
   async start(): Promise<void> {
     this.#advance(await this.#collections.load());
     this.#follow();
@@ -157,7 +157,7 @@ export class Storage {
     if (!this.#isDecrypting && "decrypt" in this.client) void this.#keepDecrypting(this.client as RenewingStore);
   }
 
-  /** A KMS plugin may come back, and a reload may bring the key. */
+  /** Retries decryption with backoff, because a KMS plugin may recover or a reload may add the key. */
   async #keepDecrypting(store: RenewingStore): Promise<void> {
     this.#isDecrypting = true;
     for (let retries = 0; this.#collections.hasUndecrypted; retries++) {
@@ -252,7 +252,7 @@ export class Storage {
     return checkStore(this.client, this.#prefix, timeout);
   }
 
-  /** Whether a stored object is to be written again although nothing in it has changed. */
+  /** Whether an unchanged object must be rewritten, because its encryption provider or key is outdated. */
   async isOutdated(bucket: WatchCache, key: string): Promise<boolean> {
     return "isOutdated" in this.client && (this.client as RenewingStore).isOutdated(this.key(bucket, key));
   }

@@ -7,7 +7,7 @@ import type { Storage } from "./storage.ts";
 
 export class Storages {
   readonly main: Storage;
-  /** The main one first. */
+  /** All storages, the main one first. */
   readonly all: readonly Storage[];
   readonly #byCollection = new Map<string, Storage>();
 

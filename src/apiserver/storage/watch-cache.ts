@@ -174,7 +174,7 @@ export class WatchCache {
       this.#record(row, change);
     }
     this.expire(at);
-    this.#listeners.tell(change);
+    this.#listeners.dispatch(change);
     return change;
   }
 

@@ -1,4 +1,4 @@
-// pods/eviction: deletion that asks PodDisruptionBudgets first
+// The pods/eviction subresource, which deletes a pod if its PodDisruptionBudget allows that
 // (k8s.io/kubernetes/pkg/registry/core/pod/storage/eviction.go).
 
 import type * as core from "../../api/gen/core/v1.ts";
@@ -55,7 +55,7 @@ function denialReason(budget: policy.PodDisruptionBudget): string {
   return disallowed ? `${none} (${disallowed.reason}): ${disallowed.message}` : none;
 }
 
-async function spend(registry: Registry, context: RequestContext, budget: policy.PodDisruptionBudget, podName: string): Promise<void> {
+async function checkAndDecrement(registry: Registry, context: RequestContext, budget: policy.PodDisruptionBudget, podName: string): Promise<void> {
   const resource = registry.resources.need("policy", "v1", "poddisruptionbudgets");
   const { name = "", namespace } = budget.metadata;
   const broken = (why: string, cause = why): StatusError => {
@@ -94,7 +94,7 @@ async function spend(registry: Registry, context: RequestContext, budget: policy
 }
 
 /** Adds the DisruptionTarget condition for Job failure policies. Returns the delete options with the new resourceVersion. */
-async function mark(
+async function addDisruptionCondition(
   registry: Registry,
   resource: Resource,
   context: RequestContext,
@@ -102,7 +102,7 @@ async function mark(
   options: DeleteOptions,
 ): Promise<DeleteOptions> {
   const { preconditions } = options;
-  // Go writes a time that is not there as null.
+  // Go encodes an unset time as null.
   const times: object = { lastProbeTime: null, lastTransitionTime: timestamp(registry.now()) };
   const disrupted = {
     type: "DisruptionTarget",
@@ -153,9 +153,9 @@ export const eviction: Subresource<policy.Eviction> = {
       const { currentHealthy = 0, desiredHealthy = 0 } = budget?.status ?? {};
       const healthy = desiredHealthy > 0 && currentHealthy >= desiredHealthy;
       const free = !isReady(pod) && (budget?.spec?.unhealthyPodEvictionPolicy === "AlwaysAllow" || healthy);
-      if (budget && !free) await spend(registry, as, budget, target.name);
+      if (budget && !free) await checkAndDecrement(registry, as, budget, target.name);
     }
-    const last = as.dryRun ? options : await mark(registry, resource, as, target, options);
+    const last = as.dryRun ? options : await addDisruptionCondition(registry, resource, as, target, options);
     const { entry } = await remove(registry, resource, as, target.namespace, target.name, last);
     return success(201, undefined, successMeta(entry, registry.gates));
   },

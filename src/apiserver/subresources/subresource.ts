@@ -1,4 +1,4 @@
-// The pieces that several subresources are made of.
+// Helpers that several subresources share.
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { Entry } from "../storage/entry.ts";

@@ -1,6 +1,5 @@
 // Periodically reconciles the API server's own objects, and recreates them if they are deleted. Upstream does this in
 // post-start hooks and its bootstrap controller.
-// Upstream does this in post-start hooks and its bootstrap controller.
 import { logger } from "../../platform/log.ts";
 import type { WatchCache } from "../storage/watch-cache.ts";
 
@@ -10,7 +9,7 @@ const log = logger("kube-apiserver");
 const RETRY = 2000;
 
 export interface Task {
-  /** Names it in the log. */
+  /** The task's name in log messages. */
   readonly name: string;
   /** Milliseconds between two runs. */
   readonly every: number;
@@ -40,13 +39,13 @@ export class BootstrapController {
         await this.#begin(task);
         if (this.#stopped) return;
         for (const { bucket, key } of task.objects ?? [])
-          this.#undo.push(bucket.listen(({ entry }) => entry.key === key && this.hasten(task)));
+          this.#undo.push(bucket.listen(({ entry }) => entry.key === key && this.runSoon(task)));
       }),
     );
   }
 
   /** Brings the next run forward. */
-  hasten(task: Task): void {
+  runSoon(task: Task): void {
     this.#schedule(task, 0);
   }
 

@@ -14,8 +14,8 @@ const NAMESPACE = "kube-system";
 const LABEL = "apiserver.kubernetes.io/identity";
 const context = { user: loopback, fieldManager: "kube-apiserver" };
 const DURATION_SECONDS = 3600;
-const RENEW = 10_000;
-const COLLECT = 3_600_000;
+const RENEW_INTERVAL = 10_000;
+const GC_INTERVAL = 3_600_000;
 
 /** The identity is stable across restarts, and differs between servers on one machine. */
 export function identityOf(hostname: string, address: string): string {
@@ -57,8 +57,8 @@ export class Identity {
 
   get tasks(): readonly Task[] {
     return [
-      { name: "identity lease", every: RENEW, run: () => this.#renew() },
-      { name: "expired identity leases", every: COLLECT, run: () => this.#collect() },
+      { name: "identity lease", every: RENEW_INTERVAL, run: () => this.#renew() },
+      { name: "expired identity leases", every: GC_INTERVAL, run: () => this.#collect() },
     ];
   }
 

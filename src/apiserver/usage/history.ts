@@ -12,11 +12,11 @@ export interface Point {
 }
 
 export interface Usage {
-  /** When the span ended, in milliseconds since the epoch. */
+  /** The end of the window, in milliseconds since the epoch. */
   readonly time: number;
-  /** Milliseconds. */
+  /** The length of the window in milliseconds. */
   readonly window: number;
-  /** Cores, on average. */
+  /** The average CPU usage in cores. */
   readonly cpu: number;
   readonly memory: number;
 }
@@ -40,11 +40,11 @@ const MIN_WINDOW = 500;
 /** Adds a scrape to a node's history. */
 export function advance(known: History | undefined, points: Points): History {
   const next = new Map<string, Span>();
-  for (const [key, last] of points) next.set(key, { last, before: beginning(known?.get(key), last) });
+  for (const [key, last] of points) next.set(key, { last, before: windowStart(known?.get(key), last) });
   return next;
 }
 
-function beginning(known: Span | undefined, last: Point): Point | undefined {
+function windowStart(known: Span | undefined, last: Point): Point | undefined {
   const { start } = last;
   if (start !== undefined && last.time - start < MIN_CONTAINER_AGE) return undefined;
   // A container that was started again counts from zero.
@@ -72,7 +72,7 @@ export function usageOf({ last, before }: Span): Usage | undefined {
   return { time: last.time, window, cpu: (last.cpu - before.cpu) / (window / 1000), memory: last.memory };
 }
 
-/** Containers of each pod by "NAMESPACE/POD"; without the pods of which a container has no usage yet. */
+/** The usage of each pod's containers, by "NAMESPACE/POD". A pod is omitted until all its containers have a usage. */
 export function podUsages(history: History): Map<string, Map<string, Usage>> {
   const pods = new Map<string, Map<string, Usage>>();
   const incomplete = new Set<string>();

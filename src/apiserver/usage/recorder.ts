@@ -17,9 +17,9 @@ export interface Sample {
   pods: number;
   /** Requests per second since the previous sample. */
   requests: number;
-  /** Milliseconds on average. */
+  /** The average request latency in milliseconds. */
   requestLatency: number;
-  /** Milliseconds; absent where the store did not answer. */
+  /** The latency of a quorum read in milliseconds. Absent if etcd did not respond. */
   storeLatency?: number;
 }
 

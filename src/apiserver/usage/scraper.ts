@@ -12,7 +12,7 @@ const INITIAL_WINDOW = 1000;
 type Clock = { now(): number; delay(milliseconds: number): Promise<unknown> };
 
 interface Node {
-  readonly looked: number;
+  readonly scrapedAt: number;
   /** When the cached result expires. */
   readonly until: number;
   readonly history?: History;
@@ -50,15 +50,15 @@ export class Scraper {
       await this.#clock.delay(INITIAL_WINDOW);
       history = await this.#scrape(name, history);
     }
-    const looked = this.#clock.now();
+    const scrapedAt = this.#clock.now();
     this.#nodes.delete(name);
-    this.#nodes.set(name, { looked, until: looked + Math.min(RESOLUTION, history ? timeUntilUsable(history) : RESOLUTION), history });
+    this.#nodes.set(name, { scrapedAt, until: scrapedAt + Math.min(RESOLUTION, history ? timeUntilUsable(history) : RESOLUTION), history });
     return history;
   }
 
   #forget(): void {
-    for (const [name, { looked }] of this.#nodes) {
-      if (this.#clock.now() - looked <= STALE) return;
+    for (const [name, { scrapedAt }] of this.#nodes) {
+      if (this.#clock.now() - scrapedAt <= STALE) return;
       this.#nodes.delete(name);
     }
   }

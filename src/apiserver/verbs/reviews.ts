@@ -118,7 +118,7 @@ function attributes(spec: authz.SubjectAccessReviewSpec, user: UserInfo): Attrib
       ...(subresource ? { subresource } : {}),
       ...(namespace ? { namespace } : {}),
       ...(name ? { name } : {}),
-      ...(fieldSelector ? { fieldSelector: demanded(fieldSelector) } : {}),
+      ...(fieldSelector ? { fieldSelector: exactRequirements(fieldSelector) } : {}),
     },
   };
 }
@@ -126,7 +126,7 @@ function attributes(spec: authz.SubjectAccessReviewSpec, user: UserInfo): Attrib
 const fieldOperators: Readonly<Record<string, FieldRequirement["operator"]>> = { In: "=", NotIn: "!=" };
 
 /** The single-valued field requirements. Dropping the others is safe, because it only broadens the request. */
-const demanded = ({ rawSelector, requirements = [] }: authz.FieldSelectorAttributes): readonly FieldRequirement[] =>
+const exactRequirements = ({ rawSelector, requirements = [] }: authz.FieldSelectorAttributes): readonly FieldRequirement[] =>
   requirements.length === 0
     ? fieldRequirements(rawSelector)
     : requirements.flatMap(({ key, operator: given, values = [] }) => {
@@ -162,12 +162,12 @@ function ignoredSelectors({ fieldSelector: fields, labelSelector: labels }: auth
   const ignored = {
     fieldSelector:
       isUnparsable(fields?.rawSelector, parseFieldSelector) ||
-      (fields?.requirements && demanded(fields).length < fields.requirements.length),
+      (fields?.requirements && exactRequirements(fields).length < fields.requirements.length),
     labelSelector:
       isUnparsable(labels?.rawSelector, parseLabelSelector) || labels?.requirements?.some(({ operator }) => !operators.includes(operator)),
   };
   const isPartlyUsed: Record<string, boolean | undefined> = {
-    fieldSelector: fields?.requirements && demanded(fields).length > 0,
+    fieldSelector: fields?.requirements && exactRequirements(fields).length > 0,
     labelSelector: labels?.requirements?.some(({ operator }) => operators.includes(operator)),
   };
   return Object.entries(ignored)

@@ -16,9 +16,9 @@ export interface AdmissionSource {
   readonly metrics: AdmissionMetrics;
   /** A consistent read of an object. */
   get(group: string, resource: string, namespace: string | undefined, name: string): Promise<KubeObject | undefined>;
-  /** All objects of a resource, or of a namespace's part of it, from the cache. */
+  /** Lists the cached objects of a resource, optionally in one namespace. */
   list(group: string, resource: string, namespace?: string): Iterable<KubeObject>;
-  /** The resource whose objects are of a kind. */
+  /** Maps a kind to its resource, like upstream's RESTMapper. */
   ofKind(apiVersion: string, kind: string): Resource | undefined;
   /** The other API versions that serve the same objects. */
   others(resource: Resource): readonly Resource[];

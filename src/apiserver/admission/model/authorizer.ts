@@ -1,5 +1,5 @@
-// The variable `authorizer` of expressions: what the user of a request, or a
-// service account, may do (k8s.io/apiserver/pkg/cel/library/authz.go).
+// The CEL variable `authorizer`, which checks the permissions of a request's user or of a
+// service account (k8s.io/apiserver/pkg/cel/library/authz.go).
 
 import { CelError, type Value } from "../../../api/cel/mod.ts";
 import { type Functions, fixed, method } from "../../../api/cel/model/functions.ts";
@@ -21,13 +21,13 @@ export const authorizerTypes = { authorizer: authorizerType, resource: resourceT
 
 type Allowed = (attributes: Attributes) => boolean;
 
-abstract class Part extends Opaque {
+abstract class AuthzValue extends Opaque {
   equals(other: Opaque): boolean {
     return other === this;
   }
 }
 
-class Authorizer extends Part {
+class Authorizer extends AuthzValue {
   readonly type = authorizerType;
   readonly user: UserInfo;
   readonly allowed: Allowed;
@@ -38,7 +38,7 @@ class Authorizer extends Part {
   }
 }
 
-class Check extends Part {
+class Check extends AuthzValue {
   readonly type;
   readonly by: Authorizer;
   readonly about: Omit<Attributes, "user" | "verb">;
@@ -54,7 +54,7 @@ class Check extends Part {
   }
 }
 
-class Decision extends Part {
+class Decision extends AuthzValue {
   readonly type = decisionType;
   readonly isAllowed: boolean;
   constructor(isAllowed: boolean) {
@@ -77,25 +77,25 @@ function pathCheck(by: Authorizer, path: string): Check {
 
 const decide = ({ by, about }: Check, verb: string) => new Decision(by.allowed({ ...about, user: by.user, verb }));
 
-const one = fixed(1);
+const unitCost = fixed(1);
 /** The cost limit allows two checks per expression. */
-const check = fixed(350_000);
+const checkCost = fixed(350_000);
 const narrowed = (id: string, field: "subresource" | "namespace" | "name") =>
-  method(id, [resourceType, stringType], resourceType, (c: Check, value: string) => c.of({ [field]: value }), one);
+  method(id, [resourceType, stringType], resourceType, (c: Check, value: string) => c.of({ [field]: value }), unitCost);
 
 export const authorizerFunctions: Functions = {
-  path: [method("authorizer_path", [authorizerType, stringType], pathType, pathCheck, one)],
+  path: [method("authorizer_path", [authorizerType, stringType], pathType, pathCheck, unitCost)],
   group: [
     method(
       "authorizer_group",
       [authorizerType, stringType],
       groupType,
       (a: Authorizer, group: string) => new Check(groupType, a, { path: "", resource: { group, version: "*", resource: "" } }),
-      one,
+      unitCost,
     ),
   ],
-  serviceAccount: [method("authorizer_serviceaccount", [authorizerType, stringType, stringType], authorizerType, serviceAccount, one)],
-  resource: [method("groupcheck_resource", [groupType, stringType], resourceType, (c: Check, resource: string) => c.of({ resource }), one)],
+  serviceAccount: [method("authorizer_serviceaccount", [authorizerType, stringType, stringType], authorizerType, serviceAccount, unitCost)],
+  resource: [method("groupcheck_resource", [groupType, stringType], resourceType, (c: Check, resource: string) => c.of({ resource }), unitCost)],
   subresource: [narrowed("resourcecheck_subresource", "subresource")],
   namespace: [narrowed("resourcecheck_namespace", "namespace")],
   name: [narrowed("resourcecheck_name", "name")],
@@ -105,20 +105,20 @@ export const authorizerFunctions: Functions = {
       [resourceType, stringType],
       resourceType,
       (c: Check, text: string) => c.of({ fieldSelector: fieldRequirements(text) }),
-      one,
+      unitCost,
     ),
   ],
   // No authorizer uses label selectors.
-  labelSelector: [method("resourcecheck_labelselector", [resourceType, stringType], resourceType, (c: Check) => c, one)],
+  labelSelector: [method("resourcecheck_labelselector", [resourceType, stringType], resourceType, (c: Check) => c, unitCost)],
   check: [
-    method("pathcheck_check", [pathType, stringType], decisionType, decide, check),
-    method("resourcecheck_check", [resourceType, stringType], decisionType, decide, check),
+    method("pathcheck_check", [pathType, stringType], decisionType, decide, checkCost),
+    method("resourcecheck_check", [resourceType, stringType], decisionType, decide, checkCost),
   ],
-  allowed: [method("decision_allowed", [decisionType], boolType, (d: Decision) => d.isAllowed, one)],
+  allowed: [method("decision_allowed", [decisionType], boolType, (d: Decision) => d.isAllowed, unitCost)],
   // Authorizer errors and reasons are not exposed to CEL.
-  errored: [method("decision_errored", [decisionType], boolType, () => false, one)],
-  error: [method("decision_error", [decisionType], stringType, () => "", one)],
-  reason: [method("decision_reason", [decisionType], stringType, () => "", one)],
+  errored: [method("decision_errored", [decisionType], boolType, () => false, unitCost)],
+  error: [method("decision_error", [decisionType], stringType, () => "", unitCost)],
+  reason: [method("decision_reason", [decisionType], stringType, () => "", unitCost)],
 };
 
 export const authorizerValue = (user: UserInfo, allowed: Allowed): Value => new Authorizer(user, allowed);

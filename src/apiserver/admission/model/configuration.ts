@@ -23,7 +23,7 @@ export interface ImagePolicy {
 }
 
 export interface PodSecurityDefaults {
-  /** By the last part of a namespace's label: "enforce", "enforce-version" and so on. */
+  /** The default label values, keyed by label suffix: "enforce", "enforce-version" and so on. */
   readonly defaults: Readonly<Record<string, string>>;
   readonly exemptions: {
     readonly usernames: readonly string[];
@@ -59,10 +59,10 @@ export interface PluginConfigurations {
   readonly ValidatingAdmissionWebhook?: Manifests;
   readonly EventRateLimit?: readonly EventLimit[];
   readonly ImagePolicyWebhook?: ImagePolicy;
-  /** Selectors by namespace, and one for all others. */
+  /** The allowed node selectors by namespace. The key clusterDefaultNodeSelector holds the default selector. */
   readonly PodNodeSelector?: Readonly<Record<string, string>>;
   readonly PodSecurity?: PodSecurityDefaults;
-  /** For namespaces without the annotations. */
+  /** The default and allowed tolerations of namespaces that lack the annotations. */
   readonly PodTolerationRestriction?: { readonly default: readonly core.Toleration[]; readonly whitelist: readonly core.Toleration[] };
   readonly ResourceQuota?: readonly LimitedResource[];
 }

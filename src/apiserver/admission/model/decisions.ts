@@ -18,7 +18,7 @@ export class Decisions {
     this.#authorize = authorize;
   }
 
-  /** For the variable `authorizer`. It may only be called within {@link evaluate}. */
+  /** Backs the CEL variable `authorizer`. It may only be called within {@link evaluate}. */
   readonly allowed = (attributes: Attributes): boolean => {
     const key = JSON.stringify(attributes);
     const decision = this.#known.get(key) ?? this.#authorize(attributes);

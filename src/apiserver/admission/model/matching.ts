@@ -1,5 +1,5 @@
-// Which requests a webhook or a policy is for: its rules, and its selectors of
-// namespaces and objects (k8s.io/apiserver/pkg/admission/plugin/webhook/predicates).
+// Matches requests against a webhook's or policy's rules, namespace selector and
+// object selector (k8s.io/apiserver/pkg/admission/plugin/webhook/predicates).
 import type { MatchResources, NamedRuleWithOperations } from "../../../api/gen/admissionregistration/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { type LabelSelector, labelSelectorAsSelector } from "../../../api/rules/selectors.ts";
@@ -12,7 +12,7 @@ type Rules = readonly NamedRuleWithOperations[];
 export interface Criteria {
   readonly namespaces: LabelSelector;
   readonly objects: LabelSelector;
-  /** Absent: every resource. */
+  /** If absent, every resource matches. */
   readonly rules?: Rules;
   readonly excluded: Rules;
   /** Whether matchPolicy is Exact rather than Equivalent. */
@@ -37,13 +37,13 @@ export async function versionFor(criteria: Criteria, request: AdmissionRequest, 
   const isSelected = ({ metadata: { labels } }: KubeObject) => objects.matches(labels);
   if (!objects.isEverything && !(operation !== "delete" && isSelected(object)) && !(old && isSelected(old))) return undefined;
   const others = criteria.isExact ? [] : source.others(resource);
-  if (named(excluded, request, others)) return undefined;
-  const found = rules ? named(rules, request, others) : resource;
+  if (matchedVersion(excluded, request, others)) return undefined;
+  const found = rules ? matchedVersion(rules, request, others) : resource;
   return found && (await isInNamespace(criteria, request, source)) ? found : undefined;
 }
 
-/** The request's own version, or else the one that the first fitting rule names. */
-function named(rules: Rules, request: AdmissionRequest, others: readonly Resource[]): Resource | undefined {
+/** Returns the request's own version if a rule matches it, or else the first equivalent version that a rule matches. */
+function matchedVersion(rules: Rules, request: AdmissionRequest, others: readonly Resource[]): Resource | undefined {
   if (rules.some((rule) => isRuleFor(rule, request, request.resource))) return request.resource;
   for (const rule of rules) {
     const found = others.find((other) => isRuleFor(rule, request, other));

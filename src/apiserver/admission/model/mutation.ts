@@ -13,26 +13,26 @@ const INVALID_MANAGED_FIELDS =
   ".metadata.managedFields was in an invalid state after admission; this could be caused by an outdated mutating admission controller; please fix your requests";
 
 /** Tracks which webhooks or policies need reinvocation because the object changed after they ran. */
-export class Round<Who> {
-  #reinvocable = new Set<Who>();
-  readonly #wanted = new Set<Who>();
-  #left: Fresh | undefined;
+export class ReinvocationContext<Mutator> {
+  #reinvocable = new Set<Mutator>();
+  readonly #toReinvoke = new Set<Mutator>();
+  #snapshot: Fresh | undefined;
 
   /** Marks all reinvocable mutators so far for reinvocation. */
   changed(): void {
-    for (const who of this.#reinvocable) this.#wanted.add(who);
+    for (const mutator of this.#reinvocable) this.#toReinvoke.add(mutator);
     this.#reinvocable = new Set();
   }
-  asked(who: Who, reinvocationPolicy: string | undefined): void {
-    if (reinvocationPolicy === "IfNeeded") this.#reinvocable.add(who);
+  recordInvocation(mutator: Mutator, reinvocationPolicy: string | undefined): void {
+    if (reinvocationPolicy === "IfNeeded") this.#reinvocable.add(mutator);
   }
-  isWanted = (who: Who): boolean => this.#wanted.has(who);
+  shouldReinvoke = (mutator: Mutator): boolean => this.#toReinvoke.has(mutator);
   /** Snapshots the object, to detect changes by other plugins between the rounds. */
   leave(object: Fresh): void {
-    this.#left = copy(object) as Fresh;
+    this.#snapshot = copy(object) as Fresh;
   }
   resume(object: Fresh): void {
-    if (!deepEqual(object, this.#left)) this.changed();
+    if (!deepEqual(object, this.#snapshot)) this.changed();
   }
 }
 

@@ -7,7 +7,7 @@ import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import type { RequestContext } from "../../model/request.ts";
 
-/** Ends the names of configurations that come from the API server's files. */
+/** The name suffix of configurations that come from static manifests. */
 export const STATIC_SUFFIX = ".static.k8s.io";
 
 /** Refuses a new object with that suffix. An existing one, or one while the feature is off, gets a warning. */

@@ -86,7 +86,7 @@ const rules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
   ["certificates.k8s.io/podcertificaterequests", ownPodCertificate],
 ]);
 
-/** For the other components of a kubun node, which RBAC lets write these resources. */
+/** The rules for a kubun node's other components, which RBAC allows to write these resources. */
 const agentRules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
   ["/nodes", ownNode],
   ["/persistentvolumes", ownVolume],

@@ -1,8 +1,8 @@
-// A kubelet may request certificates for its own pods, from the signers that these name.
+// A kubelet may request certificates only for its own pods, from the signers that those pods name.
 import type * as certificates from "../../../api/gen/certificates/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { isMirrorPod } from "../../../api/rules/pods.ts";
-import { type NodeRequest, needed, refusal } from "./rule.ts";
+import { type NodeRequest, mustGet, refusal } from "./rule.ts";
 
 const quote = JSON.stringify;
 
@@ -17,11 +17,11 @@ export async function ownPodCertificate(nodeRequest: NodeRequest): Promise<void>
   const title = quote(`${namespace}/${spec.podName}`);
   const mismatch = (why: string) => refuse(`PodCertificateRequest for pod ${title} ${why}`);
 
-  const nodeUid = (await needed<core.Node>(source, "nodes", undefined, node)).metadata.uid;
+  const nodeUid = (await mustGet<core.Node>(source, "nodes", undefined, node)).metadata.uid;
   if (spec.nodeUID !== nodeUid)
     throw mismatch(`names node UID ${quote(spec.nodeUID)}, inconsistent with the running node (${quote(nodeUid)})`);
 
-  const pod = await needed<core.Pod>(source, "pods", namespace, spec.podName);
+  const pod = await mustGet<core.Pod>(source, "pods", namespace, spec.podName);
   if (spec.podUID !== pod.metadata.uid)
     throw mismatch(`contains pod UID (${quote(spec.podUID)}) which differs from running pod ${quote(pod.metadata.uid)}`);
   if (pod.spec.nodeName !== node) throw refuse(`pod ${title} is not running on node ${quote(node)} named in the PodCertificateRequest`);
@@ -32,7 +32,7 @@ export async function ownPodCertificate(nodeRequest: NodeRequest): Promise<void>
     throw mismatch(
       `contains serviceAccountName (${quote(name)}) that differs from running pod (${quote(pod.spec.serviceAccountName ?? "")})`,
     );
-  const accountUid = (await needed<core.ServiceAccount>(source, "serviceaccounts", namespace, name)).metadata.uid;
+  const accountUid = (await mustGet<core.ServiceAccount>(source, "serviceaccounts", namespace, name)).metadata.uid;
   if (spec.serviceAccountUID !== accountUid)
     throw mismatch(
       `names service account UID ${quote(spec.serviceAccountUID)}, which differs from the running service account (${quote(accountUid)})`,
@@ -40,7 +40,7 @@ export async function ownPodCertificate(nodeRequest: NodeRequest): Promise<void>
 
   const { signerName = "" } = spec;
   if (pod.spec.volumes?.some((v) => v.projected?.sources?.some((s) => s.podCertificate?.signerName === signerName))) return;
-  // An administrator can allow further signers: the signer stands in place of a resource.
+  // An administrator can authorize more signers. The signer is checked as the resource.
   const resource = { group: request.kind.group, version: "v1", resource: signerName.replaceAll("/", ":"), namespace, name };
   if (await source.allowed({ user: request.context.user, verb: "request-serviceaccounts-podcertificate-signer", path: "", resource }))
     return;

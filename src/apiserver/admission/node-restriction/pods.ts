@@ -4,7 +4,7 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import { apiReferenceOf } from "../../../api/rules/pod-references.ts";
 import { isMirrorPod } from "../../../api/rules/pods.ts";
 import { MIRROR_ANNOTATION } from "../../../api/rules/well-known.ts";
-import { type NodeRequest, needed, refusal } from "./rule.ts";
+import { type NodeRequest, mustGet, refusal } from "./rule.ts";
 
 export async function ownPod(nodeRequest: NodeRequest): Promise<void> {
   const { node, request } = nodeRequest;
@@ -25,7 +25,7 @@ export async function ownPod(nodeRequest: NodeRequest): Promise<void> {
     case "eviction": {
       if (operation !== "create") throw refuse(`unexpected operation ${word}`);
       const { namespace, name = "" } = request.object.metadata;
-      const pod = await needed<core.Pod>(nodeRequest.source, "pods", namespace, name);
+      const pod = await mustGet<core.Pod>(nodeRequest.source, "pods", namespace, name);
       if (pod.spec.nodeName !== node) throw refuse(`node ${node} can only evict pods with spec.nodeName set to itself`);
       return;
     }
@@ -48,7 +48,7 @@ async function mirrorPod(nodeRequest: NodeRequest): Promise<void> {
     throw refuse(`${who} can only create pods with an owner reference set to itself`);
   if (!owner.controller) throw refuse(`${who} can only create pods with a controller owner reference set to itself`);
   if (owner.blockOwnerDeletion) throw refuse(`${who} must not set blockOwnerDeletion on an owner reference`);
-  const { metadata } = await needed<core.Node>(source, "nodes", undefined, node);
+  const { metadata } = await mustGet<core.Node>(source, "nodes", undefined, node);
   if (owner.uid !== metadata.uid) throw refuse(`node ${node} UID mismatch: expected ${owner.uid} got ${metadata.uid}`);
   const reference = apiReferenceOf(pod);
   if (reference) throw refuse(`${who} can not create pods that reference ${reference}`);

@@ -18,7 +18,7 @@ export function refusal({ request: { kind, object } }: Pick<NodeRequest, "reques
 }
 
 /** Gets an object that the request refers to. Throws 404 if it does not exist. */
-export async function needed<T>(source: AdmissionSource, plural: string, namespace: string | undefined, name: string): Promise<T> {
+export async function mustGet<T>(source: AdmissionSource, plural: string, namespace: string | undefined, name: string): Promise<T> {
   const found = await source.get("", plural, namespace, name);
   if (!found) throw notFound({ resource: plural.replace(/s$/, "") }, name);
   return found as T;

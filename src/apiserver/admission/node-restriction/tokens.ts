@@ -4,7 +4,7 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import type * as storage from "../../../api/gen/storage/v1.ts";
 import { claimOf } from "../../../api/rules/pod-references.ts";
 import type { AdmissionSource } from "../model/admission.ts";
-import { type NodeRequest, needed, refusal } from "./rule.ts";
+import { type NodeRequest, mustGet, refusal } from "./rule.ts";
 
 export async function podToken(nodeRequest: NodeRequest): Promise<void> {
   const { node, request, source } = nodeRequest;
@@ -14,7 +14,7 @@ export async function podToken(nodeRequest: NodeRequest): Promise<void> {
   const ref = spec?.boundObjectRef;
   if (ref?.apiVersion !== "v1" || ref.kind !== "Pod" || !ref.name) throw refuse("node requested token not bound to a pod");
   if (!ref.uid) throw refuse("node requested token with a pod binding without a uid");
-  const pod = await needed<core.Pod>(source, "pods", metadata.namespace, ref.name);
+  const pod = await mustGet<core.Pod>(source, "pods", metadata.namespace, ref.name);
   if (ref.uid !== pod.metadata.uid)
     throw refuse(
       `the UID in the bound object reference (${ref.uid}) does not match the UID in record. The object might have been deleted and then recreated`,

@@ -2,7 +2,7 @@
 import { deepEqual } from "../../../api/equal.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { volumeAnnotations } from "../../../api/rules/volumes.ts";
-import { type NodeRequest, needed, refusal } from "./rule.ts";
+import { type NodeRequest, mustGet, refusal } from "./rule.ts";
 
 function checkLocal(nodeRequest: NodeRequest, { spec }: core.PersistentVolume): void {
   const here = [{ matchExpressions: [{ key: "kubernetes.io/hostname", operator: "In", values: [nodeRequest.node] }] }];
@@ -29,5 +29,5 @@ export async function ownVolume(nodeRequest: NodeRequest): Promise<void> {
 export async function claimOfOwnVolume(nodeRequest: NodeRequest): Promise<void> {
   const { volumeName } = (nodeRequest.request.old as core.PersistentVolumeClaim).spec;
   if (!volumeName) throw refusal(nodeRequest, "can only update a claim that is bound");
-  checkLocal(nodeRequest, await needed<core.PersistentVolume>(nodeRequest.source, "persistentvolumes", undefined, volumeName));
+  checkLocal(nodeRequest, await mustGet<core.PersistentVolume>(nodeRequest.source, "persistentvolumes", undefined, volumeName));
 }

@@ -143,17 +143,17 @@ const sysctls =
     const bad = (spec.securityContext?.sysctls ?? []).map((s) => s.name).filter((name) => !allowed.includes(name));
     return bad.length ? { reason: "forbidden sysctls", detail: bad.join(", ") } : undefined;
   };
-const ofPods = [
+const sysctlsV1_0 = [
   "kernel.shm_rmid_forced",
   "net.ipv4.ip_local_port_range",
   "net.ipv4.tcp_syncookies",
   "net.ipv4.ping_group_range",
   "net.ipv4.ip_unprivileged_port_start",
 ];
-const reserved = [...ofPods, "net.ipv4.ip_local_reserved_ports"];
+const sysctlsV1_27 = [...sysctlsV1_0, "net.ipv4.ip_local_reserved_ports"];
 const keepalive = ["time", "intvl", "probes"].map((what) => `net.ipv4.tcp_keepalive_${what}`);
-const timeouts = [...reserved, ...keepalive, "net.ipv4.tcp_fin_timeout"];
-const buffers = [...timeouts, "net.ipv4.tcp_rmem", "net.ipv4.tcp_wmem"];
+const sysctlsV1_29 = [...sysctlsV1_27, ...keepalive, "net.ipv4.tcp_fin_timeout"];
+const sysctlsV1_32 = [...sysctlsV1_29, "net.ipv4.tcp_rmem", "net.ipv4.tcp_wmem"];
 
 const hostProcess: Check = forbiddenSetting(
   (s) => s.windowsOptions?.hostProcess,
@@ -194,11 +194,11 @@ export const baseline: readonly Rule[] = [
   {
     name: "sysctls",
     since: [
-      [0, sysctls(...ofPods)],
-      [27, sysctls(...reserved)],
-      [29, sysctls(...timeouts)],
-      [32, sysctls(...buffers)],
-      [37, sysctls(...buffers, "net.ipv4.tcp_slow_start_after_idle", "net.ipv4.tcp_notsent_lowat")],
+      [0, sysctls(...sysctlsV1_0)],
+      [27, sysctls(...sysctlsV1_27)],
+      [29, sysctls(...sysctlsV1_29)],
+      [32, sysctls(...sysctlsV1_32)],
+      [37, sysctls(...sysctlsV1_32, "net.ipv4.tcp_slow_start_after_idle", "net.ipv4.tcp_notsent_lowat")],
     ],
   },
   { name: "windowsHostProcess", since: [[0, hostProcess]] },

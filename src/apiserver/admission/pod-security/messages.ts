@@ -8,7 +8,7 @@ export const quoted = (names: Iterable<string>): string => [...names].map((n) =>
 export const counted = (word: string, n: number, many = `${word}s`): string => (n === 1 ? word : many);
 export const sorted = (values: Iterable<string>): string[] => [...new Set(values)].sort();
 
-/** `containers "a", "b"` */
+/** Formats a noun with names, such as `containers "a", "b"`. */
 export const named = (kind: string, names: readonly string[]): string => `${counted(kind, names.length)} ${quoted(names)}`;
 
 /** The names of the containers that match a predicate. */
@@ -35,7 +35,7 @@ export function setters<T>(pod: Subject, pick: (s: Settings) => T | undefined, i
   return { who: who.join(" and "), values };
 }
 
-/** A rule for one such setting. */
+/** Builds a check that forbids certain values of a securityContext field. */
 export const forbiddenSetting =
   <T>(pick: (s: Settings) => T | undefined, isBad: (value: T) => boolean, say: (who: string, values: T[]) => Violation): Check =>
   (pod) => {

@@ -19,12 +19,12 @@ const formatViolations = (found: readonly Violation[]): string => found.map((v) 
 const checks = () => import("./checks.ts");
 
 /** The plugin's dependencies and configuration. */
-interface Guard extends Pick<AdmissionSource, "get" | "list" | "gates"> {
+interface PluginContext extends Pick<AdmissionSource, "get" | "list" | "gates"> {
   readonly general: Policy;
   isExempt(request: AdmissionRequest, spec: core.PodSpec): boolean;
 }
 
-async function policyIn(namespace: string, source: Guard): Promise<Policy> {
+async function policyIn(namespace: string, source: PluginContext): Promise<Policy> {
   const found = await source.get("", "namespaces", undefined, namespace);
   return policyOf(found?.metadata.labels, source.general).policy;
 }
@@ -68,7 +68,7 @@ function isSignificant({ spec }: core.Pod, { spec: old }: core.Pod): boolean {
   );
 }
 
-async function checkPod(request: AdmissionRequest, source: Guard): Promise<void> {
+async function checkPod(request: AdmissionRequest, source: PluginContext): Promise<void> {
   const { metadata, spec } = request.object as core.Pod;
   if (source.isExempt(request, spec)) return;
   const policy = await policyIn(metadata.namespace ?? "", source);
@@ -93,7 +93,7 @@ async function checkTemplate(
   request: AdmissionRequest,
   metadata: core.PodTemplateSpec["metadata"],
   spec: core.PodSpec,
-  source: Guard,
+  source: PluginContext,
 ): Promise<void> {
   if (source.isExempt(request, spec)) return;
   const policy = await policyIn(request.object.metadata.namespace ?? "", source);
@@ -101,7 +101,7 @@ async function checkTemplate(
   await warn(request, policy, metadata, spec);
 }
 
-async function checkNamespace({ object, old, context, kind }: AdmissionRequest, source: Guard): Promise<void> {
+async function checkNamespace({ object, old, context, kind }: AdmissionRequest, source: PluginContext): Promise<void> {
   const { name = "", labels } = object.metadata;
   const { policy, errors } = policyOf(labels, source.general);
   const before = old && policyOf(old.metadata.labels, source.general);
@@ -110,11 +110,11 @@ async function checkNamespace({ object, old, context, kind }: AdmissionRequest, 
   const { enforce } = policy;
   if (!before || !context.warn || enforce.level === "privileged" || isSame(enforce, before.policy.enforce)) return;
   if (enforce.minor === before.policy.enforce.minor && !isStricter(enforce, before.policy.enforce)) return;
-  for (const text of await existing(name, enforce, source)) context.warn(text);
+  for (const text of await existingPodWarnings(name, enforce, source)) context.warn(text);
 }
 
 /** Warnings about existing pods that violate the new standard. */
-async function existing(namespace: string, standard: Standard, source: Guard): Promise<string[]> {
+async function existingPodWarnings(namespace: string, standard: Standard, source: PluginContext): Promise<string[]> {
   const { violations } = await checks();
   const pods = [...source.list("", "pods", namespace)] as core.Pod[];
   const byReasons = new Map<string, string[]>();
@@ -140,10 +140,10 @@ async function existing(namespace: string, standard: Standard, source: Guard): P
   ];
 }
 
-export const podSecurity: MakePlugin = ({ get, list, gates }, _settings, { PodSecurity: formatViolations }) => {
-  const { usernames = [], namespaces = [], runtimeClasses = [] } = formatViolations?.exemptions ?? {};
-  const labels = Object.entries(formatViolations?.defaults ?? {}).map(([mode, value]) => [PREFIX + mode, value]);
-  const source: Guard = {
+export const podSecurity: MakePlugin = ({ get, list, gates }, _settings, { PodSecurity: config }) => {
+  const { usernames = [], namespaces = [], runtimeClasses = [] } = config?.exemptions ?? {};
+  const labels = Object.entries(config?.defaults ?? {}).map(([mode, value]) => [PREFIX + mode, value]);
+  const source: PluginContext = {
     get,
     list,
     gates,
@@ -153,10 +153,10 @@ export const podSecurity: MakePlugin = ({ get, list, gates }, _settings, { PodSe
       usernames.includes(context.user.name) ||
       runtimeClasses.includes(spec.runtimeClassName ?? ""),
   };
-  return { validate: (request) => guard(request, source) };
+  return { validate: (request) => checkRequest(request, source) };
 };
 
-function guard(request: AdmissionRequest, source: Guard): Promise<void> | void {
+function checkRequest(request: AdmissionRequest, source: PluginContext): Promise<void> | void {
   const { operation, kind, subresource = "", object } = request;
   if (operation === "delete") return;
   const name = nameOfKind(kind);

@@ -27,7 +27,7 @@ const open: Policy = { enforce: privileged, audit: privileged, warn: privileged 
 /** "restricted:v1.30" */
 export const nameOf = ({ level, minor }: Standard): string => `${level}:${minor === Number.POSITIVE_INFINITY ? "latest" : `v1.${minor}`}`;
 
-/** Whether one is stricter than the other, whatever their versions. */
+/** Whether `a` has a stricter level than `b`. Versions are ignored. */
 export const isStricter = (a: Standard, b: Standard): boolean => levels.indexOf(a.level) > levels.indexOf(b.level);
 export const isSame = (a: Standard, b: Standard): boolean => a.level === b.level && a.minor === b.minor;
 

@@ -6,7 +6,7 @@ import type { AdmissionRequest } from "../../registry/registry.ts";
 import type { AdmissionSource } from "../model/admission.ts";
 import { Decisions } from "../model/decisions.ts";
 import { areMet, Budget, OutOfBudget, variablesOf } from "../model/expressions.ts";
-import { question } from "../model/review.ts";
+import { buildAdmissionRequest } from "../model/review.ts";
 import { namespaceOf, POLICY_BUDGET, type PolicySet, usesOf, withBindings } from "./bound.ts";
 import { type Policy, withComposed } from "./policy.ts";
 
@@ -52,7 +52,7 @@ async function refusalsOf(
   };
   const found = await usesOf(policy, bindings, request, source, deny);
   if (!found) return denied;
-  const admissionRequest = await question(request, found.as, false);
+  const admissionRequest = await buildAdmissionRequest(request, found.as, false);
   const namespace = await namespaceOf(request, source);
   const decisions = new Decisions(source.allowed);
   const annotations = new Map<string, Set<string>>();

@@ -6,8 +6,8 @@ import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
 import type { AdmissionSource, Admitted } from "../model/admission.ts";
 import { Decisions } from "../model/decisions.ts";
 import { areMet, Budget, OutOfBudget, variablesOf } from "../model/expressions.ts";
-import { Round, replaceObject, shownKind } from "../model/mutation.ts";
-import { question } from "../model/review.ts";
+import { ReinvocationContext, replaceObject, shownKind } from "../model/mutation.ts";
+import { buildAdmissionRequest } from "../model/review.ts";
 import { namespaceOf, POLICY_BUDGET, type PolicySet, type Use, usesOf, withBindings } from "./bound.ts";
 import { applied, MutationError, patched } from "./patches.ts";
 import { type Policy, withComposed } from "./policy.ts";
@@ -38,12 +38,12 @@ function refusal({ kind, object }: AdmissionRequest, failures: readonly Failure[
   });
 }
 
-const rounds = new WeakMap<AdmissionRequest, Round<string>>();
+const rounds = new WeakMap<AdmissionRequest, ReinvocationContext<string>>();
 
 /** Runs all policies, then throws a StatusError if one with failurePolicy Fail has failed. */
 export async function mutate(request: AdmissionRequest, sets: readonly PolicySet[], source: AdmissionSource): Promise<Admitted> {
   const before = rounds.get(request);
-  const round = before ?? new Round<string>();
+  const round = before ?? new ReinvocationContext<string>();
   before?.resume(request.object);
   rounds.set(request, round);
   const failures: Failure[] = [];
@@ -57,11 +57,11 @@ export async function mutate(request: AdmissionRequest, sets: readonly PolicySet
   for (const invocation of invocations) {
     const { policy, binding, param } = invocation;
     const key = [policy.name, binding.metadata.name, param?.metadata.namespace, param?.metadata.name].join("/");
-    const { isMet, isApplied, changed, errors } = await invoke(invocation, request, source, !before || round.isWanted(key));
+    const { isMet, isApplied, changed, errors } = await invoke(invocation, request, source, !before || round.shouldReinvoke(key));
     if (policy.spec.failurePolicy !== "Ignore") failures.push(...errors.map((why) => failure(policy, binding, why, "Invalid")));
     if (changed) round.changed();
     again ||= isApplied;
-    if (isMet) round.asked(key, policy.spec.reinvocationPolicy);
+    if (isMet) round.recordInvocation(key, policy.spec.reinvocationPolicy);
   }
   // Unlike a webhook, a policy is also reinvoked for its own mutation, even one that changed nothing.
   if (again) round.changed();
@@ -75,7 +75,7 @@ async function invoke({ policy, as, param }: Invocation, request: AdmissionReque
   const namespace = await namespaceOf(request, source);
   const decisions = new Decisions(source.allowed);
   const buildVariables = async () => {
-    const review = await question(request, as, true);
+    const review = await buildAdmissionRequest(request, as, true);
     return { object: review.object, variables: variablesOf(review, request.context.user, decisions.allowed, { params: param, namespace }) };
   };
   let seen = await buildVariables();

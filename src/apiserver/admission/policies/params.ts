@@ -11,7 +11,7 @@ export class Misconfigured extends Error {
   override name = "Misconfigured";
 }
 
-/** The resource of a policy's parameters. Throws a Misconfigured where there is none. */
+/** The resource of a policy's paramKind. Throws Misconfigured if it is not served. */
 export function paramResource({ apiVersion = "", kind = "" }: ParamKind, source: AdmissionSource) {
   const found = source.ofKind(apiVersion, kind);
   if (!found) throw new Misconfigured(`failed to find resource referenced by paramKind: '${apiVersion}, Kind=${kind}'`);

@@ -57,7 +57,7 @@ function atomicsIn(type: MergeType | undefined, value: unknown, path: string): s
 
 const untyped = (why: string) => new MutationError(`error applying patch: failed to convert patch object to typed object: ${why}`);
 
-/** The fields of a value that a kind does not have. Throws a DecodeError for one of another type. */
+/** Lists the fields of a value that the kind's schema lacks. Throws a DecodeError for a field of the wrong type. */
 const unknownIn = ({ schema }: Kind, value: unknown) => decodeJson(schema, value).unknown;
 
 /** Merges an Object{…} into an object, as server-side apply does. */

@@ -11,7 +11,7 @@ import { compile } from "../model/expressions.ts";
 import { composed } from "./policy.ts";
 import { typeOfKind } from "./types.ts";
 
-/** Kinds that one policy is checked for. */
+/** The maximum number of kinds that one policy is checked against. */
 const MAX_KINDS = 10;
 
 const named = (list: readonly string[] = []) => (list.some((name) => name.includes("*")) ? [] : [...list].sort());

@@ -35,7 +35,7 @@ export function charge({ metadata, spec, status }: core.ResourceQuota, write: Ch
     throw new Exceeded(`status unknown for quota: ${metadata.name}, resources: ${names.join(",")}`);
 
   const before = old && inScopes(evaluator, spec, old) ? evaluator.usage(old, now) : undefined;
-  const added = more(evaluator.usage(object, now), before);
+  const added = usageIncrease(evaluator.usage(object, now), before);
   const increased = names.filter((name) => added.has(name));
   if (increased.length === 0) return undefined;
   const next = new Map(increased.map((name) => [name, sumOf(parseQuantity(used[name]!), added.get(name)!)]));
@@ -49,7 +49,7 @@ export function charge({ metadata, spec, status }: core.ResourceQuota, write: Ch
 }
 
 /** The increase in usage. Decreases are left to the quota controller. */
-function more(usage: Quantities, before: Quantities | undefined): Quantities {
+function usageIncrease(usage: Quantities, before: Quantities | undefined): Quantities {
   const added: Quantities = new Map();
   for (const [name, quantity] of usage) {
     if (quantity.nano < 0n) throw new Exceeded(`quota usage is negative for resource(s): ${name}`);

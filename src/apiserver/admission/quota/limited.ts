@@ -13,8 +13,8 @@ const scopesOf = ({ spec }: core.ResourceQuota): Scope[] => [
   ...(spec.scopeSelector?.matchExpressions ?? []),
 ];
 
-/** As Go prints it. */
-const shown = ({ scopeName, operator, values = [] }: Scope) => `{${scopeName} ${operator} [${values.join(" ")}]}`;
+/** Formats a scope requirement as Go's %v does. */
+const formatScope = ({ scopeName, operator, values = [] }: Scope) => `{${scopeName} ${operator} [${values.join(" ")}]}`;
 
 /** The denial message, or undefined if quotas cover all limited resources. */
 export function uncovered(
@@ -32,5 +32,5 @@ export function uncovered(
   const scopes = limited.flatMap(({ matchScopes = [] }) => matchScopes).filter((scope) => evaluator.isIn?.(scope, object));
   const covered = quotas.flatMap(scopesOf);
   const open = scopes.filter((scope) => !covered.some((c) => deepEqual(c, scope)));
-  return open.length ? `insufficient quota to match these scopes: [${open.map(shown).join(" ")}]` : undefined;
+  return open.length ? `insufficient quota to match these scopes: [${open.map(formatScope).join(" ")}]` : undefined;
 }

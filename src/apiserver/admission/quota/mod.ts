@@ -19,7 +19,7 @@ function devicesOf(source: AdmissionSource): DeviceLookup | undefined {
   };
 }
 
-/** How a write is to be charged; undefined where it can't use more of any quota. */
+/** Describes the write for quota evaluation. Returns undefined if it cannot increase usage. */
 function chargedFor({ operation, kind, subresource, object, old }: AdmissionRequest, source: AdmissionSource): Charged | undefined {
   const evaluator = kind.namespaced ? evaluatorOf({ group: kind.group, resource: kind.plural }, devicesOf(source)) : undefined;
   if (!evaluator) return undefined;

@@ -11,7 +11,7 @@ const log = logger("kube-apiserver");
 
 /** Returns an allowing response, or undefined for an ignored failure. Otherwise throws a StatusError. */
 export async function call(
-  { hook: { webhook }, question }: Invocation,
+  { hook: { webhook }, admissionRequest }: Invocation,
   isMutating: boolean,
   context: RequestContext,
   source: AdmissionSource,
@@ -19,15 +19,15 @@ export async function call(
   const { name, sideEffects = "", failurePolicy, timeoutSeconds = 10, clientConfig, admissionReviewVersions } = webhook;
   if (context.dryRun && !["None", "NoneOnDryRun"].includes(sideEffects))
     throw badRequest(`admission webhook ${JSON.stringify(name)} does not support dry run`);
-  const measured = { name, type: isMutating ? "admit" : "validating", operation: question.operation, started: performance.now() } as const;
+  const measured = { name, type: isMutating ? "admit" : "validating", operation: admissionRequest.operation, started: performance.now() } as const;
   let response: AdmissionResponse;
   try {
     const apiVersion = reviewVersion(admissionReviewVersions ?? []);
-    const review = { kind: "AdmissionReview", apiVersion, request: question };
+    const review = { kind: "AdmissionReview", apiVersion, request: admissionRequest };
     const answer = await source.ask(clientConfig, review, timeoutSeconds).catch((error: Error) => {
       throw new Error(`failed to call webhook: ${error.message}`);
     });
-    response = verifyResponse(answer, apiVersion, question.uid, isMutating);
+    response = verifyResponse(answer, apiVersion, admissionRequest.uid, isMutating);
   } catch (error) {
     const why = `failed calling webhook ${JSON.stringify(name)}: ${(error as Error).message}`;
     source.metrics.webhook(measured, failurePolicy === "Ignore" ? "ignored" : "failed", 503);

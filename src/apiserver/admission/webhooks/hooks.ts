@@ -8,7 +8,7 @@ import type { AdmissionSource } from "../model/admission.ts";
 import { Decisions } from "../model/decisions.ts";
 import { areMet, compile, type Expression, variablesOf } from "../model/expressions.ts";
 import { type Criteria, criteriaOf, versionFor } from "../model/matching.ts";
-import { question } from "../model/review.ts";
+import { buildAdmissionRequest } from "../model/review.ts";
 
 export interface Hook {
   readonly configuration: string;
@@ -40,7 +40,7 @@ export interface Invocation {
   readonly hook: Hook;
   /** The API version that its rules matched. */
   readonly as: Resource;
-  readonly question: admission.AdmissionRequest;
+  readonly admissionRequest: admission.AdmissionRequest;
 }
 
 /** Returns undefined if the webhook does not match. Throws a StatusError if matching fails. */
@@ -52,11 +52,11 @@ export async function invocationOf(
 ): Promise<Invocation | undefined> {
   const as = await versionFor(hook.criteria, request, source);
   if (!as) return undefined;
-  const admissionRequest = await question(request, as, isMutating);
+  const admissionRequest = await buildAdmissionRequest(request, as, isMutating);
   const decisions = new Decisions(source.allowed);
   const variables = variablesOf(admissionRequest, request.context.user, decisions.allowed);
   const met = await decisions.evaluate(() => areMet(hook.conditions, variables, hook.webhook.failurePolicy));
-  if (typeof met === "boolean") return met ? { hook, as, question: admissionRequest } : undefined;
+  if (typeof met === "boolean") return met ? { hook, as, admissionRequest } : undefined;
   const { kind, object } = request;
   throw forbidden({ group: kind.group, resource: kind.plural }, object.metadata.name ?? "", met.error);
 }

@@ -9,7 +9,7 @@ const GROUP = "admissionregistration.k8s.io";
 const byName = (a: KubeObject, b: KubeObject) => (a.metadata.name! < b.metadata.name! ? -1 : 1);
 
 /**
- * The configurations that a request may be for, in the order in which they are called.
+ * Lists the webhook configurations that may match a request, in call order.
  * Only those from files apply to admission configurations, or a wrong one could not be deleted.
  */
 function configurations(request: AdmissionRequest, source: AdmissionSource, kind: string, manifests: Manifests | undefined): KubeObject[] {

@@ -7,27 +7,27 @@ import { internalError } from "../../../api/status.ts";
 import { Undecodable } from "../../registry/body.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
 import type { AdmissionSource, Admitted } from "../model/admission.ts";
-import { Round, replaceObject } from "../model/mutation.ts";
+import { ReinvocationContext, replaceObject } from "../model/mutation.ts";
 import { call } from "./call.ts";
 import { type Hook, hooksOf, type Invocation, invocationOf } from "./hooks.ts";
 
-const rounds = new WeakMap<AdmissionRequest, Round<Hook>>();
+const rounds = new WeakMap<AdmissionRequest, ReinvocationContext<Hook>>();
 
 export async function mutate(request: AdmissionRequest, configurations: readonly KubeObject[], source: AdmissionSource): Promise<Admitted> {
   const before = rounds.get(request);
-  const round = before ?? new Round<Hook>();
+  const round = before ?? new ReinvocationContext<Hook>();
   before?.resume(request.object);
   rounds.set(request, round);
   let again = false;
   for (const [i, hook] of hooksOf(configurations).entries()) {
-    if (before && !round.isWanted(hook)) continue;
+    if (before && !round.shouldReinvoke(hook)) continue;
     const invocation = await invocationOf(hook, request, source, true);
     if (!invocation) continue;
     if (await changes(request, invocation, `round_${before ? 1 : 0}_index_${i}`, source)) {
       round.changed();
       again = true;
     }
-    round.asked(hook, hook.webhook.reinvocationPolicy);
+    round.recordInvocation(hook, hook.webhook.reinvocationPolicy);
   }
   round.leave(request.object);
   return again ? "again" : undefined;
@@ -56,7 +56,7 @@ async function changes(request: AdmissionRequest, invocation: Invocation, turn: 
 }
 
 /** Resolves with whether the patch changes anything. */
-async function patch(request: AdmissionRequest, { hook, as, question }: Invocation, encoded: string): Promise<boolean> {
+async function patch(request: AdmissionRequest, { hook, as, admissionRequest }: Invocation, encoded: string): Promise<boolean> {
   let next: unknown;
   let operations: unknown;
   try {
@@ -66,13 +66,13 @@ async function patch(request: AdmissionRequest, { hook, as, question }: Invocati
       throw internalError(
         `admission webhook ${JSON.stringify(hook.webhook.name)} attempted to modify the object, which is not supported for this operation`,
       );
-    next = applyJsonPatch(question.object, operations);
+    next = applyJsonPatch(admissionRequest.object, operations);
   } catch (error) {
     if (error instanceof PatchError || error instanceof SyntaxError) throw internalError(error.message);
     throw error;
   }
   // The webhook caused this error, so it is not reported as a bad request.
-  return replaceObject(request, as, question.object, next).catch((error: unknown) => {
+  return replaceObject(request, as, admissionRequest.object, next).catch((error: unknown) => {
     throw error instanceof Undecodable ? internalError(error.why) : error;
   });
 }

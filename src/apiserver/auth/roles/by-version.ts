@@ -19,7 +19,7 @@ const bindsClaims = rule("update patch", RESOURCE, "resourceclaims/binding");
 const readsBundles = rule(READ, CERTIFICATES, "clustertrustbundles");
 const readsTaintRules = rule(READ, RESOURCE, "devicetaintrules");
 
-/** A role that only rows name exists while one of them applies. */
+/** A role that appears only in this table exists only while one of its rows applies. */
 const rows: readonly Row[] = [
   [{ until: "1.36" }, `${CONTROLLER}expand-controller`, rule("get", "core", "services")],
   [{ until: "1.36" }, `${CONTROLLER}persistent-volume-binder`, rule("get", "core", "services")],

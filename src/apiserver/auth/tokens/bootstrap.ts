@@ -12,10 +12,10 @@ const DEFAULT_GROUP = "system:bootstrappers";
 const isSame = (a: string, b: string) => a.length === b.length && timingSafeEqual(Buffer.from(a), Buffer.from(b));
 
 /** Why the Secret does not authenticate this token, or undefined if it does. */
-function rejectionReason(secret: core.Secret, id: string, word: string, now: number): string | undefined {
+function rejectionReason(secret: core.Secret, id: string, tokenSecret: string, now: number): string | undefined {
   if (secret.metadata.deletionTimestamp) return "it is deleted and awaiting removal";
   if (secret.type !== BOOTSTRAP_TOKEN) return "it has an invalid type";
-  if (!isSame(bootstrapField(secret, "token-secret"), word)) return "it has an invalid value for token-secret";
+  if (!isSame(bootstrapField(secret, "token-secret"), tokenSecret)) return "it has an invalid value for token-secret";
   if (bootstrapField(secret, "token-id") !== id) return "it has an invalid value for token-id";
   if (bootstrapEnd(secret) <= now) return "it is expired";
   return bootstrapField(secret, "usage-bootstrap-authentication") === "true"
@@ -26,11 +26,11 @@ function rejectionReason(secret: core.Secret, id: string, word: string, now: num
 /** @param secret looks up a Secret in kube-system */
 export function bootstrapTokens(secret: (name: string) => KubeObject | undefined, now: () => number): TokenSource {
   return {
-    async vouch(token) {
-      const [, id = "", word = ""] = FORM.exec(token) ?? [];
+    async authenticateToken(token) {
+      const [, id = "", tokenSecret = ""] = FORM.exec(token) ?? [];
       const found = id ? (secret(`${BOOTSTRAP_PREFIX}${id}`) as core.Secret | undefined) : undefined;
       if (!found) return undefined;
-      const why = rejectionReason(found, id, word, now());
+      const why = rejectionReason(found, id, tokenSecret, now());
       if (why) throw new Error(`bootstrap token ${id}: ${why}`);
       const groups = bootstrapField(found, "auth-extra-groups").split(",").filter(Boolean);
       const wrong = groups.find((group) => !GROUP.test(group));

@@ -100,18 +100,18 @@ export function claimReader(config: JwtConfig, at: string, errors: Errors): Clai
       for (const { claim, requiredValue = "" } of config.claimValidationRules ?? [])
         if (claim && textClaim(claims, claim) !== requiredValue)
           throw new Error(`required claim ${claim} value does not match. Got = ${claims[claim]}, want = ${requiredValue}`);
-      hold(ofClaims, "claims", value);
+      enforceRules(ofClaims, "claims", value);
       const whole = { ...known, ...(itsUid && { uid: itsUid }), ...(Object.keys(itsExtra).length > 0 && { extra: itsExtra }) };
       if (ofUser.length > 0) {
         const { name: shown, groups: list, uid: shownId = "", extra: shownExtra = {} } = whole as UserInfo;
-        hold(ofUser, "user", claimValue({ username: shown, uid: shownId, groups: list, extra: shownExtra }));
+        enforceRules(ofUser, "user", claimValue({ username: shown, uid: shownId, groups: list, extra: shownExtra }));
       }
       return whole;
     },
   };
 }
 
-function hold(rules: readonly Rule[], name: "claims" | "user", value: Value): void {
+function enforceRules(rules: readonly Rule[], name: "claims" | "user", value: Value): void {
   for (const { compiled, source, message } of rules)
     if (run(compiled, name, value) !== true) throw new Error(`validation expression '${source}' failed: ${message || "it is not true"}`);
 }

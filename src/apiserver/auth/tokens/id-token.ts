@@ -10,7 +10,7 @@ export interface UnverifiedToken {
   readonly claims: Claims;
 }
 
-/** Undefined for anything but a JWT with an issuer. */
+/** Parses a token without verifying it. Returns undefined unless it is a JWT with an issuer. */
 export function parseToken(text: string): UnverifiedToken | undefined {
   const parts = text.split(".");
   if (parts.length !== 3) return undefined;

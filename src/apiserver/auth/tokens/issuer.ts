@@ -103,7 +103,7 @@ export class IssuerClient {
     return false;
   }
 
-  /** One request at a time, however many tokens wait for it. */
+  /** Fetches the signing keys. Concurrent callers share one request. */
   #fetchKeys(): Promise<void> {
     this.#refreshAt = this.#clock.elapsed() + REFRESH_AGE;
     this.#fetching ??= this.get(this.#keysUrl!)

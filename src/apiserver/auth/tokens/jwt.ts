@@ -39,7 +39,7 @@ export class JwtAuthenticator implements TokenSource {
     refuse(errors);
   }
 
-  async vouch(text: string): Promise<TokenIdentity | undefined> {
+  async authenticateToken(text: string): Promise<TokenIdentity | undefined> {
     const began = this.#clock.elapsed();
     const key = sha256(text);
     const known = this.#known.get(key);

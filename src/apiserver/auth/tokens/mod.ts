@@ -9,7 +9,7 @@ import { type AnonymousConfig, type AuthenticationConfig, checkJwt, type JwtConf
 import { JwtAuthenticator } from "./jwt.ts";
 import type { TokenSource } from "./source.ts";
 
-/** Milliseconds that the issuers of a changed file have to respond, and between attempts. */
+/** The timeout and the retry interval for discovering issuers after a reload, in milliseconds. */
 const RELOAD_WAIT = 60_000;
 const RELOAD_RETRY = 10_000;
 
@@ -85,7 +85,7 @@ export class Authentication {
     this.#stopReloading?.();
   }
 
-  /** The cached keys go with the old authenticators, so every issuer must respond first. */
+  /** Replacing the authenticators drops their cached keys, so a reload waits until every issuer responds. */
   async #reload(text: string): Promise<void> {
     const { jwt, anonymous } = parseAuthenticationConfig(text, this.#options.own);
     if (!deepEqual(anonymous, this.#anonymous))

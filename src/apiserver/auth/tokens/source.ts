@@ -13,5 +13,5 @@ export interface TokenSource {
    * Resolves with undefined for an unrecognized token, and rejects for a recognized but invalid one.
    * @param audiences the acceptable audiences
    */
-  vouch(token: string, audiences: readonly string[]): Promise<TokenIdentity | undefined>;
+  authenticateToken(token: string, audiences: readonly string[]): Promise<TokenIdentity | undefined>;
 }

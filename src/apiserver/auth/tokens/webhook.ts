@@ -32,7 +32,7 @@ export class TokenWebhook implements TokenSource {
     this.#options = options;
   }
 
-  vouch(token: string, audiences: readonly string[]): Promise<TokenIdentity | undefined> {
+  authenticateToken(token: string, audiences: readonly string[]): Promise<TokenIdentity | undefined> {
     // Hash the key, so that a memory dump of the cache reveals no tokens.
     const key = createHash("sha256")
       .update(JSON.stringify([token, audiences]))

@@ -19,7 +19,7 @@ function pruned(value: Json, schema: JSONSchemaProps): Json {
 export const isUnpruned = (schema: JSONSchemaProps): boolean =>
   schema.default !== undefined && schema.default !== null && !deepEqual(pruned(schema.default as Json, schema), schema.default);
 
-/** @param unpruned defaults may have fields that the schema doesn't know */
+/** @param unpruned whether defaults may contain fields that are not in the schema */
 export function checkDefaults(schema: JSONSchemaProps, errors: Errors, at: string, unpruned: boolean): void {
   check(schema, errors, at, unpruned, false, true);
 }

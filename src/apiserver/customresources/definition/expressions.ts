@@ -9,7 +9,7 @@ import type { Errors } from "../../../api/validation/errors.ts";
 const RULE_LIMIT = 10_000_000;
 const SCHEMA_LIMIT = 100_000_000;
 /** Bytes of the largest request. */
-const REQUEST = 3 * 1024 * 1024;
+const MAX_REQUEST_BYTES = 3 * 1024 * 1024;
 const MAX_COST = 2 ** 64;
 
 interface Expensive {
@@ -27,7 +27,7 @@ class Total {
     if (cost >= SCHEMA_LIMIT / 100) this.#mostExpensive.push({ at, cost });
   }
 
-  tell(errors: Errors, at: string): void {
+  report(errors: Errors, at: string): void {
     if (this.cost <= SCHEMA_LIMIT) return;
     const most = this.#mostExpensive.sort((a, b) => b.cost - a.cost).slice(0, 4);
     for (const rule of most)
@@ -68,7 +68,7 @@ export class Scope {
   /** The node's maximum cardinality, or undefined if it is unbounded. */
   readonly #occurs: number | undefined;
   /** Whether this node or an ancestor has rules. */
-  readonly isRuled: boolean;
+  readonly hasRules: boolean;
   #type: { readonly found: types.Type | undefined } | undefined;
 
   private constructor(
@@ -85,7 +85,7 @@ export class Scope {
     this.#occurs = occurs;
     this.#parent = parent;
     this.#from = from;
-    this.isRuled = (schema["x-kubernetes-validations"]?.length ?? 0) > 0 || (parent?.isRuled ?? false);
+    this.hasRules = (schema["x-kubernetes-validations"]?.length ?? 0) > 0 || (parent?.hasRules ?? false);
   }
 
   static root(schema: JSONSchemaProps, gates: FeatureGates): Scope {
@@ -109,7 +109,7 @@ export class Scope {
 
   get type(): types.Type | undefined {
     if (!this.#type) {
-      const outer = this.#parent?.isRuled ? this.#parent.type : undefined;
+      const outer = this.#parent?.hasRules ? this.#parent.type : undefined;
       const isResource = !this.#parent || this.#schema["x-kubernetes-embedded-resource"] === true;
       const schema = this.#schema as Schema;
       const own = () =>
@@ -130,7 +130,7 @@ export class Scope {
       errors.list.push({ reason: "InternalError", field: `${at}.x-kubernetes-validations`, message: `Internal error: ${why}` });
       return;
     }
-    const occurs = this.#occurs ?? Math.floor(REQUEST / (type.leastBytes! + 1));
+    const occurs = this.#occurs ?? Math.floor(MAX_REQUEST_BYTES / (type.leastBytes! + 1));
     const self = lenient ? type : types.withTypeNames(type, "selfType");
     for (const [i, rule] of rules.entries())
       this.#rule(rule, self, occurs, errors, `${at}.x-kubernetes-validations[${i}]`, uncorrelated, lenient);
@@ -147,14 +147,14 @@ export class Scope {
   ): void {
     const variables = { self: type, oldSelf: rule.optionalOldSelf ? types.optional(type) : type };
     const environment = lenient ? { variables } : { variables, isNew: true, gates: this.#gates };
-    const holds = compileExpression(rule.rule, environment);
-    let error = "error" in holds ? holds.error : undefined;
-    if (!("error" in holds) && holds.type.kind !== "bool") error = "cel expression must evaluate to a bool";
+    const compiled = compileExpression(rule.rule, environment);
+    let error = "error" in compiled ? compiled.error : undefined;
+    if (!("error" in compiled) && compiled.type.kind !== "bool") error = "cel expression must evaluate to a bool";
     const charge = (name: string, what: string, cost: number) => {
       if (!lenient && cost > RULE_LIMIT) errors.forbidden(`${at}.${name}`, exceeds(`estimated ${what} cost`, cost, RULE_LIMIT));
       this.#total.add(`${at}.${name}`, cost);
     };
-    charge("rule", "rule", "error" in holds || error ? 0 : Math.min(holds.mostCost * occurs, MAX_COST));
+    charge("rule", "rule", "error" in compiled || error ? 0 : Math.min(compiled.mostCost * occurs, MAX_COST));
     if (error) errors.invalid(`${at}.rule`, asGo(rule), error);
     else if (rule.messageExpression) {
       const message = compileExpression(rule.messageExpression, environment);
@@ -164,7 +164,7 @@ export class Scope {
         errors.invalid(`${at}.messageExpression`, asGo(rule), "messageExpression must evaluate to a string");
       else charge("messageExpression", "messageExpression", message.mostCost);
     }
-    if (!error && !("error" in holds) && holds.uses.has("oldSelf")) {
+    if (!error && !("error" in compiled) && compiled.uses.has("oldSelf")) {
       if (uncorrelated !== undefined)
         errors.invalid(
           `${at}.rule`,
@@ -176,8 +176,8 @@ export class Scope {
   }
 
   /** Reports an error if the total cost exceeds the limit. */
-  tellTotal(errors: Errors, at: string): void {
-    this.#total.tell(errors, at);
+  reportTotalCost(errors: Errors, at: string): void {
+    this.#total.report(errors, at);
   }
 }
 

@@ -10,7 +10,7 @@ export interface NamesVerdict {
 
 type Names = CustomResourceDefinitionNames;
 
-/** @param others the definitions of the same group, this one too */
+/** @param others all CRDs of the same group, including this one */
 export function acceptNames({ spec, status }: CustomResourceDefinition, others: readonly CustomResourceDefinition[]): NamesVerdict {
   const taken = others.flatMap(({ status: s }) => s?.acceptedNames ?? []);
   const resources = new Set(taken.flatMap(({ plural, singular = "", shortNames = [] }) => [plural, singular, ...shortNames]));
@@ -23,21 +23,21 @@ export function acceptNames({ spec, status }: CustomResourceDefinition, others: 
     const messages = names.map((name) => `${JSON.stringify(name)} is already in use`);
     conflict = { reason: `${what}Conflict`, message: messages.length > 1 ? `[${messages.join(", ")}]` : messages[0]! };
   };
-  const ask = (field: "plural" | "singular" | "kind" | "listKind", used: ReadonlySet<string>) => {
+  const requestName = (field: "plural" | "singular" | "kind" | "listKind", used: ReadonlySet<string>) => {
     const name = wanted[field] ?? "";
     if (name !== (had[field] ?? "") && used.has(name)) refuse(`${field[0]!.toUpperCase()}${field.slice(1)}`, [name]);
     else accepted[field] = name;
   };
-  ask("plural", resources);
-  ask("singular", resources);
+  requestName("plural", resources);
+  requestName("singular", resources);
   if (!deepEqual(wanted.shortNames ?? [], had.shortNames ?? [])) {
     const lost = (wanted.shortNames ?? []).filter((name) => !had.shortNames?.includes(name) && resources.has(name));
     if (lost.length > 0) refuse("ShortNames", lost);
     else if (wanted.shortNames?.length) accepted.shortNames = wanted.shortNames;
     else delete accepted.shortNames;
   }
-  ask("kind", kinds);
-  ask("listKind", kinds);
+  requestName("kind", kinds);
+  requestName("listKind", kinds);
   const { plural, singular, shortNames, kind, listKind } = accepted;
   const { categories } = wanted;
   return {

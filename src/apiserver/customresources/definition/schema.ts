@@ -83,18 +83,18 @@ const beforeType: ReadonlySet<string> = new Set(["id", "$schema", "$ref"]);
 const SET_WHEN_EMPTY = /^(additional\w+|default|\$ref|x-kubernetes-(list|map)-type)$/;
 
 function checkRoot(schema: JSONSchemaProps, errors: Errors, at: string): void {
-  const said = Object.entries(schema).filter(
+  const setFields = Object.entries(schema).filter(
     ([name, value]) => value !== undefined && ((value !== "" && value !== false) || SET_WHEN_EMPTY.test(name)),
   );
-  const strange = said.map(([name]) => name).filter((name) => !atRoot.has(name));
+  const disallowed = setFields.map(([name]) => name).filter((name) => !atRoot.has(name));
   const { type = "" } = schema;
-  if (type !== "" && type !== "object" && !strange.some((name) => beforeType.has(name)))
+  if (type !== "" && type !== "object" && !disallowed.some((name) => beforeType.has(name)))
     errors.invalid(
       `${at}.type`,
       type,
       'only "object" is allowed as the type at the root of the schema if the status subresource is enabled',
     );
-  else if (strange.length > 0)
+  else if (disallowed.length > 0)
     errors.invalid(
       at,
       schema,
@@ -128,7 +128,7 @@ export function checkValidation(
   const found = new Checker(lenient).check(schema, path, { isRoot: true, inMeta: false, scope });
   own.list.push(...found.schema.list, ...found.rules.list);
   if (own.list.length === 0 && reason) own.invalid(path, "", reason);
-  scope?.tellTotal(own, path);
+  scope?.reportTotalCost(own, path);
   errors.list.push(...own.list);
 }
 
@@ -136,7 +136,7 @@ interface NodeContext {
   readonly isRoot?: boolean;
   /** Whether the node is inside object metadata. */
   readonly inMeta: boolean;
-  /** Why there can be no defaults. */
+  /** The reason for which defaults are forbidden here, if they are. */
   readonly noDefaults?: string;
   /** The outermost enclosing path whose values cannot be correlated with their old values. */
   readonly uncorrelated?: string;
@@ -179,7 +179,7 @@ class Checker {
     return found;
   }
 
-  /** Fields of the schema itself. */
+  /** Validates the node's own keywords, without descending into subschemas. */
   #fields(schema: JSONSchemaProps, errors: Errors, at: string, { noDefaults, inMeta }: NodeContext): void {
     const { type = "" } = schema;
     if (!this.#lenient.types && hasUnknownType(schema)) errors.notSupported(`${at}.type`, type, types);
@@ -243,11 +243,11 @@ function checkTexts(schema: JSONSchemaProps, errors: Errors, place: string): voi
   for (const [i, given] of (schema["x-kubernetes-validations"] ?? []).entries()) {
     const { rule, message = "", messageExpression = "", reason, fieldPath = "" } = given;
     const at = `${place}.x-kubernetes-validations[${i}]`;
-    const said = message.trim();
+    const trimmedMessage = message.trim();
     if (rule.trim() === "") errors.required(`${at}.rule`, "rule is not specified");
-    else if (message !== "" && said === "") errors.invalid(`${at}.message`, message, "must be non-empty if specified");
-    else if (hasLines(said)) errors.invalid(`${at}.message`, message, "must not contain line breaks");
-    else if (hasLines(rule.trim()) && said === "")
+    else if (message !== "" && trimmedMessage === "") errors.invalid(`${at}.message`, message, "must be non-empty if specified");
+    else if (hasLines(trimmedMessage)) errors.invalid(`${at}.message`, message, "must not contain line breaks");
+    else if (hasLines(rule.trim()) && trimmedMessage === "")
       errors.required(`${at}.message`, "message must be specified if rule contains line breaks");
     if (messageExpression !== "" && messageExpression.trim() === "")
       errors.required(`${at}.messageExpression`, "messageExpression must be non-empty if specified");

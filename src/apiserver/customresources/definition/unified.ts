@@ -22,6 +22,6 @@ export function unify(spec: CustomResourceDefinitionSpec): Unified {
   return { ...spec, versions: own, common };
 }
 
-/** The schemas of a definition, each once. */
+/** Lists a CRD's schemas. One that all versions share appears once. */
 export const schemasOf = ({ common, versions }: Unified): JSONSchemaProps[] =>
   [common, ...versions].flatMap(({ schema }) => schema?.openAPIV3Schema ?? []);

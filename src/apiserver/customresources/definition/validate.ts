@@ -323,7 +323,7 @@ function checkSelectable(
   if (seen.size > MAX_SELECTABLE_FIELDS && !many) errors.tooMany(at, seen.size, MAX_SELECTABLE_FIELDS);
 }
 
-/** A list that is required is null where it was not given. */
+/** The decoder sets a missing required list to null. */
 const reviewsOf = (webhook: WebhookConversion | undefined): readonly string[] => webhook?.conversionReviewVersions ?? [];
 
 function checkConversion(conversion: CustomResourceConversion | undefined, keeps: boolean, errors: Errors, lenient: Leniency): void {

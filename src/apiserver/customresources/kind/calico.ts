@@ -24,7 +24,7 @@ export const storageGroupOf = ({ metadata, spec }: CustomResourceDefinition): st
 export const isShared = ({ metadata: { name, annotations = {} } }: CustomResourceDefinition): boolean =>
   twinOf(name!) !== undefined && (ALSO_SERVED in annotations || STORED_IN in annotations);
 
-/** What is served in the v1 group while that has no CRD of its own for the kind. */
+/** Derives the CRD that Calico's v1 group serves for a kind while it has no real CRD for it. */
 export function impliedTwin(definition: CustomResourceDefinition): CustomResourceDefinition | undefined {
   const { metadata, spec } = definition;
   if (spec.group !== V3_GROUP || !metadata.annotations?.[ALSO_SERVED]) return undefined;

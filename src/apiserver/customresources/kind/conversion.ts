@@ -7,7 +7,7 @@ import { unknown } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { annotations, labels } from "../../../api/validation/meta.ts";
 
-/** Sends a review and resolves with what came back. */
+/** Sends a ConversionReview to the webhook, and resolves with the response. */
 export type SendReview = (webhook: WebhookConversion, review: ConversionReview) => Promise<unknown>;
 
 const versions: readonly string[] = ["v1", "v1beta1"];
@@ -39,8 +39,8 @@ export class Converter {
     if (typeof converted === "string") return fail(`failed: ${converted}`);
     if (converted.length !== objects.length) return fail(`returned ${converted.length} objects, expected ${objects.length}`);
     return converted.map((object, i) => {
-      const wrong = (why: string) => fail(`returned invalid ${objects.length > 1 ? `converted object at index ${i}` : "object"}: ${why}`);
-      return checked(objects[i]!, object as KubeObject, desiredAPIVersion, wrong);
+      const reject = (why: string) => fail(`returned invalid ${objects.length > 1 ? `converted object at index ${i}` : "object"}: ${why}`);
+      return verifyConverted(objects[i]!, object as KubeObject, desiredAPIVersion, reject);
     });
   }
 }
@@ -60,20 +60,20 @@ function convertedIn(answer: ConversionReview | null, version: string, uid: stri
   return response.convertedObjects ?? [];
 }
 
-type Wrong = (why: string) => never;
+type Reject = (why: string) => never;
 
-/** The converted object with the metadata that it had: only labels and annotations are the webhook's to change. */
-function checked(original: KubeObject, converted: KubeObject, apiVersion: string, wrong: Wrong): KubeObject {
+/** Validates a converted object and restores its original metadata. A webhook may change only labels and annotations. */
+function verifyConverted(original: KubeObject, converted: KubeObject, apiVersion: string, reject: Reject): KubeObject {
   if (converted?.apiVersion !== apiVersion) {
     const shown = (text = "") => (text === "" ? "" : `${parseApiVersion(text).group}/${parseApiVersion(text).version}`);
-    return wrong(`invalid groupVersion (expected ${shown(apiVersion)}, received ${shown(converted?.apiVersion)})`);
+    return reject(`invalid groupVersion (expected ${shown(apiVersion)}, received ${shown(converted?.apiVersion)})`);
   }
   const same = (what: string, before = "", after = "") => {
-    if (before !== after) wrong(`must have the same ${what}: ${before} != ${after}`);
+    if (before !== after) reject(`must have the same ${what}: ${before} != ${after}`);
   };
   same("kind", original.kind, converted.kind);
   const { metadata } = converted;
-  if (metadata === undefined) return wrong("missing metadata in converted object");
+  if (metadata === undefined) return reject("missing metadata in converted object");
   same("name", original.metadata.name, metadata.name);
   same("namespace", original.metadata.namespace, metadata.namespace);
   same("UID", original.metadata.uid, metadata.uid);
@@ -88,11 +88,11 @@ function checked(original: KubeObject, converted: KubeObject, apiVersion: string
       continue;
     }
     for (const [key, value] of Object.entries(map))
-      if (typeof value !== "string") wrong(`metadata.${field}[${key}] must be a string, but is ${typeof value} in converted object`);
+      if (typeof value !== "string") reject(`metadata.${field}[${key}] must be a string, but is ${typeof value} in converted object`);
     const errors = new Errors();
     if (!deepEqual(map, original.metadata[field])) check(map, `metadata.${field}`, errors);
     const [first] = errors.list;
-    if (first) wrong(`${first.field}: ${first.message}`);
+    if (first) reject(`${first.field}: ${first.message}`);
     next[field] = map;
   }
   return { ...converted, metadata: next };

@@ -27,7 +27,7 @@ export function documentOf(schema: JSONSchemaProps | undefined, dialect: Dialect
 }
 
 function describe(schema: JSONSchemaProps | undefined, dialect: Dialect): Document {
-  // With any field named, kubectl would refuse those that are not.
+  // If the schema listed any property, kubectl would reject all unlisted ones.
   if (!schema || (dialect === 2 && schema["x-kubernetes-preserve-unknown-fields"])) return { type: "object" };
   const { properties = {}, ...rest } = published(schema, dialect) as { properties?: Document };
   return { ...rest, properties: { ...properties, ...resourceFields(dialect) } };

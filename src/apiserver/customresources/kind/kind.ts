@@ -1,4 +1,4 @@
-// A CustomResourceDefinition as kinds: one for each version that it serves.
+// Builds a Kind and a strategy for each version that a CRD serves.
 
 import { compareVersions } from "../../../api/discovery/discovery.ts";
 import { copy } from "../../../api/equal.ts";
@@ -35,13 +35,13 @@ export interface CustomKind {
 
 /** The server functions that custom kinds depend on. */
 export interface Host {
-  /** The definition is being deleted. */
+  /** Whether the CRD is being deleted. */
   isTerminating(): boolean;
   readonly ask: SendReview;
   readonly gates: FeatureGates;
 }
 
-/** The kinds of a definition whose names are accepted. */
+/** Builds the kinds of a CRD. Its names must have been accepted. */
 export function kindsOf(definition: CustomResourceDefinition, host: Host): CustomKind[] {
   const { versions } = definition.spec;
   const served = versions.filter((v) => v.served);
@@ -76,7 +76,7 @@ function kindOf(
   const checks = {
     schema,
     scale: subresources.scale,
-    /** Compiled for the first object that is written: a cluster has many definitions, and few are used at once. */
+    /** The CEL rules are compiled on the first write, because a cluster has many CRDs and uses few at a time. */
     get rules() {
       rules ??= { compiled: compileRules(schema, true) };
       return rules.compiled;

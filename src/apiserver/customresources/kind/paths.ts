@@ -1,4 +1,4 @@
-// Fields that a definition names by simple paths, such as ".spec.replicas".
+// Reads and writes the fields that a CRD refers to by simple JSON paths, such as ".spec.replicas".
 import type { Mutable } from "../../../api/equal.ts";
 import type { KubeObject } from "../../../api/object.ts";
 

@@ -31,7 +31,7 @@ export function shapeOf(
   published: () => JSONSchemaProps | undefined = () => schema,
 ): MessageSchema {
   let embeds: boolean | undefined;
-  // Built at the first use: a cluster has many definitions, and few are used at once.
+  // The schema is built on first use, because a cluster has many CRDs and uses few at a time.
   return new MessageSchema(name, () => ({
     kind: true,
     fields: [metadata],
@@ -107,8 +107,8 @@ const leaf = { kind: "leaf" } as const;
 const scalars: Readonly<Record<string, Scalar>> = { string: "string", integer: "numeric", number: "numeric", boolean: "boolean" };
 
 /**
- * How an object merges with a configuration that is applied.
- * @param isWithinOpen a schema around it preserves unknown fields. An apply can then have them here too, and they are pruned later.
+ * Derives the merge type of an object for server-side apply.
+ * @param isWithinOpen whether an enclosing schema preserves unknown fields. Apply then accepts them here, and they are pruned later.
  */
 function structOf(schema: JSONSchemaProps, isResource: boolean, isWithinOpen = false): StructType {
   const fields = new Map<string, MergeType | undefined>();

@@ -66,7 +66,7 @@ export function checkObject(
   return { errors: [...errors.list, ...outcome.errors], warnings: outcome.warnings };
 }
 
-/** A stored object that fails one of these checks must still take updates. */
+/** Whether a value fails a check. A stored object that already fails it must remain updatable. */
 function fails(check: typeof checkEmbedded, value: Json, schema: JSONSchemaProps): boolean {
   const errors = new Errors();
   check(value, schema, errors, "");

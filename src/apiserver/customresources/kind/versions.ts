@@ -25,22 +25,22 @@ export function versionsOf(definition: CustomResourceDefinition, version: string
   };
   const frozen = (object: KubeObject, stored: KubeObject) => (deepEqual(object, stored) ? stored : deepFreeze(object as KubeObject));
   /** Adapts a converted object to its new version's schema. */
-  const arrived = (object: KubeObject, apiVersion: string): Fresh => {
+  const toVersion = (object: KubeObject, apiVersion: string): Fresh => {
     const next = { ...(copy(object) as KubeObject), apiVersion };
     fit(next, schemas.get(apiVersion));
     return next;
   };
   if (spec.conversion?.strategy !== "Webhook")
     return {
-      show: (stored) => frozen(stored.apiVersion === served ? current(stored) : arrived(current(stored), served), stored),
-      store: (object) => (served === storage ? object : arrived(object, storage)),
+      show: (stored) => frozen(stored.apiVersion === served ? current(stored) : toVersion(current(stored), served), stored),
+      store: (object) => (served === storage ? object : toVersion(object, storage)),
     };
   const converter = new Converter(definition, ask);
   return {
     show: (stored) => (stored.apiVersion === served ? frozen(current(stored), stored) : undefined),
     async ask(stored) {
       const converted = await converter.convert(stored.map(current), served);
-      return converted.map((object) => deepFreeze(arrived(object, served)));
+      return converted.map((object) => deepFreeze(toVersion(object, served)));
     },
     async convert(object, apiVersion) {
       // As upstream, through the request's version.
@@ -50,7 +50,7 @@ export function versionsOf(definition: CustomResourceDefinition, version: string
     async store(object) {
       if (served === storage) return object;
       const [converted] = await converter.convert([object], storage);
-      return arrived(converted!, storage);
+      return toVersion(converted!, storage);
     },
   };
 }

@@ -22,7 +22,7 @@ interface Found {
   /** Empty for an error without a field path. */
   readonly path: string;
   readonly message: string;
-  readonly tell: (errors: Errors, path: string) => void;
+  readonly report: (errors: Errors, path: string) => void;
 }
 
 /** A schema's errors and match count. Among alternatives, the errors of the best match are reported. */
@@ -30,10 +30,10 @@ class Result {
   found: Found[] = [];
   matches = 0;
 
-  add(path: string, message: string, tell?: Found["tell"]): void {
-    this.#keep({ path, message, tell: tell ?? ((errors, at) => errors.invalid(at, "", message)) });
+  add(path: string, message: string, report?: Found["report"]): void {
+    this.#keep({ path, message, report: report ?? ((errors, at) => errors.invalid(at, "", message)) });
   }
-  /** One more than a Status lists, so that it can say that there are more. */
+  /** Keeps one more error than a Status lists, so that the Status can say that it is truncated. */
   #keep(found: Found): void {
     if (this.found.length <= MAX_CAUSES && !this.found.some((f) => f.message === found.message)) this.found.push(found);
   }
@@ -52,8 +52,8 @@ class Result {
 
 /** @param at the path of the value. As upstream, messages leave it out. */
 export function checkSchema(value: Json, schema: JSONSchemaProps, errors: Errors, before?: Before, at = ""): void {
-  for (const { path, tell } of new Checker(errors.gates).check(value, schema, "", before).found)
-    tell(errors, [at, path.replace(/^\./, "")].filter(Boolean).join("."));
+  for (const { path, report } of new Checker(errors.gates).check(value, schema, "", before).found)
+    report(errors, [at, path.replace(/^\./, "")].filter(Boolean).join("."));
 }
 
 /** Whole numbers that a double would round are BigInts. */
@@ -112,7 +112,7 @@ class Checker {
       result.matches++;
       return;
     }
-    // Upstream compares formats where there is one, and numbers have one of their own.
+    // If the schema has a format, upstream reports the value's format instead of its type. Numbers are int64 or float64.
     const isFormat = format !== undefined && actual !== "string" && actual !== "array" && value !== null;
     const given = isFormat ? (numberFormats[actual] ?? "") : actual;
     const message = `${path} in body must be of type ${isFormat ? format : types.join(",")}: ${JSON.stringify(given)}`;
@@ -219,7 +219,7 @@ class Checker {
     result.matches++;
   }
 
-  /** allOf, anyOf, oneOf, not. */
+  /** Checks allOf, anyOf, oneOf and not. */
   #alternatives(value: Json, { anyOf = [], oneOf = [], allOf = [], not }: JSONSchemaProps, path: string): Result {
     const result = new Result();
     const check = (schema: JSONSchemaProps) => this.check(value, schema, path);
@@ -273,7 +273,7 @@ export function isUnchanged(value: Json, before: Before | undefined, schema: JSO
 export function earlierItems(schema: JSONSchemaProps, old: Json): ((item: Json) => Before | undefined) | undefined {
   if (schema["x-kubernetes-list-type"] !== "map" || !Array.isArray(old)) return undefined;
   const keys = schema["x-kubernetes-list-map-keys"] ?? [];
-  /** Undefined for one without all of its keys. */
+  /** Returns undefined for an item that lacks one of its keys. */
   const keyOf = (item: Json) =>
     isObject(item) && keys.every((key) => Object.hasOwn(item, key) && typeof item[key] !== "object")
       ? JSON.stringify(keys.map((key) => item[key]))

@@ -1,6 +1,6 @@
-// A schema as closures that only say whether a value is valid, which most are.
-// They build no paths and no messages: check.ts, lists.ts and embedded.ts say
-// what is wrong, and decide wherever a schema has a rare keyword.
+// Compiles a schema to closures, as a fast path for valid values.
+// The closures build no paths or messages. Errors come from check.ts, lists.ts and embedded.ts,
+// which also handle schemas with rare keywords.
 import { regex } from "../../../api/cel/library/regex.ts";
 import { runeCount } from "../../../api/cel/model/values.ts";
 import { isObject } from "../../../api/equal.ts";
@@ -25,7 +25,7 @@ export function accepts(value: Json, schema: JSONSchemaProps, gates: FeatureGate
   return compiled.get(schema)!.accepts(value);
 }
 
-/** Each part is compiled for its first value: schemas are large, and objects use little of them. */
+/** Each subschema is compiled on first use, because schemas are large and objects use little of them. */
 const compileSchema: Compile = (schema, gates) => {
   let own: Accepts | undefined;
   return (value) => {
@@ -34,7 +34,7 @@ const compileSchema: Compile = (schema, gates) => {
   };
 };
 
-/** What the closures check, or what has no bearing on these checks. */
+/** The keywords that the closures check or can safely ignore. */
 const knownKeywords: ReadonlySet<string> = new Set([
   ...["type", "format", "nullable", "default", "description", "title", "example", "externalDocs"],
   ...["enum", "pattern", "minLength", "maxLength", "minimum", "maximum"],

@@ -62,7 +62,7 @@ export function dropNulls(value: Json, schema: JSONSchemaProps | undefined): voi
 }
 
 /**
- * Fills in the schema's defaults, and theirs in turn.
+ * Applies the schema's defaults recursively, also inside defaulted values.
  * @param isRequest throws 413 if the defaults add too much; a stored object stays readable
  */
 export function fillDefaults(value: Json, schema: JSONSchemaProps | undefined, isRequest = false): void {

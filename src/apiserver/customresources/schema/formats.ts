@@ -26,7 +26,7 @@ const DURATION_UNIT =
   /^(?:ns|us|µs|μs|ms|s|m|h|nanoseconds?|nanos?|microseconds?|micros?|milliseconds?|millis?|seconds?|secs?|minutes?|mins?|hours?|hrs?|days?|d|weeks?|wks?|w)$/i;
 const DURATION_TERM = /(?:\d+(?:\.\d*)?|\.\d+)\s*([a-zµμ]+)\s*/giy;
 
-/** Term by term: one pattern for the whole text would backtrack. */
+/** Matches one term at a time, because a single pattern for the whole text would backtrack. */
 function isDuration(text: string): boolean {
   const unsigned = text.replace(/^[+-]/, "");
   let length = 0;
@@ -62,7 +62,7 @@ function isCreditCard(text: string): boolean {
   return issued.test(number) && sum % 10 === 0;
 }
 
-/** One label, or several of which the last has letters alone. */
+/** Matches a single label, or several labels of which the last has only letters. */
 const HOSTNAME =
   /^(?:[\p{L}\p{S}\d](?:-?[\p{L}\p{S}\d]{0,62})?|(?:[\p{L}\p{S}\d](?:[\p{L}\p{S}\d-]{0,61}[\p{L}\p{S}\d])?\.)+\p{L}{2,63})$/u;
 const isHostname = (text: string) => text.length <= 255 && HOSTNAME.test(text) && text.split(".").every((label) => label.length <= 63);
@@ -125,7 +125,7 @@ const ranges: ReadonlyMap<string, (n: number | bigint) => boolean> = new Map([
 export const isInRange = (n: number | bigint, type: string | undefined, format: string): boolean =>
   ranges.get(`${type}/${format}`)?.(n) ?? true;
 
-/** The format of a schema, if values are checked against it. Those of numbers are from 1.36 on. */
+/** The format of a schema, if values are validated against it. Numeric formats are validated from 1.36 on. */
 export function checkedFormat({ type, format }: JSONSchemaProps, gates: FeatureGates): string | undefined {
   if (!format) return undefined;
   const isText = !type || type === "string" || !gates.has("CRDNumericFormats");

@@ -28,7 +28,7 @@ import { itemsOf, type Json } from "./fields.ts";
 interface Rule {
   readonly rule: ValidationRule;
   /** A rule that an earlier release accepted may no longer compile. */
-  readonly holds: Compiled | { readonly error: string };
+  readonly compiled: Compiled | { readonly error: string };
   readonly message?: Compiled;
 }
 
@@ -42,7 +42,7 @@ export interface Rules {
   readonly isRoot: boolean;
 }
 
-/** Undefined where there are none. */
+/** Compiles the rules of a schema and its descendants. Returns undefined if there are none. */
 export function compileRules(schema: JSONSchemaProps | undefined, isRoot = false): Rules | undefined {
   if (!schema) return undefined;
   const rules = (schema["x-kubernetes-validations"] ?? []).filter(({ rule }) => rule.trim() !== "");
@@ -62,10 +62,10 @@ export function compileRules(schema: JSONSchemaProps | undefined, isRoot = false
 export function compileRule(rule: ValidationRule, self: types.Type): Rule {
   const variables = { self, oldSelf: rule.optionalOldSelf ? types.optional(self) : self };
   const started = performance.now();
-  const holds = compileExpression(rule.rule, { variables });
+  const compiled = compileExpression(rule.rule, { variables });
   const message = rule.messageExpression ? compileExpression(rule.messageExpression, { variables }) : undefined;
   celMetrics.compilation.observe(secondsSince(started));
-  return { rule, holds, ...(message && !("error" in message) && { message }) };
+  return { rule, compiled, ...(message && !("error" in message) && { message }) };
 }
 
 /** Stops evaluation when the cost budget is exhausted. */
@@ -120,12 +120,12 @@ class Run {
     const self = lazy(() => fromJson(value, described));
     // A missing or null old value has no oldSelf.
     const oldSelf = before && before.value !== null ? lazy(() => fromJson(before.value, described)) : undefined;
-    for (const { rule, holds, message } of own) {
-      if ("error" in holds) {
-        this.errors.invalid(field, type, `rule compile error: ${holds.error}`);
+    for (const { rule, compiled, message } of own) {
+      if ("error" in compiled) {
+        this.errors.invalid(field, type, `rule compile error: ${compiled.error}`);
         continue;
       }
-      const isTransition = holds.uses.has("oldSelf");
+      const isTransition = compiled.uses.has("oldSelf");
       if (isTransition && !oldSelf && !rule.optionalOldSelf) continue;
       const variables = (name: string): Value | undefined => {
         if (name === "self") return self();
@@ -133,7 +133,7 @@ class Run {
         return rule.optionalOldSelf ? new Optional(oldSelf?.()) : oldSelf?.();
       };
       const trimmed = rule.message?.trim() || rule.rule.trim();
-      const result = this.#evaluate(holds, variables, field, type, trimmed);
+      const result = this.#evaluate(compiled, variables, field, type, trimmed);
       if (result === true || result === undefined) continue;
       const why = (message && this.#message(message, variables)) ?? (rule.message ? rule.message.trim() : `failed rule: ${trimmed}`);
       const below = rule.fieldPath ? findField(rule.fieldPath, schema) : undefined;

@@ -5,7 +5,7 @@ import type { Conversion } from "../../registry/versions.ts";
 import { fromGoFieldNames, specToV1, specToV2, statusToV1, statusToV2, toGoFieldNames } from "./v1-conversion.ts";
 
 /** The annotations in which v1 carries the fields of v2. */
-const kept = {
+const annotationKeys = {
   metrics: "autoscaling.alpha.kubernetes.io/metrics",
   currentMetrics: "autoscaling.alpha.kubernetes.io/current-metrics",
   conditions: "autoscaling.alpha.kubernetes.io/conditions",
@@ -20,7 +20,7 @@ const cpu = (averageUtilization: number): v2.MetricSpec => ({
   resource: { name: "cpu", target: { type: "Utilization", averageUtilization } },
 });
 
-const UTILIZATION = 80;
+const DEFAULT_CPU_UTILIZATION = 80;
 
 /** Parses an annotation. Users can edit it, so an invalid value is ignored. */
 function read<T>(text: string | undefined, as: (value: unknown) => T): T | undefined {
@@ -37,25 +37,25 @@ const conversion: Conversion<v1.HorizontalPodAutoscaler, v2.HorizontalPodAutosca
   toStored({ metadata, spec: { targetCPUUtilizationPercentage: target, ...spec }, status, ...object }) {
     const { currentCPUUtilizationPercentage: current, currentReplicas, ...rest } = status ?? { currentReplicas: 0, desiredReplicas: 0 };
     const notes = metadata.annotations ?? {};
-    const others = Object.entries(notes).filter(([key]) => !(Object.values(kept) as string[]).includes(key));
+    const others = Object.entries(notes).filter(([key]) => !(Object.values(annotationKeys) as string[]).includes(key));
     const metrics = [
-      ...(read(notes[kept.metrics], (list) => (list as v1.MetricSpec[]).map(specToV2)) ?? []),
+      ...(read(notes[annotationKeys.metrics], (list) => (list as v1.MetricSpec[]).map(specToV2)) ?? []),
       ...(target === undefined ? [] : [cpu(target)]),
     ];
-    const behavior = read(notes[kept.behavior], (value) => fromGoFieldNames(value) as v2.HorizontalPodAutoscalerBehavior);
-    const conditions = read(notes[kept.conditions], (list) => [...(list as v2.HorizontalPodAutoscalerCondition[])]);
+    const behavior = read(notes[annotationKeys.behavior], (value) => fromGoFieldNames(value) as v2.HorizontalPodAutoscalerBehavior);
+    const conditions = read(notes[annotationKeys.conditions], (list) => [...(list as v2.HorizontalPodAutoscalerCondition[])]);
     const { annotations: _, ...meta } = metadata;
     return {
       ...object,
       apiVersion: "autoscaling/v2",
       metadata: others.length ? { ...meta, annotations: Object.fromEntries(others) } : meta,
-      spec: { ...spec, metrics: metrics.length ? metrics : [cpu(UTILIZATION)], ...(behavior && { behavior }) },
+      spec: { ...spec, metrics: metrics.length ? metrics : [cpu(DEFAULT_CPU_UTILIZATION)], ...(behavior && { behavior }) },
       status: {
-        // As v2 decodes them, so that a write that changes nothing is not stored.
+        // Omit zero as v2's decoder does, so that a no-op update is not stored.
         ...(currentReplicas ? { currentReplicas } : {}),
         ...rest,
         currentMetrics:
-          read(notes[kept.currentMetrics], (list) => (list as v1.MetricStatus[]).map(statusToV2)) ??
+          read(notes[annotationKeys.currentMetrics], (list) => (list as v1.MetricStatus[]).map(statusToV2)) ??
           (current === undefined
             ? (null as never)
             : [{ type: "Resource", resource: { name: "cpu", current: { averageUtilization: current } } }]),
@@ -69,10 +69,10 @@ const conversion: Conversion<v1.HorizontalPodAutoscaler, v2.HorizontalPodAutosca
     const current = currentMetrics?.findLast((m) => m.resource?.name === "cpu" && m.resource.current.averageUtilization !== undefined);
     const others = (metrics ?? []).filter((m) => !isOfCpu(m));
     const notes = {
-      ...(others.length && { [kept.metrics]: JSON.stringify(others.map(specToV1)) }),
-      ...(currentMetrics?.length && { [kept.currentMetrics]: JSON.stringify(currentMetrics.map(statusToV1)) }),
-      ...(behavior && { [kept.behavior]: JSON.stringify(toGoFieldNames(behavior)) }),
-      ...(conditions?.length && { [kept.conditions]: JSON.stringify(conditions) }),
+      ...(others.length && { [annotationKeys.metrics]: JSON.stringify(others.map(specToV1)) }),
+      ...(currentMetrics?.length && { [annotationKeys.currentMetrics]: JSON.stringify(currentMetrics.map(statusToV1)) }),
+      ...(behavior && { [annotationKeys.behavior]: JSON.stringify(toGoFieldNames(behavior)) }),
+      ...(conditions?.length && { [annotationKeys.conditions]: JSON.stringify(conditions) }),
     };
     return {
       ...object,

@@ -3,36 +3,36 @@ import type * as v1 from "../../../api/gen/autoscaling/v1.ts";
 import type * as v2 from "../../../api/gen/autoscaling/v2.ts";
 
 /** Drops undefined fields. */
-const some = <T extends object>(object: T): T => Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as T;
+const omitUndefined = <T extends object>(object: T): T => Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as T;
 
 const target = (averageUtilization?: number, averageValue?: string, value?: string): v2.MetricTarget =>
-  some({
+  omitUndefined({
     type: averageUtilization !== undefined ? "Utilization" : value !== undefined && averageValue === undefined ? "Value" : "AverageValue",
     value,
     averageValue,
     averageUtilization,
   });
 
-const NOTHING = "0";
+const ZERO_QUANTITY = "0";
 
 export function specToV1({ type, resource, containerResource, pods, object, external }: v2.MetricSpec): v1.MetricSpec {
   const ofResource = ({ name, target: t }: v2.ResourceMetricSource) =>
-    some({ name, targetAverageUtilization: t.averageUtilization, targetAverageValue: t.averageValue });
-  return some<v1.MetricSpec>({
+    omitUndefined({ name, targetAverageUtilization: t.averageUtilization, targetAverageValue: t.averageValue });
+  return omitUndefined<v1.MetricSpec>({
     type: type as v1.MetricSourceType,
     object: object && {
       target: object.describedObject,
-      ...some({ metricName: object.metric.name, targetValue: object.target.value ?? NOTHING, selector: object.metric.selector }),
-      ...some({ averageValue: object.target.averageValue }),
+      ...omitUndefined({ metricName: object.metric.name, targetValue: object.target.value ?? ZERO_QUANTITY, selector: object.metric.selector }),
+      ...omitUndefined({ averageValue: object.target.averageValue }),
     },
     pods:
       pods &&
-      some({ metricName: pods.metric.name, targetAverageValue: pods.target.averageValue ?? NOTHING, selector: pods.metric.selector }),
+      omitUndefined({ metricName: pods.metric.name, targetAverageValue: pods.target.averageValue ?? ZERO_QUANTITY, selector: pods.metric.selector }),
     resource: resource && ofResource(resource),
     containerResource: containerResource && { ...ofResource(containerResource), container: containerResource.container },
     external:
       external &&
-      some({
+      omitUndefined({
         metricName: external.metric.name,
         metricSelector: external.metric.selector,
         targetValue: external.target.value,
@@ -46,21 +46,21 @@ export function specToV2({ type, resource, containerResource, pods, object, exte
     name,
     target: target(targetAverageUtilization, targetAverageValue),
   });
-  return some<v2.MetricSpec>({
+  return omitUndefined<v2.MetricSpec>({
     type,
     object: object && {
       describedObject: object.target,
-      metric: some({ name: object.metricName, selector: object.selector }),
+      metric: omitUndefined({ name: object.metricName, selector: object.selector }),
       target: target(undefined, object.averageValue, object.targetValue),
     },
     pods: pods && {
-      metric: some({ name: pods.metricName, selector: pods.selector }),
+      metric: omitUndefined({ name: pods.metricName, selector: pods.selector }),
       target: target(undefined, pods.targetAverageValue),
     },
     resource: resource && ofResource(resource),
     containerResource: containerResource && { ...ofResource(containerResource), container: containerResource.container },
     external: external && {
-      metric: some({ name: external.metricName, selector: external.metricSelector }),
+      metric: omitUndefined({ name: external.metricName, selector: external.metricSelector }),
       target: target(undefined, external.targetAverageValue, external.targetValue),
     },
   });
@@ -68,25 +68,25 @@ export function specToV2({ type, resource, containerResource, pods, object, exte
 
 export function statusToV1({ type, resource, containerResource, pods, object, external }: v2.MetricStatus): v1.MetricStatus {
   const ofResource = ({ name, current }: v2.ResourceMetricStatus) =>
-    some({ name, currentAverageUtilization: current.averageUtilization, currentAverageValue: current.averageValue ?? NOTHING });
-  return some<v1.MetricStatus>({
+    omitUndefined({ name, currentAverageUtilization: current.averageUtilization, currentAverageValue: current.averageValue ?? ZERO_QUANTITY });
+  return omitUndefined<v1.MetricStatus>({
     type: type as v1.MetricSourceType,
     object: object && {
       target: object.describedObject,
-      ...some({ metricName: object.metric.name, currentValue: object.current.value ?? NOTHING, selector: object.metric.selector }),
-      ...some({ averageValue: object.current.averageValue }),
+      ...omitUndefined({ metricName: object.metric.name, currentValue: object.current.value ?? ZERO_QUANTITY, selector: object.metric.selector }),
+      ...omitUndefined({ averageValue: object.current.averageValue }),
     },
     pods:
       pods &&
-      some({ metricName: pods.metric.name, currentAverageValue: pods.current.averageValue ?? NOTHING, selector: pods.metric.selector }),
+      omitUndefined({ metricName: pods.metric.name, currentAverageValue: pods.current.averageValue ?? ZERO_QUANTITY, selector: pods.metric.selector }),
     resource: resource && ofResource(resource),
     containerResource: containerResource && { ...ofResource(containerResource), container: containerResource.container },
     external:
       external &&
-      some({
+      omitUndefined({
         metricName: external.metric.name,
         metricSelector: external.metric.selector,
-        currentValue: external.current.value ?? NOTHING,
+        currentValue: external.current.value ?? ZERO_QUANTITY,
         currentAverageValue: external.current.averageValue,
       }),
   });
@@ -95,21 +95,21 @@ export function statusToV1({ type, resource, containerResource, pods, object, ex
 export function statusToV2({ type, resource, containerResource, pods, object, external }: v1.MetricStatus): v2.MetricStatus {
   const ofResource = ({ name, currentAverageUtilization, currentAverageValue }: v1.ResourceMetricStatus) => ({
     name,
-    current: some({ averageValue: currentAverageValue, averageUtilization: currentAverageUtilization }),
+    current: omitUndefined({ averageValue: currentAverageValue, averageUtilization: currentAverageUtilization }),
   });
-  return some<v2.MetricStatus>({
+  return omitUndefined<v2.MetricStatus>({
     type,
     object: object && {
       describedObject: object.target,
-      metric: some({ name: object.metricName, selector: object.selector }),
-      current: some({ value: object.currentValue, averageValue: object.averageValue }),
+      metric: omitUndefined({ name: object.metricName, selector: object.selector }),
+      current: omitUndefined({ value: object.currentValue, averageValue: object.averageValue }),
     },
-    pods: pods && { metric: some({ name: pods.metricName, selector: pods.selector }), current: { averageValue: pods.currentAverageValue } },
+    pods: pods && { metric: omitUndefined({ name: pods.metricName, selector: pods.selector }), current: { averageValue: pods.currentAverageValue } },
     resource: resource && ofResource(resource),
     containerResource: containerResource && { ...ofResource(containerResource), container: containerResource.container },
     external: external && {
-      metric: some({ name: external.metricName, selector: external.metricSelector }),
-      current: some({ value: external.currentValue, averageValue: external.currentAverageValue }),
+      metric: omitUndefined({ name: external.metricName, selector: external.metricSelector }),
+      current: omitUndefined({ value: external.currentValue, averageValue: external.currentAverageValue }),
     },
   });
 }

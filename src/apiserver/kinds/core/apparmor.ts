@@ -1,4 +1,4 @@
-// A kubelet reads a container's AppArmor profile from its field, so one that an annotation names is put there.
+// Copies a pod's AppArmor annotations to the securityContext fields, which are what the kubelet reads.
 import { deepEqual } from "../../../api/equal.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { APP_ARMOR_ANNOTATION, APP_ARMOR_DEPRECATION, profileOf } from "../../../api/rules/apparmor.ts";

@@ -1,5 +1,5 @@
-// matchLabelKeys and mismatchLabelKeys of a pod: its own values of these labels
-// become part of the selectors beside them, so that schedulers see only selectors.
+// Merges a pod's matchLabelKeys and mismatchLabelKeys into the adjacent label selectors,
+// using the pod's own label values, so that schedulers see only selectors.
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type * as meta from "../../../api/gen/meta/v1.ts";
@@ -8,7 +8,7 @@ import { labelOf } from "../../../api/rules/selectors.ts";
 type Selecting = Pick<core.PodAffinityTerm, "labelSelector" | "matchLabelKeys" | "mismatchLabelKeys">;
 
 function merge(term: Selecting | undefined, labels: Record<string, string> | undefined): void {
-  // Without a selector it selects nothing, and no key changes that.
+  // A term without a selector matches no pods, whatever its keys.
   if (!term?.labelSelector) return;
   const expressions = (keys: readonly string[] | undefined, operator: "In" | "NotIn"): meta.LabelSelectorRequirement[] =>
     (keys ?? []).flatMap((key) => {

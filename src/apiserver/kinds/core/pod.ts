@@ -23,14 +23,14 @@ function resized(before: Containers = [], given?: Containers | null): Containers
 }
 
 function resizedSpec(next: core.PodSpec | undefined, old: core.PodSpec, gates: FeatureGates): core.PodSpec {
-  // Validation refuses it.
+  // Added or removed containers pass through, so that validation rejects them.
   if ((["containers", "initContainers"] as const).some((list) => (next?.[list]?.length ?? 0) !== (old[list]?.length ?? 0))) return next!;
   const spec = {
     ...old,
     containers: resized(old.containers, next?.containers),
     ...(old.initContainers || next?.initContainers ? { initContainers: resized(old.initContainers, next?.initContainers) } : {}),
   };
-  // Validation refuses every change of them but a sizeLimit.
+  // Validation rejects every change to volumes except to a sizeLimit.
   if (gates.enabled("InPlacePodVerticalScalingMemoryBackedVolumes") && (old.volumes || next?.volumes)) spec.volumes = next?.volumes ?? [];
   if (!gates.enabled("InPlacePodLevelResourcesVerticalScaling")) return spec;
   const isFixed = gates.enabled("PodLevelResourcesFixDefaulting");
@@ -65,7 +65,7 @@ export const pod: Strategy<core.Pod> = {
         {
           type: "PodScheduled",
           status: "False",
-          // Go writes a time that is not there as null.
+          // Go encodes an unset time as null.
           ...({ lastProbeTime: null } as object),
           lastTransitionTime: p.metadata.creationTimestamp,
           reason: "SchedulingGated",

@@ -20,7 +20,7 @@ export const trackingSince = (now: number): core.ConfigMap & Record<string, unkn
   data: { since: new Date(now).toISOString().slice(0, 10) },
 });
 
-/** Called for each use; writes once a day. */
+/** Returns a function to call on each use of a Secret. It updates the label at most once a day. */
 export function secretUse(registry: () => Registry): (secret: KubeObject) => void {
   const written = new Map<string, string>();
   return ({ metadata }) => {

@@ -2,7 +2,7 @@ import { deepEqual } from "../../../api/equal.ts";
 import type * as discovery from "../../../api/gen/discovery/v1.ts";
 import type { Strategy } from "../../registry/registry.ts";
 
-/** Only versions before v1 could write it. */
+/** Drops deprecatedTopology, which only API versions before v1 could write. */
 function dropTopology({ endpoints }: discovery.EndpointSlice): void {
   for (const endpoint of endpoints ?? []) if (endpoint.deprecatedTopology) delete endpoint.deprecatedTopology;
 }

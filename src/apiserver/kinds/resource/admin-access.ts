@@ -10,7 +10,7 @@ interface Owned {
   readonly metadata: { readonly namespace?: string };
 }
 
-/** An error unless the namespace has the label. `at`: the field that asks for it, undefined where none does. */
+/** Returns an error unless the namespace has the label. `at` is the field that requests admin access, if any. */
 function check({ metadata }: Owned, at: string | undefined, { labelsOf }: Parts): FieldError[] {
   if (at === undefined || labelsOf(metadata.namespace ?? "")?.[LABEL] === "true") return [];
   const errors = new Errors();
@@ -18,7 +18,7 @@ function check({ metadata }: Owned, at: string | undefined, { labelsOf }: Parts)
   return errors.list;
 }
 
-const place = (list: readonly ({ adminAccess?: boolean } | undefined)[] | undefined, field: string): string | undefined => {
+const adminAccessField = (list: readonly ({ adminAccess?: boolean } | undefined)[] | undefined, field: string): string | undefined => {
   const i = (list ?? []).findIndex((one) => one?.adminAccess);
   return i < 0 ? undefined : `${field}[${i}].adminAccess`;
 };
@@ -26,7 +26,7 @@ const place = (list: readonly ({ adminAccess?: boolean } | undefined)[] | undefi
 export const checkRequests = (object: Owned, devices: resource.DeviceClaim | undefined, parts: Parts): FieldError[] =>
   check(
     object,
-    place(
+    adminAccessField(
       devices?.requests?.map((r) => r.exactly),
       "spec.devices.requests",
     ),
@@ -34,6 +34,6 @@ export const checkRequests = (object: Owned, devices: resource.DeviceClaim | und
   );
 
 export function checkResults(claim: resource.ResourceClaim, old: resource.ResourceClaim, parts: Parts): FieldError[] {
-  const adminAccessPath = (c: resource.ResourceClaim) => place(c.status?.allocation?.devices?.results, "status.allocation.devices.results");
+  const adminAccessPath = (c: resource.ResourceClaim) => adminAccessField(c.status?.allocation?.devices?.results, "status.allocation.devices.results");
   return adminAccessPath(old) === undefined ? check(claim, adminAccessPath(claim), parts) : [];
 }

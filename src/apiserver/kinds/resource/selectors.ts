@@ -14,10 +14,10 @@ export function checkSelectors(now: SelectorFields, before: SelectorFields = [])
   return fresh.length ? compileAll(fresh) : [];
 }
 
-async function compileAll(placed: SelectorFields): Promise<readonly FieldError[]> {
+async function compileAll(fields: SelectorFields): Promise<readonly FieldError[]> {
   const { compileSelector, isTooCostly } = await import("../../../api/cel/devices.ts");
   const errors = new Errors();
-  for (const [list, field] of placed)
+  for (const [list, field] of fields)
     (list ?? []).forEach(({ cel }, i) => {
       if (!cel) return;
       const at = `${field}[${i}].cel.expression`;

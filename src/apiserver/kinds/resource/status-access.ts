@@ -30,7 +30,7 @@ export async function checkStatusAccess(
   allowed: Allowed,
 ): Promise<void> {
   const errors = new Errors();
-  /** Any of the verbs will do. */
+  /** Returns the denial message, or undefined if any of the verbs is allowed. */
   const denial = async (verbs: readonly string[], subresource: string, scope: { namespace?: string; name?: string }) => {
     const target = { group: GROUP, version: "v1", resource: "resourceclaims", subresource, ...scope };
     const alternatives = verbs.map((one): Attributes => ({ user, verb: one, resource: target, path: "" }));
