@@ -3,7 +3,7 @@
 import { join, resolve } from "node:path";
 import { versionChanges } from "../src/api/features/changes.ts";
 import { fieldName, keptFields, reachable } from "../src/api/features/fields.ts";
-import { askedBy, table } from "../src/api/features/table.ts";
+import { gatesByComponent, table } from "../src/api/features/table.ts";
 import { kinds } from "../src/api/kinds/mod.ts";
 import { allMessages, type FieldSchema, type MessageSchema } from "../src/api/schema.ts";
 
@@ -34,7 +34,7 @@ async function unusedInCode(): Promise<string[]> {
   let source = "";
   for await (const file of new Bun.Glob("src/**/*.ts").scan(root))
     if (!file.endsWith(".test.ts")) source += await Bun.file(join(root, file)).text();
-  const unusedGates = Object.entries(askedBy).flatMap(([component, gates]) =>
+  const unusedGates = Object.entries(gatesByComponent).flatMap(([component, gates]) =>
     gates
       .filter((gate) => !source.includes(`enabled("${gate}")`))
       .map((gate) => `the ${component} is said to ask ${gate}, and no code does`),

@@ -10,7 +10,7 @@ export const MAX_EXPANSION_BYTES = 3 * 1024 * 1024;
 /** Bytes of an object as JSON after decoding, patching and defaulting. */
 export const MAX_OBJECT_BYTES = 8 * 1024 * 1024;
 
-/** Fields and nested objects of an object, which cost far more than their bytes. Hardly more fit into a stored object. */
+/** The maximum number of fields and nested objects, which cost far more than their bytes. Few more would fit into etcd. */
 export const MAX_OBJECT_FIELDS = 200_000;
 
 /** Levels up to which a response is indented. Indentation grows with depth times size. */

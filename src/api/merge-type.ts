@@ -32,7 +32,7 @@ export interface SetType {
 /** An associative list: objects that are identified by key fields. */
 export interface ListType {
   readonly kind: "list";
-  /** Sorted. */
+  /** The names of the key fields, sorted. */
   readonly keys: readonly string[];
   /** The defaults of absent key fields. */
   readonly defaults: Readonly<Record<string, unknown>>;

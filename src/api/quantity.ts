@@ -145,11 +145,11 @@ export function compareQuantity(a: string | number, b: string | number): number 
   return x < y ? -1 : x > y ? 1 : 0;
 }
 
-/** The sum, in the suffix family of the first that is not zero. */
+/** Adds two quantities. The result has the format of the first operand that is not zero. */
 export const sumOf = (a: Quantity, b: Quantity): Quantity => ({ nano: a.nano + b.nano, format: a.nano === 0n ? b.format : a.format });
 export const addQuantity = (a: string | number, b: string | number): string => formatQuantity(sumOf(parseQuantity(a), parseQuantity(b)));
 
-/** a − b, in the suffix family of the first that is not zero. */
+/** Subtracts b from a. The result has the format of the first operand that is not zero. */
 export function subtractQuantity(a: string | number, b: string | number): string {
   const x = parseQuantity(a);
   const y = parseQuantity(b);

@@ -61,7 +61,7 @@ export interface AppOptions {
   faults?: FaultInjector | undefined;
   connect: Connect;
   aggregation: AggregationProxy;
-  /** The optional parts that have metrics of their own. */
+  /** The optional components that have their own metrics. */
   configured: readonly ({ metrics(): string } | undefined)[];
   /** Undefined if auditing is off. */
   audit: Audit | undefined;
@@ -162,11 +162,11 @@ export class App {
     try {
       requestInfo = parseRequestInfo(incoming);
       const { target, watch } = requestInfo;
-      incoming.unhurried = isUpgrade || watch || (target !== undefined && connect.handles(target)) || aggregation.takesLong(requestInfo);
+      incoming.longRunning = isUpgrade || watch || (target !== undefined && connect.handles(target)) || aggregation.takesLong(requestInfo);
       const known = await this.#identify(incoming, requestInfo);
       const user = await this.#impersonate(incoming, requestInfo, known);
       const loseAnswer = this.#options.faults && (await injectFaults(this.#options.faults, incoming, requestInfo, user));
-      if (!incoming.unhurried) leave = inflight.enter(!isRead(incoming.method));
+      if (!incoming.longRunning) leave = inflight.enter(!isRead(incoming.method));
       const turn = this.#options.fairness && this.#acquireSeats(this.#options.fairness, incoming, requestInfo, user);
       if (turn) {
         const uncount = leave;
@@ -176,7 +176,7 @@ export class App {
           done();
         };
       }
-      const limit = incoming.unhurried ? undefined : requestedTimeout(requestInfo.query);
+      const limit = incoming.longRunning ? undefined : requestedTimeout(requestInfo.query);
       const cause = () => ({ labels: labelsOf(incoming, this.#served(requestInfo)), path: requestInfo!.path, user: user.name });
       incoming.resumed = () => stalls.mark(cause);
       incoming.resumed();
@@ -184,7 +184,7 @@ export class App {
       if (loseAnswer && reply.ok) await loseAnswer();
     } catch (error) {
       reply = failure(error, incoming);
-      // Handlers answer with their own errors, so these are the chain's: load shedding and timeouts.
+      // Handlers respond with their own errors, so these come from the chain: load shedding and timeouts.
       if (error instanceof StatusError && (error.code === 429 || error.code === 504))
         this.metrics.terminated(labelsOf(incoming, this.#served(requestInfo)), error.code);
     }
@@ -193,18 +193,18 @@ export class App {
     if (plain instanceof Failure && requestInfo && !isUpgrade) reply = await plain.negotiated(incoming, requestInfo).catch(() => plain);
     stalls.mark(undefined);
     // A long-running request holds its seats only during initialization.
-    if (incoming.unhurried) leave?.();
+    if (incoming.longRunning) leave?.();
     const code = reply instanceof Reply ? reply.code : reply.status;
     const { audit } = incoming;
-    if (audit) reply = auditResponse(audit, incoming.unhurried, code, reply);
+    if (audit) reply = auditResponse(audit, incoming.longRunning, code, reply);
     else incoming.marks = [...incoming.marks, "audit-id", incoming.header("audit-id") || crypto.randomUUID()];
     const labels = labelsOf(incoming, this.#served(requestInfo));
     if (requestInfo?.target && labels.resource && this.#options.api.kind(requestInfo.target)?.deprecated) this.metrics.deprecated(labels);
-    const left = incoming.unhurried ? this.metrics.enter(labels) : leave;
+    const left = incoming.longRunning ? this.metrics.enter(labels) : leave;
     incoming.onDone = (bytes) => {
       left?.();
       audit?.reach("ResponseComplete");
-      // Its CRD may have been deleted meanwhile.
+      // The resource's CRD may have been deleted during the request.
       const counted = this.#served(requestInfo) ? labels : labelsOf(incoming, undefined);
       this.metrics.observe(counted, code, (performance.now() - started) / 1000, bytes, incoming.waits.seconds, dryRunOf(requestInfo));
     };
@@ -218,7 +218,7 @@ export class App {
     requestInfo: RequestInfo,
     user: UserInfo,
   ): ReleaseSeats | Promise<ReleaseSeats> | undefined {
-    if (incoming.unhurried && !requestInfo.watch) return undefined;
+    if (incoming.longRunning && !requestInfo.watch) return undefined;
     const attributes = attributesOf(requestInfo, incoming.method, user);
     const flow = fairness.classify(attributes);
     incoming.marks = incoming.marks.length > 0 ? [...incoming.marks, ...flow.headers] : flow.headers;
@@ -435,10 +435,10 @@ const prometheus = { "content-type": METRICS_CONTENT_TYPE };
 const noUser: UserInfo = { name: "", groups: [] };
 
 /** Audits a response that is about to be sent. A long-running request is audited again when it ends. */
-function auditResponse(audit: AuditRecord, lasts: boolean, code: number, reply: Response): Response {
+function auditResponse(audit: AuditRecord, isLongRunning: boolean, code: number, reply: Response): Response {
   audit.responded(code);
-  if (lasts || audit.isUnknown) audit.reach("ResponseStarted");
-  if (!lasts) audit.reach("ResponseComplete");
+  if (isLongRunning || audit.isUnknown) audit.reach("ResponseStarted");
+  if (!isLongRunning) audit.reach("ResponseComplete");
   if (reply instanceof Switch) return reply;
   if (reply instanceof Reply) return new Reply(reply.code, { ...reply.fields, "audit-id": audit.id }, reply.payload);
   const headers = new Headers(reply.headers);

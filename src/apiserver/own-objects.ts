@@ -14,8 +14,8 @@ import type { RequestHeaders } from "./model/request-headers.ts";
 import type { Registry } from "./registry/registry.ts";
 import { ensure, ensureKubernetesService, service } from "./services/kubernetes.ts";
 import { objectKey } from "./storage/keys.ts";
-import { BootstrapController, type Task } from "./upkeep/bootstrap-controller.ts";
-import { Identity, identityOf } from "./upkeep/identity.ts";
+import { BootstrapController, type Task } from "./post-start/bootstrap-controller.ts";
+import { Identity, identityOf } from "./post-start/identity.ts";
 
 /** Upstream's intervals. */
 const SERVICE_INTERVAL = 10_000;

@@ -26,7 +26,7 @@ import { Codec } from "./storage/codec.ts";
 import { Compactor } from "./storage/compactor.ts";
 import type { StorageSizes } from "./storage/sizes.ts";
 import { protobufForm } from "./stored-form.ts";
-import { identityOf } from "./upkeep/identity.ts";
+import { identityOf } from "./post-start/identity.ts";
 import { DirectTransport } from "./verbs/direct.ts";
 
 const loop = (name: string, part: Pick<Member, "start" | "stop">): Member => ({ name, start: () => part.start(), stop: () => part.stop() });

@@ -7,7 +7,7 @@ import type { ApiTransport, Target } from "../client/transport.ts";
 import { MemoryStore } from "../store/memory.ts";
 import { until } from "../testing/until.ts";
 import { ApiServer } from "./mod.ts";
-import { hostnameLabel } from "./upkeep/identity.ts";
+import { hostnameLabel } from "./post-start/identity.ts";
 
 type Obstacle = [target: Omit<Target, "version">, object: object];
 

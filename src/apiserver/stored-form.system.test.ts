@@ -32,7 +32,7 @@ const template = {
   },
 };
 
-/** Object, where it goes, and its key. */
+/** Each object with its API path and its etcd key. */
 const objects: [target: Target, key: string, object: object][] = [
   [
     { group: "", version: "v1", resource: "pods", ...ns },

@@ -24,7 +24,7 @@ const isEmptyList = (v: unknown) => v === undefined || v === null || (Array.isAr
 
 const leaf: MergeType = { kind: "leaf" };
 
-/** Members of metadata that the server sets, and nobody manages. */
+/** The metadata fields that the server sets and that no manager owns. */
 export const unowned: ReadonlySet<string> = new Set([
   "name",
   "namespace",

@@ -17,7 +17,7 @@ export function isEmpty(set: FieldSet): boolean {
   return true;
 }
 
-/** Shared sets that were checked lately. */
+/** Caches the shared sets that were validated recently. */
 const sets = new Set<object>();
 const MAX_CACHED_SETS = 2000;
 

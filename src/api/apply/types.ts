@@ -77,7 +77,7 @@ function fieldType(f: FieldSchema): MergeType {
   return element;
 }
 
-/** How objects of a message merge. */
+/** The merge type of a message. */
 export const mergeTypeOf = (schema: MessageSchema): StructType => schema.own?.merge ?? structOf(schema);
 
 type Json = Record<string, unknown>;

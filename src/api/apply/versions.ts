@@ -15,7 +15,7 @@ export interface Version {
 
 /** The versions of a kind besides the request's. Both methods can throw a {@link ConversionError}. */
 export interface OtherVersions {
-  /** Undefined if paths of that version are to be read as those of the request's. */
+  /** Looks up a version. Returns undefined if its field paths are the same as those of the request's version. */
   find(apiVersion: string): Version | undefined;
   convert(object: Json, from: Version, to: Version): Json;
 }
@@ -46,7 +46,7 @@ export class Versioned {
     this.#others = others;
   }
 
-  /** Another object of the same version. */
+  /** Wraps another object of the same version. */
   with(value: unknown): Versioned {
     return new Versioned(value as Json, this.#version, this.#others);
   }

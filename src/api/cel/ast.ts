@@ -34,7 +34,7 @@ export type Loop = Node & {
   readonly range: Expr;
   /** The element of a list or the key of a map. With `second`, the index or key. */
   readonly variable: string;
-  /** Element or value. */
+  /** The second variable, which holds a list's element or a map's value. */
   readonly second?: string;
   readonly result: string;
   readonly init: Expr;

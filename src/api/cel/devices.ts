@@ -12,7 +12,7 @@ const MAX_VALUE_LENGTH = 64;
 const MAX_ENTRIES = 32;
 
 const text = (max: number): types.Type => ({ ...types.stringType, most: max });
-/** By domain, then by name. */
+/** The type of a map by domain, then by name. */
 const byDomain = (value: types.Type) =>
   types.map(text(MAX_DOMAIN_LENGTH), types.map(text(MAX_NAME_LENGTH), value, MAX_ENTRIES), MAX_ENTRIES);
 

@@ -97,7 +97,7 @@ function toList(use: MacroCall, filter: Expr | undefined, element: Expr): Expr {
 
 const filtered = (args: readonly Expr[]) => [args.length > 1 ? args[0] : undefined, args.at(-1)!] as const;
 
-/** By name and number of arguments. */
+/** The macros, keyed by name and number of arguments. */
 const macros: Readonly<Record<string, { variables: number; expand: (use: MacroCall) => Expr }>> = {
   "all/2": { variables: 1, expand: (use) => quantifier(use, "_&&_") },
   "all/3": { variables: 2, expand: (use) => quantifier(use, "_&&_") },
@@ -144,7 +144,7 @@ function withValue(make: ExprFactory, at: number, name: string, target: Expr, ar
   );
 }
 
-/** list.sortBy(e, key): the list, and beside it the keys to order it by. */
+/** Expands list.sortBy(e, key) to a call with the list and a second list of its sort keys. */
 function sortBy(make: ExprFactory, at: number, target: Expr, args: readonly Expr[]): Expr {
   const input = make.ident(at, "@input");
   const keys = expandCall(make, at, "map", input, args);

@@ -133,7 +133,7 @@ function collect(e: Expr, checked: Checked, uses: Set<string>): void {
   for (const part of partsOf(e)) collect(part, checked, uses);
 }
 
-/** @param isFormatted it is within a call of `format`, whose arguments can have any types */
+/** @param isFormatted whether the expression is inside a call of `format`, whose arguments can have any types */
 function literalIssues(e: Expr, checked: Checked, isFormatted = false): Issue[] {
   const own = unreadable(e) ?? misformatted(e, checked) ?? (isFormatted ? [] : mixed(e, checked));
   return partsOf(e)

@@ -43,7 +43,7 @@ export interface Schema {
 const MAX_REQUEST_BYTES = 3 * 1024 * 1024;
 const escapes: Readonly<Record<string, string>> = { __: "underscores", ".": "dot", "-": "dash", "/": "slash" };
 
-/** A field's name as expressions write it; undefined where they can't. */
+/** Escapes a field name for CEL. Returns undefined if expressions cannot access the field. */
 export function escapeName(name: string): string | undefined {
   if (!/^[A-Za-z_./-][A-Za-z0-9_./-]*$/.test(name)) return undefined;
   if (reservedWords.has(name)) return `__${name}__`;

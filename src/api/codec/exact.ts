@@ -24,7 +24,7 @@ const INTEGER = /^-?\d+$/;
 /** Outside this range, Go also decodes a number as a float. */
 const [MIN_INT64, MAX_INT64] = [-(2n ** 63n), 2n ** 63n - 1n];
 
-/** Whether a text may hold such a number. */
+/** Whether a text may contain an integer beyond 2^53. */
 export const hasLong = (text: string): boolean => LONG.test(text);
 
 const fits = (integer: bigint) => integer >= MIN_INT64 && integer <= MAX_INT64;

@@ -10,7 +10,7 @@ const MAX_TOTAL_LENGTH = 16 * 1024 * 1024;
 let totalLength = 0;
 
 interface Texts {
-  /** As JSON.stringify writes it. */
+  /** The text that JSON.stringify gives. */
   json?: string;
   /** Go's encoding, for protobuf. Computed on first use. */
   go?: string;
@@ -57,7 +57,7 @@ function cacheBriefly(own: Texts): Texts {
   return own;
 }
 
-/** A whole set of fields, or a part of one. */
+/** Whether a JSON text is a FieldsV1 value or a subtree of one. */
 const isFields = (text: string) => text.startsWith('{"f:') || text.startsWith('{".":{}');
 
 /** The field set of a pod's status contains its IP addresses, so it cannot be shared. */

@@ -22,7 +22,7 @@ export interface StrictJson {
 
 /**
  * Parses JSON text. Throws a JsonSyntaxError with Go's text.
- * @param read in place of JSON.parse, such as parseExact
+ * @param read a replacement for JSON.parse, such as parseExact
  */
 export function parseJsonStrict(text: string, read: (text: string) => unknown = JSON.parse): StrictJson {
   try {

@@ -12,7 +12,7 @@ export interface Instant {
 }
 
 interface Element {
-  /** As Go's layout writes it. */
+  /** The element's spelling in a Go time layout. */
   layout: string;
   match: RegExp;
 }
@@ -124,7 +124,7 @@ export function parseExactDuration(text: string): bigint {
 /** As `parseExactDuration`, but rounded beyond 104 days. */
 export const parseDuration = (text: string): number => Number(parseExactDuration(text));
 
-/** A Go duration string of so many nanoseconds: "1h30m0s", "1.5s", "100ms". */
+/** Formats nanoseconds as a Go duration: "1h30m0s", "1.5s", "100ms". */
 export function formatDuration(nanos: number): string {
   if (nanos === 0) return "0s";
   const sign = nanos < 0 ? "-" : "";

@@ -205,7 +205,7 @@ export class Reader {
     return tag >>> 3;
   }
 
-  /** Made when it is needed: most messages of the store have no string. */
+  /** The Buffer is created lazily, because most etcd messages have no string. */
   get #buffer(): Buffer {
     const { source } = this;
     this.#asBuffer ??= Buffer.isBuffer(source) ? source : Buffer.from(source.buffer, source.byteOffset, source.byteLength);
@@ -350,7 +350,7 @@ export function leaveFastPath(): never {
   throw uncommon;
 }
 
-/** For a decoder of a message's common forms. Undefined for other and malformed bytes, which are left to protobuf-es. */
+/** Runs a fast decoder for a message's common forms. Returns undefined for other or malformed bytes, which protobuf-es then decodes. */
 export function readCommon<T>(bytes: Uint8Array, start: number, read: (reader: Reader) => T): T | undefined {
   try {
     return read(new Reader(bytes, start));

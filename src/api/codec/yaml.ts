@@ -20,7 +20,7 @@ export interface DecodedYaml {
   repeated?: string;
 }
 
-/** Scalars that stay strings. */
+/** The YAML 1.1 tags without timestamps and base-60 numbers, which stay strings. */
 const customTags = (tags: Tags): Tags =>
   withGoNumbers(tags)
     .filter((t) => typeof t === "string" || !("format" in t && t.format === "TIME"))
@@ -37,7 +37,7 @@ function lineOf(text: string, offset: number): number {
   return line;
 }
 
-/** By the byte order mark that a text begins with. */
+/** The text encodings, by their byte order marks. */
 const encodings: readonly (readonly [mark: readonly number[], name: "utf-8" | "utf-16le" | "utf-16be"])[] = [
   [[0xef, 0xbb, 0xbf], "utf-8"],
   [[0xff, 0xfe], "utf-16le"],

@@ -30,7 +30,7 @@ const isList = (shape: readonly [Shape] | Fields): shape is readonly [Shape] => 
 
 const fieldOf = (shape: Fields, name: string): Shape | undefined => (Object.hasOwn(shape, name) ? shape[name] : shape["*"]);
 
-/** A value for a message. What stands in place of a string, an object or a list may be a secret, and is not repeated. */
+/** Describes a value for an error. A value given for a string, object or list may be a secret, so only its type is shown. */
 function describe(value: unknown, shape: Shape): string {
   if (value === null) return "empty";
   if (typeof value === "object") return Array.isArray(value) ? "a list" : "an object";

@@ -5,7 +5,7 @@ import { formatQuantity, parseQuantity, type Quantity } from "../quantity.ts";
 import { allContainers } from "../rules/pods.ts";
 import { containerLimits, containerRequests, isPodLevel, quantities } from "../rules/resources.ts";
 
-/** Adds what is not set yet. */
+/** Adds the pod-level requests or limits that are not set yet. */
 function fill(
   to: core.ResourceRequirements,
   part: "limits" | "requests",
@@ -20,29 +20,29 @@ const isHuge = (name: string) => name.startsWith("hugepages-");
 /** If a pod has pod-level resources, its requests default to its containers' total, or else to its limits. */
 export function defaultPodResources(spec: core.PodSpec, gates: Pick<FeatureGates, "enabled">): void {
   if (Object.keys({ ...spec.resources?.limits, ...spec.resources?.requests }).length === 0) return;
-  const whole = { ...spec.resources };
-  spec.resources = whole;
+  const podLevel = { ...spec.resources };
+  spec.resources = podLevel;
   const isFixed = gates.enabled("PodLevelResourcesFixDefaulting");
   const limits = [...containerLimits(spec)];
   fill(
-    whole,
+    podLevel,
     "limits",
-    limits.filter(([name]) => isHuge(name) && whole.requests?.[name] === undefined),
+    limits.filter(([name]) => isHuge(name) && podLevel.requests?.[name] === undefined),
   );
-  if (!isFixed && Object.keys(whole.limits ?? {}).length === 0) return;
+  if (!isFixed && Object.keys(podLevel.limits ?? {}).length === 0) return;
   fill(
-    whole,
+    podLevel,
     "requests",
     [...containerRequests(spec)].filter(([name]) => !isHuge(name)),
   );
-  fill(whole, "requests", quantities(whole.limits));
+  fill(podLevel, "requests", quantities(podLevel.limits));
   if (!isFixed) return;
   // A resource that every container limits is limited for the pod too, to no less than its request.
   const containers = allContainers(spec);
   for (const [name, sum] of limits) {
-    const request = whole.requests?.[name];
+    const request = podLevel.requests?.[name];
     if (request === undefined || !containers.every((c) => c.resources?.limits?.[name] !== undefined)) continue;
     const requested = parseQuantity(request);
-    fill(whole, "limits", [[name, requested.nano > sum.nano ? requested : sum]]);
+    fill(podLevel, "limits", [[name, requested.nano > sum.nano ? requested : sum]]);
   }
 }

@@ -116,7 +116,7 @@ export function pod(p: core.Pod, gates: FeatureGates): void {
     // Templates do not get this default, or they would always differ from their manifests.
     if (p.spec.hostNetwork) for (const port of c.ports ?? []) port.hostPort ||= port.containerPort;
   }
-  // With that gate, the registry applies these defaults after admission has given the containers their resources.
+  // With PodLevelResourcesFixDefaulting, the registry applies these defaults after admission has set the containers' resources.
   if (!gates.enabled("PodLevelResourcesFixDefaulting")) defaultPodResources(p.spec, gates);
 }
 

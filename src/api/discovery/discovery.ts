@@ -17,7 +17,7 @@ const core = (kind: string): GroupVersionKind => ({ group: "", version: "v1", ki
 
 interface Subresource {
   verbs: readonly string[];
-  /** Absent: the resource's own kind. */
+  /** The kind of the body. Defaults to the resource's own kind. */
   kind?: GroupVersionKind;
 }
 

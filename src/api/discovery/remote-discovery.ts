@@ -11,11 +11,11 @@ export interface RemoteVersion {
   readonly resources: readonly metaV1.APIResource[];
   /** The location of its OpenAPI v3 document, if any. */
   readonly openapi?: string;
-  /** The server does not answer now. */
+  /** Whether the aggregated API server is currently unavailable. */
   readonly stale: boolean;
 }
 
-/** Priorities of what a CustomResourceDefinition serves. */
+/** The discovery priorities of groups and versions that CRDs define. */
 export const customPriority = { group: 1000, version: 100 } as const;
 
 interface Described {

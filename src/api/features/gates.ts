@@ -2,7 +2,7 @@
 import { MetricSet } from "../../platform/metrics.ts";
 import { DEFAULT_VERSION, type KubernetesVersion } from "../version.ts";
 import { changesIn, type VersionChange } from "./changes.ts";
-import { type Asked, type Feature, type Gate, gatesIn, type Stage } from "./table.ts";
+import { type ComponentGate, type Feature, type Gate, gatesIn, type Stage } from "./table.ts";
 
 /** The settings that decide which features a component has. Every component's options include them. */
 export interface Features {
@@ -10,7 +10,7 @@ export interface Features {
   readonly featureGates?: Readonly<Record<string, boolean>> | undefined;
 }
 
-/** Only these settings of a larger object. */
+/** Picks the feature settings from a larger object. */
 export const featuresOf = ({ kubernetesVersion, featureGates }: Features): Features => ({ kubernetesVersion, featureGates });
 
 const tables = new Map<KubernetesVersion, ReadonlyMap<string, Gate>>();
@@ -77,8 +77,8 @@ export class FeatureGates {
     return this.#changes.has(change);
   }
 
-  /** False in versions before the gate. After its removal, its last default. */
-  enabled(feature: Asked): boolean {
+  /** Whether a gate is on. It is off in versions before it existed, and keeps its last default after its removal. */
+  enabled(feature: ComponentGate): boolean {
     return this.#on.has(feature);
   }
 

@@ -381,7 +381,7 @@ export type Feature = keyof typeof table;
 const componentBase = ["ComponentFlagz", "ComponentStatusz", "NativeHistograms"] as const;
 
 /** The gates that each component reads. The API server also reads the gates of fields on every write. */
-export const askedBy = {
+export const gatesByComponent = {
   apiserver: [
     ...componentBase,
     "APIServerIdentity",
@@ -493,7 +493,7 @@ export const askedBy = {
   ],
 } as const satisfies Readonly<Record<string, readonly Feature[]>>;
 
-export type Asked = (typeof askedBy)[keyof typeof askedBy][number];
+export type ComponentGate = (typeof gatesByComponent)[keyof typeof gatesByComponent][number];
 
 /** Gates whose fields are stored while they are on, and on which nothing here acts. */
 export const unimplemented: ReadonlySet<string> = new Set<Feature>([

@@ -1,7 +1,7 @@
 // Finds feature gates that have no effect on the components that they were passed to, so that they can be reported.
 import { allMessages } from "../schema.ts";
 import { fieldName, keptFields } from "./fields.ts";
-import { askedBy, unimplemented } from "./table.ts";
+import { gatesByComponent, unimplemented } from "./table.ts";
 
 /** The gates that guard API fields. */
 export function gatesOfFields(): Set<string> {
@@ -14,7 +14,7 @@ export function gatesOfFields(): Set<string> {
 
 /** The gates in `given` that none of these components reads. */
 export function unusedGates(components: readonly string[], given: readonly string[]): string[] {
-  const own = new Set<string>(Object.entries(askedBy).flatMap(([name, gates]) => (components.includes(name) ? gates : [])));
+  const own = new Set<string>(Object.entries(gatesByComponent).flatMap(([name, gates]) => (components.includes(name) ? gates : [])));
   const fields = components.includes("apiserver") && given.length > 0 ? gatesOfFields().difference(unimplemented) : new Set();
   return given.filter((name) => !own.has(name) && !fields.has(name));
 }

@@ -10,7 +10,7 @@ import { type FeatureGates, type Features, gatesOf } from "./gates.ts";
 export interface Described {
   readonly name: string;
   readonly gates: FeatureGates;
-  /** Its other endpoints for debugging. */
+  /** The component's other debugging endpoints. */
   readonly paths: readonly string[];
   flags(): FlagValues;
 }

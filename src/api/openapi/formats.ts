@@ -1,4 +1,4 @@
-// How the parts of an OpenAPI document are encoded, and joined without being copied.
+// Encodes the parts of an OpenAPI document, and joins them without copying.
 import type { Path } from "./operations.ts";
 import { type Dialect, type Json, PATCH_NAME } from "./schemas.ts";
 import { v2Document, v2PathItem } from "./v2.ts";

@@ -16,7 +16,7 @@ import { pathsOf } from "./operations.ts";
 import { definer, definitionName, reach } from "./schemas.ts";
 
 export interface Document {
-  /** Its bytes, in order. */
+  /** The document's bytes, in chunks. */
   readonly parts: readonly Uint8Array[];
   /** For ETag and ?hash=, upper-case hex. */
   readonly hash: string;
@@ -30,7 +30,7 @@ const pathOf = (gv: { group: string; version: string }) => `${gv.group === "" ? 
 
 const sha = (text: string) => hash("sha512", text).toUpperCase();
 
-/** Maps items in slices. Results are kept for as long as their item is, which never changes. */
+/** Maps items in time slices, yielding to other requests. Items are immutable, so each result is cached with its item. */
 async function cachedMap<K extends object, V>(items: Iterable<K>, cache: WeakMap<K, V>, make: (item: K) => V): Promise<V[]> {
   const results: V[] = [];
   let sliceEnd = performance.now() + MIN_SLICE;

@@ -10,14 +10,14 @@ type Fields = Record<string, [number: number, write: Write]>;
 const text: Write = (w, v) => w.string(v as string);
 const any: Write = (w, v) => message(w, () => w.stringField(2, JSON.stringify(v)));
 
-/** The length that precedes what `write` writes. */
+/** Writes a length-prefixed message, whose content `write` writes. */
 function message(w: BackWriter, write: () => void): void {
   const before = w.length;
   write();
   w.varint(w.length - before);
 }
 
-/** Members in the order of their numbers: written backwards, so from the last. */
+/** Writes an object's members. The writer goes backwards, so it starts with the highest field number. */
 function fields(w: BackWriter, object: Json, table: Fields, extensions?: number): void {
   if (extensions !== undefined)
     for (const key of Object.keys(object).reverse()) {

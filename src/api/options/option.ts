@@ -108,18 +108,18 @@ export const list = (placeholder: string, fallback: readonly string[], help: str
 });
 
 /** Nanoseconds of a millisecond. */
-const MS = 1e6;
+const NANOS_PER_MS = 1e6;
 
 /** Go's duration syntax ("1m30s"), as milliseconds. */
 export const duration = (fallback: number, help: string): Option<number> => ({
   placeholder: "DURATION",
   fallback,
   help,
-  show: (ms) => (ms === 0 ? "" : formatDuration(ms * MS)),
+  show: (ms) => (ms === 0 ? "" : formatDuration(ms * NANOS_PER_MS)),
   parse: (s) => {
     if (s !== "0" && !/^(\d+(\.\d+)?(ns|us|µs|ms|s|m|h))+$/.test(s))
       throw new Error('must be a duration such as "500ms", "30s" or "1m30s"');
-    return parseDuration(s) / MS;
+    return parseDuration(s) / NANOS_PER_MS;
   },
 });
 
@@ -128,8 +128,8 @@ export const takesBooleans = (name: string, flag: Option<unknown>): boolean =>
   flag.boolean === true || name === "feature-gates" || name === "runtime-config";
 
 /**
- * For a restriction that earlier releases ignored, so that a cluster may have stored any value.
- * An invalid one is a problem in `status`, and does not keep that cluster from starting.
+ * Marks a restriction that earlier releases ignored, so a cluster may have stored any value for it.
+ * `status` reports an invalid value as a problem, and the cluster still starts.
  */
 export const lenient = <T>(option: Option<T>): Option<T> => ({
   ...option,

@@ -26,7 +26,7 @@ function sortBy(list: unknown[], indexOf: IndexOf): unknown[] {
     .map((x) => x.element);
 }
 
-function weave(named: unknown[], others: unknown[], inLive: IndexOf): unknown[] {
+function interleave(named: unknown[], others: unknown[], inLive: IndexOf): unknown[] {
   const out: unknown[] = [];
   let i = 0;
   for (const element of named) {
@@ -46,7 +46,7 @@ export function orderBySetElementOrder(merged: unknown[], order: unknown[], live
   const [inOrder, inLive] = [indexer(order, key), indexer(live, key)];
   const named = merged.filter((x) => inOrder(x) >= 0);
   const others = merged.filter((x) => inOrder(x) < 0);
-  return weave(sortBy(named, inOrder), sortBy(others, inLive), inLive);
+  return interleave(sortBy(named, inOrder), sortBy(others, inLive), inLive);
 }
 
 /** Orders `merged` by the elements of the patch itself. */

@@ -38,13 +38,13 @@ const ruleOf = (schema: MessageSchema | undefined, key: string): Rule => {
 };
 
 /** Strips directives and nulls from a patch value that has no counterpart in the original. */
-function fresh(value: unknown): unknown {
-  if (Array.isArray(value)) return value.filter((v) => !(isObject(v) && DIRECTIVE in v)).map(fresh);
+function withoutDirectives(value: unknown): unknown {
+  if (Array.isArray(value)) return value.filter((v) => !(isObject(v) && DIRECTIVE in v)).map(withoutDirectives);
   if (!isObject(value)) return value;
   const out: Json = {};
   for (const key in value) {
     if (key === DIRECTIVE || key === RETAIN_KEYS || key.startsWith(DELETE_PRIMITIVES) || key.startsWith(SET_ELEMENT_ORDER)) continue;
-    if (value[key] !== null) setKey(out, key, fresh(value[key]));
+    if (value[key] !== null) setKey(out, key, withoutDirectives(value[key]));
   }
   return out;
 }
@@ -64,7 +64,7 @@ function keepOnly(original: Json, patch: Json): void {
 function mergeMap(original: Json, patch: Json, schema: MessageSchema | undefined): Json {
   const how = patch[DIRECTIVE];
   if (how !== undefined) {
-    if (how === "replace") return fresh(patch) as Json;
+    if (how === "replace") return withoutDirectives(patch) as Json;
     if (how === "delete") return {};
     throw unforeseen(`unknown patch type: ${goText(how)} in map: ${goText(patch)}`);
   }
@@ -93,13 +93,13 @@ function mergeMap(original: Json, patch: Json, schema: MessageSchema | undefined
 }
 
 function mergeValue(original: unknown, patch: unknown, rule: Rule): unknown {
-  if (isObject(patch)) return isObject(original) && !rule.replaceMap ? mergeMap(original, patch, rule.schema) : freshMap(patch);
+  if (isObject(patch)) return isObject(original) && !rule.replaceMap ? mergeMap(original, patch, rule.schema) : mapWithoutDirectives(patch);
   if (Array.isArray(patch) && Array.isArray(original) && rule.mergeList) return mergeList(original, patch, rule);
-  return fresh(patch);
+  return withoutDirectives(patch);
 }
 
-/** The same for a map, which only `$patch: delete` empties. */
-const freshMap = (patch: Json): unknown => (patch[DIRECTIVE] === "delete" ? {} : fresh(patch));
+/** Like `withoutDirectives`, for a map. `$patch: delete` yields an empty one. */
+const mapWithoutDirectives = (patch: Json): unknown => (patch[DIRECTIVE] === "delete" ? {} : withoutDirectives(patch));
 
 function mergeOrdered(out: Json, patch: Json, field: string, order: unknown, rule: Rule): void {
   if (!Array.isArray(order)) throw malformed(`invalid patch format of ${SET_ELEMENT_ORDER}${field}`);
@@ -112,7 +112,7 @@ function mergeOrdered(out: Json, patch: Json, field: string, order: unknown, rul
   if (!Array.isArray(original) && !Array.isArray(change)) return;
   let merged: unknown[];
   if (Array.isArray(original) && Array.isArray(change)) merged = mergeElements(original, change, rule);
-  else merged = Array.isArray(original) ? original : (fresh(change) as unknown[]);
+  else merged = Array.isArray(original) ? original : (withoutDirectives(change) as unknown[]);
   setKey(out, field, orderBySetElementOrder(merged, order, Array.isArray(original) ? original : [], rule.mergeKey));
 }
 
@@ -141,19 +141,19 @@ function mergeElements(original: unknown[], patch: unknown[], rule: Rule): unkno
     else if (how === "merge") throw unforeseen("merging lists cannot yet be specified in the patch");
     else throw unforeseen(`unknown patch type: ${goText(how)} in map: ${goText(element)}`);
   }
-  if (replace) return changes.map(fresh);
+  if (replace) return changes.map(withoutDirectives);
   const out = original.filter((x) => !(isObject(x) && deleted.has(identity(x, key))));
   const indexes = new Map<unknown, number>();
   for (let i = out.length - 1; i >= 0; i--) if (isObject(out[i])) indexes.set(identity(out[i], key), i);
   for (const change of changes) {
     const at = indexes.get(identity(change, key));
-    if (at === undefined) indexes.set(identity(change, key), out.push(fresh(change)) - 1);
+    if (at === undefined) indexes.set(identity(change, key), out.push(withoutDirectives(change)) - 1);
     else out[at] = mergeMap(out[at] as Json, change, rule.schema);
   }
   return out;
 }
 
-/** The object of that shape after the patch. Neither object is changed. Throws a PatchError. */
+/** Applies a strategic merge patch, using the schema's merge keys. Neither argument is changed. Throws a PatchError. */
 export function applyStrategicMergePatch(original: unknown, patch: unknown, schema: MessageSchema): unknown {
   if (!isObject(patch)) throw malformed("invalid JSON document");
   return mergeMap(isObject(original) ? original : {}, patch, schema);

@@ -40,17 +40,17 @@ export const ageColumn = text("Age", "Time since the object was created.");
 
 const units: [under: number, text: (s: number) => string][] = [
   [120, (s) => `${s}s`],
-  [600, (s) => two(s, 60, "m", 1, "s")],
+  [600, (s) => twoUnits(s, 60, "m", 1, "s")],
   [3 * 3600, (s) => `${Math.floor(s / 60)}m`],
-  [8 * 3600, (s) => two(s, 3600, "h", 60, "m")],
+  [8 * 3600, (s) => twoUnits(s, 3600, "h", 60, "m")],
   [48 * 3600, (s) => `${Math.floor(s / 3600)}h`],
-  [8 * 86_400, (s) => two(s, 86_400, "d", 3600, "h")],
+  [8 * 86_400, (s) => twoUnits(s, 86_400, "d", 3600, "h")],
   [2 * 365 * 86_400, (s) => `${Math.floor(s / 86_400)}d`],
-  [8 * 365 * 86_400, (s) => two(s, 365 * 86_400, "y", 86_400, "d")],
+  [8 * 365 * 86_400, (s) => twoUnits(s, 365 * 86_400, "y", 86_400, "d")],
 ];
 
-/** Two units, the smaller one left out where it is zero. */
-function two(seconds: number, big: number, bigName: string, small: number, smallName: string): string {
+/** Formats a duration in two units, such as "2m30s". The smaller unit is omitted if it is zero. */
+function twoUnits(seconds: number, big: number, bigName: string, small: number, smallName: string): string {
   const rest = Math.floor((seconds % big) / small);
   return `${Math.floor(seconds / big)}${bigName}${rest ? `${rest}${smallName}` : ""}`;
 }
@@ -93,7 +93,7 @@ const FEW = 3;
 export const few = (values: readonly string[], all = values.length): string =>
   values.length > FEW ? `${values.slice(0, FEW).join(",")} + ${all - FEW} more...` : values.join(",");
 
-/** Where a load balancer is reached: each address once, in order. */
+/** The distinct IPs and hostnames of a load balancer, sorted. */
 export const balancerAddresses = (ingress: readonly { ip?: string; hostname?: string }[] = []): string[] =>
   [...new Set(ingress.map(({ ip, hostname }) => ip || hostname || ""))].filter(Boolean).sort();
 

@@ -23,7 +23,7 @@ function terminatedReason(t: core.ContainerStateTerminated): string {
 
 const isSidecar = (pod: core.Pod, name: string) => sidecarsOf(pod.spec).some((c) => c.name === name);
 
-/** What the first init container that holds the pod back is doing; undefined when none does. Those after it don't count. */
+/** The status of the first init container that blocks the pod, or undefined if none does. Later ones are ignored. */
 function initializing(pod: core.Pod, s: Summary): string | undefined {
   for (const [i, c] of (pod.status?.initContainerStatuses ?? []).entries()) {
     count(c, s);
@@ -82,7 +82,7 @@ export function summary(pod: core.Pod): Summary {
   const initialized = status.conditions?.some((c) => c.type === "Initialized" && c.status === "True");
   if (blocked !== undefined) s.reason = blocked;
   if (blocked === undefined || initialized) {
-    // Restarts of init containers count only while they hold the pod back, sidecars' always.
+    // Restarts of init containers count only during initialization. Restarts of sidecars always count.
     s.restarts = 0;
     s.lastRestart = 0;
     for (const c of status.initContainerStatuses ?? []) if (isSidecar(pod, c.name)) count(c, s);

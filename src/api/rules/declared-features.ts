@@ -6,7 +6,7 @@ import { resizesMemoryVolume } from "./memory-volumes.ts";
 import { isSidecar } from "./pods.ts";
 import { canRestartAll } from "./restarts.ts";
 
-/** Those that our kubelet has. Each is named after its feature gate. Sorted, as the API requires. */
+/** The features that kubun's kubelet supports, each named after its feature gate. The API requires them to be sorted. */
 export const supportedFeatures = [
   "DRAOptionalNodeOperations",
   "InPlacePodLevelResourcesVerticalScaling",
@@ -31,7 +31,7 @@ export function declaredFeatures(
 /** What a node must declare to run the pod. */
 export const featuresToRun = (spec: core.PodSpec): string[] => (canRestartAll(spec) ? ["RestartAllContainersOnContainerExits"] : []);
 
-/** What its node must declare for a running pod to change like this. */
+/** The features that a node must declare to apply this update to a running pod. */
 export function featuresToUpdate(old: core.PodSpec, spec: core.PodSpec): string[] {
   const resizesInit = old.initContainers?.some(
     (c, i) => !isSidecar(c) && !deepEqual(c.resources ?? {}, spec.initContainers?.[i]?.resources ?? {}),

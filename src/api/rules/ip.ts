@@ -61,13 +61,13 @@ export function parseAddress(text: string): Address | undefined {
   return value === undefined ? undefined : { family, value };
 }
 
-/** Whether it is an IPv4 address written as IPv6, such as ::ffff:192.0.2.1. */
+/** Whether an address is an IPv4-mapped IPv6 address, such as ::ffff:192.0.2.1. */
 export const isMapped = ({ family, value }: Address): boolean => family === "IPv6" && value >> 32n === 0xffffn;
 
 export const unmapped = (address: Address): Address =>
   isMapped(address) ? { family: "IPv4", value: address.value & 0xffffffffn } : address;
 
-/** In its canonical form (RFC 5952). */
+/** Formats an address in its canonical form (RFC 5952). */
 export function formatAddress({ family, value }: Address): string {
   if (family === "IPv4") return [24n, 16n, 8n, 0n].map((s) => String((value >> s) & 255n)).join(".");
   const groups = Array.from({ length: 8 }, (_, i) => ((value >> BigInt(112 - 16 * i)) & 0xffffn).toString(16));
@@ -98,7 +98,7 @@ export function parseNetwork(text: string): Network {
 
 export const formatNetwork = ({ family, base, prefix }: Network): string => `${formatAddress({ family, value: base })}/${prefix}`;
 
-/** How many addresses it has. */
+/** The number of addresses in a CIDR. */
 export const sizeOf = ({ family, prefix }: Network): bigint => 1n << BigInt(widthOf(family) - prefix);
 
 /** The n-th address, 0 being the first. Throws a RangeError past the last. */

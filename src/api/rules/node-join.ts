@@ -36,7 +36,7 @@ export const ROTATION_BEGUN_KEY = "rotationBegun";
 
 /** The ConfigMap whose keys are the nodes that have left. They can't register again without a token. */
 export const departedConfigMap = { namespace: "kube-system", name: "kubun-departed-nodes" } as const;
-/** In the same ConfigMap, for a name that has joined again: a time. Its certificates that were valid before then are revoked. */
+/** A key of the same ConfigMap, for a node that has joined again. Its value is the time before which its certificates are revoked. */
 export const revokedBeforeKey = (nodeName: string): string => `revoked-before_${nodeName}`;
 
 /** A label of the Nodes that have MACHINE_ADDRESS. */

@@ -1,7 +1,7 @@
 // The labels that a kubelet may set on its own Node.
 import { REGION_LABEL, ZONE_LABEL } from "./well-known.ts";
 
-/** Of Kubernetes' own labels, those that kubelets set (k8s.io/kubelet/pkg/apis). */
+/** The well-known labels that kubelets may set (k8s.io/kubelet/pkg/apis). */
 const kubeletLabels: ReadonlySet<string> = new Set([
   "kubernetes.io/hostname",
   "kubernetes.io/os",
@@ -18,7 +18,7 @@ const kubeletLabels: ReadonlySet<string> = new Set([
 
 const isWithin = (domain: string, ...parents: string[]) => parents.some((parent) => domain === parent || domain.endsWith(`.${parent}`));
 
-/** Whether only an administrator may set it. */
+/** Whether a node label is reserved for administrators, so that a kubelet may not set it. */
 export function isReservedNodeLabel(label: string): boolean {
   const domain = label.includes("/") ? label.slice(0, label.indexOf("/")) : "";
   if (isWithin(domain, "node-restriction.kubernetes.io")) return true;

@@ -76,9 +76,9 @@ export function mismatch(volume: Volume, claim: Claim): string | undefined {
 }
 
 export interface Search {
-  /** Only volumes that its pods can use. */
+  /** Restricts the search to volumes that pods on this node can use. */
   node?: core.Node;
-  /** Names of volumes that are taken. */
+  /** The names of volumes to skip, because they are already assigned. */
   taken?: ReadonlySet<string>;
   /** Only a volume that is pre-bound to the claim. */
   reservedOnly?: boolean;

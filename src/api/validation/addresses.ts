@@ -51,7 +51,7 @@ function rangeProblem(text: string, isStrict: boolean): string | undefined {
   return first.value === parseNetwork(text).base ? undefined : "must not have bits set beyond the prefix length";
 }
 
-/** Returns whether it is valid. */
+/** Validates an IP address, and returns whether it is valid. */
 export function address(value: string, field: string, errors: Errors): boolean {
   const problem = addressProblem(value, errors.gates.enabled("StrictIPCIDRValidation"));
   if (problem) errors.invalid(field, value, problem);

@@ -39,7 +39,7 @@ function ports(list: readonly core.ContainerPort[] | undefined, field: string, e
   });
 }
 
-/** A variable that a container before this one has written into a file. */
+/** Validates a fileKeyRef: a variable from a file that an earlier container has written. */
 function fileKeyRef(ref: core.FileKeySelector, volumes: ReadonlyMap<string, core.Volume>, field: string, errors: Errors): void {
   for (const key of ["key", "volumeName", "path"] as const) if (!ref[key]) errors.required(`${field}.${key}`);
   if (ref.key && !isVariable(ref.key)) errors.invalid(`${field}.key`, ref.key, VARIABLE);

@@ -42,7 +42,7 @@ export function configuration({ opaque }: resource.DeviceConfiguration, field: s
   rawObject(parameters, `${field}.opaque.parameters`, errors);
 }
 
-/** A driver's own data, which is a small JSON object. */
+/** Validates a driver's opaque data, which must be a small JSON object. */
 export function rawObject(value: unknown, field: string, errors: Errors): void {
   if (value === undefined || value === null) errors.required(field);
   else if (JSON.stringify(value).length > MAX_PARAMETERS_LENGTH) errors.tooLong(field, MAX_PARAMETERS_LENGTH);
@@ -85,7 +85,7 @@ function attribute(name: string, field: string, errors: Errors): void {
 
 function constraint({ matchAttribute, distinctAttribute }: resource.DeviceConstraint, field: string, errors: Errors): void {
   if (matchAttribute !== undefined) attribute(matchAttribute, `${field}.matchAttribute`, errors);
-  // From 1.37 on, declarative validation checks this one even beside the other.
+  // From 1.37 on, declarative validation checks distinctAttribute even if matchAttribute is set too.
   if (distinctAttribute !== undefined && (matchAttribute === undefined || errors.gates.has("DeclarativeValidation")))
     attribute(distinctAttribute, `${field}.distinctAttribute`, errors);
   if (matchAttribute !== undefined || distinctAttribute !== undefined) return;

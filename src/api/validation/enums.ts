@@ -55,7 +55,7 @@ const unchecked = new Set([
   "PortStatus.protocol",
 ]);
 
-/** By type, where upstream's errors do not sort the values. */
+/** The order of supported values, for types whose values upstream's errors do not sort. */
 const orders: Readonly<Record<string, readonly string[]>> = {
   CompletionMode: ["NonIndexed", "Indexed"],
   DNSPolicy: ["ClusterFirstWithHostNet", "ClusterFirst", "Default", "None"],
@@ -136,7 +136,7 @@ function inMessage(all: readonly Place[], object: unknown, found: Unlisted[], ol
 
 /**
  * Adds NotSupported for each value that its type does not list. Empty values count as not given, unless the field can be without one.
- * @param old members that it shares with this one are as they were
+ * @param old the stored object; members that it shares with `object` are unchanged
  */
 export function enums(schema: MessageSchema, object: object, errors: Errors, old?: object): void {
   const found: Unlisted[] = [];

@@ -11,7 +11,7 @@ function shown(value: unknown): string {
 export const internal = <T extends object>(value: T | undefined, fields: readonly (keyof T & string)[]): object =>
   Object.fromEntries(fields.map((f) => [f[0]!.toUpperCase() + f.slice(1), value?.[f] ?? null]));
 
-/** Characters of all errors of one check. Each error can quote a large value, so they grow faster than the object. */
+/** The limit on the total length of a check's errors. Each can quote a large value, so they grow faster than the object. */
 const MAX_TOTAL_LENGTH = 2 * 1024 * 1024;
 
 /** Ends a check that has found too many errors. Dropping further ones would let an update hide its own behind those of the stored object. */

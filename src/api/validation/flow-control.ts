@@ -30,7 +30,7 @@ function subject(s: flowcontrol.Subject, field: string, errors: Errors): void {
     if (other !== own && s[other]) errors.forbidden(`${field}.${other}`, `${other} is forbidden when subject kind is not '${kind}'`);
 }
 
-/** A list that is not empty, and in which a wildcard stands alone. */
+/** Validates that a list is not empty, and that a wildcard is its only entry. */
 function list(values: readonly string[] | undefined, field: string, [missing, others]: readonly [string, string], errors: Errors): void {
   if (!values?.length) errors.required(field, missing);
   else if (values.length > 1 && values.includes(ALL)) errors.invalid(field, values, `if '*' is present, must not specify other ${others}`);
@@ -167,12 +167,12 @@ function unknownType(type: string | undefined, field: string, supported: readonl
   else errors.notSupported(field, type ?? "", supported);
 }
 
-/** A member of a union whose type is unknown. */
+/** Validates a member of a union whose type is unknown. */
 function unselected(member: object | undefined, field: string, errors: Errors): void {
   if (member && errors.gates.has("FlowControlUnselectedMember")) errors.forbidden(field, "must be nil unless the type selects it");
 }
 
-/** The status of either kind. */
+/** Validates the status of a FlowSchema or a PriorityLevelConfiguration. */
 export function flowControlStatus(conditions: readonly { type?: string }[] = [], errors: Errors): void {
   const repeated = repeatedIndexes(conditions.map(({ type = "" }) => type));
   conditions.forEach(({ type }, i) => {

@@ -7,7 +7,7 @@ import { countIndexes } from "./job.ts";
 const hasTrueCondition = (job: batch.Job, type: string): boolean =>
   job.status?.conditions?.some((c) => c.type === type && c.status === "True") ?? false;
 
-/** Upstream shows no value for these. */
+/** Reports invalid conditions. As upstream, the error shows no value. */
 const badConditions = (errors: Errors, why: string) =>
   errors.list.push({ reason: "FieldValueInvalid", field: "status.conditions", message: `Invalid value: ${why}` });
 

@@ -2,7 +2,7 @@ import type * as core from "../gen/core/v1.ts";
 import { dns1123Subdomain } from "../names.ts";
 import type { Errors } from "./errors.ts";
 
-/** A path that stays inside of its volume. */
+/** Validates a relative path, which must stay inside its volume. */
 export function relativePath(path: string, field: string, errors: Errors): void {
   if (path.startsWith("/")) errors.invalid(field, path, "must be a relative path");
   if (path.includes("..") && path.split("/").includes("..")) errors.invalid(field, path, "must not contain '..'");
@@ -17,7 +17,7 @@ export const containersWithPaths = (spec: core.PodSpec, field: string): [contain
 const HTTP_PATH = "[A-Za-z0-9/\\-._~%!$&'()*+,;=:]+";
 const httpPath = new RegExp(`^${HTTP_PATH}$`);
 
-/** The name of a controller, such as "acme.io/foo". */
+/** Validates a domain-prefixed path, such as the controller name "acme.io/foo". */
 export function domainPrefixedPath(name: string | undefined, field: string, errors: Errors): void {
   if (!name) return errors.required(field);
   const [host, path] = name.split(/\/(.*)/s);

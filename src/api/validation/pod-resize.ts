@@ -39,7 +39,7 @@ function isResizeOf(
   return keepsClaims && deepEqual(rest, restBefore) && !changesOtherResources(now, before);
 }
 
-/** Whether the containers are those that were there, in their order; reports it if not. */
+/** Reports an error and returns false if containers were added, removed or reordered. */
 function keepsOrder(
   name: "containers" | "initContainers",
   now: readonly core.Container[],
@@ -99,7 +99,7 @@ function volumes(list: readonly core.Volume[], old: readonly core.Volume[], erro
 
 export function resizeUpdate({ spec }: core.Pod, oldPod: core.Pod, errors: Errors): void {
   const { spec: old } = oldPod;
-  // The stored pod is validated against itself to excuse the errors that it already has. None of these is excused.
+  // The stored pod is validated against itself to find its existing errors, which are tolerated. Resize errors never are.
   if (spec === old) return;
   if (isMirrorPod(oldPod)) return errors.forbidden("[]", "static pods cannot be resized");
   if (old.os?.name === "windows") return errors.forbidden("[]", "windows pods cannot be resized");

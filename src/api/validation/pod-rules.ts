@@ -126,7 +126,7 @@ function scheduling(spec: core.PodSpec, field: string, errors: Errors): void {
     (spec.affinity?.[kind]?.[list] ?? []).forEach((t, i) => preferred(t.weight, `${field}.affinity.${kind}.${list}[${i}]`));
 }
 
-/** Which of the node's namespaces a pod can share. */
+/** Validates which host namespaces a pod shares. */
 function namespaces(spec: core.PodSpec, field: string, errors: Errors): void {
   if (spec.shareProcessNamespace && spec.hostPID)
     errors.invalid(

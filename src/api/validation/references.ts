@@ -37,7 +37,7 @@ export function fieldRef(ref: core.ObjectFieldSelector, field: string, errors: E
   else errors.invalid(`${field}.fieldPath`, path, `error converting fieldPath: field label not supported: ${path}`);
 }
 
-/** A key of a ConfigMap or a Secret. */
+/** Validates a reference to a key of a ConfigMap or a Secret. */
 export function keyRef(ref: core.ConfigMapKeySelector | core.SecretKeySelector, field: string, errors: Errors): void {
   const { name = "", key } = ref;
   errors.names(`${field}.name`, name, dns1123Subdomain(name));
@@ -45,7 +45,7 @@ export function keyRef(ref: core.ConfigMapKeySelector | core.SecretKeySelector, 
   else errors.required(`${field}.key`);
 }
 
-/** All keys of ConfigMaps and Secrets as variables. */
+/** Validates envFrom, which turns all keys of ConfigMaps and Secrets into variables. */
 export function envFrom(list: readonly core.EnvFromSource[] | undefined, field: string, errors: Errors): void {
   (list ?? []).forEach((e, i) => {
     if (e.prefix && !isVariable(e.prefix)) errors.invalid(`${field}[${i}].prefix`, e.prefix, VARIABLE);

@@ -41,7 +41,7 @@ const valid: Readonly<Record<string, object>> = {
 };
 
 interface Options {
-  /** Makes it an update of the valid object with this patch. */
+  /** Turns the case into an update of the valid object with this patch. */
   from?: object;
   subresource?: string;
   version?: KubernetesVersion;

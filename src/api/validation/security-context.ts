@@ -45,7 +45,7 @@ function ociProfile({ type, oci }: core.SeccompProfile, field: string, errors: E
   if (type !== "OCI" && oci) errors.invalid(`${field}.oci`, "", 'may only be specified when `type` is "OCI"');
 }
 
-/** The fields that a pod's and a container's have in common. */
+/** Validates the fields that pod and container security contexts share. */
 function common(context: core.SecurityContext | core.PodSecurityContext, field: string, errors: Errors): void {
   for (const key of ["runAsUser", "runAsGroup"] as const) unixId(context[key], `${field}.${key}`, errors);
   for (const key of ["seccompProfile", "appArmorProfile"] as const) if (context[key]) profile(key, context[key], field, errors);

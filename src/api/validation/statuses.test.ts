@@ -43,7 +43,7 @@ const counters: [kind: Name, before: object, status: object, finding: string][] 
 
 test.each(counters)("the status of a %s can't go from %j to %j", (kind, before, status, finding) => {
   expect(refused(kind, before, status)).toEqual([finding]);
-  // An earlier release may have stored it.
+  // An earlier release may have stored an invalid status.
   expect(refused(kind, status, status)).toEqual([]);
 });
 

@@ -63,7 +63,7 @@ function scsiName(name: string, field: string, errors: Errors, isPersistent?: bo
   else if (!format?.test(name)) errors.invalid(field, name, "must be valid format");
 }
 
-/** A partition, or a unit of a SCSI target. */
+/** Validates a partition number or a SCSI LUN. */
 const unit = (number: number | undefined, field: string, errors: Errors, first = 0) => {
   if (number !== undefined && (number < 0 || number > 255)) errors.invalid(field, number, `must be between ${first} and 255, inclusive`);
 };
@@ -153,7 +153,7 @@ const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
     else errors.skip(field);
   },
   image({ reference }, field, errors) {
-    // Before 1.37, only pods need one, and not their templates.
+    // Before 1.37, only pods need an image reference, and pod templates do not.
     if (!reference && errors.gates.has("ImageReferenceInTemplates")) errors.required(`${field}.reference`);
   },
   iscsi(s, field, errors, isPersistent) {

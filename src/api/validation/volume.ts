@@ -86,7 +86,7 @@ function projected(source: core.ProjectedVolumeSource, field: string, errors: Er
   });
 }
 
-/** The types of volumes that hold files which the kubelet writes, and emptyDir. */
+/** Validates emptyDir and the volume types whose files the kubelet writes. */
 function contents(v: core.Volume, at: string, errors: Errors): void {
   const type = volumeType(v);
   if (type === "emptyDir") {

@@ -49,7 +49,7 @@ export function windowsOptions(options: core.WindowsSecurityContextOptions, fiel
 
 type Containers = readonly (readonly [container: core.Container, field: string])[];
 
-/** Containers that run on the Windows host itself: all of a pod's, or none. */
+/** Validates that either all of a pod's containers are HostProcess containers, or none is. */
 function hostProcesses(spec: core.PodSpec, containers: Containers, field: string, errors: Errors): void {
   const ofPod = spec.securityContext?.windowsOptions?.hostProcess;
   let count = 0;

@@ -14,7 +14,7 @@ const below = (a: string, b: string) => a.startsWith(b) && (a.length === b.lengt
 const MAX_COMPARED = 500;
 const MAX_OVERLAPS = 100;
 
-/** The pairs of which one is at, or below, the path of the other. */
+/** Describes the pairs of files in which one path equals or contains the other. */
 function overlaps(all: readonly Placed[]): string[] {
   const before: Placed[] = [];
   const found: string[] = [];

@@ -63,7 +63,7 @@ function placed(spec: core.PodSpec, field: string): Placed[] {
   return all;
 }
 
-/** A variable that hides an earlier one of its name rather than adding to it. */
+/** Warns about a variable that shadows an earlier one of the same name without referring to it. */
 function env(found: string[], list: readonly core.EnvVar[], field: string): void {
   const seen = new Set<string>();
   list.forEach(({ name, value = "", valueFrom }, i) => {

@@ -124,7 +124,7 @@ export class Rest {
       const request = { method, path: plain(url.slice(ORIGIN.length)), contentType, body: body as string | undefined };
       const ended = signal ? AbortSignal.any([context.signal, signal]) : context.signal;
       const { response, done, incoming } = await this.#send(context, request, ended);
-      if (incoming.unhurried) {
+      if (incoming.longRunning) {
         if (ended.aborted) done(0);
         else ended.addEventListener("abort", () => done(0), { once: true });
         return response;
@@ -165,7 +165,7 @@ export class Rest {
 
   async #answer(incoming: Incoming): Promise<Response> {
     const answer = this.#handler.fetch(incoming);
-    if (incoming.unhurried) return answer;
+    if (incoming.longRunning) return answer;
     const leave = this.#port.enter();
     const late = Promise.withResolvers<Response>();
     const timer = setTimeout(() => {

@@ -76,7 +76,7 @@ test("changes that a killed server had not written, or had written in part, are 
   await put("configmaps/default/b");
   await all(first.recorder);
   fs.truncateSync(files()[0]!, fs.statSync(files()[0]!).size - 1);
-  // The first one's clock stands still, so it never writes this one.
+  // The first server's clock stands still, so it never records this change.
   await put("configmaps/default/c");
   const page = await all((await start()).recorder);
   expect([names(page), page.gaps.map(({ from }) => from)]).toEqual([["a ann", "b ann", "c ann"], [0]]);

@@ -25,12 +25,12 @@ export class Incoming {
   /** Whether the response headers have been sent. */
   answered = false;
   /** Marks a long-running request (watch, log, proxy), which has no timeout. */
-  unhurried = false;
+  longRunning = false;
   /** Set if the request is audited. */
   audit: AuditRecord | undefined;
   /** Called with the body's size when the response is complete or aborted. */
   onDone: ((bytes: number) => void) | undefined;
-  /** Marks it as the request that the thread works on, for the stall monitor. */
+  /** Tells the stall monitor that the thread is now working on this request. */
   resumed: (() => void) | undefined;
   /** On a test cluster, lets injected faults end and delay this watch. */
   followFaults: (<T>(next: () => Promise<T | undefined>, end: (error: StatusError | undefined) => void) => FollowedWatch<T>) | undefined;
@@ -91,7 +91,7 @@ export class Incoming {
     return undefined;
   }
 
-  /** All values of a header that may stand several times. */
+  /** All values of a header that may be repeated. */
   headerValues(name: string): string[] {
     return this.fields.filter((_, i) => i % 2 === 1 && this.fields[i - 1] === name);
   }
@@ -129,7 +129,7 @@ export class Incoming {
 
   /** Sends 100 Continue if the client expects it. */
   #proceed(): void {
-    // HTTP/1.1's own layer does this by itself.
+    // The HTTP/1.1 layer sends 100 Continue itself.
     if (this.header("expect") === "100-continue" && !this.rest.complete) this.#exchange?.sendHeaders([":status", "100"]);
   }
 

@@ -85,7 +85,7 @@ function one(path: string, options: { body?: Uint8Array; client?: KeyPair; first
   });
 }
 
-/** The same over HTTP/2. */
+/** Sends a request over HTTP/2. */
 function two(path: string, options: { body?: Uint8Array; client?: KeyPair; first?: boolean } = {}): Promise<Answer> {
   return new Promise((resolve, reject) => {
     const session = connectHttp2(`https://127.0.0.1:${port}`, { ca, cert: options.client?.cert, key: options.client?.key });

@@ -45,7 +45,7 @@ export interface ListenerOptions {
   calls?(port: Port): RpcHandler;
   /** The response to a request that timed out. Without it, the request is aborted. */
   late?(request: Incoming): Response;
-  /** Milliseconds for a request and its answer, unless Incoming.unhurried. */
+  /** Milliseconds for a request and its answer, unless Incoming.longRunning. */
   requestTimeout: number;
   /** The maximum number of concurrent streams per HTTP/2 connection. Zero means upstream's default of 100. */
   maxStreams: number;
@@ -203,7 +203,7 @@ export class Listener {
     const { exchange, incoming } = underway;
     try {
       const response = this.#options.handler(incoming);
-      if (!incoming.unhurried) this.#activeRequests.add(underway);
+      if (!incoming.longRunning) this.#activeRequests.add(underway);
       const answer = await response;
       if (isEarly(underway)) await incoming.rest.arrived(BODY_WAIT);
       await send(exchange, incoming, answer, this.#whenEnding);

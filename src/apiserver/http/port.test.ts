@@ -400,7 +400,7 @@ test("a large answer comes whole to slow and fast readers", async () => {
   two.destroy();
 });
 
-/** Parts that all differ, some of them larger than what goes at once. */
+/** Distinct parts, some of them larger than one chunk. */
 function numbered(): string[] {
   return Array.from({ length: 3000 }, (_, i) => `${i},`.repeat(i % 500 === 7 ? 40_000 : i % 1200));
 }
@@ -548,7 +548,7 @@ test("slow handlers and slow readers time out", async () => {
       open++;
       request.onDone = () => open--;
       // A long-running request has no timeout.
-      request.unhurried = request.target === "/ticks";
+      request.longRunning = request.target === "/ticks";
       return handler(request);
     },
   });

@@ -116,7 +116,7 @@ const connections = new Set<string | undefined>(["log", "exec", "portforward", "
 function verbOf(incoming: Incoming, requestInfo: RequestInfo | undefined): string {
   const { method } = incoming;
   if (requestInfo?.watch) return "WATCH";
-  if (connections.has(requestInfo?.target?.subresource) || (incoming.unhurried && incoming.header("upgrade"))) return "CONNECT";
+  if (connections.has(requestInfo?.target?.subresource) || (incoming.longRunning && incoming.header("upgrade"))) return "CONNECT";
   if (!methods.has(method)) return "other";
   const collection = requestInfo?.target && requestInfo.target.name === undefined;
   if (isRead(method)) return collection ? "LIST" : method;

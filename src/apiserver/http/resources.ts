@@ -33,7 +33,7 @@ import { Reply } from "./reply.ts";
 import { isRead, resourceVerb } from "./request-info.ts";
 import type { Warnings } from "./warnings.ts";
 
-/** A longer timer would fire at once. */
+/** The longest delay of setTimeout. A longer one would fire immediately. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 /** Events that are encoded per write. Thousands may be queued for a slow reader. */
 const FRAMES_AT_ONCE = 100;

@@ -39,7 +39,7 @@ const corsHeaders = ["credentials", "headers", "methods", "origin"].map((name) =
 const optionKindPrefixes: Readonly<Record<string, string>> = { nodes: "Node", pods: "Pod", services: "Service" };
 const optionKindSuffixes: Readonly<Record<string, string>> = { exec: "Exec", attach: "Attach", portforward: "PortForward", proxy: "Proxy" };
 
-/** Bytes of a page whose links are rewritten. A pod decides how long its page is, so a longer one is passed on as it is. */
+/** The largest page whose links are rewritten. A pod controls its page's size, so a larger one is forwarded unchanged. */
 const MAX_REWRITTEN_PAGE = 3 * 1024 * 1024;
 
 function rewriting(page: Page): TransformStream<Uint8Array, Uint8Array> {
@@ -100,7 +100,7 @@ export class Connect {
   readonly #kubelets: KubeletClient;
   readonly #mayReach: (ip: string) => boolean;
 
-  /** @param mayReach whether a proxy may lead to an address of a pod */
+  /** @param mayReach whether the proxy may connect to a pod IP */
   constructor(api: Api, kubelets: KubeletClient, mayReach: (ip: string) => boolean = isGlobalUnicast) {
     this.#api = api;
     this.#kubelets = kubelets;
@@ -228,7 +228,7 @@ export class Connect {
     }
   }
 
-  /** Where a proxy leads. The URL names the target itself, also through a tunnel. */
+  /** Resolves the destination of a proxy request. The URL names the target itself, even through a tunnel. */
   async #destination({ incoming, target }: ConnectRequest): Promise<Omit<Relayed, "method"> & { authority: string }> {
     const path = `${target.rest ?? "/"}${splitTarget(incoming).query}`;
     const kubelet = target.resource === "nodes" ? await this.#kubeletOf(target.name!) : undefined;
@@ -244,14 +244,14 @@ export class Connect {
     return this.#api.registry.resources.tunnels.route(node, origin);
   }
 
-  /** Where a node's kubelet is; undefined where another of the node's ports is meant. */
+  /** The address of a node's kubelet, or undefined if the request names another port of the node. */
   async #kubeletOf(text: string): Promise<Place | undefined> {
     const { name, port } = proxyTarget(text);
     const origin = kubeletOrigin((await this.#find("nodes", undefined, name)) as core.Node);
     return !port || port === new URL(origin).port ? { origin, node: name } : undefined;
   }
 
-  /** "http://10.0.0.5:8080" of a pod, or of one that is ready behind a service. */
+  /** The origin of a pod, or of a ready pod behind a Service, such as "http://10.0.0.5:8080". */
   async #originOf(target: Target): Promise<Place> {
     const { scheme, name, port } = proxyTarget(target.name!);
     if (target.resource === "nodes") {

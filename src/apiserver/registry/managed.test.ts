@@ -53,7 +53,7 @@ test("reapplying a value that was stored in another form changes nothing", async
   await apply("resourcequotas", { ...quota, spec: { hard: { pods: "1" } } }, "other");
   const first = await applyAll();
   expect(first[0].metadata.managedFields[0].fieldsV1).toEqual({ "f:stringData": { "f:a": {} } });
-  // Those times are whole seconds.
+  // The times in managedFields have a resolution of one second.
   await Bun.sleep(1001);
   expect(await applyAll()).toEqual(first);
   const changed = await apply("resourcequotas", { ...quota, spec: { hard: { cpu: "2" } } });

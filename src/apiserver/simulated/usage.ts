@@ -17,10 +17,10 @@ const log = logger("kube-apiserver");
 
 type Resource = "cpu" | "memory";
 
-/** Milliseconds. Simulated usage has no span, but the autoscaler waits for one after a pod becomes ready. */
+/** The reported window, in milliseconds. Simulated usage has none, but the autoscaler waits one window after a pod becomes ready. */
 const WINDOW = 15_000;
 
-/** With the end and the length of its span, in milliseconds. */
+/** A usage with the end and the length of its window, in milliseconds. */
 type Usage = Amounts & { readonly time: number; readonly window: number };
 
 /** A ResourceUsage or a ClusterResourceUsage. */
@@ -31,7 +31,7 @@ interface UsageObject extends KubeObject {
   };
 }
 
-/** As in KWOK's default configuration. */
+/** The default usage, as in KWOK's default configuration. */
 const idle: Readonly<Record<Resource, string>> = { cpu: "1m", memory: "1Mi" };
 
 const { doubleType, dynType, intType, stringType, timestampType } = types;
@@ -61,7 +61,7 @@ function functionsAt(now: number, created: (object: Value) => number): Functions
 
 const includes = (names: readonly string[] | undefined, name = ""): boolean => !names?.length || names.includes(name);
 
-/** Answers for one request, at one time. */
+/** Computes simulated usage for one request, at one point in time. */
 export class SimulatedUsage {
   readonly #resources: Resources;
   readonly #span: Pick<Usage, "time" | "window">;
@@ -86,7 +86,7 @@ export class SimulatedUsage {
     });
   }
 
-  /** The sum of its containers. Undefined unless the node is simulated and up. */
+  /** A node's usage, which is the sum of its containers'. Undefined unless the node is simulated and up. */
   ofNode(name: string): Usage | undefined {
     if (!this.#node(name)) return undefined;
     const all = () => this.#resources.need("", "v1", "pods").bucket.all();
@@ -97,7 +97,7 @@ export class SimulatedUsage {
     return { ...totalOf((this.#podsByNode.get(name) ?? []).flatMap((pod) => [...this.ofPod(pod).values()])), ...this.#span };
   }
 
-  /** By running container. A pod with a value that is not valid has none, like one whose kubelet does not report it. */
+  /** The usage of each running container. A pod with an invalid value has no usage, as if its kubelet did not report it. */
   ofPod(pod: core.Pod): Map<string, Usage> {
     const node = this.#node(pod.spec.nodeName);
     if (!node) return new Map();

@@ -56,7 +56,7 @@ class Pair {
     return state;
   }
 
-  /** Events of the next revisions reach the cache, as a watch of "a/" brings them. */
+  /** Delivers the events of the next revisions to the cache, as a watch of "a/" would. */
   deliver(count: number): void {
     for (let left = count; left > 0 && this.#heard < this.log.length; left--) {
       const e = this.log[this.#heard++]!;

@@ -15,7 +15,7 @@ export const pod = (container: object): RawRequest =>
   post(PODS, { metadata: { name: "p" }, spec: { containers: [{ name: "c", image: "i", ...container }] } });
 export const nested = (depth: number, leaf = "1"): string => `${'{"a":'.repeat(depth)}${leaf}${"}".repeat(depth)}`;
 const laughs = times(30, (i) => `l${i + 1}: &l${i + 1} [*l${i}, *l${i}]`).join(", ");
-/** Each list has the one before it twice, by CBOR's tags for shared values. */
+/** A CBOR bomb: each list contains the previous one twice, through the tags for shared values. */
 const sharedCbor = Uint8Array.from([0x98, 24, 0xd8, 28, 0x80, ...times(23, (i) => [0xd8, 28, 0x82, 0xd8, 29, i, 0xd8, 29, i]).flat()]);
 
 const hundred = times(100, String);

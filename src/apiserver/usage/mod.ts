@@ -23,13 +23,13 @@ import { type Points, podUsages, type Usage, usageOf } from "./history.ts";
 import { Scraper } from "./scraper.ts";
 
 const log = logger("kube-apiserver");
-/** They have the same fields. */
+/** The served versions, which have the same fields. */
 const apiVersions = ["metrics.k8s.io/v1", "metrics.k8s.io/v1beta1"] as const;
 type ApiVersion = (typeof apiVersions)[number];
 type InAnyVersion<T> = Omit<T, "apiVersion"> & { apiVersion: ApiVersion };
 /** Milliseconds per kubelet. A list of all nodes waits for the slowest. */
 const SCRAPE_TIMEOUT = 5000;
-/** Cached objects are recent enough for averages. */
+/** The resourceVersion that reads from the cache, which is recent enough for averages. */
 const CACHED = "0";
 
 /** Reads the counters of a node's kubelet. */
@@ -42,7 +42,7 @@ function reader(resources: Resources, tls: TlsClientOptions): (node: string) => 
       const response = await (await client).get(location, AbortSignal.timeout(SCRAPE_TIMEOUT));
       return readPoints(await response.text(), Date.now());
     } catch (error) {
-      // As with metrics-server, nothing is known of a node that does not answer.
+      // As with metrics-server, a node that does not respond has no metrics.
       log.info("Failed to scrape node", { node: name, err: (error as Error).message }, 1);
       return undefined;
     }

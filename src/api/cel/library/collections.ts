@@ -64,7 +64,7 @@ const walks: Cost = cost(
   ([all]) => traversal(all!),
 );
 
-/** New expressions can call it from 1.38 on. A value that is no list includes only itself. */
+/** The function includes(), which new expressions can call from 1.38 on. A value that is not a list includes only itself. */
 export const includes: Functions = {
   includes: [
     method(

@@ -54,7 +54,7 @@ function quoted(text: string): string {
   return JSON.stringify(text).replace(/[\u007f-\u009f]/g, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
-/** %s. */
+/** Formats a value for the verb %s. */
 export function formatString(v: Value): string {
   if (typeof v === "string") return v;
   if (v instanceof Uint8Array) return Buffer.from(v).toString();
@@ -116,7 +116,7 @@ const fixed = (value: number, digits: number): string =>
 
 const SUPERSCRIPTS = "⁰¹²³⁴⁵⁶⁷⁸⁹";
 
-/** "1.052033×10⁰³". */
+/** Formats a number in scientific notation, such as "1.052033×10⁰³". */
 function scientific(value: number, digits: number): string {
   const [mantissa, exponent] = value.toExponential(digits).split("e") as [string, string];
   const raised = exponent

@@ -98,7 +98,7 @@ const isGlobal = (ip: Ip) =>
   !isLocalUnicast(ip) &&
   !(ip.address.family === "IPv4" && ip.address.value === 0xffffffffn);
 
-/** Bytes of an address. */
+/** The size range of an IP address in bytes. */
 const addressLength: Range = { min: 4, max: 16 };
 const compared = scale(add(addressLength, addressLength), CHARACTER);
 const compares = (more: Range, text: boolean) =>

@@ -51,7 +51,7 @@ import { addTime } from "./time.ts";
 const typeA = param("A");
 const typeB = param("B");
 
-/** Both sides are read up to the end of the shorter one. */
+/** Estimates a comparison, which reads both operands up to the end of the shorter one. */
 function readsBoth(s: Sizes): Estimate {
   const max = Math.min(s.of(0).max, s.of(1).max);
   return { cost: scale({ min: max > 0 ? 1 : 0, max }, CHARACTER) };

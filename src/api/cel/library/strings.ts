@@ -54,7 +54,7 @@ function split(text: string, separator: string, max = -1n): List {
   return new List(kept === 0 ? [] : [...parts.slice(0, kept - 1), parts.slice(kept - 1).join(separator)]);
 }
 
-/** As strings.TrimSpace: what Unicode calls white space. */
+/** Trims Unicode white space, as Go's strings.TrimSpace does. */
 const trim = (text: string) => text.replace(/^\p{White_Space}+|\p{White_Space}+$/gu, "");
 
 const escaped: Readonly<Record<string, string>> = {
@@ -146,7 +146,7 @@ export const strings: Functions = {
   ],
 };
 
-/** A name as a part of a JSON pointer (RFC 6901). */
+/** Escapes a key for a JSON pointer (RFC 6901). */
 const escapeKey = (key: string): string => key.replaceAll("~", "~0").replaceAll("/", "~1");
 
 /** Available only in mutating policies. */

@@ -9,7 +9,7 @@ const SECOND = 1_000_000_000n;
 const first = BigInt(Date.parse("0001-01-01T00:00:00Z")) * 1_000_000n;
 const last = BigInt(Date.parse("9999-12-31T23:59:59Z")) * 1_000_000n + SECOND - 1n;
 
-/** "1h30m", "-1.5s", "0". Throws a CelError. */
+/** Parses a duration such as "1h30m", "-1.5s" or "0". Throws a CelError. */
 export function parseDuration(text: string): Duration {
   try {
     return new Duration(parseExactDuration(text));
@@ -23,7 +23,7 @@ function decimals(nanos: bigint): string {
   return nanos === 0n ? "" : `.${String(nanos).padStart(9, "0").replace(/0+$/, "")}`;
 }
 
-/** "5400s", "1.5s". */
+/** Formats a duration in seconds, such as "5400s" or "1.5s". */
 export function formatDuration({ nanos }: Duration): string {
   const size = nanos < 0n ? -nanos : nanos;
   return `${nanos < 0n ? "-" : ""}${size / SECOND}${decimals(size % SECOND)}s`;
@@ -31,7 +31,7 @@ export function formatDuration({ nanos }: Duration): string {
 
 const RFC3339 = /^(\d{4}-\d\d-\d\d)[Tt](\d\d:\d\d:\d\d)(?:\.(\d+))?([Zz]|[+-]\d\d:\d\d)$/;
 
-/** RFC 3339. Throws a CelError. */
+/** Parses an RFC 3339 timestamp. Throws a CelError. */
 export function parseTimestamp(text: string): Timestamp {
   const m = RFC3339.exec(text);
   const millis = m ? Date.parse(`${m[1]}T${m[2]}${m[4]!.toUpperCase()}`) : Number.NaN;

@@ -71,7 +71,7 @@ export const reads = (index = 0, passes = 1): Cost => cost((s) => ({ cost: scale
 
 export interface Overload {
   readonly id: string;
-  /** Called on its first argument. */
+  /** Whether this is a member function, whose receiver is its first argument. */
   readonly member: boolean;
   readonly args: readonly Type[];
   readonly result: Type;
@@ -96,9 +96,9 @@ const overload =
     cost: costs,
   });
 
-/** f(a, b) */
+/** Declares a global function: f(a, b). */
 export const global = overload(false);
-/** a.f(b) */
+/** Declares a member function: a.f(b). */
 export const method = overload(true);
 
 export function merge(...all: readonly Functions[]): Functions {

@@ -74,7 +74,7 @@ export function withTypeNames(t: Type, name: string): Type {
   return { ...t, name, fields: new Map(t.fields.entries().map(([field, type]) => [field, withTypeNames(type, `${name}.${field}`)])) };
 }
 
-/** As error messages name a type. */
+/** Formats a type for error messages. */
 export function formatType(t: Type): string {
   switch (t.kind) {
     case "timestamp":

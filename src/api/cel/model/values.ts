@@ -38,7 +38,7 @@ export class Duration {
 }
 
 export class Timestamp {
-  /** Since 1970. */
+  /** Nanoseconds since the epoch. */
   readonly nanos: bigint;
   /** The UTC offset in minutes, which is kept for formatting. */
   readonly offset: number;
@@ -203,7 +203,7 @@ export function sizeOf(v: Value): number {
   return 1;
 }
 
-/** Characters as Go counts them. */
+/** Counts code points, as Go's utf8.RuneCountInString does. */
 export function runeCount(text: string): number {
   let count = text.length;
   for (let i = 0; i < text.length - 1; i++) {
@@ -277,7 +277,7 @@ export function compare(a: Value, b: Value): number | undefined {
   throw noSuchOverload();
 }
 
-/** A value in messages. */
+/** Formats a value for error messages. */
 export function show(v: Value): string {
   if (v instanceof Uint) return String(v.value);
   if (typeof v === "object" && v !== null) return runtimeType(v).name;

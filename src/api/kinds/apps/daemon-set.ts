@@ -4,11 +4,11 @@ import { age, ageColumn, containers, name, nameColumn, number, text, wide } from
 import { formatLabelSelector } from "../../rules/selectors.ts";
 import { collisions, counts } from "../../validation/counts.ts";
 import { internal } from "../../validation/errors.ts";
-import { numberOf, part } from "../../validation/shares.ts";
+import { numberOf, intOrPercentUpTo100 } from "../../validation/int-or-percent.ts";
 import { shared } from "../../validation/workload.ts";
 import type { Rules } from "../model/kind.ts";
 
-/** Counts the changes of the template alone, for clients that know DaemonSets of before 1.9. */
+/** The annotation that counts changes of the pod template, for clients from before 1.9. */
 export const TEMPLATE_GENERATION = "deprecated.daemonset.template.generation";
 
 export const daemonSet: Rules<apps.DaemonSet> = {
@@ -16,7 +16,7 @@ export const daemonSet: Rules<apps.DaemonSet> = {
   podTemplate: (s) => s.spec?.template,
   templateGeneration: (d) => d.metadata.annotations?.[TEMPLATE_GENERATION],
   defaults(d) {
-    // Upstream's conversion always writes it, before the field manager compares. The strategy sets the real value.
+    // Upstream's conversion always writes the annotation before field management runs. The strategy sets the real value.
     d.metadata.annotations = { [TEMPLATE_GENERATION]: "0", ...d.metadata.annotations };
     d.spec.updateStrategy ??= {};
     d.spec.updateStrategy.type ||= "RollingUpdate";
@@ -50,8 +50,8 @@ export const daemonSet: Rules<apps.DaemonSet> = {
     if (type !== "RollingUpdate" || !rollingUpdate) return;
     const at = "spec.updateStrategy.rollingUpdate";
     const { maxUnavailable, maxSurge } = rollingUpdate;
-    part(maxUnavailable, `${at}.maxUnavailable`, errors);
-    part(maxSurge, `${at}.maxSurge`, errors);
+    intOrPercentUpTo100(maxUnavailable, `${at}.maxUnavailable`, errors);
+    intOrPercentUpTo100(maxSurge, `${at}.maxSurge`, errors);
     const [unavailable, surge] = [numberOf(maxUnavailable), numberOf(maxSurge)];
     if (unavailable !== 0 && surge !== 0) errors.invalid(`${at}.maxSurge`, maxSurge, "may not be set when maxUnavailable is non-zero");
     else if (unavailable === 0 && surge === 0) errors.required(`${at}.maxUnavailable`, "cannot be 0 when maxSurge is 0");

@@ -4,7 +4,7 @@ import { age, ageColumn, containers, name, nameColumn, text, wide } from "../../
 import { formatLabelSelector } from "../../rules/selectors.ts";
 import { collisions, counts, replicas } from "../../validation/counts.ts";
 import { internal } from "../../validation/errors.ts";
-import { numberOf, part, share } from "../../validation/shares.ts";
+import { numberOf, intOrPercentUpTo100, positiveIntOrPercent } from "../../validation/int-or-percent.ts";
 import { shared } from "../../validation/workload.ts";
 import { nameWarnings } from "../../warnings/names.ts";
 import type { Rules } from "../model/kind.ts";
@@ -45,8 +45,8 @@ export const deployment: Rules<apps.Deployment> = {
     if (strategy?.type === "RollingUpdate") {
       const at = "spec.strategy.rollingUpdate";
       const { maxUnavailable, maxSurge } = strategy.rollingUpdate ?? {};
-      part(maxUnavailable, `${at}.maxUnavailable`, errors);
-      share(maxSurge, `${at}.maxSurge`, errors);
+      intOrPercentUpTo100(maxUnavailable, `${at}.maxUnavailable`, errors);
+      positiveIntOrPercent(maxSurge, `${at}.maxSurge`, errors);
       if (numberOf(maxUnavailable) === 0 && numberOf(maxSurge) === 0)
         errors.invalid(`${at}.maxUnavailable`, maxUnavailable, "may not be 0 when `maxSurge` is 0");
     }

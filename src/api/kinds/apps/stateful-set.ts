@@ -7,7 +7,7 @@ import { age, ageColumn, containers, name, nameColumn, text, wide } from "../../
 import { claimSpec } from "../../validation/claim.ts";
 import { collisions, counts, replicas } from "../../validation/counts.ts";
 import { type Errors, IMMUTABLE, internal } from "../../validation/errors.ts";
-import { numberOf, part } from "../../validation/shares.ts";
+import { numberOf, intOrPercentUpTo100 } from "../../validation/int-or-percent.ts";
 import { shared } from "../../validation/workload.ts";
 import { claimWarnings } from "../../warnings/pod.ts";
 import { claimDefaults } from "../core/persistent-volume-claim.ts";
@@ -110,7 +110,7 @@ export const statefulSet: Rules<apps.StatefulSet> = {
     const { partition, maxUnavailable } = (type === "RollingUpdate" && rollingUpdate) || {};
     const at = "spec.updateStrategy.rollingUpdate";
     errors.nonNegative(`${at}.partition`, partition);
-    part(maxUnavailable, `${at}.maxUnavailable`, errors);
+    intOrPercentUpTo100(maxUnavailable, `${at}.maxUnavailable`, errors);
     if (maxUnavailable !== undefined && numberOf(maxUnavailable) === 0)
       errors.invalid(`${at}.maxUnavailable`, maxUnavailable, "cannot be 0");
     validateSpec(s.spec, old?.spec, errors);

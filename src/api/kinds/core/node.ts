@@ -110,7 +110,7 @@ export const node: Rules<core.Node> = {
     if (subresource !== "status" && swap !== undefined && swap <= 0)
       errors.invalid("metadata.nodeSwapStatus.capacity", swap, "must be greater than zero");
     declaredFeatures(n.status?.declaredFeatures, errors);
-    // An earlier kubun stored it without validation, and such a Node must still take updates.
+    // An earlier release stored this field without validation, and such a Node must remain updatable.
     if (
       errors.gates.enabled("InPlacePodVerticalScalingSchedulerPreemption") &&
       !deepEqual(n.spec.podPreemptionPolicy, old?.spec.podPreemptionPolicy)

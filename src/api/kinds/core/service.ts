@@ -45,14 +45,14 @@ const SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges";
 const TOPOLOGY_HINTS = "service.kubernetes.io/topology-aware-hints";
 const TOPOLOGY_MODE = "service.kubernetes.io/topology-mode";
 
-/** Whether it takes traffic from outside the cluster. */
+/** Whether the Service accepts traffic from outside the cluster. */
 export const isExternal = ({ type, externalIPs }: core.ServiceSpec): boolean =>
   type === "NodePort" || type === "LoadBalancer" || (type === "ClusterIP" && !!externalIPs?.length);
 
 export const hasHealthCheck = ({ type, externalTrafficPolicy }: core.ServiceSpec): boolean =>
   type === "LoadBalancer" && externalTrafficPolicy === "Local";
 
-/** The annotation counts only without the field. */
+/** Validates loadBalancerSourceRanges, or its annotation if the field is not set. */
 function sourceRanges({ metadata, spec }: core.Service, errors: Errors): void {
   const annotation = metadata.annotations?.[SOURCE_RANGES]?.trim();
   const listed = spec.loadBalancerSourceRanges;

@@ -82,7 +82,7 @@ export const endpointSlice: Rules<discovery.EndpointSlice> = {
   },
   warnings: ({ metadata, addressType, endpoints }, old) => [
     ...(!old && addressType === "FQDN" ? ["spec.addressType: FQDN endpoints are deprecated"] : []),
-    // Controllers write them in their canonical form.
+    // Kubernetes' own controllers always write addresses in canonical form.
     ...(String(metadata.labels?.["endpointslice.kubernetes.io/managed-by"]).endsWith(".k8s.io")
       ? []
       : (endpoints ?? []).flatMap((e, i) => e.addresses.flatMap((ip, j) => ipWarnings(`endpoints[${i}].addresses[${j}]`, ip)))),

@@ -3,7 +3,7 @@
 
 import { type Format, patchMediaTypes } from "../../codec/media.ts";
 import type { FeatureGates } from "../../features/gates.ts";
-import type { Asked, Feature } from "../../features/table.ts";
+import type { ComponentGate, Feature } from "../../features/table.ts";
 import type { CustomResourceDefinition } from "../../gen/apiextensions/v1.ts";
 import type * as core from "../../gen/core/v1.ts";
 import type { Kinds } from "../../gen/kinds.ts";
@@ -63,8 +63,8 @@ export interface Traits {
   readonly anyFinalizer: boolean;
   /** metadata.generation starts at 1, if the kind has one. */
   readonly countsFromCreation: boolean;
-  /** metadata.generation is counted only while this is on. */
-  readonly generationGate?: Asked;
+  /** metadata.generation is incremented only while this feature gate is on. */
+  readonly generationGate?: ComponentGate;
   /** An empty list or map in an update counts as a change, although it is not stored. */
   readonly generationCountsEmpty?: true;
   /** metadata.generation is counted only from this version on. */

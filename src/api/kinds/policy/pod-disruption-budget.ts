@@ -4,7 +4,7 @@ import { age, ageColumn, name, nameColumn, number, text } from "../../printers/c
 import { conditions } from "../../validation/conditions.ts";
 import { counts } from "../../validation/counts.ts";
 import { labelSelector } from "../../validation/meta.ts";
-import { part } from "../../validation/shares.ts";
+import { intOrPercentUpTo100 } from "../../validation/int-or-percent.ts";
 import type { Rules } from "../model/kind.ts";
 
 const evictions = ["AlwaysAllow", "IfHealthyBudget"];
@@ -23,8 +23,8 @@ export const podDisruptionBudget: Rules<policy.PodDisruptionBudget> = {
     const { spec } = budget;
     const { minAvailable: min, maxUnavailable: max, selector } = spec ?? {};
     if (min !== undefined && max !== undefined) errors.invalid("spec", spec, "minAvailable and maxUnavailable cannot be both set");
-    part(min, "spec.minAvailable", errors);
-    part(max, "spec.maxUnavailable", errors);
+    intOrPercentUpTo100(min, "spec.minAvailable", errors);
+    intOrPercentUpTo100(max, "spec.maxUnavailable", errors);
     labelSelector(selector, "spec.selector", errors);
     const { unhealthyPodEvictionPolicy: eviction } = spec ?? {};
     if (eviction !== undefined && !evictions.includes(eviction))

@@ -7,10 +7,10 @@ import { isNative, isPodLevel, type Quantities, taken } from "../resources.ts";
 import { type Evaluator, one } from "./evaluator.ts";
 import { isWanted } from "./scope.ts";
 
-const computed = ["cpu", "memory", "ephemeral-storage"];
-const names = new Set(["count/pods", "pods", ...computed.flatMap((name) => [name, `requests.${name}`, `limits.${name}`])]);
+const computeResources = ["cpu", "memory", "ephemeral-storage"];
+const names = new Set(["count/pods", "pods", ...computeResources.flatMap((name) => [name, `requests.${name}`, `limits.${name}`])]);
 /** A quota on one of these requires every container to specify it. Upstream does not extend this legacy list. */
-const wanted = new Set(["cpu", "memory"].flatMap((name) => [name, `requests.${name}`, `limits.${name}`]));
+const mustBeSpecified = new Set(["cpu", "memory"].flatMap((name) => [name, `requests.${name}`, `limits.${name}`]));
 
 const hasDeadline = ({ spec }: core.Pod) => (spec.activeDeadlineSeconds ?? -1) >= 0;
 
@@ -36,10 +36,10 @@ function isCharged(pod: core.Pod, now: number): boolean {
 function computeUsage(requests: Quantities, limits: Quantities): Quantities {
   const usage: Quantities = new Map([["pods", one]]);
   for (const [name, request] of requests) {
-    if (computed.includes(name) || name.startsWith("hugepages-")) usage.set(name, request).set(`requests.${name}`, request);
+    if (computeResources.includes(name) || name.startsWith("hugepages-")) usage.set(name, request).set(`requests.${name}`, request);
     else if (!isNative(name) || name.startsWith(DEVICE_CLASS_PREFIX)) usage.set(`requests.${name}`, request);
   }
-  for (const name of computed) if (limits.has(name)) usage.set(`limits.${name}`, limits.get(name)!);
+  for (const name of computeResources) if (limits.has(name)) usage.set(`limits.${name}`, limits.get(name)!);
   return usage;
 }
 
@@ -75,14 +75,14 @@ export const pods: Evaluator<core.Pod> = {
     if (Object.keys({ ...spec.resources?.requests, ...spec.resources?.limits }).some(isPodLevel)) return undefined;
     const containers = [...spec.containers, ...(spec.initContainers ?? [])];
     const required = limited
-      .filter((name) => wanted.has(name))
+      .filter((name) => mustBeSpecified.has(name))
       .sort()
       .flatMap((name) => {
         const [field, resource] = name.startsWith("limits.")
           ? (["limits", name.slice(7)] as const)
           : (["requests", name.replace("requests.", "")] as const);
-        const silent = containers.filter(({ resources }) => resources?.[field]?.[resource] === undefined).map((c) => c.name);
-        return silent.length > 0 ? [`${name} for: ${silent.sort().join(",")}`] : [];
+        const lacking = containers.filter(({ resources }) => resources?.[field]?.[resource] === undefined).map((c) => c.name);
+        return lacking.length > 0 ? [`${name} for: ${lacking.sort().join(",")}`] : [];
       });
     return required.length > 0 ? `must specify ${required.join("; ")}` : undefined;
   },

@@ -54,7 +54,7 @@ function anySchema(depth: number): JSONSchemaProps {
   return schema;
 }
 
-/** Mostly of the schema's type. */
+/** Generates a random value, which usually has the schema's type. */
 function valueFor(schema: JSONSchemaProps | undefined): Json {
   if (!schema?.type || random() < 0.1) return pick<Json>([null, true, [], {}, pick(texts), pick(numbers)]);
   if (schema.type === "array") return some(() => valueFor(itemsOf(schema)));
