@@ -23,7 +23,7 @@ test("without gates an alpha field is dropped, and an alpha value refused", asyn
   ]);
 });
 
-test("with their gates both are taken, and stay when the next server has them off", async () => {
+test("with their gates on, an alpha field and value are accepted, and are kept when the gates are turned off", async () => {
   const store = new MemoryStore();
   const options = { store, disabledAdmission: ["ServiceAccount"] };
   {

@@ -11,11 +11,11 @@ import { authenticationConfig } from "./aggregation/trust.ts";
 import { keepSystemObjects, namespaces } from "./bootstrap.ts";
 import { trackingSince } from "./kinds/core/secret-use.ts";
 import type { RequestHeaders } from "./model/request-headers.ts";
+import { BootstrapController, type Task } from "./post-start/bootstrap-controller.ts";
+import { Identity, identityOf } from "./post-start/identity.ts";
 import type { Registry } from "./registry/registry.ts";
 import { ensure, ensureKubernetesService, service } from "./services/kubernetes.ts";
 import { objectKey } from "./storage/keys.ts";
-import { BootstrapController, type Task } from "./post-start/bootstrap-controller.ts";
-import { Identity, identityOf } from "./post-start/identity.ts";
 
 /** Upstream's intervals. */
 const SERVICE_INTERVAL = 10_000;

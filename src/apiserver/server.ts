@@ -19,6 +19,7 @@ import { apiServerOptions } from "./model/settings.ts";
 import type { ApiServerOptions, CompleteOptions } from "./options.ts";
 import { OwnObjects } from "./own-objects.ts";
 import { createParts, type Parts } from "./parts.ts";
+import { identityOf } from "./post-start/identity.ts";
 import type { Resources } from "./registry/registry.ts";
 import { EndpointLeases } from "./services/endpoint-leases.ts";
 import { Serving } from "./serving.ts";
@@ -26,7 +27,6 @@ import { Codec } from "./storage/codec.ts";
 import { Compactor } from "./storage/compactor.ts";
 import type { StorageSizes } from "./storage/sizes.ts";
 import { protobufForm } from "./stored-form.ts";
-import { identityOf } from "./post-start/identity.ts";
 import { DirectTransport } from "./verbs/direct.ts";
 
 const loop = (name: string, part: Pick<Member, "start" | "stop">): Member => ({ name, start: () => part.start(), stop: () => part.stop() });

@@ -10,7 +10,7 @@ const withContainers = (...containers: object[]) => ({ spec: { template: { spec:
 const stopped = { name: "a", lifecycle: { stopSignal: "SIGINT" } };
 const hooked = { name: "b", lifecycle: { stopSignal: "SIGINT", preStop: { sleep: { seconds: 1 } } } };
 
-test("fields of features that are off are dropped, and with them a message that is empty then", () => {
+test("fields of disabled features are dropped, and so is a message that this leaves empty", () => {
   const object = withContainers({ ...stopped, lifecycle: { ...stopped.lifecycle } }, structuredClone(hooked));
   dropDisabled(deployment, defaultGates, object);
   expect(object).toEqual(withContainers({ name: "a" }, { name: "b", lifecycle: { preStop: { sleep: { seconds: 1 } } } }));
@@ -39,7 +39,7 @@ test("a cross-namespace reference is dropped as a whole", () => {
   expect(here).toEqual(object(dataSourceRef));
 });
 
-test("a pod loses image volumes with their mounts, restart rules with their policy, and its own view of /proc", () => {
+test("a pod loses image volumes with their mounts, restart rules with their policy, and its procMount", () => {
   const gates = new FeatureGates({ ImageVolume: false, ContainerRestartRules: false, ProcMountType: false });
   const spec = () => ({
     volumes: [

@@ -82,7 +82,7 @@ test.each([
   expect(fields).toEqual(isValid ? [] : ["spec.securityContext.windowsOptions.runAsUserName"]);
 });
 
-test("a Job's negative count of active pods is no error of an absent count of ready ones", () => {
+test("a Job's negative status.active causes no error for an absent status.ready", () => {
   expect(rejected("Job", { status: { active: -1 } }, { from: {}, subresource: "status" })).toEqual(["status.active"]);
 });
 

@@ -35,7 +35,8 @@ export const certificateSigning: MakePlugin = (source) => ({
   validate(request) {
     if (!isRequest(request) || request.subresource !== "status") return;
     const signed = ({ status }: Request) => [status?.certificate, status?.conditions?.filter((c) => c.type === "Failed") ?? []];
-    if (!deepEqual(signed(request.object as Request), signed(request.old as Request))) return requireSignerPermission("sign", request, source);
+    if (!deepEqual(signed(request.object as Request), signed(request.old as Request)))
+      return requireSignerPermission("sign", request, source);
   },
 });
 

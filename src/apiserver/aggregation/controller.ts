@@ -16,7 +16,7 @@ import { update } from "../registry/write.ts";
 import { type Availability, failedCheck, local, passed, serviceProblem, withAvailable } from "./availability.ts";
 import { identityHeaders } from "./headers.ts";
 import { ask } from "./relay.ts";
-import { type Backend, isRemote, type ProxyClient, backendOf, type RemoteService } from "./service-resolver.ts";
+import { type Backend, backendOf, isRemote, type ProxyClient, type RemoteService } from "./service-resolver.ts";
 
 const log = logger("kube-apiserver");
 const self: RequestContext = { user: loopback, fieldManager: "kube-apiserver" };

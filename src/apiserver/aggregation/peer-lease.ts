@@ -1,9 +1,9 @@
 // Publishes each API server's address to its peers in a lease (k8s.io/apiserver/pkg/reconcilers).
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
+import type { Task } from "../post-start/bootstrap-controller.ts";
 import type { Registry } from "../registry/registry.ts";
 import type { WatchCache } from "../storage/watch-cache.ts";
-import type { Task } from "../post-start/bootstrap-controller.ts";
 
 /** Seconds that a lease lasts, and milliseconds between two renewals (upstream's). */
 const TTL = 15;

@@ -45,7 +45,7 @@ afterAll(async () => {
   await newer?.[Symbol.asyncDispose]();
 });
 
-test("the older one forwards writes and watches of a kind that only the newer one has", async () => {
+test("the older server forwards writes and watches of a kind that only the newer one has", async () => {
   const watch = (await get(`${RULES}?watch=1`)).body!.getReader();
   const rule = { metadata: { name: "a" }, spec: { taint: { key: "example.com/broken", effect: "NoSchedule" } } };
   expect((await older.call("POST", RULES, rule)).code).toBe(201);

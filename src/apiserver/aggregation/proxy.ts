@@ -14,7 +14,7 @@ import type { Api } from "../verbs/api.ts";
 import { type Fields, identityHeaders, passedOn } from "./headers.ts";
 import type { Peers } from "./peers.ts";
 import { passOn, passUpgrade, replyOf } from "./relay.ts";
-import { type Backend, type ProxyClient, backendOf, type RemoteService, remoteServiceOf } from "./service-resolver.ts";
+import { type Backend, backendOf, type ProxyClient, type RemoteService, remoteServiceOf } from "./service-resolver.ts";
 
 const log = logger("kube-apiserver");
 

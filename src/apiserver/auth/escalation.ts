@@ -63,7 +63,12 @@ const missing = ({ held }: EscalationOptions, { context, object }: GuardedWrite<
   uncovered(held(context.user, object.metadata.namespace), rules);
 
 /** Throws a 403 that lists the permissions which the user lacks. */
-function confirmNoEscalation(rights: EscalationOptions, resource: string, write: GuardedWrite<KubeObject>, rules: readonly rbac.PolicyRule[]): void {
+function confirmNoEscalation(
+  rights: EscalationOptions,
+  resource: string,
+  write: GuardedWrite<KubeObject>,
+  rules: readonly rbac.PolicyRule[],
+): void {
   const refusal = (why: string) => forbidden({ group: GROUP, resource }, write.object.metadata.name ?? "", why);
   if (rules.reduce((sum, rule) => sum + combinations(rule), 0) > MAX_COMBINATIONS)
     throw refusal(

@@ -201,7 +201,12 @@ export class Definitions {
 
   async #cleanUp(name: string): Promise<void> {
     const [kind] = this.#served.get(name)?.kinds ?? [];
-    const setTerminating = (status: "True" | "False", reason: string, message: string, finalizers?: (before: readonly string[]) => string[]) =>
+    const setTerminating = (
+      status: "True" | "False",
+      reason: string,
+      message: string,
+      finalizers?: (before: readonly string[]) => string[],
+    ) =>
       this.#updateStatus(
         name,
         ({ status: current = {} }) => ({

@@ -150,7 +150,7 @@ test("a flood of one flow does not keep the others waiting", () => {
   expect(done.get("elephant")!.length).toBeGreaterThan(4500);
 });
 
-test("a level without seats and queues works on one request at a time, and one with queues on none", () => {
+test("a level without seats executes one request at a time if it has no queues, and none if it has queues", () => {
   const alone = new QueueSet(0);
   const [first, second] = [{ seats: 1 }, { seats: 1 }];
   expect([alone.offer(first, [], 0), alone.offer(second, [], 0)]).toEqual(["execute", "concurrency-limit"]);

@@ -30,7 +30,7 @@ export class Incoming {
   audit: AuditRecord | undefined;
   /** Called with the body's size when the response is complete or aborted. */
   onDone: ((bytes: number) => void) | undefined;
-  /** Tells the stall monitor that the thread is now working on this request. */
+  /** Reports to the stall monitor that the thread is now working on this request. */
   resumed: (() => void) | undefined;
   /** On a test cluster, lets injected faults end and delay this watch. */
   followFaults: (<T>(next: () => Promise<T | undefined>, end: (error: StatusError | undefined) => void) => FollowedWatch<T>) | undefined;

@@ -85,7 +85,10 @@ export const apiServerOptions = {
   ),
   healthcheckTimeout: withFlag("etcd-healthcheck-timeout", duration(2_000, "timeout of the etcd check in /livez and /healthz")),
   readycheckTimeout: withFlag("etcd-readycheck-timeout", duration(2_000, "timeout of the etcd check in /readyz")),
-  countPeriod: withFlag("etcd-count-metric-poll-period", duration(60_000, "maximum age of the object counts in /metrics; 0 disables the counts")),
+  countPeriod: withFlag(
+    "etcd-count-metric-poll-period",
+    duration(60_000, "maximum age of the object counts in /metrics; 0 disables the counts"),
+  ),
   sizeInterval: withFlag(
     "etcd-db-metric-poll-interval",
     duration(30_000, "interval between polls of the etcd database size; 0 disables polling"),
@@ -115,7 +118,10 @@ export const apiServerOptions = {
     "enable-priority-and-fairness",
     bool(true, "enable API Priority and Fairness, configured by FlowSchemas and PriorityLevelConfigurations"),
   ),
-  maxRequestsInFlight: withFlag("max-requests-inflight", integer("N", 400, "maximum number of concurrent read-only requests", [1, 1_000_000])),
+  maxRequestsInFlight: withFlag(
+    "max-requests-inflight",
+    integer("N", 400, "maximum number of concurrent read-only requests", [1, 1_000_000]),
+  ),
   maxMutatingRequestsInFlight: withFlag(
     "max-mutating-requests-inflight",
     integer("N", 200, "maximum number of concurrent mutating requests", [1, 1_000_000]),
@@ -136,7 +142,10 @@ export const apiServerOptions = {
   grpcExecThroughProxy: bool(false, "allow the gRPC methods Pods/Run and Pods/Exec through an HTTP proxy, such as kubectl proxy"),
   /** As upstream, 0 selects the default. */
   requestTimeout: { ...requestTimeout, parse: (s: string) => requestTimeout.parse(s) || requestTimeout.fallback },
-  shutdownDelay: withFlag("shutdown-delay-duration", duration(0, "how long to keep serving after a termination signal, while /readyz fails")),
+  shutdownDelay: withFlag(
+    "shutdown-delay-duration",
+    duration(0, "how long to keep serving after a termination signal, while /readyz fails"),
+  ),
 };
 
 export type ApiServerSettings = Settings<typeof apiServerOptions>;

@@ -168,7 +168,7 @@ test("it is not served after its removal, and its objects return with it", async
   expect((await s.call("GET", `${AT}/a`)).body.spec).toEqual({ colour: "red", size: 2 });
 });
 
-test("a shape can read, merge and describe objects by itself", async () => {
+test("a schema can supply its own decoding, merge type and OpenAPI document", async () => {
   await s.api.resources.add(notes);
   const path = AT.replace("widgets", "notes");
   const made = await s.call("POST", path, { metadata: { name: "n" }, text: { lines: ["a"], empty: "" } });

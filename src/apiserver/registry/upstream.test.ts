@@ -77,7 +77,7 @@ test("a write to a CSINode's status changes neither its spec nor its labels", as
   expect([patched.code, patched.body.spec, patched.body.status, patched.body.metadata.labels]).toEqual([200, body.spec, {}, undefined]);
 });
 
-test("a patch that cannot be parsed is rejected in the words of 1.37", async () => {
+test("a patch that cannot be parsed is rejected with the message of 1.37", async () => {
   const path = "/api/v1/namespaces/default?fieldManager=m";
   const refusal = async (type: string): Promise<string> => (await send(s, { method: "PATCH", path, type, body: "a: [" })).text;
   expect(await refusal(types.merge)).toContain('"message":"invalid JSON patch"');

@@ -33,7 +33,7 @@ test("a status write cannot change the metadata of a custom resource, CRD or Ser
   expect((await patch(`${THINGS}/a/status`, { status: { done: true } })).status).toEqual({ done: true });
 });
 
-test("the labels that a Deployment's status update leaves alone are not its manager's", async () => {
+test("a Deployment's status update does not take ownership of the labels, which it cannot change", async () => {
   const [path, labels] = ["/apis/apps/v1/namespaces/default/deployments", { a: "b" }];
   const template = { metadata: { labels }, spec: { containers: [{ name: "c", image: "c" }] } };
   await s.call("POST", path, { metadata: { name: "a" }, spec: { selector: { matchLabels: labels }, template } });
@@ -83,7 +83,7 @@ test("a duplicate owner reference is stored once, with a warning", async () => {
   expect(patched.headers.get("warning")).toContain("duplicate entries after mutating admission happens;");
 });
 
-test("an owner that a review names twice is answered once, with a warning", async () => {
+test("a duplicate owner reference in a review is returned once, with a warning", async () => {
   const owner = { apiVersion: "v1", kind: "Node", name: "n", uid: "u" };
   const review = { metadata: { ownerReferences: [owner, owner] }, spec: { token: "t" } };
   const { body, headers } = await s.call("POST", "/apis/authentication.k8s.io/v1/tokenreviews", review);

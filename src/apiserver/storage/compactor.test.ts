@@ -68,7 +68,7 @@ test("a round of unknown time, such as upstream's, counts from the next start", 
   expect(await has(store, first)).toBe(false);
 });
 
-test("a clock that was set back does not put compaction off", async () => {
+test("a clock that was set back does not delay compaction", async () => {
   const store = new MemoryStore();
   const first = await shortRun(store, 600);
   await shortRun(store, 0);

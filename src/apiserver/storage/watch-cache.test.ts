@@ -110,7 +110,7 @@ test("history expires even without new changes", () => {
   expect(b.after(b.since)).toHaveLength(100);
 });
 
-test("past states give up their encoded forms, and the current one keeps them", () => {
+test("old revisions drop their cached encodings, and the current one keeps them", () => {
   const b = bucket();
   b.reset([], 0);
   const old = b.apply("a/x", 1, pod("a", "x", "n", 1), 0)!.entry;

@@ -55,7 +55,12 @@ function denialReason(budget: policy.PodDisruptionBudget): string {
   return disallowed ? `${none} (${disallowed.reason}): ${disallowed.message}` : none;
 }
 
-async function checkAndDecrement(registry: Registry, context: RequestContext, budget: policy.PodDisruptionBudget, podName: string): Promise<void> {
+async function checkAndDecrement(
+  registry: Registry,
+  context: RequestContext,
+  budget: policy.PodDisruptionBudget,
+  podName: string,
+): Promise<void> {
   const resource = registry.resources.need("policy", "v1", "poddisruptionbudgets");
   const { name = "", namespace } = budget.metadata;
   const broken = (why: string, cause = why): StatusError => {

@@ -4,7 +4,7 @@ import { age, ageColumn, containers, name, nameColumn, number, text, wide } from
 import { formatLabelSelector } from "../../rules/selectors.ts";
 import { collisions, counts } from "../../validation/counts.ts";
 import { internal } from "../../validation/errors.ts";
-import { numberOf, intOrPercentUpTo100 } from "../../validation/int-or-percent.ts";
+import { intOrPercentUpTo100, numberOf } from "../../validation/int-or-percent.ts";
 import { shared } from "../../validation/workload.ts";
 import type { Rules } from "../model/kind.ts";
 

@@ -4,7 +4,7 @@ import { age, ageColumn, containers, name, nameColumn, text, wide } from "../../
 import { formatLabelSelector } from "../../rules/selectors.ts";
 import { collisions, counts, replicas } from "../../validation/counts.ts";
 import { internal } from "../../validation/errors.ts";
-import { numberOf, intOrPercentUpTo100, positiveIntOrPercent } from "../../validation/int-or-percent.ts";
+import { intOrPercentUpTo100, numberOf, positiveIntOrPercent } from "../../validation/int-or-percent.ts";
 import { shared } from "../../validation/workload.ts";
 import { nameWarnings } from "../../warnings/names.ts";
 import type { Rules } from "../model/kind.ts";

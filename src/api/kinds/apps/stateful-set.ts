@@ -7,7 +7,7 @@ import { age, ageColumn, containers, name, nameColumn, text, wide } from "../../
 import { claimSpec } from "../../validation/claim.ts";
 import { collisions, counts, replicas } from "../../validation/counts.ts";
 import { type Errors, IMMUTABLE, internal } from "../../validation/errors.ts";
-import { numberOf, intOrPercentUpTo100 } from "../../validation/int-or-percent.ts";
+import { intOrPercentUpTo100, numberOf } from "../../validation/int-or-percent.ts";
 import { shared } from "../../validation/workload.ts";
 import { claimWarnings } from "../../warnings/pod.ts";
 import { claimDefaults } from "../core/persistent-volume-claim.ts";

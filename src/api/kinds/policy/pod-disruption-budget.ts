@@ -3,8 +3,8 @@ import { pathSegment } from "../../names.ts";
 import { age, ageColumn, name, nameColumn, number, text } from "../../printers/column.ts";
 import { conditions } from "../../validation/conditions.ts";
 import { counts } from "../../validation/counts.ts";
-import { labelSelector } from "../../validation/meta.ts";
 import { intOrPercentUpTo100 } from "../../validation/int-or-percent.ts";
+import { labelSelector } from "../../validation/meta.ts";
 import type { Rules } from "../model/kind.ts";
 
 const evictions = ["AlwaysAllow", "IfHealthyBudget"];

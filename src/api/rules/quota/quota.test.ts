@@ -61,7 +61,7 @@ test("a claim with subrequests is charged its worst case", () => {
   });
 });
 
-test("each limit is about one resource", () => {
+test("each quota resource name maps to one API resource", () => {
   const about = (name: string) => {
     const of = limitedBy(name);
     return of && `${of.group}/${of.resource}`;

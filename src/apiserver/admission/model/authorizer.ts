@@ -95,7 +95,9 @@ export const authorizerFunctions: Functions = {
     ),
   ],
   serviceAccount: [method("authorizer_serviceaccount", [authorizerType, stringType, stringType], authorizerType, serviceAccount, unitCost)],
-  resource: [method("groupcheck_resource", [groupType, stringType], resourceType, (c: Check, resource: string) => c.of({ resource }), unitCost)],
+  resource: [
+    method("groupcheck_resource", [groupType, stringType], resourceType, (c: Check, resource: string) => c.of({ resource }), unitCost),
+  ],
   subresource: [narrowed("resourcecheck_subresource", "subresource")],
   namespace: [narrowed("resourcecheck_namespace", "namespace")],
   name: [narrowed("resourcecheck_name", "name")],

@@ -35,7 +35,11 @@ function unnamed(object: KubeObject, generated = false): KubeObject {
 /** Connect options have no metadata. The metadata here is the target's. */
 const optionsOf = ({ metadata: _, ...options }: KubeObject) => options as KubeObject;
 
-export async function buildAdmissionRequest(request: AdmissionRequest, as: Resource, isMutating: boolean): Promise<admission.AdmissionRequest> {
+export async function buildAdmissionRequest(
+  request: AdmissionRequest,
+  as: Resource,
+  isMutating: boolean,
+): Promise<admission.AdmissionRequest> {
   const { operation, kind, resource, subresource, body, object, old, context, generated } = request;
   const { name: username, uid, groups, extra } = context.user;
   const { name, namespace } = object.metadata;

@@ -2,7 +2,7 @@
 import type * as certificates from "../../../api/gen/certificates/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { isMirrorPod } from "../../../api/rules/pods.ts";
-import { type NodeRequest, mustGet, refusal } from "./rule.ts";
+import { mustGet, type NodeRequest, refusal } from "./rule.ts";
 
 const quote = JSON.stringify;
 

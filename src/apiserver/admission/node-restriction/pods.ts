@@ -4,7 +4,7 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import { apiReferenceOf } from "../../../api/rules/pod-references.ts";
 import { isMirrorPod } from "../../../api/rules/pods.ts";
 import { MIRROR_ANNOTATION } from "../../../api/rules/well-known.ts";
-import { type NodeRequest, mustGet, refusal } from "./rule.ts";
+import { mustGet, type NodeRequest, refusal } from "./rule.ts";
 
 export async function ownPod(nodeRequest: NodeRequest): Promise<void> {
   const { node, request } = nodeRequest;

@@ -4,7 +4,7 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import type * as storage from "../../../api/gen/storage/v1.ts";
 import { claimOf } from "../../../api/rules/pod-references.ts";
 import type { AdmissionSource } from "../model/admission.ts";
-import { type NodeRequest, mustGet, refusal } from "./rule.ts";
+import { mustGet, type NodeRequest, refusal } from "./rule.ts";
 
 export async function podToken(nodeRequest: NodeRequest): Promise<void> {
   const { node, request, source } = nodeRequest;

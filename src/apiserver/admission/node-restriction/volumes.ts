@@ -2,7 +2,7 @@
 import { deepEqual } from "../../../api/equal.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { volumeAnnotations } from "../../../api/rules/volumes.ts";
-import { type NodeRequest, mustGet, refusal } from "./rule.ts";
+import { mustGet, type NodeRequest, refusal } from "./rule.ts";
 
 function checkLocal(nodeRequest: NodeRequest, { spec }: core.PersistentVolume): void {
   const here = [{ matchExpressions: [{ key: "kubernetes.io/hostname", operator: "In", values: [nodeRequest.node] }] }];

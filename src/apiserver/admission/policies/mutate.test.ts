@@ -84,7 +84,7 @@ test("a configuration is merged into the object by the keys of its lists, and ge
   ]);
 });
 
-test("a JSON patch changes what no configuration can, unless its test fails", async () => {
+test("a JSON patch changes what an apply configuration cannot, unless its test fails", async () => {
   await policy({
     mutations: [
       patch(`[JSONPatch{op: 'test', path: '/metadata/labels/app', value: 'a'},
@@ -100,7 +100,7 @@ test("a JSON patch changes what no configuration can, unless its test fails", as
   expect((await pod({ app: "b" })).body.metadata.labels).toEqual({ app: "b" });
 });
 
-test("it runs once for each parameter, where its conditions hold", async () => {
+test("a policy runs once for each parameter for which its match conditions are met", async () => {
   for (const name of ["one", "two"]) await store("/api/v1/namespaces/default/configmaps", name, { data: { value: `of-${name}` } });
   await policy(
     {

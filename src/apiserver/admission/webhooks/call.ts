@@ -19,7 +19,12 @@ export async function call(
   const { name, sideEffects = "", failurePolicy, timeoutSeconds = 10, clientConfig, admissionReviewVersions } = webhook;
   if (context.dryRun && !["None", "NoneOnDryRun"].includes(sideEffects))
     throw badRequest(`admission webhook ${JSON.stringify(name)} does not support dry run`);
-  const measured = { name, type: isMutating ? "admit" : "validating", operation: admissionRequest.operation, started: performance.now() } as const;
+  const measured = {
+    name,
+    type: isMutating ? "admit" : "validating",
+    operation: admissionRequest.operation,
+    started: performance.now(),
+  } as const;
   let response: AdmissionResponse;
   try {
     const apiVersion = reviewVersion(admissionReviewVersions ?? []);

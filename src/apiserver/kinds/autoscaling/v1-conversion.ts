@@ -3,7 +3,8 @@ import type * as v1 from "../../../api/gen/autoscaling/v1.ts";
 import type * as v2 from "../../../api/gen/autoscaling/v2.ts";
 
 /** Drops undefined fields. */
-const omitUndefined = <T extends object>(object: T): T => Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as T;
+const omitUndefined = <T extends object>(object: T): T =>
+  Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as T;
 
 const target = (averageUtilization?: number, averageValue?: string, value?: string): v2.MetricTarget =>
   omitUndefined({
@@ -22,12 +23,20 @@ export function specToV1({ type, resource, containerResource, pods, object, exte
     type: type as v1.MetricSourceType,
     object: object && {
       target: object.describedObject,
-      ...omitUndefined({ metricName: object.metric.name, targetValue: object.target.value ?? ZERO_QUANTITY, selector: object.metric.selector }),
+      ...omitUndefined({
+        metricName: object.metric.name,
+        targetValue: object.target.value ?? ZERO_QUANTITY,
+        selector: object.metric.selector,
+      }),
       ...omitUndefined({ averageValue: object.target.averageValue }),
     },
     pods:
       pods &&
-      omitUndefined({ metricName: pods.metric.name, targetAverageValue: pods.target.averageValue ?? ZERO_QUANTITY, selector: pods.metric.selector }),
+      omitUndefined({
+        metricName: pods.metric.name,
+        targetAverageValue: pods.target.averageValue ?? ZERO_QUANTITY,
+        selector: pods.metric.selector,
+      }),
     resource: resource && ofResource(resource),
     containerResource: containerResource && { ...ofResource(containerResource), container: containerResource.container },
     external:
@@ -68,17 +77,29 @@ export function specToV2({ type, resource, containerResource, pods, object, exte
 
 export function statusToV1({ type, resource, containerResource, pods, object, external }: v2.MetricStatus): v1.MetricStatus {
   const ofResource = ({ name, current }: v2.ResourceMetricStatus) =>
-    omitUndefined({ name, currentAverageUtilization: current.averageUtilization, currentAverageValue: current.averageValue ?? ZERO_QUANTITY });
+    omitUndefined({
+      name,
+      currentAverageUtilization: current.averageUtilization,
+      currentAverageValue: current.averageValue ?? ZERO_QUANTITY,
+    });
   return omitUndefined<v1.MetricStatus>({
     type: type as v1.MetricSourceType,
     object: object && {
       target: object.describedObject,
-      ...omitUndefined({ metricName: object.metric.name, currentValue: object.current.value ?? ZERO_QUANTITY, selector: object.metric.selector }),
+      ...omitUndefined({
+        metricName: object.metric.name,
+        currentValue: object.current.value ?? ZERO_QUANTITY,
+        selector: object.metric.selector,
+      }),
       ...omitUndefined({ averageValue: object.current.averageValue }),
     },
     pods:
       pods &&
-      omitUndefined({ metricName: pods.metric.name, currentAverageValue: pods.current.averageValue ?? ZERO_QUANTITY, selector: pods.metric.selector }),
+      omitUndefined({
+        metricName: pods.metric.name,
+        currentAverageValue: pods.current.averageValue ?? ZERO_QUANTITY,
+        selector: pods.metric.selector,
+      }),
     resource: resource && ofResource(resource),
     containerResource: containerResource && { ...ofResource(containerResource), container: containerResource.container },
     external:
@@ -104,7 +125,10 @@ export function statusToV2({ type, resource, containerResource, pods, object, ex
       metric: omitUndefined({ name: object.metricName, selector: object.selector }),
       current: omitUndefined({ value: object.currentValue, averageValue: object.averageValue }),
     },
-    pods: pods && { metric: omitUndefined({ name: pods.metricName, selector: pods.selector }), current: { averageValue: pods.currentAverageValue } },
+    pods: pods && {
+      metric: omitUndefined({ name: pods.metricName, selector: pods.selector }),
+      current: { averageValue: pods.currentAverageValue },
+    },
     resource: resource && ofResource(resource),
     containerResource: containerResource && { ...ofResource(containerResource), container: containerResource.container },
     external: external && {

@@ -34,6 +34,7 @@ export const checkRequests = (object: Owned, devices: resource.DeviceClaim | und
   );
 
 export function checkResults(claim: resource.ResourceClaim, old: resource.ResourceClaim, parts: Parts): FieldError[] {
-  const adminAccessPath = (c: resource.ResourceClaim) => adminAccessField(c.status?.allocation?.devices?.results, "status.allocation.devices.results");
+  const adminAccessPath = (c: resource.ResourceClaim) =>
+    adminAccessField(c.status?.allocation?.devices?.results, "status.allocation.devices.results");
   return adminAccessPath(old) === undefined ? check(claim, adminAccessPath(claim), parts) : [];
 }
