@@ -17,6 +17,6 @@ export async function admitted<T extends object>(registry: Registry, given: Requ
   };
   await registry.admission.admit(request);
   await registry.admission.validate(request);
-  await request.ending.tell(!request.context.dryRun);
+  await request.ending.finish(!request.context.dryRun);
   return request.object as unknown as T;
 }

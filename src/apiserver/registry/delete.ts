@@ -148,7 +148,7 @@ export async function remove(
   const hook = hookOf(registry, resource);
   let ending = new WriteAttempt();
   const change = async (current: Entry | undefined): Promise<Change> => {
-    await ending.tell(false);
+    await ending.finish(false);
     ending = new WriteAttempt();
     if (!current) throw notFound(named(resource), name);
     const old = (await seenBy(resource, current)) as Stored;
@@ -181,10 +181,10 @@ export async function remove(
     return { put: await toStore(resource, next) };
   };
   const result = await storage.updateAs(context, bucket, objectKey(namespace, name), change).catch(async (error: unknown) => {
-    await ending.tell(mayHaveHappened(error) ? undefined : false);
+    await ending.finish(mayHaveHappened(error) ? undefined : false);
     throw error;
   });
-  await ending.tell(result.changed);
+  await ending.finish(result.changed);
   const { entry, gone } = context.dryRun && dry ? dry : { entry: result.entry, gone: result.deleted };
   if (!entry) throw notFound(named(resource), name);
   if (!gone && isDue(resource, entry)) return { entry: await viewed(resource, await removeMarked(resource, context, entry)), gone: true };

@@ -36,7 +36,7 @@ export class WriteAttempt {
   }
 
   /** Calls each finish function once. */
-  async tell(stored: boolean | undefined): Promise<void> {
+  async finish(stored: boolean | undefined): Promise<void> {
     for (const finish of this.#finishFuncs.splice(0)) await finish(stored);
   }
 }

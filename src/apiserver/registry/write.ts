@@ -91,7 +91,7 @@ async function createNamed(
     if (mayHaveHappened(error)) stored = undefined;
     throw error;
   } finally {
-    await write.ending.tell(stored);
+    await write.ending.finish(stored);
   }
 }
 
@@ -124,7 +124,7 @@ async function insert({ registry, resource, context, object, ending: whole }: Wr
       if (mayHaveHappened(error)) stored = undefined;
       if (!(error instanceof Overtaken)) throw error;
     } finally {
-      await ending.tell(stored);
+      await ending.finish(stored);
     }
     await storage.whole();
   }
@@ -162,7 +162,7 @@ export async function update(
   let absent: Fresh | undefined;
   const result = await storage
     .updateAs(context, bucket, key, async (current) => {
-      await ending.tell(false);
+      await ending.finish(false);
       ending = new WriteAttempt();
       absent = answer = undefined;
       if (!current) {
@@ -214,10 +214,10 @@ export async function update(
       return { put: await toStore(resource, next), along, ttl: info.expires && registry.parts.eventSeconds };
     })
     .catch(async (error: unknown) => {
-      await ending.tell(mayHaveHappened(error) ? undefined : false);
+      await ending.finish(mayHaveHappened(error) ? undefined : false);
       throw error;
     });
-  await ending.tell(result.changed);
+  await ending.finish(result.changed);
   if (absent) {
     created = true;
     absent.metadata ??= {};
