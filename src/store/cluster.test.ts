@@ -132,6 +132,7 @@ test("a learner only serves serializable reads, and can be promoted, updated and
   expect((await failure(d.cluster.memberList({}))).message).toBe("etcdserver: rpc not supported for learner");
   await until("promoted", async () => (await failure(f.cluster.memberPromote({ ID: member!.ID }))) === undefined);
   expect((await failure(f.cluster.memberPromote({ ID: member!.ID }))).message).toBe("etcdserver: can only promote a learner member");
+  expect([...members.stores.values()].map((store) => store.member.metrics.promotions).sort()).toEqual([0, 0, 0, 1]);
   await put(joined.client(), "from-d", "1");
   expect(await get(follower.client(), "from-d")).toBe("1");
   const list = await until("it has said its name", async () => {

@@ -3,6 +3,7 @@
 import { expect, test } from "bun:test";
 import { withDefaults } from "../../api/options/settings.ts";
 import type { MemberChange } from "../membership/operations.ts";
+import { MemberMetrics } from "../model/metrics.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { bootstrap } from "../raft/configuration.ts";
 import { StateMachine } from "../state/machine.ts";
@@ -30,7 +31,7 @@ function leader() {
   const single = core(own.id, initial, { append: () => disk, host: { changed: (_, change) => state.membership.apply(change) } });
   const identity = { memberId: own.id, clusterId: 1n };
   const full = () => Promise.reject(new Refused("no-space"));
-  const host = { transport: { connected: [], peer: () => undefined }, changeMembers: full };
+  const host = { transport: { connected: [], peer: () => undefined }, changeMembers: full, metrics: new MemberMetrics() };
   const changer = new MembershipChanger({ consensus: single.consensus, state, identity, ...host }, withDefaults(storeOptions, {}));
   const change = (c: MemberChange) => changer.changeAsLeader(c).catch((error: Error) => error.message);
   return { lone: single, state, changer, change, hold };

@@ -2,6 +2,7 @@
 
 import type { RaftConsensus } from "../consensus/driver.ts";
 import { confChangeOf, type MemberChange } from "../membership/operations.ts";
+import type { MemberMetrics } from "../model/metrics.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { runOnLeader } from "../peer/forward.ts";
 import type { Transport } from "../peer/transport.ts";
@@ -18,6 +19,7 @@ interface Host {
   readonly consensus: RaftConsensus;
   readonly state: StateMachine;
   readonly identity: Identity;
+  readonly metrics: MemberMetrics;
   readonly transport: Pick<Transport, "connected" | "peer">;
   changeMembers(change: MemberChange): Promise<{ id: bigint; index: number }>;
 }
@@ -71,6 +73,7 @@ export class MembershipChanger {
       id = confChange.id;
       return confChange.change;
     });
+    if (change.kind === "promote") this.#member.metrics.promotions++;
     return { id, index };
   }
 }
