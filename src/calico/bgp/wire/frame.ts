@@ -38,7 +38,7 @@ export class Frames {
       if (!take(message)) return;
     }
     // Copy the remainder, because the caller owns `bytes`.
-    this.#rest = all.slice(at);
+    this.#rest = new Uint8Array(all.subarray(at));
   }
 }
 
