@@ -1,7 +1,7 @@
 // `kubun fault add`
 import { faultTypes, faultVerbs } from "../../client/fault-rule.ts";
+import { apiFlags } from "../model/api-config.ts";
 import { command, duration, integer, list, text, UsageError } from "../model/flags.ts";
-import { clusterConfig } from "../model/shared-flags.ts";
 import { withTestServices } from "../model/test-services.ts";
 
 const MAX_COUNT = 2 ** 31 - 1;
@@ -30,7 +30,7 @@ export default command({
     ["kubun fault add expire --resource pods --times 1", "Make the informers of pods list again"],
   ],
   flags: {
-    kubeconfig: clusterConfig,
+    ...apiFlags,
     user: list("NAME", [], "user whose requests match (default: all but the cluster's own components); may be repeated"),
     verb: list("VERB", [], `verb that matches (${faultVerbs.join(", ")}); may be repeated`),
     resource: list("RESOURCE", [], "resource that matches, such as pods, deployments.apps or pods/status; may be repeated"),
@@ -64,7 +64,7 @@ export default command({
       every: o.every > 1 ? o.every : 0,
       nth: o.nth,
     };
-    const { id } = await withTestServices(o.kubeconfig, ({ faults }) => faults.add(rule));
+    const { id } = await withTestServices(o, ({ faults }) => faults.add(rule));
     process.stdout.write(`${id}\n`);
   },
 });

@@ -2,17 +2,18 @@
 import { ruleOfMessage } from "../../client/fault-rule.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { columns } from "../../platform/text-table.ts";
+import { apiFlags } from "../model/api-config.ts";
 import { command } from "../model/flags.ts";
-import { clusterConfig, output } from "../model/shared-flags.ts";
+import { output } from "../model/shared-flags.ts";
 import { withTestServices } from "../model/test-services.ts";
 
 export default command({
   name: "fault list",
   summary: "Lists the faults of a test cluster, and how many requests each has affected",
   examples: [["kubun fault list -o json", "List the faults for a script"]],
-  flags: { kubeconfig: clusterConfig, output },
+  flags: { ...apiFlags, output },
   async run(o) {
-    const listed = await withTestServices(o.kubeconfig, ({ faults }) => faults.list({}));
+    const listed = await withTestServices(o, ({ faults }) => faults.list({}));
     const faults = listed.faults.map(({ id, rule, hits }) => ({ id, rule: ruleOfMessage(rule!), hits }));
     if (o.output === "json") return void process.stdout.write(`${JSON.stringify(faults, null, 2)}\n`);
     if (faults.length === 0) return void process.stderr.write(`no faults: ${remedy("fault add TYPE")} adds one\n`);

@@ -4,9 +4,8 @@ import { Code, RpcError, type Services, servicesOf } from "../../client/services
 import { type ApiChoice, selectedConfig } from "./api-config.ts";
 import { UsageError } from "./flags.ts";
 
-/** @param choice the values of `apiFlags`, or only that of --kubeconfig */
-export async function withTestServices<T>(choice: ApiChoice | string, call: (services: Services) => Promise<T>): Promise<T> {
-  using services = servicesOf(await selectedConfig(typeof choice === "string" ? { kubeconfig: choice } : choice));
+export async function withTestServices<T>(choice: ApiChoice, call: (services: Services) => Promise<T>): Promise<T> {
+  using services = servicesOf(await selectedConfig(choice));
   try {
     return await call(services);
   } catch (error) {
