@@ -84,7 +84,8 @@ export class PortClaims {
       const files = id === this.#clusterId ? [] : entries(this.#dirOf(id)).filter((file) => file.endsWith(".json"));
       if (files.length === 0) return [];
       const dataDir = readJson<{ dataDir?: string }>(join(this.#root, id, "networks.json"))?.dataDir;
-      const cluster = `the kubun cluster ${dataDir ? `in ${dataDir}` : id}`;
+      const name = readJson<{ name?: string }>(join(this.#root, id, "cluster.json"))?.name;
+      const cluster = `the kubun cluster ${name ?? (dataDir ? `in ${dataDir}` : id)}`;
       return files.flatMap((file) => readJson<PortClaim[]>(join(this.#dirOf(id), file)) ?? []).map((claim) => ({ ...claim, cluster }));
     });
   }

@@ -1,4 +1,5 @@
 // Repairs the store of a stopped cluster, or of a standalone etcd member.
+
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
@@ -10,6 +11,7 @@ import { isGrowing, markGrowing } from "../control-plane/store-growth.ts";
 import { DataDir } from "../model/data-dir.ts";
 import { PLANE_DIR } from "../model/layout.ts";
 import { lockMembers, memberDirs } from "../model/members.ts";
+import { clusterTitle } from "../model/title.ts";
 
 export interface Repaired {
   keys: number;
@@ -89,7 +91,7 @@ async function repairReplicas(dir: DataDir, paths: readonly string[]): Promise<R
 export async function repairStore(path: string, options: RepairOptions): Promise<Repaired | undefined> {
   const dir = clusterAt(path);
   const etcd = dir?.read()?.etcd;
-  if (etcd) throw new UsageError(`the cluster in ${dir.path} keeps its objects in the etcd at ${etcd.servers.join(",")}: repair that one`);
+  if (etcd) throw new UsageError(`${clusterTitle(dir)} keeps its objects in the etcd at ${etcd.servers.join(",")}: repair that one`);
   const paths = dir ? memberDirs(dir) : [path].filter(() => ["wal", "snap"].some((name) => existsSync(join(path, name))));
   if (paths.length === 0) throw new UsageError(`${path} has no etcd data of kubun's: restore a backup`);
   // A cluster that was restored or is about to grow still has one store.

@@ -10,6 +10,7 @@ import { isOwnAddress } from "../machine/address.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { nodeName } from "../model/node-layout.ts";
+import { nameOrPlace } from "../model/title.ts";
 import { isRoot } from "../model/user.ts";
 import { copyOf } from "./adapt.ts";
 import { settingsBeside } from "./beside.ts";
@@ -39,7 +40,9 @@ function findOriginal(dir: DataDir, { id }: ClusterFile): string | undefined {
 export function restoredCluster(original: ClusterFile, dir: DataDir, name: string | undefined, note: Note): ClusterFile {
   const originalPath = findOriginal(dir, original);
   if (originalPath)
-    note(`The cluster in ${originalPath} is still on this machine and keeps its ports, clients and machines; this copy gets free ports.`);
+    note(
+      `The cluster ${nameOrPlace({ path: originalPath })} is still on this machine and keeps its ports, clients and machines; this copy gets free ports.`,
+    );
   // Backups are named after each cluster's ID, and manifests are only read.
   const { backupSchedule, manifests } = original;
   const settings = originalPath ? { ...settingsBeside(original, note), backupSchedule, manifests } : original;

@@ -10,6 +10,7 @@ import { pathOf, prefixOf, type StoredObject } from "../backup/state.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
 import { planeDirs } from "../model/members.ts";
+import { clusterTitle } from "../model/title.ts";
 import type { Snapshot } from "./rewind.ts";
 import { rewind } from "./rewind.ts";
 
@@ -37,7 +38,7 @@ export async function readSource(dataDir: string, cluster: ClusterFile, { at, no
   if (cluster.worker) throw new UsageError(`${dataDir} holds a worker node: clone the cluster on a control plane's machine`);
   const pages = await Array.fromAsync(readObjects({ path: dataDir }, cluster, note));
   const snapshot: Snapshot = { prefix: prefixOf(cluster), revision: pages[0]!.revision, objects: pages.flatMap(({ objects }) => objects) };
-  if (snapshot.objects.length === 0) throw new UsageError(`the cluster in ${dataDir} has no objects: start it once`);
+  if (snapshot.objects.length === 0) throw new UsageError(`${clusterTitle({ path: dataDir })} has no objects: start it once`);
   if (at !== undefined) {
     const histories = planeDirs(dataDir).map((dir) => join(dir, HISTORY_DIR));
     const isRunning = await isServed(cluster);

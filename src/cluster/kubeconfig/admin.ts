@@ -1,4 +1,5 @@
 // A cluster's admin credentials, for whoever may have them: root, or the cluster's owner.
+
 import { UsageError } from "../../api/options/usage-error.ts";
 import { parseKubeconfig } from "../../client/kubeconfig.ts";
 import { readTextFile } from "../../platform/text-file.ts";
@@ -6,6 +7,7 @@ import type { ClusterFile, RunState } from "../model/cluster-file.ts";
 import { roleOf } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { startRemedy } from "../model/remedy.ts";
+import { clusterTitle } from "../model/title.ts";
 import { type ClusterAccess, Entries } from "./entries.ts";
 import { addKubeconfig, adminAccess, contextName, kubeconfigText } from "./kubeconfig.ts";
 import { currentContext, kubeconfigToExtend } from "./user-config.ts";
@@ -17,7 +19,7 @@ export async function readableKubeconfig(dir: DataDir, cluster: ClusterFile): Pr
       "this machine is a worker node, and has no admin credentials: run 'kubun kubeconfig' on a control plane's machine",
     );
   if (!cluster.server || !cluster.kubeconfig)
-    throw new UsageError(`the cluster in ${dir.path} has no kubeconfig yet: ${startRemedy()} writes it`);
+    throw new UsageError(`${clusterTitle(dir)} has no kubeconfig yet: ${startRemedy()} writes it`);
   const failures: string[] = [];
   for (const file of new Set([cluster.kubeconfig, ...(cluster.kubeconfigs ?? [])])) {
     try {
@@ -28,7 +30,7 @@ export async function readableKubeconfig(dir: DataDir, cluster: ClusterFile): Pr
       failures.push((error as Error).message);
     }
   }
-  throw new UsageError(`cannot read a kubeconfig of the cluster in ${dir.path} (${failures[0]}): ${startRemedy()} writes it again`);
+  throw new UsageError(`cannot read a kubeconfig of ${clusterTitle(dir)} (${failures[0]}): ${startRemedy()} writes it again`);
 }
 
 /** Reads the credentials from the cluster's keys or, if the owner cannot read those, from a kubeconfig. */

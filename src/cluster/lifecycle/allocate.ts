@@ -20,6 +20,7 @@ import { checkIPv6 } from "../model/dual-stack.ts";
 import { podCidrOf } from "../model/node-layout.ts";
 import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
 import { pickSpec, portOf } from "../model/spec-values.ts";
+import { otherClusterTitle } from "../model/title.ts";
 import type { Owner } from "../model/user.ts";
 import { isSupervised } from "../processes/supervisor.ts";
 
@@ -40,7 +41,7 @@ function portHolder(
     const cluster = clusters.find((c) => c.port === port);
     const isTaken = isLinux ? holder !== undefined : !canListen(port);
     if (!isTaken && (isRequested || !cluster)) return undefined;
-    if (cluster?.dataDir) return `the kubun cluster in ${cluster.dataDir}`;
+    if (cluster?.dataDir) return otherClusterTitle(cluster.dataDir);
     return (holder && processOf(holder)) ?? (isLinux ? "another user's program" : "another program");
   };
 }

@@ -32,6 +32,7 @@ import { fieldOf, hasArguments } from "../model/spec.ts";
 import { SpecError } from "../model/spec-error.ts";
 import { valuesOf } from "../model/spec-values.ts";
 import { needsRoot } from "../model/sudo.ts";
+import { nameOrPlace } from "../model/title.ts";
 import { versionOf } from "../model/upgrade.ts";
 import type { Owner } from "../model/user.ts";
 import { isRoot } from "../model/user.ts";
@@ -130,7 +131,7 @@ export async function checkData(dir: DataDir, stored: ClusterFile | undefined, {
 
 /** Throws a UsageError if a running cluster would not come back after it was stopped. */
 export async function checkRestartable(dir: DataDir, stored: ClusterFile, spec: ResolvedSpec): Promise<void> {
-  const state = `\nThe cluster in ${dir.path} is still running, and was not changed.`;
+  const state = `\nThe cluster ${nameOrPlace(dir)} is still running, and was not changed.`;
   refuse(diskProblems(dir).find(isError), state);
   const status = await fetchStatus(stored.runDir).catch(() => undefined);
   refuse(

@@ -12,6 +12,7 @@ import { remedy } from "../model/remedy.ts";
 import type { SpecValues } from "../model/spec.ts";
 import { storedPath } from "../model/stored-path.ts";
 import { checkMayChange } from "../model/sudo.ts";
+import { clusterTitle } from "../model/title.ts";
 import { checkUpgrade, versionOf } from "../model/upgrade.ts";
 import { isRoot, sudoUser } from "../model/user.ts";
 import { checkWritable } from "../spec/check.ts";
@@ -40,7 +41,7 @@ async function useRunning(
   report: Reporter,
 ): Promise<number> {
   if (owner && owner.uid !== (cluster.owner?.uid ?? 0))
-    throw new UsageError(`--owner: the cluster in ${dir.path} runs for another user: run ${remedy("down")} first`);
+    throw new UsageError(`--owner: ${clusterTitle(dir)} runs for another user: run ${remedy("down")} first`);
   if (kubeconfig) await addKubeconfig(dir, cluster, kubeconfig);
   process.stdout.write(`already running at ${cluster.server} (process ${cluster.pid})\n`);
   await report.ready(dir, kubeconfig ?? cluster.kubeconfig);

@@ -103,7 +103,7 @@ describe("the ranges in use on a machine", () => {
       {
         cidr: parseCidr("10.9.0.0/24"),
         link: "kb-0badcafe",
-        by: "a network that kb-0badcafe of this machine leads to",
+        by: "a network of the kubun cluster 0badcafe",
         cluster: "0badcafe",
       },
     ]);

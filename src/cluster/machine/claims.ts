@@ -1,9 +1,11 @@
 // Finds the IP ranges already in use on this machine: addresses, routes of every table, DNS servers, proxies and other clusters.
+
 import { existsSync, readFileSync } from "node:fs";
 import { familyOf, formatNetwork, type Network, networkOf, overlaps, parseAddress, parseNetwork, widthOf } from "../../api/rules/ip.ts";
 import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { isLinux } from "../../platform/system.ts";
+import { otherClusterTitle } from "../model/title.ts";
 import { type Neighbour, neighbours } from "./neighbours.ts";
 
 export interface Claim {
@@ -39,9 +41,9 @@ export function claimsOfRoutes(routes: readonly Route[]): Claim[] {
     const cidr = parseNetwork(dst.includes("/") ? dst : `${dst}/${widthOf(familyOf(dst))}`);
     if (cidr.prefix < MIN_PREFIX_LENGTH) return [];
     const cluster = CLUSTER_LINK.exec(dev)?.[1];
-    const by =
-      type === "local" && cidr.prefix === widthOf(cidr.family) ? `an address of ${dev}` : `a network that ${dev} of this machine leads to`;
-    return [{ cidr, link: dev, by, ...(cluster ? { cluster } : {}) }];
+    if (cluster) return [{ cidr, link: dev, by: `a network of the kubun cluster ${cluster}`, cluster }];
+    const isAddress = type === "local" && cidr.prefix === widthOf(cidr.family);
+    return [{ cidr, link: dev, by: isAddress ? `an address of ${dev}` : `a network that ${dev} of this machine leads to` }];
   });
 }
 
@@ -55,7 +57,7 @@ const proxyAddress = (url: string | undefined): string | undefined =>
 
 export function claimsOfNeighbours(clusters: readonly Neighbour[]): Claim[] {
   return clusters.flatMap(({ id, dataDir, podCidr, serviceCidr, ipv6 }) => {
-    const where = dataDir ? `the kubun cluster in ${dataDir}` : `the kubun cluster ${id}`;
+    const where = dataDir ? otherClusterTitle(dataDir) : `the kubun cluster ${id}`;
     return [
       { cidr: podCidr, by: `the pods' network of ${where}` },
       { cidr: serviceCidr, by: `the services' network of ${where}` },

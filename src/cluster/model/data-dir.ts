@@ -31,6 +31,7 @@ import { Access, isMachineRoot, isRoot, makeDirectories, share, shareOpenFile } 
 import { remedy } from "./remedy.ts";
 import { readableJson, readableNames, StateSubdir, SYSTEM_STATE_DIR } from "./state-dir.ts";
 import { addToIndex, removeFromIndex } from "./state-index.ts";
+import { clusterTitle } from "./title.ts";
 import { checkSupported } from "./upgrade.ts";
 
 /** The maximum length of a data directory's path in bytes. The kernel's limit for a full path is 4095. */
@@ -272,4 +273,4 @@ export function isRunning(cluster: ClusterFile | undefined): cluster is ClusterF
 }
 
 export const alreadyStarting = (dir: DataDir): UsageError =>
-  new UsageError(`another 'kubun up' is starting the cluster in ${dir.path}; ${remedy("status")} shows when it is ready`);
+  new UsageError(`another 'kubun up' is starting ${clusterTitle(dir)}; ${remedy("status")} shows when it is ready`);

@@ -1,4 +1,5 @@
 // Writes the program and the units, and restarts the services. If one fails to start, everything goes back to how it was.
+
 import { existsSync, lstatSync, mkdirSync, readlinkSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { dirname } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
@@ -11,6 +12,7 @@ import { startSaved, withLine } from "../lifecycle/launch.ts";
 import { roleOf } from "../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { editFile } from "../model/edit-file.ts";
+import { clusterTitle } from "../model/title.ts";
 import { fetchStatus } from "../processes/status-socket.ts";
 import { cancelRestart, isSupervised } from "../processes/supervisor.ts";
 import type { Progress } from "../progress/progress.ts";
@@ -121,7 +123,7 @@ function stateOf({ root, init }: Installation, { name, dir }: Unit): "service" |
   if (cluster && isSupervised(cluster)) return "detached";
   if (!isRunning(cluster)) return "stopped";
   if (isInstalled) return "service";
-  throw new UsageError(`the cluster in ${dir.path} runs in the foreground: run 'kill ${cluster.pid}' first, which leaves pods running`);
+  throw new UsageError(`${clusterTitle(dir)} runs in the foreground: run 'kill ${cluster.pid}' first, which leaves pods running`);
 }
 
 type Started = Unit & { before: ReturnType<typeof stateOf> };
@@ -145,7 +147,7 @@ async function rollBack({ root, init }: Installation, started: readonly Started[
   }
   if (running.some(({ before }) => before === "service")) return "The previous installation was restored and is running.";
   const states = started.map(({ name, dir, before }) =>
-    before === "detached" ? `; the cluster in ${dir!.path} is running as before` : `; ${unitOf(name)} is not running`,
+    before === "detached" ? `; ${clusterTitle(dir!)} is running as before` : `; ${unitOf(name)} is not running`,
   );
   return `The installation was undone${states.join("")}.`;
 }

@@ -61,14 +61,15 @@ function checkChanges(current: SpecValues, request: SpecValues, { path, state }:
     const { change, fallback } = specSettings[key];
     const [has, wanted] = [shown(current[key] ?? fallback), shown(request[key])];
     const subject = request[key] && typeof request[key] !== "object" && request[key] !== true ? `${fieldOf(key)} ${wanted}` : fieldOf(key);
+    const place = current.name ? `the data directory of ${current.name}` : path;
     if (change === "never")
-      throw new SpecError(`${subject}: ${path} holds a cluster made with ${has}, which can't change: ${recreateRemedy()}`);
+      throw new SpecError(`${subject}: ${place} holds a cluster made with ${has}, which can't change: ${recreateRemedy()}`);
     if (change === "increase" && wanted.localeCompare(has, "en", { numeric: true }) < 0)
-      throw new SpecError(`${subject}: ${path} holds a cluster of ${has}, which can grow and not shrink: ${recreateRemedy()}`);
+      throw new SpecError(`${subject}: ${place} holds a cluster of ${has}, which can grow and not shrink: ${recreateRemedy()}`);
     if (state !== "running") continue;
     const nodeless = current.controlPlaneOnly && ["controlPlaneOnly", "nodes", "runtime"].includes(key);
     const how = nodeless ? "without a node" : key === "controlPlaneOnly" ? "with a node" : `with ${has}`;
-    throw new SpecError(`${subject}: the cluster in ${path} runs ${how}: run ${remedy("down")} first`);
+    throw new SpecError(`${subject}: the cluster ${current.name ?? `in ${path}`} runs ${how}: run ${remedy("down")} first`);
   }
 }
 

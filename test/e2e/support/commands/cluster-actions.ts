@@ -58,7 +58,7 @@ export async function create(step: Step, place: Place, flags: string): Promise<P
 
 /** A restored cluster keeps the networks of a stopped original, and a new one may take the port of a stopped member. */
 const conflictOf = (model: Model, part: Part): RegExp | undefined =>
-  model.partsOn(part.machine).some((other) => other !== part) ? /kubun cluster in/ : undefined;
+  model.partsOn(part.machine).some((other) => other !== part) ? /the kubun cluster / : undefined;
 
 export async function start(step: Step, part: Part, line?: string): Promise<boolean> {
   const { model } = step;
