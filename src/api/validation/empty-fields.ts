@@ -1,10 +1,10 @@
-// Decoding drops empty lists and maps. A few of upstream's checks tell them from absent ones, and clients such as
+// Decoding drops empty lists and maps. A few of upstream's checks distinguish them from absent ones, and clients such as
 // client-java send them for every unset field. So validation sees these fields as they were sent.
 import type { MessageSchema } from "../schema.ts";
 
 type Json = Record<string, unknown>;
 
-/** The ends of their paths, without list indexes and map keys. */
+/** Matches the paths of these fields by suffix. A path has no list indexes or map keys. */
 const significant = new RegExp(
   `^\\.(parameters|data|binaryData)$|\\.(${[
     "ephemeralContainers.(ports|resizePolicy|restartPolicyRules|resources.claims)",
@@ -18,7 +18,7 @@ const significant = new RegExp(
 
 const significantOnWindows = new RegExp(`${significant.source}|\\.supplementalGroups$`);
 
-/** The one of them that has a default by now. Any other value comes from the stored object. */
+/** Defaulting has already filled this field in. If any other field has a value, it comes from the stored object. */
 const DEFAULTED = "policies";
 
 const isComposite = (value: unknown): value is Json => typeof value === "object" && value !== null;
@@ -62,7 +62,7 @@ export function withEmptyFields<T>(schema: MessageSchema, object: T, sent: unkno
 }
 
 /**
- * The object with the empty lists and maps of the request's body that decoding has turned into null. Their creator owns them.
+ * The object with the empty lists and maps of the request's body that decoding has turned into null. The manager that created the object owns those fields.
  * @param zero the zero value of the type, which has null for each of them
  */
 export function withEmptyForNull<T>(zero: unknown, object: T, sent: unknown): T {
