@@ -224,7 +224,7 @@ export class App {
     incoming.marks = incoming.marks.length > 0 ? [...incoming.marks, ...flow.headers] : flow.headers;
     const { target, query } = requestInfo;
     const resource = target && this.#options.api.registry.resources.find(target.group, target.version, target.resource);
-    const { seats, after } = resource ? workOf(attributes.verb, query, resource.bucket.size, resource.watchers.size) : oneSeat;
+    const { seats, after } = resource ? workOf(attributes.verb, query, resource.watchCache.size, resource.watchers.size) : oneSeat;
     return fairness.enter(flow, attributes, seats, after);
   }
 
@@ -416,8 +416,8 @@ export class App {
     const objects = new Map<string, number>();
     const { countObjects, sizes } = this.#options.metrics;
     if (countObjects)
-      for (const { info, stored, bucket } of this.#options.api.registry.resources.all())
-        if (info === stored) objects.set(info.group ? `${info.plural}.${info.group}` : info.plural, bucket.size);
+      for (const { info, stored, watchCache } of this.#options.api.registry.resources.all())
+        if (info === stored) objects.set(info.group ? `${info.plural}.${info.group}` : info.plural, watchCache.size);
     return (
       this.metrics.text(this.#options.inflight, objects, sizes.all()) +
       (this.#options.audit?.metrics() ?? "") +

@@ -55,7 +55,7 @@ function resourceFor({ apiVersion = "", kind = "" }: KubeObject, resources: Reso
 /** Creates missing objects in bulk, and reconciles the roles. The cache must be loaded. */
 export async function bootstrap(resources: Resources, now: number, gates: FeatureGates): Promise<void> {
   const all = [...systemObjects(timestamp(now)), ...objects(gates), ...builtinServices(now, resources.off)];
-  const { bucket: roles } = resources.need("rbac.authorization.k8s.io", "v1", "clusterroles");
+  const { watchCache: roles } = resources.need("rbac.authorization.k8s.io", "v1", "clusterroles");
   const wanted = all.filter((o) => o.kind === "ClusterRole") as rbac.ClusterRole[];
   keepAdditions(wanted, (name) => roles.get(name)?.object as rbac.ClusterRole | undefined, withdrawn);
   await ensureObjects(resources, all, now, gates);
@@ -71,12 +71,12 @@ async function ensureObjects(resources: Resources, all: readonly KubeObject[], n
   const missing = all.flatMap((o) => {
     const resource = resourceFor(o, resources);
     const key = objectKey(o.metadata.namespace, o.metadata.name!);
-    if (resource.bucket.get(key)) return [];
+    if (resource.watchCache.get(key)) return [];
     const { kind, apiVersion, metadata, ...rest } = o;
     const object = { kind, apiVersion, metadata: { ...metadata, uid: crypto.randomUUID(), creationTimestamp }, ...rest } as Fresh;
     if (resource.info.generation && resource.info.countsFromCreation) object.metadata.generation = 1;
     resource.strategy.prepareCreate?.(object, { user: loopback }, gates);
-    return [{ storage: resource.storage, bucket: resource.bucket, key, object: deepFreeze(object) }];
+    return [{ storage: resource.storage, watchCache: resource.watchCache, key, object: deepFreeze(object) }];
   });
   for (const [storage, part] of Map.groupBy(missing, (o) => o.storage)) await storage.createAll(part);
 }
@@ -89,11 +89,11 @@ function reconciledObject(live: KubeObject, wanted: KubeObject): KubeObject | un
 
 async function update(resources: Resources, wanted: readonly KubeObject[]): Promise<void> {
   for (const o of wanted) {
-    const { storage, bucket } = resourceFor(o, resources);
+    const { storage, watchCache } = resourceFor(o, resources);
     const key = objectKey(o.metadata.namespace, o.metadata.name!);
-    const live = bucket.get(key);
+    const live = watchCache.get(key);
     if (!live || !reconciledObject(live.object, o)) continue;
-    await storage.update(bucket, key, (current) => {
+    await storage.update(watchCache, key, (current) => {
       const put = current && reconciledObject(current.object, o);
       return put ? { put } : { keep: true };
     });

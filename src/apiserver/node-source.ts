@@ -8,9 +8,9 @@ import type { Resources } from "./registry/registry.ts";
 import { objectKey } from "./storage/keys.ts";
 
 export function nodeSource(resources: Resources): NodeSource {
-  const bucket = (group: string, plural: string) => resources.need(group, "v1", plural).bucket;
-  const [pods, volumes] = [bucket("", "pods"), bucket("", "persistentvolumes")];
-  const [attachments, slices] = [bucket("storage.k8s.io", "volumeattachments"), bucket("resource.k8s.io", "resourceslices")];
+  const watchCache = (group: string, plural: string) => resources.need(group, "v1", plural).watchCache;
+  const [pods, volumes] = [watchCache("", "pods"), watchCache("", "persistentvolumes")];
+  const [attachments, slices] = [watchCache("storage.k8s.io", "volumeattachments"), watchCache("resource.k8s.io", "resourceslices")];
   return {
     podsOn: (node) => pods.by("spec.nodeName", node).map((e) => e.object as core.Pod),
     pod: (namespace, name) => pods.get(objectKey(namespace, name))?.object as core.Pod | undefined,
@@ -19,7 +19,7 @@ export function nodeSource(resources: Resources): NodeSource {
     attachment: (name) => attachments.get(name)?.object as storageV1.VolumeAttachment | undefined,
     slice: (name) => slices.get(name)?.object as resourceV1.ResourceSlice | undefined,
     certificateRequest: (namespace, name) =>
-      resources.find("certificates.k8s.io", "v1", "podcertificaterequests")?.bucket.get(objectKey(namespace, name))?.object as
+      resources.find("certificates.k8s.io", "v1", "podcertificaterequests")?.watchCache.get(objectKey(namespace, name))?.object as
         | certificatesV1.PodCertificateRequest
         | undefined,
   };

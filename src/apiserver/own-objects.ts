@@ -51,7 +51,7 @@ export class OwnObjects {
       return {
         name: name!,
         every: MINUTE,
-        objects: [{ bucket: resources.need("", "v1", "configmaps").bucket, key: objectKey(namespace, name!) }],
+        objects: [{ watchCache: resources.need("", "v1", "configmaps").watchCache, key: objectKey(namespace, name!) }],
         run: () => ensure(registry, "", "configmaps", wanted, fields),
       };
     };
@@ -60,13 +60,13 @@ export class OwnObjects {
       {
         name: "service kubernetes",
         every: SERVICE_INTERVAL,
-        objects: [{ bucket: resources.need("", "v1", "services").bucket, key: objectKey(service.namespace, service.name) }],
+        objects: [{ watchCache: resources.need("", "v1", "services").watchCache, key: objectKey(service.namespace, service.name) }],
         run: () => ensureKubernetesService(registry, networks, port),
       },
       {
         name: "system objects",
         every: MINUTE,
-        objects: namespaces.map((name) => ({ bucket: resources.need("", "v1", "namespaces").bucket, key: name })),
+        objects: namespaces.map((name) => ({ watchCache: resources.need("", "v1", "namespaces").watchCache, key: name })),
         run: () => keepSystemObjects(resources, registry.now(), gates),
       },
       this.#authentication,

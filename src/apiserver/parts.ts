@@ -89,7 +89,7 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
   const networks = options.serviceCidr.split(",").map(parseNetwork);
   const now = options.now ?? Date.now;
   const services = new ServiceAllocation({ storage, resources, networks, nodePorts: options.nodePorts, now });
-  const rights: EscalationOptions = {
+  const escalation: EscalationOptions = {
     allowed: authorizer.allowed,
     held: (user, namespace) => rbac.held(user, namespace),
     role: storedRole(resources),
@@ -114,11 +114,12 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
     parts: {
       services: services,
       tokens: serviceAccounts,
-      rights,
+      escalation,
       eventSeconds: Math.ceil(options.eventTtl / 1000),
       minWatchSeconds: options.minRequestTimeout,
-      definitionOf: (name) => resources.need("apiextensions.k8s.io", "v1", "customresourcedefinitions").bucket.get(name)?.object as never,
-      labelsOf: (namespace) => resources.need("", "v1", "namespaces").bucket.get(namespace)?.object.metadata.labels,
+      definitionOf: (name) =>
+        resources.need("apiextensions.k8s.io", "v1", "customresourcedefinitions").watchCache.get(name)?.object as never,
+      labelsOf: (namespace) => resources.need("", "v1", "namespaces").watchCache.get(namespace)?.object.metadata.labels,
     },
     now,
   };

@@ -234,7 +234,7 @@ const WEBHOOK_WAIT = 1000;
 
 const hasWebhooks = (resources: Resources): boolean =>
   ["mutatingwebhookconfigurations", "validatingwebhookconfigurations"].some(
-    (plural) => resources.need("admissionregistration.k8s.io", "v1", plural).bucket.size > 0,
+    (plural) => resources.need("admissionregistration.k8s.io", "v1", plural).watchCache.size > 0,
   );
 
 /** Milliseconds for the etcd health check at shutdown. */

@@ -72,7 +72,10 @@ export class Serving {
           audit: await this.#openAudit(),
           configured: [this.#options.encryption, this.#options.authentication, this.#options.authorization],
           authenticator: this.#parts.authenticator,
-          revocation: new NodeRevocation(this.#parts.registry.resources.need("", "v1", "configmaps").bucket, this.#options.tls.clientCa),
+          revocation: new NodeRevocation(
+            this.#parts.registry.resources.need("", "v1", "configmaps").watchCache,
+            this.#options.tls.clientCa,
+          ),
           frontProxy:
             this.requestHeaders && new FrontProxy(this.requestHeaders, this.#parts.registry.now, () => this.requestHeaders!.clientCa),
           anonymous: (path) => this.#options.authentication?.allowsAnonymous(path) ?? this.#options.anonymous ?? true,
@@ -160,7 +163,7 @@ export class Serving {
 
   /** Samples are only served over the network, so the recorder is created with a listener. */
   #recorderOf(app: App): Recorder {
-    const sizeOf = (plural: string) => () => this.#parts.registry.resources.need("", "v1", plural).bucket.size;
+    const sizeOf = (plural: string) => () => this.#parts.registry.resources.need("", "v1", plural).watchCache.size;
     this.#recorder ??= new Recorder({
       store: this.#options.store,
       api: this.#loopback(),

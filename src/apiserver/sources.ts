@@ -24,12 +24,12 @@ import { callWebhook } from "./webhooks/client.ts";
 const RBAC_GROUP = "rbac.authorization.k8s.io";
 
 export function rbacSource(resources: Resources): RbacSource {
-  const bucket = (plural: string) => resources.need(RBAC_GROUP, "v1", plural).bucket;
+  const watchCache = (plural: string) => resources.need(RBAC_GROUP, "v1", plural).watchCache;
   const [clusterRoles, roles, clusterBindings, bindings] = [
-    bucket("clusterroles"),
-    bucket("roles"),
-    bucket("clusterrolebindings"),
-    bucket("rolebindings"),
+    watchCache("clusterroles"),
+    watchCache("roles"),
+    watchCache("clusterrolebindings"),
+    watchCache("rolebindings"),
   ];
   return {
     clusterRole: (name) => clusterRoles.get(name)?.object as rbac.ClusterRole | undefined,
@@ -47,10 +47,10 @@ export function storedRole(resources: Resources): EscalationOptions["role"] {
 
 export function tokenLookup(resources: Resources): ServiceAccountTokenOptions["lookup"] {
   const lookup = (plural: string) => {
-    const { bucket } = resources.need("", "v1", plural);
-    return (namespace: string, name: string): KubeObject | undefined => bucket.get(objectKey(namespace, name))?.object;
+    const { watchCache } = resources.need("", "v1", plural);
+    return (namespace: string, name: string): KubeObject | undefined => watchCache.get(objectKey(namespace, name))?.object;
   };
-  const nodes = resources.need("", "v1", "nodes").bucket;
+  const nodes = resources.need("", "v1", "nodes").watchCache;
   return {
     serviceAccount: lookup("serviceaccounts"),
     pod: lookup("pods"),
@@ -61,9 +61,9 @@ export function tokenLookup(resources: Resources): ServiceAccountTokenOptions["l
 
 export function fairnessSource(resources: Resources, now: () => number): FairnessSource {
   const of = (plural: string) => resources.need("flowcontrol.apiserver.k8s.io", "v1", plural);
-  const { bucket: levels } = of("prioritylevelconfigurations");
-  const { bucket: schemas, storage } = of("flowschemas");
-  const all = (bucket: typeof levels) => bucket.all().map((e) => e.object);
+  const { watchCache: levels } = of("prioritylevelconfigurations");
+  const { watchCache: schemas, storage } = of("flowschemas");
+  const all = (watchCache: typeof levels) => watchCache.all().map((e) => e.object);
   return {
     levels: () => all(levels) as Iterable<flowcontrol.PriorityLevelConfiguration>,
     schemas: () => all(schemas) as Iterable<flowcontrol.FlowSchema>,
@@ -97,21 +97,21 @@ export function admissionSource(
     // An object that is missing from the cache may have just been created.
     async get(group, resource, namespace, name) {
       const key = objectKey(namespace, name);
-      const { storage, bucket } = resources.need(group, "v1", resource);
-      return (bucket.get(key) ?? (await storage.get(bucket, key)))?.object;
+      const { storage, watchCache } = resources.need(group, "v1", resource);
+      return (watchCache.get(key) ?? (await storage.get(watchCache, key)))?.object;
     },
     list(group, resource, namespace) {
-      const { bucket } = resources.need(group, "v1", resource);
+      const { watchCache } = resources.need(group, "v1", resource);
       // A webhook or a quota that cannot be read still applies.
-      bucket.checkDecrypted(spanOf(namespace));
-      return (namespace === undefined ? bucket.all() : bucket.within(namespace)).map((e) => e.object);
+      watchCache.checkDecrypted(spanOf(namespace));
+      return (namespace === undefined ? watchCache.all() : watchCache.within(namespace)).map((e) => e.object);
     },
     async along(beside, group, resource, objects, change) {
-      const { storage, bucket } = resources.need(group, "v1", resource);
+      const { storage, watchCache } = resources.need(group, "v1", resource);
       const keys = objects.map(({ metadata }) => objectKey(metadata.namespace, metadata.name!));
       if (storage !== beside.storage) {
         for (const key of keys)
-          await storage.update(bucket, key, (latest) => {
+          await storage.update(watchCache, key, (latest) => {
             const put = latest && change(latest.object);
             return put ? { put: { ...put, metadata: { ...put.metadata, resourceVersion: undefined } } } : { keep: true };
           });
@@ -119,13 +119,13 @@ export function admissionSource(
       }
       // Compute all changes before adding any, so that a denial has no side effects.
       const changed = keys.map((key) => {
-        const latest = chains.latest(bucket, key);
+        const latest = chains.latest(watchCache, key);
         return latest && change(latest);
       });
-      return changed.flatMap((next, i) => (next ? [chains.add(storage, bucket, keys[i]!, next)] : []));
+      return changed.flatMap((next, i) => (next ? [chains.add(storage, watchCache, keys[i]!, next)] : []));
     },
     ofKind: (version, kind) => [...resources.all()].find(({ info }) => info.kind === kind && apiVersion(info) === version),
-    others: (resource) => [...resources.all()].filter((r) => r !== resource && r.bucket === resource.bucket),
+    others: (resource) => [...resources.all()].filter((r) => r !== resource && r.watchCache === resource.watchCache),
     async provide(name) {
       const object = { kind: "Namespace", apiVersion: "v1", metadata: { name }, spec: {} };
       await create(registry(), resources.need("", "v1", "namespaces"), { user: loopback }, undefined, object).catch((error) => {

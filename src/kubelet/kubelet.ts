@@ -344,7 +344,7 @@ export class Kubelet implements Component {
         return manager.cleaned(pod);
       },
       changed: () => void node.update(),
-      inform: (reason, message) => node.inform(reason, message),
+      recordEvent: (reason, message) => node.recordEvent(reason, message),
       log: this.#log,
     });
     this.#background.push(shutdown);

@@ -11,14 +11,14 @@ const MAX_NAME_LENGTH = 32;
 const MAX_VALUE_LENGTH = 64;
 const MAX_ENTRIES = 32;
 
-const text = (max: number): types.Type => ({ ...types.stringType, most: max });
+const text = (max: number): types.Type => ({ ...types.stringType, maxElements: max });
 /** The type of a map by domain, then by name. */
 const byDomain = (value: types.Type) =>
   types.map(text(MAX_DOMAIN_LENGTH), types.map(text(MAX_NAME_LENGTH), value, MAX_ENTRIES), MAX_ENTRIES);
 
 const fields: [name: string, type: types.Type][] = [
   ["driver", text(MAX_DOMAIN_LENGTH)],
-  ["attributes", byDomain({ ...types.dynType, most: MAX_VALUE_LENGTH, isSizedAsField: true })],
+  ["attributes", byDomain({ ...types.dynType, maxElements: MAX_VALUE_LENGTH, isSizedAsField: true })],
   ["capacity", byDomain(quantityType)],
 ];
 const deviceType = (shared: boolean) =>

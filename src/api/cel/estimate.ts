@@ -37,7 +37,7 @@ const scalars: ReadonlySet<Type["kind"]> = new Set(["bool", "double", "duration"
 const isScalar = (t: Type): boolean => scalars.has(t.kind) || (isOptional(t) && isScalar(t.params[0]!));
 const none = exactly(0);
 /** Upstream gives no size to type names, or to the elements of computed values. */
-const sizeless: Type = { ...dynType, leastBytes: 0 };
+const sizeless: Type = { ...dynType, minSerializedSize: 0 };
 /** The identity element of `union`. */
 const nothing: Range = { min: Number.POSITIVE_INFINITY, max: 0 };
 
@@ -136,7 +136,8 @@ class Estimator {
     if (e.kind === "list") return exactly(e.elements.length);
     if (e.kind === "map") return exactly(e.entries.length);
     const schema = this.#schemas.get(e.id);
-    if (schema && (schema.most !== undefined || schema.leastBytes !== undefined)) return { min: 0, max: schema.most ?? 0 };
+    if (schema && (schema.maxElements !== undefined || schema.minSerializedSize !== undefined))
+      return { min: 0, max: schema.maxElements ?? 0 };
     if (isScalar(this.#checked.typeOf(e))) return exactly(1);
     return e.kind === "ident" ? this.#local(e.name)?.size : undefined;
   }
@@ -194,7 +195,7 @@ class Estimator {
       of: (i) => this.#size(parts[i]!) ?? unknown,
       elements: (i) => {
         const schema = this.#schemas.get(parts[i]!.id)?.params[0];
-        return schema?.most !== undefined ? { min: 0, max: schema.most } : unknown;
+        return schema?.maxElements !== undefined ? { min: 0, max: schema.maxElements } : unknown;
       },
       type: (i) => this.#checked.typeOf(parts[i]!),
       constant: (i) => {

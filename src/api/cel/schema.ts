@@ -65,10 +65,10 @@ export function asResource(schema: Schema): Schema {
   return isDeclared ? schema : { ...schema, properties: { ...schema.properties, ...resource } };
 }
 
-const sized = (t: Type, leastBytes: number, max?: number): Type => ({
+const sized = (t: Type, minSerializedSize: number, max?: number): Type => ({
   ...t,
-  leastBytes,
-  ...(max !== undefined && { most: Math.max(0, max) }),
+  minSerializedSize,
+  ...(max !== undefined && { maxElements: Math.max(0, max) }),
 });
 
 function typeOfString({ format, maxLength, enum: values }: Schema): Type {
@@ -97,7 +97,7 @@ export function typeOfSchema(given: Schema, isResource = given["x-kubernetes-emb
   switch (schema.type) {
     case "array": {
       const element = schema.items && typeOfSchema(schema.items);
-      return element && sized(list(element), 2, schema.maxItems ?? Math.floor((MAX_REQUEST_BYTES - 2) / (element.leastBytes! + 1)));
+      return element && sized(list(element), 2, schema.maxItems ?? Math.floor((MAX_REQUEST_BYTES - 2) / (element.minSerializedSize! + 1)));
     }
     case "object":
       return typeof schema.additionalProperties === "object" ? mapType(schema, schema.additionalProperties) : objectType(schema);
@@ -118,22 +118,23 @@ function mapType({ maxProperties }: Schema, values: Schema): Type | undefined {
   const value = typeOfSchema(values);
   // A pair has a key, quotes, a colon and a comma besides the value.
   return (
-    value && sized(map(sized(stringType, 2), value), 2, maxProperties ?? Math.floor((MAX_REQUEST_BYTES - 2) / (value.leastBytes! + 6)))
+    value &&
+    sized(map(sized(stringType, 2), value), 2, maxProperties ?? Math.floor((MAX_REQUEST_BYTES - 2) / (value.minSerializedSize! + 6)))
   );
 }
 
 function objectType({ properties = {}, required = [] }: Schema): Type {
   const fields = new Map<string, Type>();
-  let leastBytes = 2;
+  let minSerializedSize = 2;
   for (const [name, property] of Object.entries(properties)) {
     const type = typeOfSchema(property);
     if (!type) continue;
     const escaped = escapeName(name);
     if (escaped !== undefined) fields.set(escaped, type);
     // A field with a default can be omitted from the request.
-    if (required.includes(name) && property.default === undefined) leastBytes += name.length + type.leastBytes! + 4;
+    if (required.includes(name) && property.default === undefined) minSerializedSize += name.length + type.minSerializedSize! + 4;
   }
-  return sized(object("object", fields), leastBytes);
+  return sized(object("object", fields), minSerializedSize);
 }
 
 /** The key function for a list of type set or map. */

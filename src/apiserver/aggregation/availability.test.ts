@@ -8,17 +8,17 @@ const service = { spec: { service: { namespace: "tools", name: "other", port: 44
 
 function problem(spec: object | undefined, slice?: object) {
   const of = (name: string, labels: object, object: object | undefined) => {
-    const bucket = new WatchCache(name);
-    bucket.reset([], 1);
+    const watchCache = new WatchCache(name);
+    watchCache.reset([], 1);
     const metadata = { name: "other", namespace: "tools", labels };
-    if (object) bucket.apply("tools/other", 2, { metadata, ...object } as KubeObject, 0);
-    return bucket;
+    if (object) watchCache.apply("tools/other", 2, { metadata, ...object } as KubeObject, 0);
+    return watchCache;
   };
-  const buckets: Record<string, WatchCache> = {
+  const watchCaches: Record<string, WatchCache> = {
     services: of("services", {}, spec && { spec }),
     endpointslices: of("endpointslices", { "kubernetes.io/service-name": "other" }, slice),
   };
-  return serviceProblem({ need: (_: string, __: string, plural: string) => ({ bucket: buckets[plural]! }) }, service);
+  return serviceProblem({ need: (_: string, __: string, plural: string) => ({ watchCache: watchCaches[plural]! }) }, service);
 }
 
 const ports = [{ name: "https", port: 443 }];

@@ -56,7 +56,7 @@ export class AvailabilityController {
 
   /** The versions behind Services, for discovery. */
   served(): RemoteVersion[] {
-    return this.#resource.bucket.all().flatMap(({ key, object }) => {
+    return this.#resource.watchCache.all().flatMap(({ key, object }) => {
       const service = object as apiregistration.APIService;
       if (!isRemote(service)) return [];
       const { group = "", version = "", groupPriorityMinimum, versionPriority } = service.spec;
@@ -73,12 +73,12 @@ export class AvailabilityController {
 
   /** The cache must be loaded. */
   start(): void {
-    const { bucket, storage } = this.#resource;
+    const { watchCache, storage } = this.#resource;
     const all = () => {
-      for (const { key } of bucket.all()) this.#queue.add(key);
+      for (const { key } of watchCache.all()) this.#queue.add(key);
     };
     this.#undo.push(
-      bucket.listen(({ entry, before }) => {
+      watchCache.listen(({ entry, before }) => {
         if (isRemote(entry.object as apiregistration.APIService) || isRemote(before?.object as apiregistration.APIService | undefined))
           this.#changed();
         this.#queue.add(entry.key);
@@ -87,15 +87,15 @@ export class AvailabilityController {
     );
     const { resources } = this.#registry;
     const behind = (service: string | undefined) => {
-      for (const { key, object } of bucket.all()) {
+      for (const { key, object } of watchCache.all()) {
         const known = object as apiregistration.APIService;
         if (isRemote(known) && `${known.spec.service.namespace}/${known.spec.service.name}` === service) this.#queue.add(key);
       }
     };
     const labelled = (labels: Readonly<Record<string, string>> = {}) => labels["kubernetes.io/service-name"];
     this.#undo.push(
-      resources.need("", "v1", "services").bucket.listen(({ entry }) => behind(entry.key)),
-      resources.need("discovery.k8s.io", "v1", "endpointslices").bucket.listen(({ entry: { object } }) => {
+      resources.need("", "v1", "services").watchCache.listen(({ entry }) => behind(entry.key)),
+      resources.need("discovery.k8s.io", "v1", "endpointslices").watchCache.listen(({ entry: { object } }) => {
         const name = labelled(object.metadata.labels);
         if (name) behind(`${object.metadata.namespace}/${name}`);
       }),
@@ -111,7 +111,7 @@ export class AvailabilityController {
   }
 
   async #reconcile(name: string): Promise<Outcome> {
-    const service = this.#resource.bucket.get(name)?.object as apiregistration.APIService | undefined;
+    const service = this.#resource.watchCache.get(name)?.object as apiregistration.APIService | undefined;
     if (!isRemote(service)) {
       this.#lists.delete(name);
       this.#openapi.delete(name);
@@ -173,7 +173,7 @@ export class AvailabilityController {
   async #updateCondition(name: string, observed: Availability): Promise<void> {
     const now = timestamp(this.#registry.now());
     const next = ({ status }: apiregistration.APIService) => withAvailable(status?.conditions ?? [], observed, now);
-    const known = this.#resource.bucket.get(name)?.object as apiregistration.APIService | undefined;
+    const known = this.#resource.watchCache.get(name)?.object as apiregistration.APIService | undefined;
     if (!known || next(known) === known.status?.conditions) return;
     if (observed.status !== "True" && condition(known, "Available")?.status === "True")
       this.#registry.metrics.unavailableApiServices.inc(1, { name, reason: observed.reason ?? "" });

@@ -15,7 +15,7 @@ export interface PeerAddress {
 }
 
 /** The leases, by the identity of their servers. The first call must come before the cache is loaded. */
-export const peerLeases = ({ storage }: Registry): WatchCache => storage.addBucket("peerserverleases");
+export const peerLeases = ({ storage }: Registry): WatchCache => storage.addWatchCache("peerserverleases");
 
 export const hostPortOf = ({ ip, port }: PeerAddress): string => `${ip.includes(":") ? `[${ip}]` : ip}:${port}`;
 

@@ -83,7 +83,7 @@ export class Peers {
 
   #sync(identity: string): void {
     const leases = peerLeases(this.#registry);
-    const identities = this.#registry.resources.need("coordination.k8s.io", "v1", "leases").bucket;
+    const identities = this.#registry.resources.need("coordination.k8s.io", "v1", "leases").watchCache;
     for (const name of this.#peers.keys()) if (!leases.get(name) && this.#peers.delete(name)) this.#options.changed();
     for (const { key: name, object } of leases.all()) {
       const origin = originOf(object);
@@ -131,7 +131,7 @@ export class Peers {
     const all = <T>(group: string, plural: string): T[] =>
       this.#registry.resources
         .need(group, "v1", plural)
-        .bucket.all()
+        .watchCache.all()
         .map(({ object }) => object as T);
     const definitions = all<CustomResourceDefinition>("apiextensions.k8s.io", "customresourcedefinitions");
     const services = all<APIService>("apiregistration.k8s.io", "apiservices").filter(isRemote);

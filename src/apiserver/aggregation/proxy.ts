@@ -88,7 +88,7 @@ export class AggregationProxy {
   metrics(): string {
     const set = new MetricSet();
     const unavailable = set.gauge("aggregator_unavailable_apiservice", "Whether an APIService is unavailable, by name.");
-    for (const { key, object } of this.#api.registry.resources.need("apiregistration.k8s.io", "v1", "apiservices").bucket.all())
+    for (const { key, object } of this.#api.registry.resources.need("apiregistration.k8s.io", "v1", "apiservices").watchCache.all())
       unavailable.set(condition(object as APIService, "Available")?.status === "True" ? 0 : 1, { name: key });
     return set.text() + (this.#api.registry.gates.enabled("UnknownVersionInteroperabilityProxy") ? this.#metrics.text() : "");
   }

@@ -64,15 +64,15 @@ export class Registration {
       for (const { name } of versions) this.#queue.add(`${name}.${group}`);
     };
     const all = () => {
-      for (const { object } of this.#definitions.bucket.all()) enqueue(object);
-      for (const { key, object } of this.#services.bucket.all()) if (isManaged(object)) this.#queue.add(key);
+      for (const { object } of this.#definitions.watchCache.all()) enqueue(object);
+      for (const { key, object } of this.#services.watchCache.all()) if (isManaged(object)) this.#queue.add(key);
     };
     this.#undo.push(
-      this.#definitions.bucket.listen(({ entry, before }) => {
+      this.#definitions.watchCache.listen(({ entry, before }) => {
         enqueue(before?.object);
         enqueue(entry.object);
       }),
-      this.#services.bucket.listen(({ entry: { key } }) => this.#queue.add(key)),
+      this.#services.watchCache.listen(({ entry: { key } }) => this.#queue.add(key)),
       this.#definitions.storage.onReset(all),
     );
     all();
@@ -85,7 +85,7 @@ export class Registration {
   }
 
   #isServed(group: string, version: string): boolean {
-    return this.#definitions.bucket.all().some(({ object }) => {
+    return this.#definitions.watchCache.all().some(({ object }) => {
       const { spec } = object as apiextensions.CustomResourceDefinition;
       return spec.group === group && spec.versions?.some((v) => v.name === version && v.served);
     });
@@ -94,7 +94,7 @@ export class Registration {
   async #reconcile(name: string): Promise<void> {
     const at = name.indexOf(".");
     const [version, group] = [name.slice(0, at), name.slice(at + 1)];
-    const found = this.#services.bucket.get(name)?.object as apiregistration.APIService | undefined;
+    const found = this.#services.watchCache.get(name)?.object as apiregistration.APIService | undefined;
     const wanted = this.#isServed(group, version);
     try {
       if (wanted && !found)

@@ -54,9 +54,9 @@ const roleResources: ReadonlyMap<string, string> = new Map([
 
 const aggregates = (role: Role | undefined) => (role as rbac.ClusterRole | undefined)?.aggregationRule?.clusterRoleSelectors?.length;
 
-type On = { group: string; resource: string; name?: string; namespace?: string };
+type ResourceAttributes = { group: string; resource: string; name?: string; namespace?: string };
 
-const may = ({ allowed }: EscalationOptions, user: UserInfo, verb: string, on: On) =>
+const isAllowed = ({ allowed }: EscalationOptions, user: UserInfo, verb: string, on: ResourceAttributes) =>
   allowed({ user, verb, path: "", resource: { version: "*", ...on } });
 
 const missing = ({ held }: EscalationOptions, { context, object }: GuardedWrite<KubeObject>, rules: readonly rbac.PolicyRule[]) =>
@@ -64,7 +64,7 @@ const missing = ({ held }: EscalationOptions, { context, object }: GuardedWrite<
 
 /** Throws a 403 that lists the permissions which the user lacks. */
 function confirmNoEscalation(
-  rights: EscalationOptions,
+  escalation: EscalationOptions,
   resource: string,
   write: GuardedWrite<KubeObject>,
   rules: readonly rbac.PolicyRule[],
@@ -74,7 +74,7 @@ function confirmNoEscalation(
     throw refusal(
       `the rules grant more than ${MAX_COMBINATIONS} combinations of group, resource, name and verb, which is too many to check without the "escalate" or "bind" permission`,
     );
-  const lacks = missing(rights, write, rules);
+  const lacks = missing(escalation, write, rules);
   if (!lacks.length) return;
   const { name, groups } = write.context.user;
   const who = `user ${JSON.stringify(name)} (groups=${quoted(groups)})`;
@@ -85,12 +85,12 @@ function confirmNoEscalation(
 /** Guards roles. @param resource "roles" or "clusterroles" */
 export const guardRoles =
   (resource: string) =>
-  async (write: GuardedWrite<Role>, { rights }: { rights: EscalationOptions }): Promise<void> => {
+  async (write: GuardedWrite<Role>, { escalation }: { escalation: EscalationOptions }): Promise<void> => {
     if (isExempt(write)) return;
     const { context, object, old, name } = write;
     const { namespace } = object.metadata;
     if (
-      await may(rights, context.user, "escalate", {
+      await isAllowed(escalation, context.user, "escalate", {
         group: GROUP,
         resource,
         ...(name ? { name } : {}),
@@ -98,9 +98,9 @@ export const guardRoles =
       })
     )
       return;
-    confirmNoEscalation(rights, resource, write, object.rules ?? []);
+    confirmNoEscalation(escalation, resource, write, object.rules ?? []);
     // An aggregationRule can collect any permission, and removing it keeps the collected rules.
-    if ((aggregates(object) || aggregates(old)) && missing(rights, write, fullAuthority).length)
+    if ((aggregates(object) || aggregates(old)) && missing(escalation, write, fullAuthority).length)
       throw forbidden(
         { group: GROUP, resource },
         object.metadata.name ?? "",
@@ -122,12 +122,12 @@ async function referenced(
 /** Guards bindings. @param resource "rolebindings" or "clusterrolebindings" */
 export const guardBindings =
   (resource: string) =>
-  async (write: GuardedWrite<Binding>, { rights }: { rights: EscalationOptions }): Promise<void> => {
+  async (write: GuardedWrite<Binding>, { escalation }: { escalation: EscalationOptions }): Promise<void> => {
     if (isExempt(write)) return;
     const { namespace } = write.object.metadata;
     const ref: rbac.RoleRef = { ...{ apiGroup: "", kind: "", name: "" }, ...write.object.roleRef };
     const bound = roleResources.get(ref.kind);
     const on = { group: ref.apiGroup, name: ref.name, ...(namespace ? { namespace } : {}) };
-    if (bound && (await may(rights, write.context.user, "bind", { ...on, resource: bound }))) return;
-    confirmNoEscalation(rights, resource, write, await referenced(rights, ref, namespace));
+    if (bound && (await isAllowed(escalation, write.context.user, "bind", { ...on, resource: bound }))) return;
+    confirmNoEscalation(escalation, resource, write, await referenced(escalation, ref, namespace));
   };

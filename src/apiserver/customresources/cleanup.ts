@@ -6,13 +6,13 @@ import type { Registry, Resource } from "../registry/registry.ts";
 
 /** Resolves when no objects remain, or `isOver` returns true. */
 export async function deleteObjects(registry: Registry, resource: Resource, context: RequestContext, isOver: () => boolean): Promise<void> {
-  const { bucket, storage } = resource;
+  const { watchCache, storage } = resource;
   while (!isOver()) {
     await removeCollection(registry, resource, context, undefined, {}, {});
-    if (bucket.size === 0) return;
+    if (watchCache.size === 0) return;
     const { promise, resolve } = Promise.withResolvers<void>();
-    const undo = [bucket.listen(() => bucket.size === 0 && resolve()), storage.onReset(resolve)];
-    if (bucket.size > 0) await promise;
+    const undo = [watchCache.listen(() => watchCache.size === 0 && resolve()), storage.onReset(resolve)];
+    if (watchCache.size > 0) await promise;
     for (const end of undo) end();
   }
 }

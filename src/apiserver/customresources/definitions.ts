@@ -64,10 +64,10 @@ export class Definitions {
 
   /** Resolves when the kinds of all CRDs are served. The cache must be loaded. */
   async start(): Promise<void> {
-    const { bucket, storage } = this.#resource;
-    this.#undo.push(bucket.listen(({ entry }) => void this.#reconcile(entry.key)));
+    const { watchCache, storage } = this.#resource;
+    this.#undo.push(watchCache.listen(({ entry }) => void this.#reconcile(entry.key)));
     const all = () =>
-      Promise.all([...new Set([...this.#served.keys(), ...bucket.all().map((e) => e.key)])].map((name) => this.#reconcile(name)));
+      Promise.all([...new Set([...this.#served.keys(), ...watchCache.all().map((e) => e.key)])].map((name) => this.#reconcile(name)));
     this.#undo.push(storage.onReset(() => void all()));
     await all();
     // The first syncs may have started more for Calico's other group.
@@ -85,7 +85,7 @@ export class Definitions {
   }
 
   #find(name: string): CustomResourceDefinition | undefined {
-    const entry = this.#resource.bucket.get(name);
+    const entry = this.#resource.watchCache.get(name);
     return entry && (view(this.#resource, entry).object as CustomResourceDefinition);
   }
 
@@ -148,7 +148,7 @@ export class Definitions {
 
   #groupOf(group: string): CustomResourceDefinition[] {
     // A name is PLURAL.GROUP.
-    const entries = this.#resource.bucket.all().filter(({ key }) => key.slice(key.indexOf(".") + 1) === group);
+    const entries = this.#resource.watchCache.all().filter(({ key }) => key.slice(key.indexOf(".") + 1) === group);
     return entries.map((entry) => view(this.#resource, entry).object as CustomResourceDefinition);
   }
 

@@ -8,19 +8,19 @@ import type { Definitions } from "./definitions.ts";
 
 export class CustomResources {
   readonly #registry: Registry;
-  readonly #bucket: WatchCache;
+  readonly #watchCache: WatchCache;
   #definitions: Promise<Definitions> | undefined;
   #undo: (() => void) | undefined;
 
   constructor(registry: Registry) {
     this.#registry = registry;
-    this.#bucket = registry.resources.need("apiextensions.k8s.io", "v1", "customresourcedefinitions").bucket;
+    this.#watchCache = registry.resources.need("apiextensions.k8s.io", "v1", "customresourcedefinitions").watchCache;
   }
 
   /** Resolves when the kinds of all stored CRDs are served. The cache must be loaded. */
   async start(): Promise<void> {
-    if (this.#bucket.size > 0) await this.#begin();
-    else this.#undo = this.#bucket.listen(() => void this.#begin());
+    if (this.#watchCache.size > 0) await this.#begin();
+    else this.#undo = this.#watchCache.listen(() => void this.#begin());
   }
 
   stop(): void {
@@ -31,9 +31,9 @@ export class CustomResources {
   /** Resolves when a cached CRD's resource is served. Returns undefined if the cache has no such CRD. */
   arrival({ group, resource }: GroupVersionResource): Promise<void> | undefined {
     const name = `${resource}.${group}`;
-    if (this.#bucket.get(name)) return this.#definitions?.then((d) => d.settled(name));
+    if (this.#watchCache.get(name)) return this.#definitions?.then((d) => d.settled(name));
     const twin = twinOf(name);
-    return twin && this.#bucket.get(twin) ? this.#definitions?.then((d) => d.settled(twin).then(() => d.settled(name))) : undefined;
+    return twin && this.#watchCache.get(twin) ? this.#definitions?.then((d) => d.settled(twin).then(() => d.settled(name))) : undefined;
   }
 
   async #begin(): Promise<void> {

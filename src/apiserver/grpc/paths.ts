@@ -55,8 +55,8 @@ export class Paths {
   }
 
   #definedPlural({ group, kind }: GroupVersionKind): string | undefined {
-    const { bucket } = this.#api.registry.resources.need("apiextensions.k8s.io", "v1", "customresourcedefinitions");
-    const specs = bucket.all().map(({ object }) => (object as CustomResourceDefinition).spec);
+    const { watchCache } = this.#api.registry.resources.need("apiextensions.k8s.io", "v1", "customresourcedefinitions");
+    const specs = watchCache.all().map(({ object }) => (object as CustomResourceDefinition).spec);
     return specs.find((spec) => spec.group === group && spec.names.kind === kind)?.names.plural;
   }
 }

@@ -205,8 +205,8 @@ export class Connect {
   }
 
   async #find(plural: string, namespace: string | undefined, name: string) {
-    const { storage, bucket } = this.#api.registry.resources.need("", "v1", plural);
-    const found = await storage.get(bucket, namespace ? `${namespace}/${name}` : name);
+    const { storage, watchCache } = this.#api.registry.resources.need("", "v1", plural);
+    const found = await storage.get(watchCache, namespace ? `${namespace}/${name}` : name);
     if (!found) throw notFound({ resource: plural }, name);
     return found.object;
   }
@@ -296,7 +296,7 @@ export class Connect {
     const rank = ({ addressType }: discovery.EndpointSlice) => (addressType === spec.ipFamilies?.[0] ? 0 : 1);
     return resources
       .need("discovery.k8s.io", "v1", "endpointslices")
-      .bucket.within(namespace)
+      .watchCache.within(namespace)
       .map(({ object }) => object as discovery.EndpointSlice)
       .filter((slice) => serviceOf(slice) === `${namespace}/${name}`)
       .sort((a, b) => rank(a) - rank(b))

@@ -29,7 +29,7 @@ export function acceptTunnel({ tunnels }: Resources, user: UserInfo): Switch {
 /** Answers whether this server reaches the node's kubelet without the tunnel. */
 export async function checkKubelet(resources: Resources, user: UserInfo): Promise<Reply> {
   const name = nodeOf(user);
-  const node = resources.need("", "v1", "nodes").bucket.get(name)?.object as core.Node | undefined;
+  const node = resources.need("", "v1", "nodes").watchCache.get(name)?.object as core.Node | undefined;
   if (!node) throw notFound({ resource: "nodes" }, name);
   const { host, hostname, port } = new URL(kubeletOrigin(node));
   const reachable = isGlobalUnicast(hostname) && (await canConnect({ host: hostname, port: Number(port) }));

@@ -14,7 +14,7 @@ export interface Task {
   /** Milliseconds between two runs. */
   readonly every: number;
   /** An object whose deletion or change brings the next run forward. */
-  readonly objects?: readonly { readonly bucket: WatchCache; readonly key: string }[];
+  readonly objects?: readonly { readonly watchCache: WatchCache; readonly key: string }[];
   /** Creates or updates the task's objects. Must be idempotent. */
   run(): Promise<void>;
 }
@@ -38,8 +38,8 @@ export class BootstrapController {
       this.#tasks.map(async (task) => {
         await this.#begin(task);
         if (this.#stopped) return;
-        for (const { bucket, key } of task.objects ?? [])
-          this.#undo.push(bucket.listen(({ entry }) => entry.key === key && this.runSoon(task)));
+        for (const { watchCache, key } of task.objects ?? [])
+          this.#undo.push(watchCache.listen(({ entry }) => entry.key === key && this.runSoon(task)));
       }),
     );
   }

@@ -97,7 +97,7 @@ export class Identity {
   /** Deletes the expired Leases of servers that crashed. */
   async #collect(): Promise<void> {
     const now = this.#registry.now();
-    for (const { object } of this.#leases.bucket.all()) {
+    for (const { object } of this.#leases.watchCache.all()) {
       const { metadata, spec = {} } = object as coordination.Lease;
       if (metadata.namespace !== NAMESPACE || metadata.labels?.[LABEL] !== "kube-apiserver") continue;
       const { renewTime, leaseDurationSeconds } = spec;

@@ -114,10 +114,10 @@ const isDue = ({ strategy }: Resource, { object: { metadata } }: Entry): boolean
   strategy.gracePeriod !== undefined && metadata.deletionGracePeriodSeconds === 0 && !metadata.finalizers?.length;
 
 /** Removes a marked object in a second write, as upstream does. Operators act on the MODIFIED event with the deletionTimestamp. */
-async function removeMarked({ storage, bucket }: Resource, context: RequestContext, marked: Entry): Promise<Entry> {
+async function removeMarked({ storage, watchCache }: Resource, context: RequestContext, marked: Entry): Promise<Entry> {
   if (context.dryRun) return marked;
   // Another request may have removed it, and created a new one of that name.
-  const { entry, deleted } = await storage.updateAs(context, bucket, marked.key, (current) =>
+  const { entry, deleted } = await storage.updateAs(context, watchCache, marked.key, (current) =>
     current?.object.metadata.uid === marked.object.metadata.uid ? { delete: true } : { keep: true },
   );
   return deleted ? entry! : marked;
@@ -142,7 +142,7 @@ export async function remove(
   checkDeleteOptions(options);
   context = withDryRun(context, options);
   const { admission } = registry;
-  const { info, storage, bucket } = resource;
+  const { info, storage, watchCache } = resource;
   if (resource.info.orphansWarning && requestedPolicy(options) === undefined) context.warn?.(resource.info.orphansWarning);
   let dry: Deleted | undefined;
   const hook = hookOf(registry, resource);
@@ -180,7 +180,7 @@ export async function remove(
     delete next.metadata.resourceVersion;
     return { put: await toStore(resource, next) };
   };
-  const result = await storage.updateAs(context, bucket, objectKey(namespace, name), change).catch(async (error: unknown) => {
+  const result = await storage.updateAs(context, watchCache, objectKey(namespace, name), change).catch(async (error: unknown) => {
     await ending.finish(mayHaveHappened(error) ? undefined : false);
     throw error;
   });

@@ -28,7 +28,7 @@ export interface Parts {
   /** Addresses and ports of Services. */
   readonly services: Hook<Kinds["v1/Service"]>;
   readonly tokens: ServiceAccountTokens;
-  readonly rights: EscalationOptions;
+  readonly escalation: EscalationOptions;
   /** How long objects of a kind that `expires` are kept; 0 is forever. */
   readonly eventSeconds: number;
   /** A watch without a timeout lasts between this and twice as long. */

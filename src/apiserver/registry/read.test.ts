@@ -48,9 +48,9 @@ const object = (i: number): Placed => ({
   spec: { nodeName: `n${Math.floor(i / 10)}` },
 });
 
-async function fill({ storage, bucket }: Resource, from: number, to: number): Promise<void> {
+async function fill({ storage, watchCache }: Resource, from: number, to: number): Promise<void> {
   const all = Array.from({ length: to - from }, (_, i) => object(from + i));
-  await storage.createAll(all.map((o) => ({ bucket, key: objectKey(o.metadata.namespace, o.metadata.name!), object: o })));
+  await storage.createAll(all.map((o) => ({ watchCache, key: objectKey(o.metadata.namespace, o.metadata.name!), object: o })));
 }
 
 /** Names that a list gave, page by page, and how many objects were looked at for each page. */
@@ -59,14 +59,14 @@ async function pages(resource: Resource, namespace: string | undefined, options:
   const looked: number[] = [];
   const revisions = new Set<string>();
   for (let next: string | undefined, first = true; first || next; first = false) {
-    const before = resource.bucket.looked;
+    const before = resource.watchCache.looked;
     const page = await list(
       resource,
       namespace,
       next ? { ...options, resourceVersion: undefined, resourceVersionMatch: undefined, continue: next } : options,
     );
     found.push(page.entries.map((e) => e.key));
-    looked.push(resource.bucket.looked - before);
+    looked.push(resource.watchCache.looked - before);
     revisions.add(page.resourceVersion);
     next = page.continue;
   }
@@ -79,7 +79,7 @@ describe.each(["pods", "widgets"] as const)("%s", (plural) => {
     const resource = (await cluster())[plural];
     await fill(resource, 0, 600);
     const small = await pages(resource, undefined, { limit: 100 });
-    expect(small.found.flat()).toEqual(resource.bucket.all().map((e) => e.key));
+    expect(small.found.flat()).toEqual(resource.watchCache.all().map((e) => e.key));
     await fill(resource, 600, 1500);
     const large = await pages(resource, undefined, { limit: 100 });
     expect(large.found).toHaveLength(15);
@@ -110,7 +110,7 @@ describe.each(["pods", "widgets"] as const)("%s", (plural) => {
   test("a change is offered to the watches that select the object, or did before", async () => {
     const resource = (await cluster())[plural];
     await fill(resource, 0, 100);
-    const { storage, bucket } = resource;
+    const { storage, watchCache } = resource;
     const selectors = Array.from({ length: 50 }, (_, i) => [
       { fieldSelector: `spec.nodeName=n${i}` },
       { labelSelector: `app=a${i}` },
@@ -126,7 +126,7 @@ describe.each(["pods", "widgets"] as const)("%s", (plural) => {
       };
     });
     const key = objectKey("ns07", "p00007");
-    await storage.update(bucket, key, () => ({ put: { ...object(7), spec: { nodeName: "n3" } } as KubeObject }));
+    await storage.update(watchCache, key, () => ({ put: { ...object(7), spec: { nodeName: "n3" } } as KubeObject }));
     expect(offered.sort()).toEqual(["app=a7", "spec.nodeName=n0", "spec.nodeName=n3"]);
     for (const w of watchers) w.close();
   });
@@ -154,7 +154,7 @@ describe("a list whose revision was compacted away", () => {
     const { found, revision } = await pages(pods, undefined, { limit: 40, continue: (status.metadata as { continue: string }).continue });
     // Objects added to the first namespace meanwhile sort before the continuation point.
     expect(found.flat()).toEqual(
-      pods.bucket
+      pods.watchCache
         .all()
         .map((e) => e.key)
         .slice(41),

@@ -39,9 +39,9 @@ export async function get(resource: Resource, namespace: string | undefined, nam
   let entry: Entry | undefined;
   if (resourceVersion) {
     await storage.until(parseVersion(resourceVersion));
-    resource.bucket.checkDecrypted({ from: key, end: `${key}\0` });
-    entry = resource.bucket.get(key);
-  } else entry = await storage.get(resource.bucket, key);
+    resource.watchCache.checkDecrypted({ from: key, end: `${key}\0` });
+    entry = resource.watchCache.get(key);
+  } else entry = await storage.get(resource.watchCache, key);
   if (!entry) throw notFound(named(resource), name);
   return viewed(resource, entry);
 }
@@ -81,9 +81,9 @@ function decodeToken(text: string): ContinueToken {
 }
 
 /** Warns about objects that cannot be decoded. Upstream fails the whole list, while this server returns the others. */
-export function unreadableWarning({ bucket }: Resource, namespace: string | undefined): string | undefined {
-  if (bucket.unreadable.size === 0) return undefined;
-  const count = [...bucket.unreadable].filter((key) => !namespace || key.startsWith(objectKey(namespace, ""))).length;
+export function unreadableWarning({ watchCache }: Resource, namespace: string | undefined): string | undefined {
+  if (watchCache.unreadable.size === 0) return undefined;
+  const count = [...watchCache.unreadable].filter((key) => !namespace || key.startsWith(objectKey(namespace, ""))).length;
   if (count === 0) return undefined;
   return `the list lacks ${count} stored object(s) that cannot be decoded: the API server's log has their keys`;
 }
@@ -152,11 +152,11 @@ type Cached = (where: ListPosition) => ListResult;
 
 /** A consistent list at the latest revision. */
 function listLatest(resource: Resource, selection: Selection, where: ListPosition, limit: number, cached: Cached): Promise<ListResult> {
-  const { storage, bucket } = resource;
+  const { storage, watchCache } = resource;
   // An unfiltered page is cheap to read from etcd.
-  const isSmall = limit > 0 && !selection.matches && limit < bucket.count(spanOf(selection.namespace));
+  const isSmall = limit > 0 && !selection.matches && limit < watchCache.count(spanOf(selection.namespace));
   const direct = isSmall ? () => storedPage(resource, selection, where, limit) : undefined;
-  return storage.fresh(bucket, scopeOf(resource, selection), () => cached(where), direct);
+  return storage.fresh(watchCache, scopeOf(resource, selection), () => cached(where), direct);
 }
 
 /** Lists at a past revision: from the cache, which keeps at least the last minute, or else from etcd. */
@@ -167,22 +167,22 @@ async function listAtRevision(
   limit: number,
   cached: Cached,
 ): Promise<ListResult> {
-  const { storage, bucket } = resource;
+  const { storage, watchCache } = resource;
   const { revision } = where;
   await storage.checkRevision(revision);
-  return bucket.since <= revision && revision <= storage.revision ? cached(where) : storedPage(resource, selection, where, limit);
+  return watchCache.since <= revision && revision <= storage.revision ? cached(where) : storedPage(resource, selection, where, limit);
 }
 
 const belowOf = ({ namespace }: Selection): string => (namespace === undefined ? "" : `${namespace}/`);
 
 /** Reads a page from the cache. */
 function cachedPage(resource: Resource, selection: Selection, where: ListPosition, limit: number): ListResult {
-  const { bucket, storage } = resource;
+  const { watchCache, storage } = resource;
   const part = { ...partOf(resource, selection), ...where };
-  bucket.checkDecrypted(part);
+  watchCache.checkDecrypted(part);
   const entries: Entry[] = [];
   let more = false;
-  bucket.visit(part, (entry) => {
+  watchCache.visit(part, (entry) => {
     if (limit && entries.length === limit) {
       more = true;
       return false;
@@ -192,7 +192,7 @@ function cachedPage(resource: Resource, selection: Selection, where: ListPositio
   });
   const revision = where.revision ?? storage.revision;
   const from = `${entries.at(-1)?.key}\0`;
-  return result(resource, selection, { entries, revision, next: more ? from : undefined, left: () => bucket.count({ ...part, from }) });
+  return result(resource, selection, { entries, revision, next: more ? from : undefined, left: () => watchCache.count({ ...part, from }) });
 }
 
 /** Reads a page from etcd. */
@@ -204,7 +204,7 @@ async function storedPage(resource: Resource, selection: Selection, where: ListP
   let left = 0;
   while (more && (!limit || entries.length < limit)) {
     const batchSize = selection.matches && limit ? Math.max(limit, 500) : limit;
-    const part = await resource.storage.rangeAt(resource.bucket, below, from, revision, batchSize);
+    const part = await resource.storage.rangeAt(resource.watchCache, below, from, revision, batchSize);
     revision ||= part.revision;
     more = part.more;
     left = part.count - part.entries.length;

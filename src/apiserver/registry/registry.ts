@@ -58,7 +58,7 @@ export interface Resource {
   readonly stored: Kind;
   readonly strategy: Strategy;
   readonly storage: Storage;
-  readonly bucket: WatchCache;
+  readonly watchCache: WatchCache;
   /** Open watches, which are closed when the resource is removed. */
   readonly watchers: Set<{ close(): void }>;
 }

@@ -54,13 +54,20 @@ export class ResourceTable implements Resources {
   #open(info: Kind, strategy: Strategy): Resource {
     const stored = info.storedAs ?? info;
     const storage = this.#storages.of(stored);
-    return { info, stored, strategy, storage, bucket: storage.addBucket(stored.collection, indexesOf(stored)), watchers: new Set() };
+    return {
+      info,
+      stored,
+      strategy,
+      storage,
+      watchCache: storage.addWatchCache(stored.collection, indexesOf(stored)),
+      watchers: new Set(),
+    };
   }
 
   async add(info: Kind, strategy: Strategy = {}): Promise<void> {
     const resource = this.#open(info, strategy);
     try {
-      await resource.storage.joined(resource.bucket);
+      await resource.storage.joined(resource.watchCache);
     } catch (error) {
       this.#release(resource);
       throw error;
@@ -87,8 +94,8 @@ export class ResourceTable implements Resources {
   }
 
   /** Versions of a kind share a collection. */
-  #release({ storage, bucket }: Resource): void {
-    if (![...this.#byPath.values()].some((r) => r.bucket === bucket)) storage.dropBucket(bucket);
+  #release({ storage, watchCache }: Resource): void {
+    if (![...this.#byPath.values()].some((r) => r.watchCache === watchCache)) storage.dropWatchCache(watchCache);
   }
 
   onChange(listener: (removed?: Kind) => void): () => void {

@@ -157,7 +157,7 @@ export function candidates(
   { limit, ...where }: Partial<Part> & { limit?: number } = {},
 ): Entry[] {
   const found: Entry[] = [];
-  resource.bucket.visit({ ...partOf(resource, selection), ...where }, (e) => {
+  resource.watchCache.visit({ ...partOf(resource, selection), ...where }, (e) => {
     found.push(e);
     return found.length !== limit;
   });
@@ -167,7 +167,7 @@ export function candidates(
 /** The current entries of a selection, ordered by key. */
 export function find(resource: Resource, selection: Selection): Entry[] {
   const found: Entry[] = [];
-  resource.bucket.visit(partOf(resource, selection), (e) => {
+  resource.watchCache.visit(partOf(resource, selection), (e) => {
     if (selects(selection, e)) found.push(e);
   });
   return found;

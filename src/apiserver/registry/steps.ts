@@ -105,9 +105,9 @@ export function failedPrecondition(
   wanted: string,
   found = "",
 ): StatusError {
-  const { storage, bucket } = resource;
+  const { storage, watchCache } = resource;
   // A dry run does not reach the layer that adds etcd's prefix.
-  const path = context.dryRun ? `/${bucket.prefix}/${key}` : Buffer.from(storage.key(bucket, key)).toString();
+  const path = context.dryRun ? `/${watchCache.prefix}/${key}` : Buffer.from(storage.key(watchCache, key)).toString();
   const why = `Precondition failed: ${field} in precondition: ${wanted}, ${field} in object meta: ${found}`;
   const message = `StorageError: invalid object, Code: 4, Key: ${path}, ResourceVersion: 0, AdditionalErrorMsg: ${why}`;
   return conflict(named(resource), key.slice(key.indexOf("/") + 1), message);

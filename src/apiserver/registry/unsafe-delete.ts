@@ -34,9 +34,9 @@ export async function removeUnreadable(
   const others = exclusive.filter((field) => options[field] !== undefined);
   if (others.length > 0) throw misused(others.map((field) => `cannot be set together with .${field}`));
   context.audit?.annotate("apiserver.k8s.io/unsafe-delete-ignore-read-error", "");
-  const { storage, bucket } = resource;
+  const { storage, watchCache } = resource;
   const key = objectKey(namespace, name);
-  const found = await storage.deleteUnreadable(bucket, key, Boolean(context.dryRun || options.dryRun?.length));
+  const found = await storage.deleteUnreadable(watchCache, key, Boolean(context.dryRun || options.dryRun?.length));
   if (found === "absent") throw notFound(named(resource), name);
   if (found === "unreadable") return { entry: new Entry(key, 0, { metadata: { name, namespace } }), gone: true, unreadable: true };
   throw conflict(named(resource), name, "unsafe deletion is not allowed because the object is decodable from storage");

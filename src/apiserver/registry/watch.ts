@@ -169,7 +169,7 @@ export async function watch(
   checkOptions(options);
   const begin = async () => {
     const start = () => startFromCache(resource, selection, options, wanted);
-    if (!options.resourceVersion) return storage.fresh(resource.bucket, scopeOf(resource, selection), start);
+    if (!options.resourceVersion) return storage.fresh(resource.watchCache, scopeOf(resource, selection), start);
     await storage.until(wanted);
     return start();
   };
@@ -178,9 +178,9 @@ export async function watch(
 
 /** Starts a watch from the cache. This is synchronous, so that no change is missed or duplicated. */
 function startFromCache(resource: Resource, selection: Selection, options: WatchOptions, wanted: number): Watcher {
-  const { storage, bucket } = resource;
+  const { storage, watchCache } = resource;
   const part = partOf(resource, selection);
-  bucket.checkDecrypted(part);
+  watchCache.checkDecrypted(part);
   const watcher = new Watcher(resource);
   const initial = options.sendInitialEvents ?? wanted === 0;
   if (initial) {
@@ -189,19 +189,19 @@ function startFromCache(resource: Resource, selection: Selection, options: Watch
       items.push({ type: "BOOKMARK", resourceVersion: String(storage.revision), initialEventsEnd: true });
     watcher.pushAll(items);
   } else if (wanted > 0) {
-    const missed = bucket.after(wanted);
-    if (!missed) throw tooOld(wanted, bucket.since);
+    const missed = watchCache.after(wanted);
+    if (!missed) throw tooOld(wanted, watchCache.since);
     for (const change of missed) watcher.offer(change, selection);
   }
   resource.watchers.add(watcher);
   watcher.onEnd(() => resource.watchers.delete(watcher));
   const { namespace, traits } = selection;
-  watcher.onEnd(bucket.listen((change) => watcher.offer(change, selection), { namespace, trait: traits[0] }));
+  watcher.onEnd(watchCache.listen((change) => watcher.offer(change, selection), { namespace, trait: traits[0] }));
   watcher.onEnd(storage.onReset(() => watcher.close()));
   watcher.onEnd(
     storage.onUndecrypted((affected) => {
       try {
-        if (affected === bucket) bucket.checkDecrypted(part);
+        if (affected === watchCache) watchCache.checkDecrypted(part);
       } catch (error) {
         watcher.push({ type: "ERROR", status: (error as StatusError).status });
         watcher.close();

@@ -97,7 +97,7 @@ async function createNamed(
 
 /** Stores an object that has passed the pipeline, with its hook's allocations. */
 async function insert({ registry, resource, context, object, ending: whole }: Write): Promise<Entry> {
-  const { info, storage, bucket } = resource;
+  const { info, storage, watchCache } = resource;
   const key = objectKey(object.metadata.namespace, object.metadata.name!);
   const hook = hookOf(registry, resource);
   for (;;) {
@@ -109,14 +109,14 @@ async function insert({ registry, resource, context, object, ending: whole }: Wr
       if (claim) ending.on((is) => claim.settle(is));
       const along = await ending.along(claim?.along);
       if (context.dryRun) {
-        if (await storage.get(bucket, key)) throw alreadyExists(named(resource), object.metadata.name!);
+        if (await storage.get(watchCache, key)) throw alreadyExists(named(resource), object.metadata.name!);
         return viewed(resource, new Entry(key, 0, await toStore(resource, attempt)));
       }
       // Upstream checks this in storage, so validation errors come first and a dry run skips it.
       if (Number(attempt.metadata.resourceVersion) > 0) throw unknown("resourceVersion should not be set on objects to be created");
       delete attempt.metadata.resourceVersion;
       const value = await toStore(resource, attempt);
-      const entry = await storage.create(bucket, key, value, info.expires && registry.parts.eventSeconds, along, context);
+      const entry = await storage.create(watchCache, key, value, info.expires && registry.parts.eventSeconds, along, context);
       if (!entry) throw alreadyExists(named(resource), object.metadata.name!);
       stored = true;
       return await viewed(resource, entry);
@@ -153,7 +153,7 @@ export async function update(
   transform: Transform,
   options: UpdateOptions = {},
 ): Promise<{ entry: Entry; created: boolean }> {
-  const { info, storage, bucket } = resource;
+  const { info, storage, watchCache } = resource;
   const key = objectKey(namespace, name);
   let ending = new WriteAttempt();
   let created = false;
@@ -161,7 +161,7 @@ export async function update(
   let answer: Entry | undefined;
   let absent: Fresh | undefined;
   const result = await storage
-    .updateAs(context, bucket, key, async (current) => {
+    .updateAs(context, watchCache, key, async (current) => {
       await ending.finish(false);
       ending = new WriteAttempt();
       absent = answer = undefined;
@@ -242,8 +242,8 @@ export async function update(
 
 /** The object to rewrite in a no-op update, if it is stored in an old version or under an old encryption key. */
 async function renewed(resource: Resource, { key, object }: Entry, seen: Stored): Promise<Fresh | undefined> {
-  const { strategy, storage, bucket } = resource;
-  const isOutdated = await storage.isOutdated(bucket, key);
+  const { strategy, storage, watchCache } = resource;
+  const isOutdated = await storage.isOutdated(watchCache, key);
   if (!strategy.versions && !isOutdated) return undefined;
   const next = copy(await toStore(resource, seen as Fresh)) as Fresh;
   if (!isOutdated && deepEqual(next, object)) return undefined;

@@ -94,10 +94,10 @@ export class ClusterIps {
   }
 
   get #addresses(): WatchCache {
-    return this.#options.resources.need("networking.k8s.io", "v1", "ipaddresses").bucket;
+    return this.#options.resources.need("networking.k8s.io", "v1", "ipaddresses").watchCache;
   }
   get #services(): WatchCache {
-    return this.#options.resources.need("", "v1", "services").bucket;
+    return this.#options.resources.need("", "v1", "services").watchCache;
   }
 
   /** Assigns a Service's addresses. `along` allocates them, and releases those that it no longer uses. */
@@ -161,8 +161,8 @@ export class ClusterIps {
   /** The usable CIDRs of a family: the default, and any added ServiceCIDRs. */
   #networks(family: string): Network[] {
     const own = this.#options.networks.filter((n) => n.family === family);
-    const { bucket } = this.#options.resources.need("networking.k8s.io", "v1", "servicecidrs");
-    const added = bucket
+    const { watchCache } = this.#options.resources.need("networking.k8s.io", "v1", "servicecidrs");
+    const added = watchCache
       .all()
       .flatMap(({ object }) => (isServing(object as networking.ServiceCIDR) ? (object as networking.ServiceCIDR).spec!.cidrs! : []))
       .map(parseNetwork);
@@ -172,16 +172,16 @@ export class ClusterIps {
   /** Builds the allocation of the requested address, or of a free one. */
   async #take(service: core.Service, networks: readonly Network[], wanted: string | undefined): Promise<{ ip: string; along: TxnPart }> {
     const { storage } = this.#options;
-    const bucket = this.#addresses;
+    const watchCache = this.#addresses;
     try {
       const ip = wanted
         ? checkAddress(rangeOf(networks, wanted), wanted)
-        : firstFree(networks, (x) => this.#inFlight.has(x) || bucket.get(x) !== undefined);
-      const there = wanted ? await storage.get(bucket, ip) : undefined;
+        : firstFree(networks, (x) => this.#inFlight.has(x) || watchCache.get(x) !== undefined);
+      const there = wanted ? await storage.get(watchCache, ip) : undefined;
       // A server allocated the address for this Service, but crashed before writing the Service.
       const orphan = there !== undefined && heldFor(there, service) && !this.#services.get(serviceKey(service));
       if (wanted && ((there && !orphan) || this.#inFlight.has(ip))) throw new AllocationError("provided IP is already allocated");
-      return { ip, along: storage.along(bucket, ip, there?.revision ?? 0, this.#addressObject(ip, service)) };
+      return { ip, along: storage.along(watchCache, ip, there?.revision ?? 0, this.#addressObject(ip, service)) };
     } catch (error) {
       if (!(error instanceof AllocationError)) throw error;
       if (!wanted) throw internalError(`failed to allocate a serviceIP: ${error.message}`);
@@ -192,10 +192,10 @@ export class ClusterIps {
   /** Builds deletions for those addresses that belong to the Service. */
   async #free(service: KubeObject, ips: readonly string[]): Promise<TxnPart[]> {
     const { storage } = this.#options;
-    const bucket = this.#addresses;
-    const found = await Promise.all(ips.map((ip) => bucket.get(ip) ?? storage.get(bucket, ip)));
+    const watchCache = this.#addresses;
+    const found = await Promise.all(ips.map((ip) => watchCache.get(ip) ?? storage.get(watchCache, ip)));
     return found.flatMap((address) =>
-      address && heldFor(address, service) ? [storage.along(bucket, address.key, address.revision, undefined)] : [],
+      address && heldFor(address, service) ? [storage.along(watchCache, address.key, address.revision, undefined)] : [],
     );
   }
 

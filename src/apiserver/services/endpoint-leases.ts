@@ -28,7 +28,7 @@ const leaseOf = (address: string, generation: number): KubeObject =>
 
 export class EndpointLeases {
   readonly #options: EndpointLeasesOptions;
-  readonly #bucket: WatchCache;
+  readonly #watchCache: WatchCache;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #unlisten: (() => void) | undefined;
   #running: Promise<void> | undefined;
@@ -42,13 +42,13 @@ export class EndpointLeases {
   /** Must run before the cache is loaded, which includes the leases. */
   constructor(options: EndpointLeasesOptions) {
     this.#options = options;
-    this.#bucket = options.registry.storage.addBucket("masterleases");
+    this.#watchCache = options.registry.storage.addWatchCache("masterleases");
   }
 
   /** Takes a lease; resolves after the first attempt to add this server to the endpoints. All servers have the same port. */
   async start(port: number): Promise<void> {
     this.#port = port;
-    this.#unlisten = this.#bucket.listen((change) => {
+    this.#unlisten = this.#watchCache.listen((change) => {
       // An administrator, or a server with the same address, deleted this server's lease.
       if (change.type === "DELETED" && change.entry.key === this.#options.address) this.#schedule(0);
       if (change.type !== "MODIFIED") this.#requestSync();
@@ -71,7 +71,7 @@ export class EndpointLeases {
     const { registry, address } = this.#options;
     const leave = async () => {
       await this.#running;
-      await registry.storage.update(this.#bucket, address, (current) => (current ? { delete: true } : { keep: true }));
+      await registry.storage.update(this.#watchCache, address, (current) => (current ? { delete: true } : { keep: true }));
       await this.#publish();
     };
     const left = leave().catch((error: unknown) =>
@@ -103,7 +103,7 @@ export class EndpointLeases {
 
   async #renew(): Promise<void> {
     const { registry, address } = this.#options;
-    await registry.storage.update(this.#bucket, address, (current) => ({
+    await registry.storage.update(this.#watchCache, address, (current) => ({
       put: leaseOf(address, (current?.object.metadata.generation ?? 0) + 1),
       ttl: TTL,
     }));
@@ -134,7 +134,7 @@ export class EndpointLeases {
 
   /** The addresses that hold a lease, and this one's while it runs, in order. */
   #addresses(): string[] {
-    const held = this.#bucket.all().flatMap(({ object }) => (object as Leased).subsets?.[0]?.addresses?.[0]?.ip ?? []);
+    const held = this.#watchCache.all().flatMap(({ object }) => (object as Leased).subsets?.[0]?.addresses?.[0]?.ip ?? []);
     const own = this.#stopped ? [] : [this.#options.address];
     return [...new Set([...held, ...own])].sort();
   }

@@ -29,7 +29,7 @@ export interface NodePortsOptions {
 
 export class NodePorts {
   readonly #options: NodePortsOptions;
-  readonly #bucket: WatchCache;
+  readonly #watchCache: WatchCache;
   #waiting: Job[] = [];
   #busy = false;
   /** The remaining repairs before each leaked port is released. */
@@ -37,7 +37,7 @@ export class NodePorts {
 
   constructor(options: NodePortsOptions) {
     this.#options = options;
-    this.#bucket = options.storage.addBucket("ranges");
+    this.#watchCache = options.storage.addWatchCache("ranges");
   }
 
   /** Updates the bitmap. `job` is called again after a conflict. If it throws, nothing changes. */
@@ -93,7 +93,7 @@ export class NodePorts {
 
   async #update(change: (taken: PortBitmap) => PortBitmap, otherRange = false): Promise<void> {
     const { storage, range } = this.#options;
-    await storage.update(this.#bucket, KEY, async (current) => {
+    await storage.update(this.#watchCache, KEY, async (current) => {
       const before = await this.#read(current, otherRange);
       const after = change(before.copy());
       if (current && rangeOf(current) === rangeText(range) && after.equals(before)) return { keep: true };
@@ -119,7 +119,7 @@ export class NodePorts {
   /** Marks the ports in use, and releases leaked ones. */
   async repair(): Promise<void> {
     const { storage, used } = this.#options;
-    const stored = this.#bucket.get(KEY);
+    const stored = this.#watchCache.get(KEY);
     // A cluster that never had a node port needs no bitmap.
     if (!stored && used().size === 0) return;
     await storage.whole();

@@ -45,7 +45,7 @@ export class ServiceAllocation implements Hook<core.Service> {
 
   async repair(): Promise<void> {
     // The address and ports of a Service that cannot be decrypted would look leaked.
-    if (this.#options.resources.need("", "v1", "services").bucket.undecrypted.size > 0) return;
+    if (this.#options.resources.need("", "v1", "services").watchCache.undecrypted.size > 0) return;
     await Promise.all([this.#addresses.repair(), this.#ports.repair()]);
   }
 
@@ -106,7 +106,7 @@ export class ServiceAllocation implements Hook<core.Service> {
 
   #used(): Set<number> {
     const used = new Set<number>();
-    for (const { object } of this.#options.resources.need("", "v1", "services").bucket.all())
+    for (const { object } of this.#options.resources.need("", "v1", "services").watchCache.all())
       for (const port of nodePortsOf((object as unknown as core.Service).spec)) used.add(port);
     return used;
   }

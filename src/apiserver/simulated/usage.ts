@@ -77,7 +77,7 @@ export class SimulatedUsage {
   constructor(resources: Resources, now: number) {
     this.#resources = resources;
     this.#span = { time: now, window: WINDOW };
-    const all = (plural: string) => resources.find("kwok.x-k8s.io", "v1alpha1", plural)?.bucket.all() ?? [];
+    const all = (plural: string) => resources.find("kwok.x-k8s.io", "v1alpha1", plural)?.watchCache.all() ?? [];
     this.#own = new Map(all("resourceusages").map(({ key, object }) => [key, object]));
     this.#shared = all("clusterresourceusages").map(({ object }) => object);
     this.#functions = functionsAt(now, (object) => {
@@ -89,7 +89,7 @@ export class SimulatedUsage {
   /** A node's usage, which is the sum of its containers'. Undefined unless the node is simulated and up. */
   ofNode(name: string): Usage | undefined {
     if (!this.#node(name)) return undefined;
-    const all = () => this.#resources.need("", "v1", "pods").bucket.all();
+    const all = () => this.#resources.need("", "v1", "pods").watchCache.all();
     this.#podsByNode ??= Map.groupBy(
       all().map(({ object }) => object as core.Pod),
       ({ spec }) => spec.nodeName,
@@ -117,7 +117,7 @@ export class SimulatedUsage {
   }
 
   #node(name = ""): core.Node | undefined {
-    const node = this.#resources.need("", "v1", "nodes").bucket.get(name)?.object as core.Node | undefined;
+    const node = this.#resources.need("", "v1", "nodes").watchCache.get(name)?.object as core.Node | undefined;
     return node && lacksKubelet(node) && isReady(node) ? node : undefined;
   }
 

@@ -23,16 +23,16 @@ export class Chains {
   readonly #chains = new Map<string, Chain>();
 
   /** The object, including in-flight changes. */
-  latest(bucket: WatchCache, key: string): KubeObject | undefined {
-    return this.#chains.get(`${bucket.prefix}/${key}`)?.last ?? bucket.get(key)?.object;
+  latest(watchCache: WatchCache, key: string): KubeObject | undefined {
+    return this.#chains.get(`${watchCache.prefix}/${key}`)?.last ?? watchCache.get(key)?.object;
   }
 
   /** Appends an update of the object that `latest` just returned. */
-  add(storage: Storage, bucket: WatchCache, key: string, { metadata, ...rest }: KubeObject): Link {
-    const id = `${bucket.prefix}/${key}`;
+  add(storage: Storage, watchCache: WatchCache, key: string, { metadata, ...rest }: KubeObject): Link {
+    const id = `${watchCache.prefix}/${key}`;
     const known = this.#chains.get(id);
     const next = { ...rest, metadata: { ...metadata, resourceVersion: undefined } } as KubeObject;
-    const along = storage.along(bucket, key, known?.last ?? bucket.get(key)?.revision ?? 0, next);
+    const along = storage.along(watchCache, key, known?.last ?? watchCache.get(key)?.revision ?? 0, next);
     const chain = known ?? { last: next, inFlight: 0 };
     chain.last = next;
     chain.inFlight++;

@@ -19,11 +19,11 @@ export interface Source {
   /** Waits until the events up to a revision have been applied. */
   until(revision: number): Promise<void>;
   /** Called when a collection has a value that cannot be decrypted. */
-  undecrypted(bucket: WatchCache): void;
+  undecrypted(watchCache: WatchCache): void;
 }
 
 interface Undecrypted {
-  readonly bucket: WatchCache;
+  readonly watchCache: WatchCache;
   readonly key: string;
   readonly kv: KeyValue;
 }
@@ -33,7 +33,7 @@ export class Collections {
   /** "/registry/" */
   readonly #prefix: string;
   readonly #codec: Codec;
-  readonly #buckets = new Map<string, WatchCache>();
+  readonly #watchCaches = new Map<string, WatchCache>();
   /** Collections that were added after the first load began, until the watch reaches their snapshot. */
   readonly #joining = new Map<WatchCache, { events: Joining; done: Promise<void> }>();
   /** This process's in-flight writes, by key below #prefix. Their events need no decoding. */
@@ -48,51 +48,51 @@ export class Collections {
   }
 
   add(prefix: string, indexes?: Record<string, Index>): WatchCache {
-    let bucket = this.#buckets.get(prefix);
-    if (!bucket) {
-      bucket = new WatchCache(prefix, indexes);
-      this.#buckets.set(prefix, bucket);
-      if (this.#loaded) this.#join(bucket);
+    let watchCache = this.#watchCaches.get(prefix);
+    if (!watchCache) {
+      watchCache = new WatchCache(prefix, indexes);
+      this.#watchCaches.set(prefix, watchCache);
+      if (this.#loaded) this.#join(watchCache);
     }
-    return bucket;
+    return watchCache;
   }
 
-  drop(bucket: WatchCache): void {
-    if (this.#buckets.get(bucket.prefix) === bucket) this.#buckets.delete(bucket.prefix);
-    this.#joining.delete(bucket);
+  drop(watchCache: WatchCache): void {
+    if (this.#watchCaches.get(watchCache.prefix) === watchCache) this.#watchCaches.delete(watchCache.prefix);
+    this.#joining.delete(watchCache);
   }
 
   /** Resolves when a collection is loaded. Rejects if the read fails. */
-  async joined(bucket: WatchCache): Promise<void> {
+  async joined(watchCache: WatchCache): Promise<void> {
     // The load may have been restarted.
-    for (let joining = this.#joining.get(bucket); joining; joining = this.#joining.get(bucket)) await joining.done;
+    for (let joining = this.#joining.get(watchCache); joining; joining = this.#joining.get(watchCache)) await joining.done;
   }
 
-  #join(bucket: WatchCache): void {
+  #join(watchCache: WatchCache): void {
     const events = new Joining();
     const read = async () => {
       await this.#loaded;
       const entries: Entry[] = [];
       const undecrypted: Undecrypted[] = [];
-      const from = `${this.#prefix}${bucket.prefix}/`;
+      const from = `${this.#prefix}${watchCache.prefix}/`;
       const revision = await this.#source.visit(from, (kv) => {
         const key = Buffer.from(kv.key).toString("utf8", from.length);
-        if (decryptionErrorOf(kv)) return void undecrypted.push({ bucket, key, kv });
-        const object = this.#read(bucket, key, kv);
+        if (decryptionErrorOf(kv)) return void undecrypted.push({ watchCache, key, kv });
+        const object = this.#read(watchCache, key, kv);
         if (object) entries.push(new Entry(key, kv.modRevision, object));
       });
       // A full reload has superseded this load.
-      if (this.#joining.get(bucket)?.events !== events) return;
-      bucket.reset(entries, revision);
+      if (this.#joining.get(watchCache)?.events !== events) return;
+      watchCache.reset(entries, revision);
       for (const value of undecrypted) this.#setAside(value);
       this.apply(events.hasRead(revision));
       // Lists report the cache's revision, so the collection's history must not start after it.
       await this.#source.until(revision);
-      if (this.#joining.get(bucket)?.events === events) this.#joining.delete(bucket);
+      if (this.#joining.get(watchCache)?.events === events) this.#joining.delete(watchCache);
     };
     const done = read();
     done.catch(() => undefined);
-    this.#joining.set(bucket, { events, done });
+    this.#joining.set(watchCache, { events, done });
   }
 
   /** Reloads all collections. Resolves with the snapshot's revision. */
@@ -103,33 +103,33 @@ export class Collections {
   }
 
   async #load(): Promise<number> {
-    const found = new Map([...this.#buckets.values()].map((bucket): [WatchCache, Entry[]] => [bucket, []]));
-    for (const bucket of found.keys()) bucket.unreadable.clear();
+    const found = new Map([...this.#watchCaches.values()].map((watchCache): [WatchCache, Entry[]] => [watchCache, []]));
+    for (const watchCache of found.keys()) watchCache.unreadable.clear();
     const undecrypted: Undecrypted[] = [];
     const revision = await this.#source.visit(this.#prefix, (kv) => {
       const at = this.#locate(this.#pathOf(kv.key));
       if (at && decryptionErrorOf(kv)) return void undecrypted.push({ ...at, kv });
-      const object = at && this.#read(at.bucket, at.key, kv);
-      if (object) found.get(at.bucket)?.push(new Entry(at.key, kv.modRevision, object));
+      const object = at && this.#read(at.watchCache, at.key, kv);
+      if (object) found.get(at.watchCache)?.push(new Entry(at.key, kv.modRevision, object));
     });
-    for (const [bucket, entries] of found) {
-      bucket.reset(entries, revision);
-      this.#joining.delete(bucket);
+    for (const [watchCache, entries] of found) {
+      watchCache.reset(entries, revision);
+      this.#joining.delete(watchCache);
     }
     for (const value of undecrypted) this.#setAside(value);
     // Collections that were added during the load have missed the changes before this revision.
-    for (const bucket of this.#joining.keys()) this.#join(bucket);
+    for (const watchCache of this.#joining.keys()) this.#join(watchCache);
     return revision;
   }
 
-  #setAside({ bucket, key, kv }: Undecrypted): void {
+  #setAside({ watchCache, key, kv }: Undecrypted): void {
     log.error("Failed to decrypt a value in etcd", new Error(decryptionErrorOf(kv)), { key: Buffer.from(kv.key).toString() });
-    bucket.undecrypted.set(key, kv);
-    this.#source.undecrypted(bucket);
+    watchCache.undecrypted.set(key, kv);
+    this.#source.undecrypted(watchCache);
   }
 
   get hasUndecrypted(): boolean {
-    return [...this.#buckets.values()].some(({ undecrypted }) => undecrypted.size > 0);
+    return [...this.#watchCaches.values()].some(({ undecrypted }) => undecrypted.size > 0);
   }
 
   /**
@@ -137,31 +137,33 @@ export class Collections {
    * @param revision returns the cache's current revision
    */
   async decryptAgain(store: Pick<RenewingStore, "decrypt">, revision: () => number): Promise<void> {
-    const waiting = [...this.#buckets.values()].flatMap((bucket) => [...bucket.undecrypted].map(([key, kv]) => ({ bucket, key, kv })));
+    const waiting = [...this.#watchCaches.values()].flatMap((watchCache) =>
+      [...watchCache.undecrypted].map(([key, kv]) => ({ watchCache, key, kv })),
+    );
     const results = await store.decrypt(waiting.map(({ kv }) => kv));
-    for (const [i, { bucket, key, kv }] of waiting.entries()) {
+    for (const [i, { watchCache, key, kv }] of waiting.entries()) {
       const result = results[i]!;
-      if (bucket.undecrypted.get(key) !== kv) continue;
+      if (watchCache.undecrypted.get(key) !== kv) continue;
       if (decryptionErrorOf(result)) {
-        bucket.undecrypted.set(key, result);
+        watchCache.undecrypted.set(key, result);
         continue;
       }
-      bucket.undecrypted.delete(key);
-      bucket.apply(key, kv.modRevision, this.#read(bucket, key, result), performance.now());
-      bucket.dropHistory(revision());
+      watchCache.undecrypted.delete(key);
+      watchCache.apply(key, kv.modRevision, this.#read(watchCache, key, result), performance.now());
+      watchCache.dropHistory(revision());
     }
   }
 
   /** Reports and skips a corrupt value, so that other objects are still served. */
-  #read(bucket: WatchCache, key: string, kv: KeyValue): KubeObject | undefined {
+  #read(watchCache: WatchCache, key: string, kv: KeyValue): KubeObject | undefined {
     try {
       // Share memory with the previous version, or with the previous object, which often has the same template.
-      const before = bucket.get(key)?.object;
-      const object = this.#codec.decode(kv, before ?? bucket.newest);
-      if (!before) bucket.newest = object;
+      const before = watchCache.get(key)?.object;
+      const object = this.#codec.decode(kv, before ?? watchCache.newest);
+      if (!before) watchCache.newest = object;
       return object;
     } catch (error) {
-      bucket.unreadable.add(key);
+      watchCache.unreadable.add(key);
       log.error("Failed to decode an object in etcd; skipping it until it is rewritten", error, {
         key: Buffer.from(kv.key).toString(),
       });
@@ -182,14 +184,14 @@ export class Collections {
     return Buffer.from(storeKey.buffer, storeKey.byteOffset, storeKey.byteLength).toString("utf8", this.#prefix.length);
   }
 
-  #locate(path: string): { bucket: WatchCache; key: string } | undefined {
+  #locate(path: string): { watchCache: WatchCache; key: string } | undefined {
     const first = path.indexOf("/");
     if (first < 0) return undefined;
-    let bucket = this.#buckets.get(path.slice(0, first));
-    if (bucket) return { bucket, key: path.slice(first + 1) };
+    let watchCache = this.#watchCaches.get(path.slice(0, first));
+    if (watchCache) return { watchCache, key: path.slice(first + 1) };
     const second = path.indexOf("/", first + 1);
-    bucket = second < 0 ? undefined : this.#buckets.get(path.slice(0, second));
-    return bucket && { bucket, key: path.slice(second + 1) };
+    watchCache = second < 0 ? undefined : this.#watchCaches.get(path.slice(0, second));
+    return watchCache && { watchCache, key: path.slice(second + 1) };
   }
 
   apply(events: readonly WatchEvent[]): void {
@@ -197,15 +199,20 @@ export class Collections {
     for (const event of events) {
       const path = this.#pathOf(event.kv.key);
       const at = this.#locate(path);
-      if (!at || this.#joining.get(at.bucket)?.events.takes(event) === false) continue;
-      const { bucket, key } = at;
-      bucket.unreadable.delete(key);
+      if (!at || this.#joining.get(at.watchCache)?.events.takes(event) === false) continue;
+      const { watchCache, key } = at;
+      watchCache.unreadable.delete(key);
       if (event.type === "put" && decryptionErrorOf(event.kv)) {
-        this.#setAside({ bucket, key, kv: event.kv });
+        this.#setAside({ watchCache, key, kv: event.kv });
         continue;
       }
-      if (bucket.undecrypted.delete(key)) bucket.dropHistory(event.kv.modRevision);
-      bucket.apply(key, event.kv.modRevision, event.type === "put" ? this.#read(bucket, key, this.#own(path, event.kv)) : undefined, now);
+      if (watchCache.undecrypted.delete(key)) watchCache.dropHistory(event.kv.modRevision);
+      watchCache.apply(
+        key,
+        event.kv.modRevision,
+        event.type === "put" ? this.#read(watchCache, key, this.#own(path, event.kv)) : undefined,
+        now,
+      );
     }
   }
 
@@ -220,9 +227,9 @@ export class Collections {
     const now = performance.now();
     if (now - this.#lastEviction < EVICTION_INTERVAL) return;
     this.#lastEviction = now;
-    for (const bucket of this.#buckets.values()) {
-      bucket.expire(now);
-      bucket.slim(now);
+    for (const watchCache of this.#watchCaches.values()) {
+      watchCache.expire(now);
+      watchCache.slim(now);
     }
   }
 }

@@ -55,7 +55,7 @@ for (const late of ["range", "watch"] as const)
   test(`misses nothing and repeats nothing where the ${late} is late`, async () => {
     const store = new MemoryStore();
     const writer = await start(store);
-    const theirs = writer.addBucket("example.com/widgets");
+    const theirs = writer.addWatchCache("example.com/widgets");
     const put = (name: string) => writer.update(theirs, name, () => ({ put: object(name) }));
     const drop = (name: string) => writer.update(theirs, name, () => ({ delete: true }));
     const gates: { range?: Gate; watch?: Gate } = {};
@@ -64,7 +64,7 @@ for (const late of ["range", "watch"] as const)
     if (late === "watch") gates.watch = held;
     for (const name of ["a", "b", "c"]) await put(name);
     if (late === "range") gates.range = held;
-    const ours = reader.addBucket("example.com/widgets");
+    const ours = reader.addWatchCache("example.com/widgets");
     const delivered: string[] = [];
     ours.listen(({ type, entry }) => delivered.push(`${type} ${entry.key}`));
     await put("d");
@@ -84,11 +84,11 @@ test("rejects if the store cannot be read, and can be added again", async () => 
   const storage = await start(store);
   const range = store.range.bind(store);
   store.range = () => Promise.reject(new Error("the store is away"));
-  const bucket = storage.addBucket("example.com/widgets");
-  await expect(storage.joined(bucket)).rejects.toThrow("the store is away");
-  storage.dropBucket(bucket);
+  const watchCache = storage.addWatchCache("example.com/widgets");
+  await expect(storage.joined(watchCache)).rejects.toThrow("the store is away");
+  storage.dropWatchCache(watchCache);
   store.range = range;
-  await storage.joined(storage.addBucket("example.com/widgets"));
+  await storage.joined(storage.addWatchCache("example.com/widgets"));
 });
 
 test("one unreadable value does not keep the others from being served", async () => {
@@ -99,7 +99,7 @@ test("one unreadable value does not keep the others from being served", async ()
   await put("spoilt", "{");
   const storage = new Storage(store, "/registry", json);
   running.push(storage);
-  const widgets = storage.addBucket("widgets");
+  const widgets = storage.addWatchCache("widgets");
   await storage.start();
   expect([widgets.get("good")?.key, widgets.get("spoilt")]).toEqual(["good", undefined]);
   // The previous value of a corrupted object is not served.

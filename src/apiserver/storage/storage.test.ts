@@ -47,41 +47,41 @@ async function remote() {
     },
   };
   const storage = new Storage(client, "/registry", form, { mediaType: "application/vnd.kubernetes.protobuf" });
-  const bucket = storage.addBucket("things");
+  const watchCache = storage.addWatchCache("things");
   await storage.start();
   undo.push(() => storage.stop());
-  return { storage, bucket, counts };
+  return { storage, watchCache, counts };
 }
 
 test("a server's own write is not decoded again, and returns the cached entry", async () => {
-  const { storage, bucket, counts } = await remote();
-  const made = await storage.create(bucket, "a", { metadata: { name: "a" } });
-  const { entry } = await storage.update(bucket, "a", () => ({ put: { metadata: { name: "a", labels: { x: "y" } } } }));
+  const { storage, watchCache, counts } = await remote();
+  const made = await storage.create(watchCache, "a", { metadata: { name: "a" } });
+  const { entry } = await storage.update(watchCache, "a", () => ({ put: { metadata: { name: "a", labels: { x: "y" } } } }));
   expect(made!.object.metadata).toEqual({ name: "a", resourceVersion: String(made!.revision) });
   expect(entry!.object.metadata).toEqual({ name: "a", labels: { x: "y" }, resourceVersion: String(entry!.revision) });
-  expect(bucket.get("a")).toBe(entry);
-  await storage.createAll(["b", "c"].map((key) => ({ bucket, key, object: { metadata: { name: key } } })));
-  expect(bucket.all().map((e) => e.object.metadata.name)).toEqual(["a", "b", "c"]);
+  expect(watchCache.get("a")).toBe(entry);
+  await storage.createAll(["b", "c"].map((key) => ({ watchCache, key, object: { metadata: { name: key } } })));
+  expect(watchCache.all().map((e) => e.object.metadata.name)).toEqual(["a", "b", "c"]);
   expect(counts.decoded).toBe(0);
 });
 
 test("concurrent gets share one range request, and see earlier writes", async () => {
-  const { storage, bucket, counts } = await remote();
-  for (const key of ["a", "b", "c"]) await storage.create(bucket, key, { metadata: { name: key } });
+  const { storage, watchCache, counts } = await remote();
+  for (const key of ["a", "b", "c"]) await storage.create(watchCache, key, { metadata: { name: key } });
   counts.ranges = 0;
-  const found = await Promise.all(["a", "b", "c"].map((key) => storage.get(bucket, key)));
+  const found = await Promise.all(["a", "b", "c"].map((key) => storage.get(watchCache, key)));
   expect(found.map((e) => e!.key)).toEqual(["a", "b", "c"]);
   expect(counts.ranges).toBe(1);
-  expect(await storage.get(bucket, "d")).toBeUndefined();
+  expect(await storage.get(watchCache, "d")).toBeUndefined();
 });
 
 test("an object shares equal parts with its last revision, and a new object with the previous one", async () => {
-  const { storage, bucket } = await remote();
+  const { storage, watchCache } = await remote();
   const thing = (name: string, image: string, phase: string) => ({ metadata: { name }, spec: { image }, status: { phase } });
-  const a = await storage.create(bucket, "a", thing("a", "web", "Pending"));
-  const b = await storage.create(bucket, "b", thing("b", "web", "Pending"));
-  await storage.create(bucket, "c", thing("c", "database", "Pending"));
-  const { entry } = await storage.update(bucket, "a", () => ({ put: thing("a", "web", "Running") }));
+  const a = await storage.create(watchCache, "a", thing("a", "web", "Pending"));
+  const b = await storage.create(watchCache, "b", thing("b", "web", "Pending"));
+  await storage.create(watchCache, "c", thing("c", "database", "Pending"));
+  const { entry } = await storage.update(watchCache, "a", () => ({ put: thing("a", "web", "Running") }));
   const [first, second, changed] = [a, b, entry].map((one) => one!.object as ReturnType<typeof thing>);
   expect(second!.spec).toBe(first!.spec);
   expect(changed!.spec).toBe(first!.spec);

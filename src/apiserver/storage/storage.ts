@@ -64,7 +64,7 @@ export class Storage {
   readonly #resets = new Set<() => void>();
   readonly #leases: Leases;
   readonly #authorKey: Uint8Array | undefined;
-  readonly #undecrypted = new Set<(bucket: WatchCache) => void>();
+  readonly #undecrypted = new Set<(watchCache: WatchCache) => void>();
   #isDecrypting = false;
   readonly #backoff = new Backoff({ initial: 100, max: 10_000 });
 
@@ -78,7 +78,7 @@ export class Storage {
       {
         visit: (from, each) => visitAll(this.client, from, each),
         until: (revision) => this.until(revision),
-        undecrypted: (bucket) => this.#foundUndecrypted(bucket),
+        undecrypted: (watchCache) => this.#foundUndecrypted(watchCache),
       },
       this.#prefix,
       this.#codec,
@@ -97,18 +97,18 @@ export class Storage {
   }
 
   /** Adds a collection. If the cache is running, await `joined` before reading it. */
-  addBucket(prefix: string, indexes?: Record<string, Index>): WatchCache {
+  addWatchCache(prefix: string, indexes?: Record<string, Index>): WatchCache {
     return this.#collections.add(prefix, indexes);
   }
 
   /** Stops caching a collection. Its keys stay in etcd. */
-  dropBucket(bucket: WatchCache): void {
-    this.#collections.drop(bucket);
+  dropWatchCache(watchCache: WatchCache): void {
+    this.#collections.drop(watchCache);
   }
 
   /** Resolves when a collection can be read. Rejects where the store can't be read. */
-  joined(bucket: WatchCache): Promise<void> {
-    return this.#collections.joined(bucket);
+  joined(watchCache: WatchCache): Promise<void> {
+    return this.#collections.joined(watchCache);
   }
 
   /** The cache has seen every change up to this revision. */
@@ -147,13 +147,13 @@ export class Storage {
   }
 
   /** Called when a collection gets a value that cannot be decrypted, and its listeners therefore miss a change. */
-  onUndecrypted(listener: (bucket: WatchCache) => void): () => void {
+  onUndecrypted(listener: (watchCache: WatchCache) => void): () => void {
     this.#undecrypted.add(listener);
     return () => this.#undecrypted.delete(listener);
   }
 
-  #foundUndecrypted(bucket: WatchCache): void {
-    for (const listener of this.#undecrypted) listener(bucket);
+  #foundUndecrypted(watchCache: WatchCache): void {
+    for (const listener of this.#undecrypted) listener(watchCache);
     if (!this.#isDecrypting && "decrypt" in this.client) void this.#keepDecrypting(this.client as RenewingStore);
   }
 
@@ -168,8 +168,8 @@ export class Storage {
     this.#isDecrypting = false;
   }
 
-  key(bucket: WatchCache, key: string): Uint8Array {
-    return Buffer.from(`${this.#prefix}${bucket.prefix}/${key}`);
+  key(watchCache: WatchCache, key: string): Uint8Array {
+    return Buffer.from(`${this.#prefix}${watchCache.prefix}/${key}`);
   }
 
   #follow(): void {
@@ -233,14 +233,14 @@ export class Storage {
   }
 
   /** A consistent read of a collection, namespace or key from the cache. For `read` and `direct`, see consistent-read.ts. */
-  fresh<T>(bucket: WatchCache, scope: Scope, read: () => T, direct?: () => Promise<T>): Promise<T> {
+  fresh<T>(watchCache: WatchCache, scope: Scope, read: () => T, direct?: () => Promise<T>): Promise<T> {
     const { namespace, key } = scope;
     if (key !== undefined) {
-      const at = this.key(bucket, key);
-      return this.#freshness.fresh({ key: at, end: Buffer.concat([at, Buffer.of(0)]), size: () => (bucket.get(key) ? 1 : 0) }, read);
+      const at = this.key(watchCache, key);
+      return this.#freshness.fresh({ key: at, end: Buffer.concat([at, Buffer.of(0)]), size: () => (watchCache.get(key) ? 1 : 0) }, read);
     }
-    const start = `${this.#prefix}${bucket.prefix}/${namespace === undefined ? "" : `${namespace}/`}`;
-    const size = () => bucket.count(spanOf(namespace));
+    const start = `${this.#prefix}${watchCache.prefix}/${namespace === undefined ? "" : `${namespace}/`}`;
+    const size = () => watchCache.count(spanOf(namespace));
     return this.#freshness.fresh({ key: Buffer.from(start), end: prefixEnd(start), size }, read, direct);
   }
 
@@ -253,28 +253,28 @@ export class Storage {
   }
 
   /** Whether an unchanged object must be rewritten, because its encryption provider or key is outdated. */
-  async isOutdated(bucket: WatchCache, key: string): Promise<boolean> {
-    return "isOutdated" in this.client && (this.client as RenewingStore).isOutdated(this.key(bucket, key));
+  async isOutdated(watchCache: WatchCache, key: string): Promise<boolean> {
+    return "isOutdated" in this.client && (this.client as RenewingStore).isOutdated(this.key(watchCache, key));
   }
 
   /** A consistent read of one key. It uses the cache if that is current, so concurrent requests share one revision check. */
-  async get(bucket: WatchCache, key: string): Promise<Entry | undefined> {
-    if (bucket.get(key) && (await this.#freshness.isWhole())) {
-      const entry = bucket.get(key);
-      if (entry && !bucket.undecrypted.has(key)) return entry;
+  async get(watchCache: WatchCache, key: string): Promise<Entry | undefined> {
+    if (watchCache.get(key) && (await this.#freshness.isWhole())) {
+      const entry = watchCache.get(key);
+      if (entry && !watchCache.undecrypted.has(key)) return entry;
     }
-    const { kvs } = await this.#call(this.client.range(this.key(bucket, key)));
-    return kvs[0] && this.#entry(bucket, key, kvs[0]);
+    const { kvs } = await this.#call(this.client.range(this.key(watchCache, key)));
+    return kvs[0] && this.#entry(watchCache, key, kvs[0]);
   }
 
-  #entry(bucket: WatchCache, key: string, kv: KeyValue): Entry {
-    const cached = bucket.get(key);
+  #entry(watchCache: WatchCache, key: string, kv: KeyValue): Entry {
+    const cached = watchCache.get(key);
     return cached?.revision === kv.modRevision ? cached : new Entry(key, kv.modRevision, this.#codec.decode(kv));
   }
 
   /** Deletes a key only if its value can't be decrypted or decoded. Resolves with what it found. */
-  async deleteUnreadable(bucket: WatchCache, key: string, isDryRun: boolean): Promise<"absent" | "readable" | "unreadable"> {
-    const at = this.key(bucket, key);
+  async deleteUnreadable(watchCache: WatchCache, key: string, isDryRun: boolean): Promise<"absent" | "readable" | "unreadable"> {
+    const at = this.key(watchCache, key);
     for (;;) {
       const [kv] = (await this.#call(this.client.range(at))).kvs;
       if (!kv) return "absent";
@@ -303,12 +303,12 @@ export class Storage {
   }
 
   /** Part of a collection as it was at a revision, ordered by key. `from` is the first key, inclusive. */
-  async rangeAt(bucket: WatchCache, below: string, from: string, revision: number, limit: number) {
-    const start = `${this.#prefix}${bucket.prefix}/`;
+  async rangeAt(watchCache: WatchCache, below: string, from: string, revision: number, limit: number) {
+    const start = `${this.#prefix}${watchCache.prefix}/`;
     const result = await this.#call(
       this.client.range(Buffer.from(start + from), { end: prefixEnd(start + below), revision, ...(limit ? { limit } : {}) }),
     );
-    const entries = result.kvs.map((kv) => this.#entry(bucket, Buffer.from(kv.key).toString("utf8", start.length), kv));
+    const entries = result.kvs.map((kv) => this.#entry(watchCache, Buffer.from(kv.key).toString("utf8", start.length), kv));
     return { entries, count: result.count, more: result.more, revision: result.revision };
   }
 
@@ -316,8 +316,8 @@ export class Storage {
    * Builds a conditional put, or without an object a delete, for another object's transaction.
    * @param before the key's expected revision (0 for absent) or value
    */
-  along(bucket: WatchCache, key: string, before: number | KubeObject, object: KubeObject | undefined): TxnPart {
-    const at = this.key(bucket, key);
+  along(watchCache: WatchCache, key: string, before: number | KubeObject, object: KubeObject | undefined): TxnPart {
+    const at = this.key(watchCache, key);
     return {
       compare: [
         typeof before === "number"
@@ -328,28 +328,28 @@ export class Storage {
     };
   }
 
-  #authorOps(bucket: WatchCache, writer?: Writer): Op[] {
-    return this.#authorKey && hasHistory(bucket.prefix) ? [authorOp(this.#authorKey, writer)] : [];
+  #authorOps(watchCache: WatchCache, writer?: Writer): Op[] {
+    return this.#authorKey && hasHistory(watchCache.prefix) ? [authorOp(this.#authorKey, writer)] : [];
   }
 
   /** Stores a new object. Returns undefined if the key exists. Throws `Overtaken` if a comparison in `along` fails. */
   async create(
-    bucket: WatchCache,
+    watchCache: WatchCache,
     key: string,
     object: KubeObject,
     ttl?: number,
     along = noPart,
     writer?: Writer,
   ): Promise<Entry | undefined> {
-    const storeKey = this.key(bucket, key);
+    const storeKey = this.key(watchCache, key);
     const value = this.#codec.encode(object);
     const lease = ttl ? await this.#leases.of(ttl) : undefined;
-    const sent = this.#collections.sending(bucket, key, value);
+    const sent = this.#collections.sending(watchCache, key, value);
     try {
       const result = await this.#call(
         this.client.txn(
           [{ key: storeKey, target: "modRevision", op: "=", value: 0 }, ...along.compare],
-          [{ type: "put", key: storeKey, value, ...(lease ? { lease } : {}) }, ...along.ops, ...this.#authorOps(bucket, writer)],
+          [{ type: "put", key: storeKey, value, ...(lease ? { lease } : {}) }, ...along.ops, ...this.#authorOps(watchCache, writer)],
           along === noPart ? [] : [{ type: "range", key: storeKey, countOnly: true }],
         ),
       );
@@ -357,25 +357,25 @@ export class Storage {
       if (!result.succeeded && there?.type === "range" && there.count === 0) throw new Overtaken();
       if (!result.succeeded) return undefined;
       await this.#seen(result.revision);
-      return this.#written(bucket, key, value, result.revision);
+      return this.#written(watchCache, key, value, result.revision);
     } finally {
       sent();
     }
   }
 
   /** Stores many new objects in as few transactions as the store takes; those that exist are left alone. */
-  async createAll(objects: { bucket: WatchCache; key: string; object: KubeObject }[]): Promise<void> {
+  async createAll(objects: { watchCache: WatchCache; key: string; object: KubeObject }[]): Promise<void> {
     // etcd takes 128 operations in a transaction unless told otherwise.
     for (let i = 0; i < objects.length; i += 100) {
       const part = objects
         .slice(i, i + 100)
-        .map((o) => ({ ...o, storeKey: this.key(o.bucket, o.key), value: this.#codec.encode(o.object) }));
-      const sent = part.map((o) => this.#collections.sending(o.bucket, o.key, o.value));
+        .map((o) => ({ ...o, storeKey: this.key(o.watchCache, o.key), value: this.#codec.encode(o.object) }));
+      const sent = part.map((o) => this.#collections.sending(o.watchCache, o.key, o.value));
       try {
         const result = await this.#call(
           this.client.txn(
             part.map(({ storeKey: key }): Compare => ({ key, target: "modRevision", op: "=", value: 0 })),
-            [...part.map(({ storeKey: key, value }): Op => ({ type: "put", key, value })), ...this.#authorOps(part[0]!.bucket)],
+            [...part.map(({ storeKey: key, value }): Op => ({ type: "put", key, value })), ...this.#authorOps(part[0]!.watchCache)],
           ),
         );
         if (result.succeeded) {
@@ -385,13 +385,13 @@ export class Storage {
       } finally {
         for (const end of sent) end();
       }
-      for (const o of part) await this.create(o.bucket, o.key, o.object);
+      for (const o of part) await this.create(o.watchCache, o.key, o.object);
     }
   }
 
   /** Like `updateAs`, with the server as the writer. */
-  update(bucket: WatchCache, key: string, change: Parameters<Storage["updateAs"]>[3]): ReturnType<Storage["updateAs"]> {
-    return this.updateAs(undefined, bucket, key, change);
+  update(watchCache: WatchCache, key: string, change: Parameters<Storage["updateAs"]>[3]): ReturnType<Storage["updateAs"]> {
+    return this.updateAs(undefined, watchCache, key, change);
   }
 
   /**
@@ -400,15 +400,15 @@ export class Storage {
    */
   async updateAs(
     writer: Writer | undefined,
-    bucket: WatchCache,
+    watchCache: WatchCache,
     key: string,
     change: (current: Entry | undefined) => Change | Promise<Change>,
   ): Promise<{ entry: Entry | undefined; changed: boolean; deleted: boolean }> {
-    const storeKey = this.key(bucket, key);
-    let current = bucket.get(key);
+    const storeKey = this.key(watchCache, key);
+    let current = watchCache.get(key);
     let certain = false;
     if (!current) {
-      current = await this.get(bucket, key);
+      current = await this.get(watchCache, key);
       certain = true;
     }
     for (;;) {
@@ -417,7 +417,7 @@ export class Storage {
         next = await change(current);
       } catch (error) {
         if (certain) throw error;
-        const latest = await this.get(bucket, key);
+        const latest = await this.get(watchCache, key);
         certain = true;
         if (latest?.revision === current?.revision) throw error;
         current = latest;
@@ -425,7 +425,7 @@ export class Storage {
       }
       if ("keep" in next) {
         if (certain) return { entry: current, changed: false, deleted: false };
-        const latest = await this.get(bucket, key);
+        const latest = await this.get(watchCache, key);
         certain = true;
         if (latest?.revision === current?.revision) return { entry: current, changed: false, deleted: false };
         current = latest;
@@ -435,14 +435,14 @@ export class Storage {
       const value = "put" in next ? this.#codec.encode(next.put) : undefined;
       const lease = "put" in next && next.ttl ? await this.#leases.of(next.ttl) : undefined;
       const { along = noPart } = next;
-      const sent = value && this.#collections.sending(bucket, key, value);
+      const sent = value && this.#collections.sending(watchCache, key, value);
       const op: Op = value ? { type: "put", key: storeKey, value, ...(lease ? { lease } : {}) } : { type: "delete", key: storeKey };
       let result: TxnResult;
       try {
         result = await this.#call(
           this.client.txn(
             [{ key: storeKey, target: "modRevision", op: "=", value: current?.revision ?? 0 }, ...along.compare],
-            [op, ...along.ops, ...this.#authorOps(bucket, writer)],
+            [op, ...along.ops, ...this.#authorOps(watchCache, writer)],
             [{ type: "range", key: storeKey }],
           ),
         );
@@ -451,7 +451,7 @@ export class Storage {
         sent?.();
       }
       if (result.succeeded) {
-        if (value) return { entry: this.#written(bucket, key, value, result.revision), changed: true, deleted: false };
+        if (value) return { entry: this.#written(watchCache, key, value, result.revision), changed: true, deleted: false };
         const last = { ...current!.object, metadata: { ...current!.object.metadata, resourceVersion: String(result.revision) } };
         return { entry: new Entry(key, result.revision, Object.freeze(last)), changed: true, deleted: true };
       }
@@ -459,14 +459,14 @@ export class Storage {
       const kv = read?.type === "range" ? read.kvs[0] : undefined;
       // The key is unchanged, so a comparison in `along` failed. Let the cache catch up before retrying.
       if (along !== noPart && kv?.modRevision === current?.revision) await this.whole();
-      current = kv && this.#entry(bucket, key, kv);
+      current = kv && this.#entry(watchCache, key, kv);
       certain = true;
     }
   }
 
   /** Prefers the cache's entry, so that the writer and the watchers share one encoding. */
-  #written(bucket: WatchCache, key: string, value: Uint8Array, revision: number): Entry {
-    const cached = bucket.get(key);
+  #written(watchCache: WatchCache, key: string, value: Uint8Array, revision: number): Entry {
+    const cached = watchCache.get(key);
     return cached?.revision === revision ? cached : new Entry(key, revision, this.#codec.decode({ value, modRevision: revision }));
   }
 

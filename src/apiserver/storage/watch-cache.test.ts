@@ -11,12 +11,12 @@ const pod = (namespace: string, name: string, node: string, rv: number) =>
   ({ metadata: { namespace, name, resourceVersion: String(rv) }, spec: { nodeName: node } }) as unknown as KubeObject;
 const nodeOf = (e: Entry) => (e.object as unknown as { spec: { nodeName: string } }).spec.nodeName;
 const on = (node: string): IndexTerm => ({ name: "spec.nodeName", of: nodeOf, value: node });
-const bucket = () => new WatchCache("pods", { "spec.nodeName": nodeOf });
+const watchCache = () => new WatchCache("pods", { "spec.nodeName": nodeOf });
 
 const schema = messageSchema("k8s.io.api.core.v1.ConfigMap");
 
 test("a change reaches only the listeners for its namespace and its old and new node", () => {
-  const b = bucket();
+  const b = watchCache();
   b.reset([new Entry("a/x", 1, pod("a", "x", "n1", 1))], 1);
   const received: string[] = [];
   const listen = (what: string, concern: ChangeFilter) => b.listen((c) => received.push(`${what} ${c.type}`), concern);
@@ -38,7 +38,7 @@ test("a change reaches only the listeners for its namespace and its old and new 
 });
 
 test("a deletion carries the last state under its own revision", () => {
-  const b = bucket();
+  const b = watchCache();
   b.reset([new Entry("a/x", 1, pod("a", "x", "n", 1))], 1);
   const change = b.apply("a/x", 7, undefined, 0)!;
   expect(change.type).toBe("DELETED");
@@ -49,7 +49,7 @@ test("a deletion carries the last state under its own revision", () => {
 
 describe("history", () => {
   test("returns the changes after a revision, and reports when they have been evicted", () => {
-    const b = bucket();
+    const b = watchCache();
     b.reset([], 10);
     for (let rv = 11; rv <= 20; rv++) b.apply(`a/p${rv}`, rv, pod("a", `p${rv}`, "n", rv), 0);
     expect(b.after(17)?.map((c) => c.revision)).toEqual([18, 19, 20]);
@@ -59,7 +59,7 @@ describe("history", () => {
   });
 
   test("forgets what is older than 75 s, but keeps a hundred changes", () => {
-    const b = bucket();
+    const b = watchCache();
     b.reset([], 0);
     for (let rv = 1; rv <= 300; rv++) b.apply("a/p", rv, pod("a", "p", "n", rv), 0);
     expect(b.after(0)).toHaveLength(300);
@@ -79,7 +79,7 @@ test("replaying the changes gives the same result as a list, by every index", ()
   });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), fc.integer({ min: 0, max: 59 }), (steps, from) => {
-      const b = bucket();
+      const b = watchCache();
       b.reset([], 0);
       const mirror = new Map<string, Entry>();
       const apply = (c: Change) => void (c.type === "DELETED" ? mirror.delete(c.entry.key) : mirror.set(c.entry.key, c.entry));
@@ -99,7 +99,7 @@ test("replaying the changes gives the same result as a list, by every index", ()
 });
 
 test("history expires even without new changes", () => {
-  const b = bucket();
+  const b = watchCache();
   b.reset([], 0);
   for (let rv = 1; rv <= 5000; rv++) b.apply("a/x", rv, pod("a", "x", "n", rv), 0);
   expect(b.after(1)).toHaveLength(4999);
@@ -111,7 +111,7 @@ test("history expires even without new changes", () => {
 });
 
 test("old revisions drop their cached encodings, and the current one keeps them", () => {
-  const b = bucket();
+  const b = watchCache();
   b.reset([], 0);
   const old = b.apply("a/x", 1, pod("a", "x", "n", 1), 0)!.entry;
   const current = b.apply("a/x", 2, pod("a", "x", "n", 2), 0)!.entry;
@@ -125,7 +125,7 @@ test("old revisions drop their cached encodings, and the current one keeps them"
 });
 
 test("a current state keeps its encoded forms only while they are read", () => {
-  const b = bucket();
+  const b = watchCache();
   b.reset([], 0);
   const [read, unread] = ["x", "y"].map((name, i) => b.apply(`a/${name}`, i + 1, pod("a", name, "n", 1), 0)!.entry) as [Entry, Entry];
   const formsOf = (entry: Entry) => [entry.json(schema), entry.encoded("other", () => new Uint8Array(1))];
@@ -156,7 +156,7 @@ test("every retained revision can be listed, from any key and by index", () => {
   const made = (node: string): IndexTerm => ({ ...on(node), name: "made" });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 250 }), fc.nat(), (steps, first) => {
-      const b = bucket();
+      const b = watchCache();
       b.reset([], 0);
       const then: Entry[][] = [[]];
       steps.forEach((s, i) => {

@@ -1,4 +1,4 @@
-// The watch cache of one collection (a "bucket"): its indexed objects, and the recent changes that serve watches and
+// The watch cache of one collection: its indexed objects, and the recent changes that serve watches and
 // lists from earlier revisions. It has no I/O or clock. The caller applies changes in revision order.
 
 import { internalError } from "../../api/status.ts";

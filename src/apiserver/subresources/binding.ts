@@ -46,7 +46,7 @@ export const binding: Subresource<core.Binding> = {
     checkAnnotations(annotations, "metadata.annotations", errors);
     if (errors.list.length) throw invalid({ kind: "Binding" }, target.name, errors.list);
     if (name && name !== target.name) throw badRequest("name in URL does not match name in Binding object");
-    const topology = topologyLabels(registry.resources.need("", "v1", "nodes").bucket.get(node)?.object);
+    const topology = topologyLabels(registry.resources.need("", "v1", "nodes").watchCache.get(node)?.object);
     const refuse = (why: string) => conflict({ resource: "pods/binding" }, target.name, why);
     const { entry } = await update(
       registry,

@@ -23,8 +23,8 @@ const info = kindOf({ group: "policy", version: "v1", kind: "Eviction" })!;
 const MAX_DISRUPTED = 2000;
 
 function budgetsOf(registry: Registry, pod: core.Pod): policy.PodDisruptionBudget[] {
-  const { bucket } = registry.resources.need("policy", "v1", "poddisruptionbudgets");
-  return bucket
+  const { watchCache } = registry.resources.need("policy", "v1", "poddisruptionbudgets");
+  return watchCache
     .within(pod.metadata.namespace ?? "")
     .map((e) => e.object as policy.PodDisruptionBudget)
     .filter((b) => labelSelectorAsSelector(b.spec?.selector).matches(pod.metadata.labels));

@@ -39,7 +39,7 @@ async function boundTo(
     throw badRequest(
       `cannot bind token for serviceaccount ${JSON.stringify(account.metadata.name)} to pod running with different serviceaccount name.`,
     );
-  const node = spec.nodeName && registry.resources.need("", "v1", "nodes").bucket.get(spec.nodeName);
+  const node = spec.nodeName && registry.resources.need("", "v1", "nodes").watchCache.get(spec.nodeName);
   return node ? { ...bound, node: { name: spec.nodeName!, uid: node.object.metadata.uid ?? "" } } : bound;
 }
 

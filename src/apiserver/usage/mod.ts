@@ -85,7 +85,7 @@ export function usage(resources: Resources, tls: TlsClientOptions, now: () => nu
   };
 
   const isSimulated = (name: string): boolean => {
-    const node = resources.need("", "v1", "nodes").bucket.get(name)?.object as core.Node | undefined;
+    const node = resources.need("", "v1", "nodes").watchCache.get(name)?.object as core.Node | undefined;
     return node !== undefined && lacksKubelet(node);
   };
   const simulatedUsage = async (nodes: readonly string[]) =>

@@ -32,12 +32,12 @@ afterAll(() => server?.stop(true));
 /** A Service whose port 443 leads to a port of this machine. */
 function collections(ready = true) {
   const of = (name: string, object: object) => {
-    const bucket = new WatchCache(name);
-    bucket.reset([], 1);
-    bucket.apply("tools/hook", 2, { metadata: { name: "hook", namespace: "tools" }, ...object } as KubeObject, 0);
-    return bucket;
+    const watchCache = new WatchCache(name);
+    watchCache.reset([], 1);
+    watchCache.apply("tools/hook", 2, { metadata: { name: "hook", namespace: "tools" }, ...object } as KubeObject, 0);
+    return watchCache;
   };
-  const buckets: Record<string, WatchCache> = {
+  const watchCaches: Record<string, WatchCache> = {
     services: of("services", { spec: { ports: [{ name: "https", port: 443 }] } }),
     endpointslices: of("endpointslices", {
       metadata: { name: "hook", namespace: "tools", labels: { "kubernetes.io/service-name": "hook" } },
@@ -45,7 +45,7 @@ function collections(ready = true) {
       ports: [{ name: "https", port: server.port }],
     }),
   };
-  return { need: (_: string, __: string, plural: string) => ({ bucket: buckets[plural]! }) };
+  return { need: (_: string, __: string, plural: string) => ({ watchCache: watchCaches[plural]! }) };
 }
 const service = { namespace: "tools", name: "hook", path: "/convert" };
 

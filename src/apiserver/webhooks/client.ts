@@ -21,7 +21,7 @@ export interface WebhookAddress {
 /** Provides Services and EndpointSlices. */
 export interface Collections {
   readonly tunnels?: Pick<NodeTunnels, "route">;
-  need(group: string, version: string, plural: string): Pick<Resource, "bucket">;
+  need(group: string, version: string, plural: string): Pick<Resource, "watchCache">;
 }
 
 /** The address to connect to, and the name to verify in the certificate. */
@@ -94,12 +94,12 @@ export async function endpointOf(
   { namespace, name, port = 443 }: NonNullable<WebhookAddress["service"]>,
 ): Promise<Endpoint> {
   const serverName = `${name}.${namespace}.svc`;
-  const found = collections.need("", "v1", "services").bucket.get(objectKey(namespace, name))?.object as core.Service | undefined;
+  const found = collections.need("", "v1", "services").watchCache.get(objectKey(namespace, name))?.object as core.Service | undefined;
   if (!found) throw new Error(`service ${JSON.stringify(name)} not found`);
   const wanted = found.spec.ports?.find((p) => p.port === port);
   if (found.spec.type === "ExternalName") return { origin: `https://${found.spec.externalName}:${port}`, serverName };
   if (!wanted) throw new Error(`no service port ${port} found for service ${JSON.stringify(name)}`);
-  const slices = collections.need("discovery.k8s.io", "v1", "endpointslices").bucket.within(namespace);
+  const slices = collections.need("discovery.k8s.io", "v1", "endpointslices").watchCache.within(namespace);
   const origins = slices.flatMap(({ object }) => {
     const slice = object as discovery.EndpointSlice;
     const to = slice.ports?.find((p) => (p.name ?? "") === (wanted.name ?? ""))?.port;

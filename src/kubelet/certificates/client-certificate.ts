@@ -84,8 +84,8 @@ export class ClientCertificate {
     const { cert } = this.#config;
     if (cert === undefined || now < lifetimePoint(this.#due, cert)) return undefined;
     const { bootstrapKubeconfig } = this.#o;
-    const isTooLate = bootstrapKubeconfig && isExpired(this.#config, now);
-    const pair = await this.#requestCertificate(isTooLate ? await loadKubeconfig(bootstrapKubeconfig) : this.#config);
+    const needsBootstrap = bootstrapKubeconfig && isExpired(this.#config, now);
+    const pair = await this.#requestCertificate(needsBootstrap ? await loadKubeconfig(bootstrapKubeconfig) : this.#config);
     this.#config = withPair(this.#config, pair);
     return pair;
   }

@@ -78,7 +78,7 @@ export async function dial(endpoint: string, { streamsLists = false } = {}): Pro
 }
 
 export const isUnimplemented = (error: unknown): boolean => error instanceof RpcError && error.code === Code.Unimplemented;
-export const isTooLate = (error: unknown): boolean => error instanceof RpcError && error.code === Code.DeadlineExceeded;
+export const isDeadlineExceeded = (error: unknown): boolean => error instanceof RpcError && error.code === Code.DeadlineExceeded;
 export const isRpcNotFound = (error: unknown): boolean => error instanceof RpcError && error.code === Code.NotFound;
 
 export function ignoreNotFound(error: unknown): void {

@@ -9,7 +9,7 @@ import { leases, nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
-import { type Cri, isTooLate, rpcMessage } from "../cri/client.ts";
+import { type Cri, isDeadlineExceeded, rpcMessage } from "../cri/client.ts";
 import { fileSystem, type Machine } from "./machine.ts";
 import { type NodeInput, nodeLabels, nodeObject, nodeStatus, statusChanged } from "./status.ts";
 
@@ -161,7 +161,7 @@ export class NodeAgent {
       }));
       if (answer.features) this.#features = { supplementalGroupsPolicy: answer.features.supplementalGroupsPolicy };
     } catch (error) {
-      if (isTooLate(error) && performance.now() - this.#runtimeAnswered < MAX_RUNTIME_SILENCE) return;
+      if (isDeadlineExceeded(error) && performance.now() - this.#runtimeAnswered < MAX_RUNTIME_SILENCE) return;
       problems.push(`container runtime is down: ${rpcMessage(error)}`);
     }
     this.#runtimeProblems = problems;
@@ -312,7 +312,7 @@ export class NodeAgent {
   }
 
   /** Records a Normal event for the node. */
-  inform(reason: string, message: string): void {
+  recordEvent(reason: string, message: string): void {
     this.#event(reason, message);
   }
 

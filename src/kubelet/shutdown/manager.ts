@@ -21,7 +21,7 @@ export interface NodeShutdownOptions {
   end(pod: coreV1.Pod, why: Ended): Promise<void>;
   /** Called when the node's readiness changes. */
   changed(): void;
-  inform(reason: string, message: string): void;
+  recordEvent(reason: string, message: string): void;
   log: Logger;
 }
 
@@ -90,7 +90,7 @@ export class NodeShutdown {
             await this.shutDown();
             logind.release();
           } else {
-            this.#o.inform("NodeShutdown", "Shutdown manager detected shutdown cancellation");
+            this.#o.recordEvent("NodeShutdown", "Shutdown manager detected shutdown cancellation");
             this.#isShuttingDown = false;
             this.#o.changed();
             await logind.lock();
@@ -111,7 +111,7 @@ export class NodeShutdown {
   /** Ends the pods, group after group; resolves when all have ended, or their time is over. */
   async shutDown(): Promise<void> {
     const { groups, log } = this.#o;
-    this.#o.inform("NodeShutdown", "Shutdown manager detected shutdown event");
+    this.#o.recordEvent("NodeShutdown", "Shutdown manager detected shutdown event");
     this.#isShuttingDown = true;
     this.#o.changed();
     const startTime = new Date().toISOString();

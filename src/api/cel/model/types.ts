@@ -24,11 +24,11 @@ export interface Type {
   /** An object's fields by their escaped names. If absent, any field is allowed. */
   readonly fields?: ReadonlyMap<string, Type>;
   /** The maximum number of characters or entries, from the schema or the request size limit. Used for cost estimates. */
-  readonly most?: number;
+  readonly maxElements?: number;
   /** For a map's values: `max` also applies to a value that is selected as a field. */
   readonly isSizedAsField?: true;
   /** The minimum size of a value as JSON. */
-  readonly leastBytes?: number;
+  readonly minSerializedSize?: number;
 }
 
 const simple = (kind: Type["kind"], name: string = kind): Type => ({ kind, name, params: [] });
@@ -44,8 +44,8 @@ export const durationType = simple("duration", "google.protobuf.Duration");
 export const dynType = simple("dyn");
 export const errorType = simple("error", "!error!");
 export const typeType = simple("type");
-export const list = (element: Type, max?: number): Type => ({ kind: "list", name: "list", params: [element], most: max });
-export const map = (key: Type, value: Type, max?: number): Type => ({ kind: "map", name: "map", params: [key, value], most: max });
+export const list = (element: Type, max?: number): Type => ({ kind: "list", name: "list", params: [element], maxElements: max });
+export const map = (key: Type, value: Type, max?: number): Type => ({ kind: "map", name: "map", params: [key, value], maxElements: max });
 export const object = (name: string, fields?: ReadonlyMap<string, Type>): Type => ({ kind: "object", name, params: [], fields });
 export const opaque = (name: string, ...params: Type[]): Type => ({ kind: "opaque", name, params });
 export const optional = (of: Type): Type => opaque("optional_type", of);

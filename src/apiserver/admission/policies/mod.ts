@@ -10,9 +10,9 @@ const GROUP = "admissionregistration.k8s.io";
 
 /** Returns a function that lists a request's policies: static manifests first, then those in the API. */
 function policySets(kind: string, source: AdmissionSource, manifests: Manifests | undefined): (request: AdmissionRequest) => PolicySet[] {
-  const bucketOf = (name: string) => (source.ofKind(`${GROUP}/v1`, name) ?? source.ofKind(`${GROUP}/v1beta1`, name))?.bucket;
-  const objects = (bucket: WatchCache): KubeObject[] => bucket.all().map(({ object }) => object);
-  const [policies, bindings] = [bucketOf(kind), bucketOf(`${kind}Binding`)];
+  const watchCacheOf = (name: string) => (source.ofKind(`${GROUP}/v1`, name) ?? source.ofKind(`${GROUP}/v1beta1`, name))?.watchCache;
+  const objects = (watchCache: WatchCache): KubeObject[] => watchCache.all().map(({ object }) => object);
+  const [policies, bindings] = [watchCacheOf(kind), watchCacheOf(`${kind}Binding`)];
   return (request) => {
     const sets: PolicySet[] = [];
     if (manifests) sets.push({ bindings: manifests.of(`${kind}Binding`), policies: manifests.of(kind) });

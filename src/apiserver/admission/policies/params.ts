@@ -28,15 +28,15 @@ export async function paramsOf(
   namespace: string | undefined,
 ): Promise<readonly (KubeObject | undefined)[]> {
   if (!resource || !ref) return [undefined];
-  const { bucket, info } = resource;
+  const { watchCache, info } = resource;
   if (!info.namespaced && ref.namespace)
     throw new Misconfigured("paramRef.namespace must not be provided for a cluster-scoped `paramKind`");
   const where = ref.namespace || namespace;
   if (info.namespaced && !where)
     throw new Misconfigured("cannot use namespaced paramRef in policy binding that matches cluster-scoped resources");
-  bucket.checkDecrypted(spanOf(info.namespaced ? where : undefined));
+  watchCache.checkDecrypted(spanOf(info.namespaced ? where : undefined));
   const selector = labelSelectorAsSelector(ref.selector ?? {});
-  const found = (info.namespaced ? bucket.within(where!) : bucket.all()).filter(({ object: { metadata } }) =>
+  const found = (info.namespaced ? watchCache.within(where!) : watchCache.all()).filter(({ object: { metadata } }) =>
     ref.name ? metadata.name === ref.name : selector.matches(metadata.labels),
   );
   if (found.length === 0 && ref.parameterNotFoundAction === "Deny")

@@ -19,11 +19,11 @@ export class PolicyStatus {
 
   /** The cache must be loaded. */
   start(): void {
-    const { bucket, storage } = this.#policies;
+    const { watchCache, storage } = this.#policies;
     const all = () => {
-      for (const { key } of bucket.all()) this.#queue.add(key);
+      for (const { key } of watchCache.all()) this.#queue.add(key);
     };
-    this.#undo = [bucket.listen(({ entry }) => this.#queue.add(entry.key)), storage.onReset(all)];
+    this.#undo = [watchCache.listen(({ entry }) => this.#queue.add(entry.key)), storage.onReset(all)];
     all();
     this.#queue.start();
   }
@@ -34,15 +34,15 @@ export class PolicyStatus {
   }
 
   async #check(name: string): Promise<void> {
-    const { bucket, storage } = this.#policies;
-    const policy = bucket.get(name)?.object as ValidatingAdmissionPolicy | undefined;
+    const { watchCache, storage } = this.#policies;
+    const policy = watchCache.get(name)?.object as ValidatingAdmissionPolicy | undefined;
     const { generation } = policy?.metadata ?? {};
     if (!policy || policy.status?.observedGeneration === generation) return;
     // Loaded lazily, because CEL is large.
     const { expressionWarnings: check } = await import("./type-check.ts");
     const expressionWarnings = check(policy, this.#resources);
     const typeChecking = expressionWarnings.length ? { expressionWarnings } : {};
-    await storage.update(bucket, name, (current) => {
+    await storage.update(watchCache, name, (current) => {
       const live = current?.object as ValidatingAdmissionPolicy | undefined;
       if (!live || !deepEqual(live.spec, policy.spec)) return { keep: true };
       return { put: { ...live, status: { ...live.status, observedGeneration: generation, typeChecking } } };

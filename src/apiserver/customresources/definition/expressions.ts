@@ -130,7 +130,7 @@ export class Scope {
       errors.list.push({ reason: "InternalError", field: `${at}.x-kubernetes-validations`, message: `Internal error: ${why}` });
       return;
     }
-    const occurs = this.#occurs ?? Math.floor(MAX_REQUEST_BYTES / (type.leastBytes! + 1));
+    const occurs = this.#occurs ?? Math.floor(MAX_REQUEST_BYTES / (type.minSerializedSize! + 1));
     const self = lenient ? type : types.withTypeNames(type, "selfType");
     for (const [i, rule] of rules.entries())
       this.#rule(rule, self, occurs, errors, `${at}.x-kubernetes-validations[${i}]`, uncorrelated, lenient);

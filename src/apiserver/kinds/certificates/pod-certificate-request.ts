@@ -7,9 +7,10 @@ import type { Strategy } from "../../registry/registry.ts";
 
 export const podCertificateRequest: Strategy<certificates.PodCertificateRequest> = {
   /** Only the request's signer may change the status. */
-  async guardStatus({ object, old, context: { user } }, { rights }) {
+  async guardStatus({ object, old, context: { user } }, { escalation }) {
     const { metadata, spec, status } = old!;
-    if (deepEqual(object.status ?? {}, status ?? {}) || (await isAllowedForSigner(rights.allowed, user, "sign", spec.signerName))) return;
+    if (deepEqual(object.status ?? {}, status ?? {}) || (await isAllowedForSigner(escalation.allowed, user, "sign", spec.signerName)))
+      return;
     const errors = new Errors();
     errors.forbidden(
       "spec.signerName",

@@ -11,7 +11,7 @@ export const resourceClaim: Strategy<resource.ResourceClaim> = {
   validateInCluster: (claim, old, parts) => (old ? checkResults(claim, old, parts) : checkRequests(claim, claim.spec?.devices, parts)),
   async guardStatus({ object, old, context, verb, gates }, parts) {
     if (gates.enabled("DRAResourceClaimGranularStatusAuthorization"))
-      await checkStatusAccess(object, old?.status ?? {}, { user: context.user, verb }, parts.rights.allowed);
+      await checkStatusAccess(object, old?.status ?? {}, { user: context.user, verb }, parts.escalation.allowed);
   },
   prepareStatus(next, old) {
     next.status = withoutStaleReports(next.status ?? {}, old.status ?? {});
