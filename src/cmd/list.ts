@@ -44,13 +44,13 @@ export default command({
         c.name,
         c.id,
         c.status,
-        c.kubernetesVersion,
         c.nodes === undefined ? "" : String(c.nodes + (c.simulatedNodes ?? 0)),
         c.server,
         c.dataDir,
+        c.kubernetesVersion,
       ].map((cell) => cell || "-"),
       c.current ? "*" : "",
     ]);
-    process.stdout.write(`${columns([["NAME", "ID", "STATUS", "VERSION", "NODES", "SERVER", "DATA DIRECTORY", "CURRENT"], ...rows])}\n`);
+    process.stdout.write(`${columns([["NAME", "ID", "STATUS", "NODES", "SERVER", "DATA DIRECTORY", "VERSION", "CURRENT"], ...rows])}\n`);
   },
 });

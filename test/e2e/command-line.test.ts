@@ -22,7 +22,7 @@ describe.skipIf(lacks(...containers))("with two named clusters", () => {
   check("one variable chooses the version of new clusters, and upgrades none", async () => {
     expect(started).toMatch(/^The cluster dev runs Kubernetes v1\.36\.\d+\.$/m);
     expect(await host.sh("KUBUN_KUBERNETES_VERSION=1.38 kubun up --name api --detach")).toContain("api runs Kubernetes v1.37.");
-    expect(await host.sh("kubun list")).toMatch(/^dev +\w+ +running +1\.36 +10 /m);
+    expect(await host.sh("kubun list")).toMatch(/^dev +\w+ +running +10 +\S+ +\S+ +1\.36\b/m);
     const withVersion = (script: string) => host.run(["env", "KUBUN_KUBERNETES_VERSION=1.36", "sh", "-ec", script]);
     for (const script of ["kubun run -- kubectl get --raw /version", "$(kubun envtest)/kube-apiserver --version"])
       expect(await withVersion(script)).toMatchObject({
