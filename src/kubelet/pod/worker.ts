@@ -324,6 +324,9 @@ export class PodWorker {
 
   /** Advances the state machine until it has to wait. */
   async #sync(): Promise<void> {
+    // Every status needs this, also that of a pod that has ended. An error is ignored, because starting the pod reports it.
+    if (initAndRegularContainers(this.#pod.spec).some((c) => c.volumeMounts?.some(asksRecursiveReadOnly)))
+      this.#supportsRecursiveReadOnly ??= await supportsRecursiveReadOnly(this.#ctx, this.#pod).catch(() => undefined);
     if (this.#stage === "running" || this.#stage === "terminating") {
       this.#checkDeadline();
       this.publish();
@@ -349,9 +352,6 @@ export class PodWorker {
         if (this.#abort.signal.aborted) this.#abort = new AbortController();
         try {
           await ctx.cgroups.account(pod);
-          // An error is ignored here, because starting the pod gets the same one and reports it.
-          if (initAndRegularContainers(pod.spec).some((c) => c.volumeMounts?.some(asksRecursiveReadOnly)))
-            this.#supportsRecursiveReadOnly ??= await supportsRecursiveReadOnly(ctx, pod).catch(() => undefined);
           const labels = { operation_type: this.#syncType };
           this.#syncType = "sync";
           return await metrics.podWorker.time(labels, () => this.#execute(this.#actions()));

@@ -109,7 +109,7 @@ class Comparison {
     );
     await step("change", ({ change }, name) => change && this.#apply(name, change));
     await this.#annotateNode(null);
-    // A new kubelet reports again on a pod that has ended, and never asks its runtime about the mounts of one that is deleted.
+    // A new kubelet reports again on a pod that has ended.
     const running = batch.filter(({ pod }) => this.#pod(SIMULATED, pod.metadata.name!)!.status?.phase === "Running");
     await this.real.restart(() => Promise.all(running.map(({ pod, outage }) => this.#apply(pod.metadata.name!, outage))));
     await this.#annotateNode("fake");
