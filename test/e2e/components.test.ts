@@ -27,7 +27,7 @@ for (const { title, needs, ...options } of runs) {
     let cluster: ComponentCluster;
     beforeAll(async () => {
       cluster = await ComponentCluster.start({ ...options, ...(options.onDeno ? { plane: onDeno() } : {}) });
-    }, 120_000);
+    }, 300_000);
     afterAll(() => cluster?.[Symbol.asyncDispose](), 60_000);
 
     const pods = async () =>

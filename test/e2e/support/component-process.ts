@@ -67,7 +67,8 @@ export class ComponentProcess {
           await answerOf(first!);
           return true;
         },
-        30_000,
+        // At its first start, Deno transpiles all of a component's sources.
+        120_000,
       );
       if (this.#child!.exitCode !== null) throw new Error(`${this.name} ended with code ${this.#child!.exitCode}`);
     } catch (e) {
