@@ -60,6 +60,11 @@ test.skipIf(lacks("kubectl"))(
 
     process.kill(data.read()!.pid!, "SIGKILL");
     await until("the supervisor to restart it", () => configMaps.get("kept").catch(() => undefined), 60_000);
+    // A process that is still starting can be ended between a sync and its flush.
+    await until("the end of its start", async () => {
+      const { code, stdout } = await run([program, "status", "-o", "json", `--data-dir=${data.path}`], { env });
+      return code === 0 && !JSON.parse(stdout).starting;
+    });
     await kubun("down", "--purge");
     expect([processes(), existsSync(data.path), isRunning(data.read())]).toEqual([[], false, false]);
 
