@@ -28,7 +28,8 @@ const processes = (...words: string[]): ProcessId[] =>
     .filter(({ pid }) => words.every((word) => lineOf(pid).includes(word)));
 
 async function until<T>(what: string, probe: () => T | undefined | false, detail = () => ""): Promise<T> {
-  for (const deadline = Date.now() + 30_000; Date.now() < deadline; await Bun.sleep(20)) {
+  // The first run of a commit compiles the executable.
+  for (const deadline = Date.now() + 100_000; Date.now() < deadline; await Bun.sleep(20)) {
     const seen = probe();
     if (seen) return seen;
   }
