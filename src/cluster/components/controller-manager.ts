@@ -58,9 +58,8 @@ export function checkControllers(controllers: readonly string[], gates: FeatureG
 /** Converts --controller-manager-arg to options. Throws a UsageError that names the argument. */
 export function configureControllers(args: readonly string[], cluster: Features, warn: Warn) {
   return withFieldInErrors(managerFlags, async () => {
-    const { values, given, settings } = await resolveArguments(managerFlags, args, cluster, warn);
+    const { values, overrides, settings } = await resolveArguments(managerFlags, args, cluster, warn);
     checkControllers(values.controllers, gatesOf(settings), warn);
-    const flag = "use-service-account-credentials";
-    return { ...settings, controllers: values.controllers, usesAccounts: given.has(flag) ? values[flag] : undefined };
+    return { ...settings, controllers: values.controllers, usesAccounts: overrides["use-service-account-credentials"] };
   });
 }

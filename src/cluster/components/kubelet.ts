@@ -61,7 +61,7 @@ export function credentialProvidersOf(o: Settings<typeof flags>): CredentialProv
  */
 export function configureKubelet(args: readonly string[], cluster: Features, warn: Warn) {
   return withFieldInErrors(kubeletFlags, async () => {
-    const { values, given, settings } = await resolveArguments(kubeletFlags, args, cluster, warn);
+    const { values, overrides, settings } = await resolveArguments(kubeletFlags, args, cluster, warn);
     try {
       for (const label of Object.entries(settings.nodeLabels ?? {})) checkNodeLabel(label.join("="));
     } catch (error) {
@@ -72,7 +72,7 @@ export function configureKubelet(args: readonly string[], cluster: Features, war
     } catch (error) {
       throw new UsageError(`--allowed-unsafe-sysctls: ${(error as Error).message}`);
     }
-    const podLogs = given.has("pod-logs-dir") ? { podLogsDir: values["pod-logs-dir"] } : {};
+    const podLogs = overrides["pod-logs-dir"] ? { podLogsDir: overrides["pod-logs-dir"] } : {};
     return { options: { ...settings, ...podLogs, credentialProviders: credentialProvidersOf(values) }, port: values.port };
   });
 }

@@ -52,10 +52,10 @@ export type ProxyOverrides = (base: ProxyOptions) => ProxyOptions;
  */
 export function configureProxy(args: readonly string[], cluster: Features, warn: Warn): Promise<ProxyOverrides> {
   return withFieldInErrors(proxyFlags, async () => {
-    const { values, given, settings } = await resolveArguments(proxyFlags, args, cluster, warn);
+    const { values, overrides, settings } = await resolveArguments(proxyFlags, args, cluster, warn);
     checkNodePortAddresses(settings.nodeportAddresses, gatesOf(settings));
     const addresses = (flag: "metrics-bind-address" | "healthz-bind-address") =>
-      given.has(flag) ? (values[flag] ? [hostAndPort(values[flag])] : []) : undefined;
+      overrides[flag] === "" ? [] : overrides[flag] ? [hostAndPort(overrides[flag])] : undefined;
     return (base) => ({
       ...base,
       ...settings,

@@ -16,7 +16,7 @@ export type ApiServerBase = Pick<
  */
 export function configureApiServer(base: ApiServerBase, args: readonly string[], warn: Warn): Promise<Partial<ApiServerOptions>> {
   return withFieldInErrors(apiServerFlags, async () => {
-    const { values, given, settings } = await resolveArguments(apiServerFlags, args, base, warn);
+    const { values, overrides, settings } = await resolveArguments(apiServerFlags, args, base, warn);
     const modes = settings.authorizationModes ?? apiServerFlags.settings.authorizationModes.fallback;
     if (!modes.includes("AlwaysAllow") && !(modes.includes("Node") && modes.includes("RBAC")))
       throw new UsageError(`--authorization-mode=${modes.join()}: the cluster's components need both Node and RBAC, or AlwaysAllow`);
@@ -31,7 +31,7 @@ export function configureApiServer(base: ApiServerBase, args: readonly string[],
     const access = await openAccessControl(
       { ...values, "service-account-issuer": [issuer, ...issuers.slice(1)] },
       modes,
-      given,
+      new Set(Object.keys(overrides)),
       warn,
       gatesOf({ ...base, ...settings }),
     );
@@ -39,7 +39,7 @@ export function configureApiServer(base: ApiServerBase, args: readonly string[],
       ...settings,
       ...access,
       enabledAdmission: [...enabledAdmission.filter((name) => !access.disabledAdmission.includes(name)), ...access.enabledAdmission],
-      bootstrapTokens: given.has("enable-bootstrap-token-auth") ? access.bootstrapTokens : base.bootstrapTokens,
+      bootstrapTokens: overrides["enable-bootstrap-token-auth"] ?? base.bootstrapTokens,
       serviceAccount: { ...serviceAccount, issuer, otherIssuers: issuers.slice(1), publicKeysPem, apiAudiences: [...audiences] },
     };
   });

@@ -58,10 +58,10 @@ export async function withFieldInErrors<T>({ name }: Pick<ComponentFlags, "name"
   }
 }
 
-function parse(c: ComponentFlags, args: readonly string[], warn?: Warn): { values: Record<string, unknown>; given: Set<string> } {
+/** Returns the arguments' values by flag name, without defaults. */
+function parse(c: ComponentFlags, args: readonly string[], warn?: Warn): Record<string, unknown> {
   const table = tableOf(c);
-  const values = Object.fromEntries(Object.entries(table).map(([name, { fallback }]) => [name, fallback]));
-  const given = new Set<string>();
+  const values: Record<string, unknown> = {};
   for (const [name, written] of args.map(splitArgument)) {
     if (!Object.hasOwn(table, name)) {
       const suggestion = nearest(name, Object.keys(table));
@@ -73,7 +73,7 @@ function parse(c: ComponentFlags, args: readonly string[], warn?: Warn): { value
     const text = written ?? (flag.boolean || name in c.managed ? "true" : undefined);
     if (text === undefined) throw new UsageError(`${name} needs a value, as in ${name}=${flag.placeholder}`);
     try {
-      values[name] = flag.merge && given.has(name) ? flag.merge(values[name], flag.parse(text)) : flag.parse(text);
+      values[name] = flag.merge && name in values ? flag.merge(values[name], flag.parse(text)) : flag.parse(text);
     } catch (error) {
       if (flag.isLenient) {
         warn?.(notEnforced(`--${name}=${text}`, (error as Error).message));
@@ -81,9 +81,8 @@ function parse(c: ComponentFlags, args: readonly string[], warn?: Warn): { value
       }
       throw new UsageError(`invalid value ${JSON.stringify(text)} for flag --${name}: ${(error as Error).message}`);
     }
-    given.add(name);
   }
-  return { values, given };
+  return values;
 }
 
 export type Warn = (warning: string) => void;
@@ -94,21 +93,23 @@ export type Warn = (warning: string) => void;
  */
 export async function expandConfig(c: ComponentFlags, args: readonly string[], inline: object | undefined, warn: Warn): Promise<string[]> {
   if (!c.config) return [...args];
-  const { values, given } = parse(c, args);
+  const values = parse(c, args);
   const [file, dir] = [values.config, values["config-dir"]] as (string | undefined)[];
   if (inline && (file || dir)) throw new UsageError(`the ClusterSpec has ${c.name}.config already: use either that or a file`);
   const table = tableOf(c);
   const kind = { ...c.config, flags: { ...c.config.flags, ...flagsByField(c.settings) } };
   const read = inline ? flagsOfConfig(inline, kind, table, `${c.name}.config`) : await readConfig(file, kind, table, dir);
   read.warnings.forEach(warn);
-  const fields = [...read.values].filter(([name]) => !given.has(name) || table[name]!.addsUp);
+  const fields = [...read.values].filter(([name]) => !(name in values) || table[name]!.addsUp);
   return [...fields.map((field) => field.join("=")), ...args.filter((arg) => !/^config(-dir)?$/.test(splitArgument(arg)[0]))];
 }
 
 export interface Resolved<F extends Options, S extends Options> {
+  /** Every flag, with upstream's defaults. */
   values: Settings<F>;
-  given: ReadonlySet<string>;
-  /** The settings that were given, plus the version and feature gates. */
+  /** The arguments alone, for flags whose default comes from the cluster. */
+  overrides: Partial<Settings<F>>;
+  /** The arguments as the component's settings, plus the version and feature gates. */
   settings: Partial<Settings<S>>;
 }
 
@@ -122,15 +123,16 @@ export async function resolveArguments<F extends Options, S extends Options>(
   cluster: Features,
   warn: Warn,
 ): Promise<Resolved<F, S>> {
-  const { values, given } = parse(c, args, warn);
+  const overrides = parse(c, args, warn);
+  const values = { ...Object.fromEntries(Object.entries(tableOf(c)).map(([name, { fallback }]) => [name, fallback])), ...overrides };
   checkUnused({ ...c.unused, ...c.managed }, (name) => values[name]).forEach(warn);
   for (const flag of ["kubernetes-version", "emulated-version"])
-    if (given.has(flag) && values[flag] && values[flag] !== versionOf(cluster))
+    if (overrides[flag] && overrides[flag] !== versionOf(cluster))
       throw new UsageError(`--${flag}=${values[flag]}: the cluster sets it; use --kubernetes-version of 'kubun up'`);
   const featureGates = { ...cluster.featureGates, ...(values["feature-gates"] as GivenGates) };
   const features = { ...featuresOf(cluster), featureGates };
-  if (given.has("feature-gates")) (await gateWarnings([c.name], features)).forEach(warn);
-  const set = Object.fromEntries([...given].filter((name) => !(name in c.managed)).map((name) => [name, values[name]]));
+  if (overrides["feature-gates"]) (await gateWarnings([c.name], features)).forEach(warn);
+  const set = Object.fromEntries(Object.entries(overrides).filter(([name]) => !(name in c.managed)));
   const settings = Object.entries(settingsOf(c.settings, set)).filter(([, value]) => value !== undefined);
-  return { values: values as Settings<F>, given, settings: { ...Object.fromEntries(settings), ...features } as Partial<Settings<S>> };
+  return { values, overrides, settings: { ...Object.fromEntries(settings), ...features } } as Resolved<F, S>;
 }
