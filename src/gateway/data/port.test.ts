@@ -208,6 +208,19 @@ describe("forwarding", () => {
     expect((await response.toArray()).join("")).toBe("20000000");
   });
 
+  test.skipIf(lacks("curl")).each([
+    ["http", "0\r\n\r\n", true],
+    ["http", "", false],
+    ["http", "zz\r\n", false],
+    ["https", "0\r\n\r\n", true],
+    ["https", "", false],
+  ])("an HTTP/1.0 client over %s can tell whether chunks that end in %j are complete", async (scheme, end, isComplete) => {
+    const backend = await rawServer((_, socket) => socket.end(`HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n${end}`));
+    const { number } = await open([backend], everything, { secure: scheme === "https" });
+    const curl = Bun.spawn(["curl", "-sk", "--noproxy", "*", "--http1.0", "--no-alpn", `${scheme}://127.0.0.1:${number}`]);
+    expect((await curl.exited) === 0).toBe(isComplete);
+  });
+
   test("a backend may end its lines in a bare LF", async () => {
     const { get } = await open([await rawServer((_, socket) => socket.end("HTTP/1.1 200 OK\nX-A: 1\n\nbody\r\n\r\n"))]);
     const response = await get();

@@ -48,6 +48,7 @@ const nothing = new Uint8Array(0);
 export class Http1Connection implements ExchangeOwner {
   readonly output = new Output();
   ended = false;
+  needsReset = false;
   /** No further requests are accepted. */
   draining = false;
   established = false;
@@ -141,6 +142,8 @@ export class Http1Connection implements ExchangeOwner {
 
   finish(): void {
     this.ended = true;
+    // After a normal close, an HTTP/1.0 client would take the partial body for the whole (RFC 9112, section 8).
+    if (this.#exchange?.closeDelimited) this.needsReset = true;
     this.#exchange = undefined;
     // Discard further input until the peer closes.
     this.#pause(false);

@@ -54,6 +54,11 @@ export class Http1Exchange implements Exchange {
     return this.#framing === "chunks" || this.#framing === "close";
   }
 
+  /** Whether only the end of the connection tells the client where the response body ends. */
+  get closeDelimited(): boolean {
+    return this.#framing === "close";
+  }
+
   get withheld(): boolean {
     return this.#expectsContinue;
   }

@@ -23,6 +23,8 @@ export interface Protocol {
   readonly output: Output;
   /** The connection has ended: close the socket after flushing `output`. */
   readonly ended: boolean;
+  /** The socket must be reset instead of closed, because the peer can see the failure in no other way. */
+  readonly needsReset?: boolean;
   receive(chunk: Uint8Array): void;
   taken(bytes: number): void;
   /** The socket has closed. */
@@ -148,6 +150,7 @@ export class Session<P extends Protocol = Protocol> {
         return;
       }
     }
-    if (connection.ended) this.#socket.end();
+    if (connection.needsReset) this.#socket.terminate();
+    else if (connection.ended) this.#socket.end();
   }
 }

@@ -4,6 +4,8 @@ import type { Row } from "../row.ts";
 export interface Pattern {
   /** A case must have one of these. */
   traits: readonly string[];
+  /** A case must also have one of these. */
+  combinedWith?: readonly string[];
   /** What was observed. */
   path: RegExp;
   ours: RegExp;
@@ -27,7 +29,10 @@ export const proxyDifferences: readonly Row<Pattern>[] = [
     reason: "On a pooled connection, a wrong guess would give one client the response of another.",
   },
   {
-    accepts: [{ traits: ["upgrade to h2c"], path: /^status$/, ours: /^(?!101)/ }],
+    accepts: [
+      { traits: ["upgrade to h2c"], path: /^status$/, ours: /^(?!101)/ },
+      { traits: ["upgrade to h2c"], path: /^request \w+ upgrade$/, ours: /^(absent|undefined)$/ },
+    ],
     difference: "`Upgrade: h2c` is ignored, and the request is served over HTTP/1.1.",
     reason: "Requests on the upgraded connection would pass by the routes and their restrictions.",
   },
@@ -47,5 +52,30 @@ export const proxyDifferences: readonly Row<Pattern>[] = [
     ],
     difference: "A request with an invalid path and a second fault can be refused with the status for the second.",
     reason: "The path is checked after the header.",
+  },
+  {
+    accepts: [
+      {
+        traits: ["invalid response chunk", "response cut in a chunk", "response without its last chunk"],
+        combinedWith: ["HTTP/1.0"],
+        path: /^status$/,
+        ours: /^cut off$/,
+      },
+    ],
+    difference: "If a backend's response of unknown length breaks off, the connection of an HTTP/1.0 client is reset instead of closed.",
+    reason: "The client would take the partial body for the whole.",
+  },
+  {
+    accepts: [
+      {
+        traits: ["dot segment", "escaped dot segment"],
+        combinedWith: ["empty line before the request"],
+        path: /^status$/,
+        ours: /^(?!400 from)/,
+        upstream: /^400 from/,
+      },
+    ],
+    difference: "A request that follows an empty line, and whose path has `..` at the root, is served.",
+    reason: "Only Traefik refuses the line, and only nginx the path. RFC 9112 and RFC 3986 allow both.",
   },
 ];

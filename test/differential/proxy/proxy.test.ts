@@ -28,6 +28,7 @@ const isAccepted = ({ traits }: Case, { path, ours, upstream }: Difference): boo
         pattern.path.test(path) &&
         pattern.ours.test(String(ours)) &&
         pattern.upstream?.test(String(upstream)) !== false &&
+        pattern.combinedWith?.some((trait) => traits.includes(trait)) !== false &&
         pattern.traits.some((trait) => traits.includes(trait)),
     ),
   );

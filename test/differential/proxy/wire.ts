@@ -19,6 +19,7 @@ export const serialize = (line: string, headers: readonly Header[]): string =>
 export class Reader {
   #text = "";
   #isClosed = false;
+  #isReset = false;
   #wake = () => {};
 
   constructor(socket: Socket) {
@@ -26,7 +27,11 @@ export class Reader {
       this.#isClosed = true;
       this.#wake();
     };
-    socket.on("end", close).on("close", close).on("error", close);
+    socket.on("end", close).on("close", close);
+    socket.on("error", () => {
+      this.#isReset = !this.#isClosed;
+      close();
+    });
     socket.on("data", (chunk: Buffer) => {
       this.#text += chunk.toString("latin1");
       this.#wake();
@@ -63,7 +68,7 @@ export class Reader {
     if (headerValue(headers, "transfer-encoding") !== undefined) return this.#chunks();
     const length = headerValue(headers, "content-length");
     if (length !== undefined || !untilClose) return this.bytes(Number(length ?? 0));
-    return this.#take((text) => (this.#isClosed ? text.length : -1));
+    return this.#take((text) => (this.#isClosed && !this.#isReset ? text.length : -1));
   }
 
   async #chunks(): Promise<string | undefined> {
