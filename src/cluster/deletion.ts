@@ -55,7 +55,7 @@ export async function lossOf(dir: DataDir, cluster: ClusterFile): Promise<Loss> 
 export const removeThere = (cluster: ClusterFile): string =>
   `run 'kubun machines remove ${nodeName(cluster, 0)}' on a control plane machine`;
 
-/** How a command names what it stops or deletes. */
+/** Describes the target of a command that stops or deletes it. */
 export function describe({ path }: DataDir, cluster: ClusterFile): string {
   if (cluster.worker) return `the node ${cluster.nodeName} of the cluster at ${cluster.server}, in ${path}`;
   return `the cluster ${cluster.name ?? `in ${path}`}`;

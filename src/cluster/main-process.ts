@@ -246,7 +246,7 @@ export async function runAsDetachedChild(main: MainProcess): Promise<never> {
   const progress = new DetachedProgress();
   try {
     await runUntilSignal(main, progress);
-    // Its output went to a process that is long gone, so there is nothing to flush.
+    // The parent that read this process's output has exited, so there is nothing to flush.
     process.exit(0);
   } catch (e) {
     progress.send({

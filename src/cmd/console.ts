@@ -30,7 +30,7 @@ async function checkConnection(config: RestConfig): Promise<void> {
   }
 }
 
-/** A cluster that does not say its name, such as one that is not kubun's, is called by its context. */
+/** If a cluster does not report its name, such as one that is not kubun's, the name of its kubeconfig context is used. */
 async function factsOf(config: RestConfig, kubeconfig: string): Promise<ClusterFacts> {
   const api = new HttpTransport(config, { timeout: CONNECT_TIMEOUT });
   const facts = await api

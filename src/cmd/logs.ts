@@ -70,7 +70,7 @@ export default command({
     async function* output(): AsyncGenerator<string> {
       for await (const { text } of last(o.tail, merged(logs))) yield text;
       if (!o.follow) return;
-      // Rotation replaces these with lines that were printed already.
+      // Do not follow rotated files: rotation fills them with lines that were already printed.
       for (const file of files) if (file.endsWith(".1")) offsets.delete(file);
       const ended = new AbortController();
       for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => ended.abort());

@@ -49,7 +49,7 @@ By default the cluster has one simulated node, and needs neither root nor Linux.
     const request = await withRequest({ values, given }, async (asked) => {
       // A file from `kubun config` has the port of a cluster that may be running.
       const all = withRunDefaults(given.has("port") ? asked : { ...asked, port: 0 }, hasShape);
-      // Here, an error can name the line of the file.
+      // Validate the spec in this process, where an error can name the line of the file.
       if (values.from === undefined)
         resolveSpec(undefined, withEnvironmentVersion(all), { path: "", state: "stopped", nodeName: nodeNameOf() });
       return encodeValues(all);

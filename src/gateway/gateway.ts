@@ -1,4 +1,4 @@
-// The shell of the Ingress and Gateway API controller: watches, plans, serves and publishes.
+// The Ingress and Gateway API controller. It watches objects, plans the routing table, serves it, and publishes statuses.
 import { deepEqual } from "../api/equal.ts";
 import { withDefaults } from "../api/options/settings.ts";
 import { parseNetwork } from "../api/rules/ip.ts";
@@ -24,7 +24,7 @@ import { type GatewaySettings, gatewayOptions } from "./settings.ts";
 const log = logger("gateway");
 
 export interface GatewayOptions extends Partial<GatewaySettings> {
-  /** Its responses must include managedFields. */
+  /** The transport's responses must include managedFields. */
   transport: ApiTransport;
   /** An IP address of this machine that pods and nodes can reach. It is the endpoint of the controller's Services. */
   advertiseAddress: string;

@@ -27,7 +27,7 @@ const CONCURRENT_WRITES = 16;
 /** Milliseconds before an EndpointSlice is taken back from another gateway, such as one of a release without leader election. */
 const RECLAIM_DELAY = 5000;
 
-/** The informer brings the newer object, and with it a new plan. */
+/** Ignores errors from writing a stale object: the informer delivers the newer one, which triggers a new plan. */
 function ignoreStale(error: unknown): void {
   if (!isConflict(error) && !isNotFound(error)) throw error;
 }
@@ -120,7 +120,7 @@ export class Publisher {
       kind: "Service",
       metadata: { ...metadata, labels: { ...metadata.labels, [SERVICE_LABEL]: "true" } },
       spec: {
-        // A node port would open it on every address of the machine.
+        // A node port would expose the gateway on every address of the machine.
         ...(!isInternal && { type: "LoadBalancer", allocateLoadBalancerNodePorts: false }),
         ipFamilies: [this.#family],
         ports: ports.map((port) => ({ name: portName(port), port, protocol: "TCP" })),
@@ -162,7 +162,7 @@ export class Publisher {
     return result;
   }
 
-  /** The garbage collector deletes its EndpointSlice. */
+  /** Deletes a Service. The garbage collector deletes its EndpointSlice. */
   async #remove(service: KubeObject): Promise<void> {
     const { namespace, name, uid } = service.metadata;
     for (const { kind } of [services, endpointSlices]) this.#applied.delete(`${kind} ${keyOf(service)}`);

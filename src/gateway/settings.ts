@@ -23,7 +23,7 @@ function checkClassName(text: string): void {
   if (!/^[a-z\d]([a-z\d.-]{0,251}[a-z\d])?$/.test(text)) throw new Error(`${JSON.stringify(text)} is not the name of an IngressClass`);
 }
 
-/** Not ingress-nginx's 10254, which a pod on the host's network may need. */
+/** This differs from ingress-nginx's 10254, which a hostNetwork pod may need. */
 export const METRICS_PORT = 10290;
 
 export const gatewayOptions = {

@@ -1,4 +1,4 @@
-// Keeps static pods and their mirror pods in step.
+// Keeps a mirror pod in the API for each static pod.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { MIRROR_ANNOTATION } from "../api/rules/well-known.ts";
 import { Backoff, type BackoffOptions } from "../platform/time/backoff.ts";

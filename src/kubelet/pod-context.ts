@@ -192,7 +192,7 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
     dns: () => ({ clusterDns: o.clusterDNS, clusterDomain: o.clusterDomain, host: inherited() }),
     allocatable: () => resources,
     services: async (pod) => {
-      // A static pod may be what the apiserver itself waits for.
+      // A static pod must not wait for the API server, which may depend on that pod.
       if (!isStaticPod(pod)) await serviceInformer.synced;
       return serviceInformer.lister.list();
     },

@@ -38,7 +38,7 @@ export interface ComponentStatus {
   crashLoop?: string;
 }
 
-/** A background task that already runs, as a member of a group. */
+/** Wraps a running background task as a component, so that a ComponentGroup can stop it. */
 export const running = (name: string, stop: () => Promise<void>): Component => ({
   name,
   start: async () => {},

@@ -22,7 +22,7 @@ const signatures = {
   syncfs: { args: [T.i32], returns: T.i32 },
   sethostname: { args: [T.ptr, T.u64], returns: T.i32 },
   mknod: { args: [T.ptr, T.u32, T.u64], returns: T.i32 },
-  // For linking many files where failures are expected: an exception costs more than the call.
+  // Bound here for linking many files where failures are expected: an exception from node:fs costs more than the call.
   link: { args: [T.ptr, T.ptr], returns: T.i32 },
   mkfifo: { args: [T.ptr, T.u32], returns: T.i32 },
   lsetxattr: { args: [T.ptr, T.ptr, T.ptr, T.u64, T.i32], returns: T.i32 },

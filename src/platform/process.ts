@@ -145,7 +145,7 @@ export async function run(argv: readonly string[], options: RunOptions = {}): Pr
   const timer = setTimeout(async () => {
     child.kill("SIGKILL");
     const code = (await child.exited) || 137;
-    // Its own children may keep the pipes open forever.
+    // The program's children may keep the pipes open forever.
     setTimeout(killed.resolve, PIPE_GRACE, { code, stdout: "", stderr: `timed out after ${timeout / 1000}s` }).unref();
   }, timeout);
   return Promise.race([finished, killed.promise]).finally(() => clearTimeout(timer));

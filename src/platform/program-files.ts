@@ -15,7 +15,7 @@ export function codeOnDisk(sources: string = sourceFile("")): string {
     return `${process.execPath} ${ino} ${mtimeMs} ${size}`;
   }
   const files = sourcesIn(sources).map((name) => join(sources, name));
-  // Not imported, because every command loads this file.
+  // The module is loaded lazily, because every command loads this file.
   const hash = process.getBuiltinModule("node:crypto").createHash("sha256").update(bunRevision);
   for (const file of files) {
     // Use ctime, because copying can preserve an old mtime.

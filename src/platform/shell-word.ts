@@ -1,2 +1,2 @@
-/** A word that a POSIX shell reads back as this text. */
+/** Quotes text as one word for a POSIX shell. */
 export const shellWord = (text: string): string => (/^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);

@@ -73,7 +73,7 @@ function sandboxDecision(pod: coreV1.Pod, rt: RuntimePod): SandboxDecision {
   return { create: true, attempt: latest.attempt + 1, id: problem === NETWORK_CHANGED ? undefined : latest.id };
 }
 
-/** Whether every init container has run, seen from what the runtime holds. */
+/** Whether the runtime's state shows that every init container has run. */
 export function hasInitialized(pod: coreV1.Pod, rt: RuntimePod, verdicts: Verdicts): boolean {
   const inits = pod.spec.initContainers ?? [];
   // An existing regular container proves it, even after the init containers were garbage collected.
@@ -99,7 +99,7 @@ function initActions(pod: coreV1.Pod, rt: RuntimePod, verdicts: Verdicts, action
     for (const c of inits) if (isSidecar(c)) sidecarActions(c, pod, rt, verdicts, actions);
     return true;
   }
-  // In order: each must be done (or, for a sidecar, started) before the next.
+  // Init containers run in order: each must complete, or start if it is a sidecar, before the next.
   for (const c of inits) {
     const found = findContainer(rt, c.name);
     const status = found?.sandboxId === actions.sandboxId ? found : undefined;
@@ -133,7 +133,7 @@ function initActions(pod: coreV1.Pod, rt: RuntimePod, verdicts: Verdicts, action
   return true;
 }
 
-/** Keeps a sidecar running; true when it has started, so that the next may go on. */
+/** Starts or restarts a sidecar if needed. Returns true once it has started, so that the next init container may start. */
 function sidecarActions(c: coreV1.Container, pod: coreV1.Pod, rt: RuntimePod, verdicts: Verdicts, actions: PodActions): boolean {
   const found = findContainer(rt, c.name);
   const status = found?.sandboxId === actions.sandboxId ? found : undefined;

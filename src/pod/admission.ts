@@ -29,7 +29,7 @@ export interface Place {
   room: Room;
   node: coreV1.Node;
   sysctls: SysctlAllowlist;
-  /** Such a resource is counted by the device manager. */
+  /** Whether a device plugin provides the resource. The device manager then checks its availability. */
   hasDevicePlugin?(resource: string): boolean;
   /** Whether the kernel has AppArmor, and it is on. */
   apparmor: boolean;
@@ -55,7 +55,7 @@ export interface Refusal {
 
 const resources = ["cpu", "memory", "ephemeral-storage"] as const;
 
-/** How the message of a refusal for lack of a resource begins. */
+/** The message prefix of an admission failure for insufficient resources. */
 export const SHORTAGE = "Node didn't have enough resource";
 
 const outOf = (resource: string, want: number, used: number, capacity: number): Refusal => ({

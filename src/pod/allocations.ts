@@ -59,7 +59,7 @@ function withSizeLimits(pod: coreV1.Pod, limits: SizeLimits): coreV1.Pod {
   return resizesMemoryVolume(spec, pod.spec) ? { ...pod, spec } : pod;
 }
 
-/** Whether a container would need another limit of swap as it runs, which follows from the memory that it requests. */
+/** Whether a resize would change a running container's swap limit, which is derived from its memory request. */
 function changesSwap(pod: coreV1.Pod, held: coreV1.Pod, { swaps }: Place): boolean {
   const before = lasting(held.spec);
   return lasting(pod.spec).some((c, i) => {
@@ -134,8 +134,8 @@ export class Allocations {
   }
 
   /**
-   * Whether to ask the scheduler again about a resize that it found room for, and the node did not. Only once for the
-   * same shortage until `forgetDisputes`, or the two would loop for as long as they disagree.
+   * Whether the scheduler should evaluate a resize again, because it found capacity and the kubelet did not. Returns true only
+   * once per shortage until `forgetDisputes`, or the two would loop for as long as they disagree.
    */
   disputes(pod: coreV1.Pod, { message }: PendingResize): boolean {
     if (!evaluationOf(pod) || !message.startsWith(SHORTAGE)) return false;

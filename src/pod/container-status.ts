@@ -24,7 +24,7 @@ export interface ContainerView {
   ready(containerId: string): boolean;
   /** A container's actual resources; undefined to use the spec's. */
   resources?(container: RuntimeContainer): coreV1.ResourceRequirements | undefined;
-  /** Whether the pod's runtime handler supports it; decides for containers that do not exist yet. */
+  /** Whether the pod's runtime handler supports recursive read-only mounts. Used for containers that do not exist yet. */
   supportsRecursiveReadOnly?: boolean | undefined;
   /** The names of containers that are being stopped so that new ones can take their place, whatever their restart policy is. */
   replacing?: readonly string[];
@@ -135,7 +135,7 @@ function one(
     }
   }
 
-  // The API server would never let it run again once it was reported as terminated.
+  // Report a replaced container as waiting: the API server does not let it run again once it was reported as terminated.
   const isReplaced = current?.state === "exited" && view.replacing?.includes(c.name) && !restartsAfter(c, pod.spec, current.exitCode);
   const reason = view.reasons.get(c.name) ?? (isRestarting || isReplaced ? waitDefault : undefined);
   const dead = !current || current.state === "exited" || current.state === "created";
@@ -191,7 +191,7 @@ export interface ContainerStatuses {
   ephemeral: coreV1.ContainerStatus[];
 }
 
-/** `over`: the pod has ended, so nothing waits to be started again. */
+/** @param isPodTerminating no container will be restarted */
 export function containerStatuses(pod: coreV1.Pod, rt: RuntimePod, view: ContainerView, over: boolean): ContainerStatuses {
   const old = pod.status;
   const find = (list: coreV1.ContainerStatus[] | undefined, name: string) => list?.find((s) => s.name === name);
@@ -219,8 +219,8 @@ export function containerStatuses(pod: coreV1.Pod, rt: RuntimePod, view: Contain
 }
 
 /**
- * For a pod that has ended (upstream's TerminatePod): a container whose turn had come counts as terminated
- * even if it never ran. Those behind an init container that did not finish keep waiting.
+ * Returns the statuses of a terminated pod (upstream's TerminatePod). A container that was due to start counts as terminated
+ * even if it never ran. Containers after an unfinished init container stay waiting.
  */
 export function finalStatuses(
   pod: coreV1.Pod,

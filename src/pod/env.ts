@@ -102,7 +102,7 @@ export async function environment(pod: coreV1.Pod, container: coreV1.Container, 
     } else env.set(v.name, expand(v.value ?? "", lookup, budget));
   }
   for (const [k, v] of Object.entries(sources.services)) if (!env.has(k)) env.set(k, v);
-  // runc refuses it too, but some versions quote the value, which would put a Secret into the pod's status and Events.
+  // runc also rejects NUL bytes, but some versions quote the value, which would put a Secret into the pod's status and Events.
   for (const [name, value] of env) if (value.includes("\0")) throw new ConfigError(`environment variable ${name} contains a NUL byte`);
   return env;
 }

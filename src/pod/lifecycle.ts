@@ -25,7 +25,7 @@ export interface Ended {
 
 export interface Seen {
   readonly pod: coreV1.Pod;
-  /** Whether it is gone from its source. */
+  /** Whether the pod was removed from the API server, or its static manifest was deleted. */
   readonly removed: boolean;
   readonly ended: Ended | undefined;
   /** The phase of the latest status. */

@@ -21,7 +21,7 @@ export const DEFAULT_CPU_PERIOD = 100_000;
 /** cpu.shares for a request: 1024 a CPU, from 2 to 262144. */
 export const cpuShares = (milli: number): number => (milli === 0 ? 2 : Math.min(262_144, Math.max(2, Math.floor((milli * 1024) / 1000))));
 
-/** Microseconds of CPU time a period; 0 is no limit, the least that counts is 1000. */
+/** Returns the CFS quota in microseconds per period: at least 1000, or 0 for no limit. */
 export const cpuQuota = (milli: number, period = DEFAULT_CPU_PERIOD): number =>
   milli === 0 ? 0 : Math.max(1000, Math.floor((milli * period) / 1000));
 
@@ -38,7 +38,7 @@ function share(spec: coreV1.PodSpec): number {
   );
 }
 
-/** oom_score_adj of a container on a node with so many bytes of memory (upstream's pkg/kubelet/qos). */
+/** Returns a container's oom_score_adj (upstream's pkg/kubelet/qos). `nodeMemory` is in bytes. */
 export function oomScoreAdj(pod: coreV1.Pod, container: coreV1.Container, nodeMemory: number): number {
   const { spec } = pod;
   if ((spec.priority ?? 0) >= SYSTEM_NODE_CRITICAL) return -997;

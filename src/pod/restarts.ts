@@ -44,7 +44,7 @@ export function crashLoopWait(
   };
 }
 
-/** How often a container that the runtime has forgotten was restarted, going by the pod's last status. */
+/** Returns the restart count from the pod's last status, for a container that the runtime no longer has. */
 function restartsBefore(pod: coreV1.Pod, name: string): number {
   const all = [...(pod.status?.containerStatuses ?? []), ...(pod.status?.initContainerStatuses ?? [])];
   const old = all.find((s) => s.name === name);

@@ -60,7 +60,7 @@ function initCounts(pod: coreV1.Pod, statuses: coreV1.ContainerStatus[]): Counts
   return counts;
 }
 
-/** The phase that container statuses amount to. */
+/** Computes the pod's phase from its container statuses. */
 export function podPhase(
   pod: coreV1.Pod,
   init: coreV1.ContainerStatus[],
@@ -115,13 +115,13 @@ function initializedCondition(
     const s = init.find((x) => x.name === c.name);
     return isSidecar(c) ? !s?.started : !s?.ready;
   });
-  // Sidecars that restart later don't take it back, nor does a restart of all containers.
+  // The pod stays Initialized when a sidecar restarts later, and during a restart of all containers.
   const begun = regular.some((s) => s.state?.running || s.state?.terminated || s.lastState?.terminated);
   if (incomplete.length === 0 || begun || staysTrue) return ok("Initialized");
   return no("Initialized", "ContainersNotInitialized", `containers with incomplete status: [${incomplete.map((c) => c.name).join(" ")}]`);
 }
 
-/** Whether the last init container is a sidecar that the status shows as started, so that it was the regular containers' turn. */
+/** Whether the last init container is a sidecar that has started, which allows the regular containers to start. */
 function lastSidecarRan({ spec }: coreV1.Pod, status: coreV1.PodStatus | undefined): boolean {
   const last = spec.initContainers?.at(-1);
   return last !== undefined && isSidecar(last) && status?.initContainerStatuses?.at(-1)?.started === true;
@@ -181,7 +181,7 @@ const ownedConditions: ReadonlySet<string> = new Set([
 
 const BY_KUBELET = "TerminationByKubelet";
 
-/** Whether a condition is the kubelet's; the others belong to someone else. */
+/** Whether the kubelet owns a condition. */
 export const isOwn = ({ type, reason }: Pick<coreV1.PodCondition, "type" | "reason">): boolean =>
   ownedConditions.has(type) || (type === "DisruptionTarget" && reason === BY_KUBELET);
 
@@ -209,7 +209,7 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
     startTime: old.startTime ?? timestamp(input.now),
     qosClass: old.qosClass ?? qosClass(pod.spec),
   };
-  // A pod that the node refused never had containers, nor conditions that are about them.
+  // A pod that failed admission has no containers, and so no container conditions.
   if (input.ended?.rejected ?? (old.phase === "Failed" && old.reason !== undefined && !old.containerStatuses))
     return { ...common, phase: "Failed", conditions: (old.conditions ?? []).filter((c) => !ownedConditions.has(c.type)) };
 
@@ -224,14 +224,14 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
   const isRestarting = !over && containersToRemove(pod, rt).length > 0;
   // Containers that are killed for a restart look as if they had terminated permanently.
   if ((isRestarting || input.replacing?.length) && isTerminalPhase(phase)) phase = old.phase ?? "Pending";
-  // A pod that has ended stays ended.
+  // A terminal phase never changes.
   if (isTerminalPhase(old.phase)) phase = old.phase;
   if (input.ended) phase = "Failed";
 
   const sandbox = rt.sandboxes[0];
   const sandboxUp = sandbox?.ready === true && (sandbox.hostNetwork || sandbox.ips.length > 0);
   const ready = containersReady(pod, [...statuses.init, ...statuses.regular], phase);
-  // Since 1.36 it stays so when its sidecars stop before any regular container has run.
+  // Since 1.36, a pod stays Initialized when its sidecars stop before any regular container has run.
   const wasInitialized =
     input.gates.has("InitializedStaysTrue") && (old.conditions ?? []).some((c) => c.type === "Initialized" && c.status === "True");
   const drafts: Draft[] = [

@@ -63,7 +63,7 @@ export class SysctlAllowlist {
       const allowed = namePattern.test(given) && (this.#names.has(name) || this.#prefixes.some((prefix) => name.startsWith(prefix)));
       if (!allowed) return `forbidden sysctl: ${JSON.stringify(given)} not allowlisted`;
       const namespace = sysctlNamespace(name)!;
-      // As upstream, it is left to the runtime to refuse the UTS namespace of the host.
+      // As upstream, the runtime, and not the kubelet, rejects sysctls in the host's UTS namespace.
       if (host[namespace] && namespace !== "uts")
         return `forbidden sysctl: ${JSON.stringify(given)} not allowed with host ${namespace} enabled`;
     }
@@ -86,7 +86,7 @@ export function parseDefaultSysctls(text: string): Record<string, string> {
   return values;
 }
 
-/** The pod's own, and the node's defaults for the namespaces that the pod does not share with the node. */
+/** Returns the pod's sysctls, plus the node's defaults for the namespaces that the pod does not share with the node. */
 export function podSysctls(spec: coreV1.PodSpec, defaults: Readonly<Record<string, string>> = {}): Record<string, string> {
   const host = hostNamespaces(spec);
   return Object.fromEntries([

@@ -1,4 +1,4 @@
-// The OCI Distribution Specification 1.1: which handler answers a request.
+// Routes the requests of the OCI Distribution Specification 1.1 to their handlers.
 import { Blobs } from "./blobs.ts";
 import { RegistryError } from "./errors.ts";
 import { json, type RegistryRequest, type RegistryResponse, type RepositoryRequest } from "./http.ts";

@@ -7,7 +7,7 @@ import { blobsOf, type Descriptor, INDEX_TYPE, MANIFEST_TYPE, parseManifest } fr
 import { algorithmOf, checkedDigest, isDigest, isTag } from "./names.ts";
 import type { Storage, StoredManifest } from "./storage.ts";
 
-/** Bytes. The specification asks every registry to accept this size. */
+/** The size limit of a manifest, in bytes. The specification asks every registry to accept this size. */
 const MAX_MANIFEST = 4 << 20;
 
 const digestOf = (bytes: Uint8Array, algorithm = "sha256"): string => `${algorithm}:${hash(algorithm, bytes)}`;

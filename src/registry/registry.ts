@@ -27,7 +27,7 @@ export interface NodeAccess {
 
 export interface RegistryOptions {
   dir: string;
-  /** 0 picks one. */
+  /** With 0, the kernel picks a free port. */
   port: number;
   source: ImageSource;
   nodes?: NodeAccess;
@@ -42,7 +42,7 @@ const commonHeaders = { "docker-distribution-api-version": "registry/2.0", "cont
 
 const log = logger("registry");
 
-/** Keeps web pages out: one can send a POST without a preflight, and one whose domain resolves to 127.0.0.1 can do anything. */
+/** Rejects requests from web pages, which can send a POST without a preflight, or any request through DNS rebinding. */
 function checkLocal({ headers: { host = "", origin, "sec-fetch-site": site } }: IncomingMessage): void {
   if ((origin !== undefined && origin !== `http://${host}`) || site === "cross-site" || site === "same-site")
     throw new RegistryError("DENIED", "this registry does not answer requests from web pages");

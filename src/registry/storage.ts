@@ -69,7 +69,7 @@ export class Storage {
     return names.some((name) => name.startsWith("_")) ? [below, ...nested] : nested;
   }
 
-  /** Undefined if the repository does not have it. A client that finds a blob does not push it, so that counts as a use. */
+  /** Returns a repository's blob, if it exists. A client skips pushing a blob that it finds, so the lookup counts as a use. */
   blob(repository: string, digest: string): { path: string; size: number } | undefined {
     const path = this.#blobPath(digest);
     const found = existsSync(this.#path(repository, "_blobs", digest)) ? statSync(path, { throwIfNoEntry: false }) : undefined;

@@ -42,7 +42,7 @@ export interface EmbeddedRuntimeOptions extends layout.RuntimePaths {
   cniPrograms?: CniPrograms | undefined;
   /** Plugins that pods install. Its `searchDir` is one of `cniBinDirs`. */
   installedPlugins?: InstalledPluginsOptions;
-  /** For the paths in CDI specs. */
+  /** Translates the paths in CDI specs to host paths. */
   hostPathOf?: HostPathOf;
   /** The default parent cgroup of pods. */
   cgroupParent: string;

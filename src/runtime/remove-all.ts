@@ -35,7 +35,7 @@ export interface RemoveAllOptions extends layout.RuntimePaths {
 }
 
 const log = logger("cri-runtime");
-/** Milliseconds that monitors of killed containers may take to end by themselves. */
+/** Milliseconds to wait for conmon to exit after its container was killed. */
 const CONMON_EXIT_TIMEOUT = 2000;
 
 const entries = (dir: string) => (existsSync(dir) ? readdirSync(dir) : []);

@@ -89,7 +89,7 @@ export const HOP_BYTES = 32;
 /** In the last word of a next hop: how long its sockaddr is. */
 export const NAME_LENGTH = 28;
 
-/** There are two, so that one is written while the other is read. */
+/** The two routing tables. The backend writes one while the worker reads the other. */
 export const TABLES = 32 << 20;
 export const TABLE_BYTES = 16 << 20;
 

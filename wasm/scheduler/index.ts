@@ -60,7 +60,7 @@ function largest(lanes: v128): i32 {
   return max(i32x4.extract_lane(pairs, 0), i32x4.extract_lane(pairs, 1));
 }
 
-/** 100 × what is left / capacity, rounded down; 0 where it does not fit. */
+/** 100 × free / capacity, rounded down; 0 if the request does not fit. */
 function leftover(capacity: v128, requested: v128): v128 {
   const zero = f64x2.splat(0);
   const score = f64x2.floor(f64x2.div(f64x2.mul(f64x2.sub(capacity, requested), f64x2.splat(100)), capacity));
@@ -87,7 +87,7 @@ function balanced(cpu: v128, cpuUsed: v128, memory: v128, memoryUsed: v128): v12
   return f64x2.floor(f64x2.mul(f64x2.sub(one, deviation), f64x2.splat(100)));
 }
 
-/** 75 where the pod leaves the balance as it is, up to 100 where it improves it. */
+/** Scores the change in balance: 75 if the pod leaves it unchanged, and up to 100 if the pod improves it. */
 function balanceChange(after: v128, before: v128): v128 {
   return f64x2.floor(f64x2.add(f64x2.mul(f64x2.sub(after, before), f64x2.splat(0.5)), f64x2.splat(75)));
 }
@@ -104,7 +104,7 @@ let chosen: i32 = -1;
 function filterAndScore(header: usize, pod: usize, from: i32, to: i32, scores: usize): void {
   if (ASC_FEATURE_SIMD) filterAndScoreSimd(header, pod, from, to, scores);
   else {
-    // Whole groups of four, so that both builds leave the same bytes.
+    // Process whole groups of four rows, so that the SIMD and scalar builds write the same bytes.
     for (let row = from; row < ((to + 3) & ~3); row++) put(scores, row, filter(header, pod, row) ? baseScore(header, pod, row) : -1);
     findMaxima(header, pod, from, (to + 3) & ~3, scores);
   }
@@ -397,9 +397,8 @@ function scheduleOne(header: usize, pod: usize, commit: bool, isRepeat: bool): v
 }
 
 /**
- * Picks a row for each of `trackBest` consecutive pods at `pods`. With `commit`, a pod's requests are added to its row
- * before the next is evaluated. For a pod that equals the previous one, only the previously chosen row is evaluated
- * again.
+ * Picks a row for each of `count` consecutive pods at `pods`. With `commit`, a pod's requests are added to its row before the
+ * next is evaluated. For a pod that equals the previous one, only the previously chosen row is evaluated again.
  */
 export function schedule(header: usize, pods: usize, count: i32, commit: bool): void {
   for (let p = 0; p < count; p++) {

@@ -48,13 +48,13 @@ export const VERDICT_ABSENT = 1 << 23;
 export const VERDICT_MASK_SHIFT = 24;
 
 // A pod: u32 words by index, then f64 values by byte offset.
-/** Written: the row chosen, -1 for none. */
+/** Output: the chosen row, or -1 for none. */
 export const POD_ROW = 0;
-/** Written: how many rows are left after the filters. */
+/** Output: the number of feasible rows. */
 export const POD_FEASIBLE = 1;
 /** Output: how many feasible rows share the best score. */
 export const POD_TIES = 2;
-/** Written: the best score. */
+/** Output: the best score. */
 export const POD_BEST = 3;
 /** Breaks ties: any u32. */
 export const POD_RANDOM = 4;
@@ -70,7 +70,7 @@ export const POD_MASK = 8;
 export const POD_PREFERRED = 9;
 /** i32 by row: score that is added as it is. 0: none. */
 export const POD_EXTRA = 10;
-/** 1 when it requests neither cpu nor memory: balance is not scored. */
+/** 1 if the pod requests neither CPU nor memory, in which case balance is not scored. */
 export const POD_BEST_EFFORT = 11;
 /** Two f64: cpu and memory as in NONZERO. */
 export const POD_NONZERO_BYTE = 48;

@@ -39,10 +39,13 @@ export async function startGateway(context: PlaneContext, nodeIp: string, overri
   await progress.run(gateway.name, start, () => gateway.address);
 }
 
-/** On a control plane machine that joined. The pods' bridge, where there is one, keeps it out of reach from outside the cluster. */
+/**
+ * Starts the gateway on a joined control plane machine. It listens on the pod bridge, if there is one, so that only the
+ * cluster can reach it.
+ */
 export async function startJoinedGateway(context: PlaneContext): Promise<void> {
   const { cluster } = context;
-  // The setting is the cluster's, so it may have addresses of other machines.
+  // The setting is cluster-wide, so it may list addresses of other machines.
   const ingressAddress: string[] = [];
   for (const address of withDefaults(gatewayOptions, cluster).ingressAddress) if (!(await probe(address, 0))) ingressAddress.push(address);
   await startGateway(context, (await bridgeAddress(context)) ?? firstNodeAddress(cluster), { ingressAddress, gatewayApi: false });

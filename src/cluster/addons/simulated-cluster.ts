@@ -1,4 +1,4 @@
-// What `up`, envtest and the library give their simulated nodes, so that each accepts what a real cluster does.
+// The simulation setup that `up`, envtest and the library share, so that each accepts the same pods as a real cluster.
 import { featuresOf } from "../../api/features/gates.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
 import type { ApiTransport } from "../../client/transport.ts";

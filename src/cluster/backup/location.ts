@@ -108,7 +108,7 @@ export const backupName = ({ name = "kubun", id }: ClusterFile, now: Date): stri
 export function surplus(names: readonly string[], { id }: Pick<ClusterFile, "id">, newest: string, keep: number): string[] {
   const timeOf = (name: string) => new RegExp(`^[^/]+-${id}-(\\d{8}T\\d{6}Z)\\.backup$`).exec(name)?.[1] ?? "";
   const others = names.filter((name) => name !== newest && timeOf(name) !== "").sort((a, b) => timeOf(b).localeCompare(timeOf(a)));
-  // Left by a backup that was killed.
+  // Partial files are left by backups that were killed.
   const partial = names.filter(
     (name) =>
       PARTIAL_SUFFIX.test(name) &&

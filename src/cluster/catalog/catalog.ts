@@ -21,7 +21,7 @@ import { removeFromIndex } from "../model/state-index.ts";
 export const INSTALLED_CLUSTER = `${SYSTEM_STATE_DIR}/cluster`;
 
 export interface KnownCluster {
-  /** Its data directory. */
+  /** The cluster's data directory. */
   path: string;
   name?: string;
   id?: string;

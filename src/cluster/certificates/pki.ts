@@ -41,8 +41,8 @@ type Keys = ReturnType<typeof newKeys>;
 const PRIVATE = 0o600;
 
 /**
- * The CA as certified by the one that it replaced, and so on. Servers send this chain, for the clients in running
- * pods, which load their CA only once. It gives the old CAs no authority over anyone who has the new one.
+ * The file with the chain of cross-signed CAs, each signed by the CA that it replaced. Servers send this chain for clients in
+ * running pods, which load their CA only once. It does not make clients of the new CA trust the old ones.
  */
 export const CROSS_SIGNED_FILE = "cross-signed.pem";
 
@@ -63,7 +63,7 @@ export const caSpec = (commonName: string): CertificateSpec => ({ commonName, au
 /** Whether the certificate and the key are intact and match. */
 export function isPair({ cert, key }: KeyPair): boolean {
   try {
-    // They differ if a start was killed between writing the key and the certificate.
+    // The key and the certificate do not match if a start was killed between writing them.
     return new X509Certificate(cert).checkPrivateKey(createPrivateKey(key));
   } catch {
     // A file can be empty after a power failure.
@@ -172,14 +172,15 @@ export class Pki {
     if (Date.parse(cert.validTo) - Date.now() < RENEW_BEFORE) return false;
     if (!issuerIn(this.ca.cert, pair.cert)) return false;
     const names = new Set((cert.subjectAltName ?? "").split(", ").map((n) => n.replace(/^(DNS|IP Address):/, "")));
-    // Earlier releases put in any hostname.
+    // Earlier releases included host names that are not valid in a certificate.
     if (cert.subjectAltName && !names.values().every(isCertificateHost)) return false;
     return (spec.hosts ?? []).every((h) => names.has(h));
   }
 
   #sign({ commonName, organizations, hosts, peer }: LeafSpec, keys: Keys): KeyPair {
     const usages = peer ? (["serverAuth", "clientAuth"] as const) : ([hosts ? "serverAuth" : "clientAuth"] as const);
-    // As kubeadm does. A certificate that was renewed while the clock was ahead stays valid once the clock is corrected.
+    // Start at the CA's notBefore, as kubeadm does. A certificate that was renewed while the clock was ahead stays valid once
+    // the clock is corrected.
     const notBefore = new Date(new X509Certificate(this.ca.cert).validFrom);
     const { cert, key } = issue({ commonName, organizations, hosts, usages, ...lifetime(365), notBefore }, this.ca, keys);
     return { cert: hosts ? cert + this.crossSigned() : cert, key };

@@ -69,7 +69,7 @@ export class Certificate {
 
   #reload(): void {
     const next = this.#load();
-    // The process that issues it may not have written both files yet.
+    // The issuing process may not have written both files yet.
     if (next.cert === this.#current.cert || !isPair(next)) return;
     this.#current = next;
     this.#expiry = expiryOf(next.cert);

@@ -57,7 +57,7 @@ async function shareStore(from: string, to: string, store: string): Promise<stri
   copyTree(from, to, includes);
   for (const [layer, before] of layers) {
     const unsyncedBootId = readText(join(from, store, "layers", layer, "unsynced"));
-    // The source deleted it meanwhile, or lost power before it was on disk.
+    // Skip a layer that the source deleted meanwhile, or that was not synced to disk before a reboot.
     if (before === undefined || inode(sizeFile(layer)) !== before || (unsyncedBootId ?? bootId()) !== bootId()) layers.delete(layer);
     if (layers.has(layer)) writeFileSync(join(to, store, "layers", layer, "unsynced"), bootId());
     else await removeTree(join(to, store, "layers", layer));

@@ -80,7 +80,7 @@ export class BalancerProcess implements Component {
     });
   }
 
-  /** Resolves once it listens. */
+  /** Resolves once the load balancer listens. */
   start(): Promise<void> {
     return this.group.start(0);
   }

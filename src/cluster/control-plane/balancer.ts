@@ -6,7 +6,7 @@ import { logger } from "../../platform/log.ts";
 import { lookup } from "../../platform/runtime/lookup.ts";
 
 const log = logger("balancer");
-/** Milliseconds. */
+/** The interval and timeout of readiness probes, in milliseconds. */
 const PROBE_INTERVAL = 500;
 const PROBE_TIMEOUT = 1000;
 /** A probe that overran its timeout by this factor was delayed by local load, and does not count as a failure. */
@@ -26,7 +26,7 @@ const FAILURE_THRESHOLD = 2;
 const BUSY_WEIGHT = 0.25;
 /** Weight of a failed probe while the server waits for CPU or disk, which gives it about half a minute. */
 const STARVED_WEIGHT = 1 / 16;
-/** Milliseconds. */
+/** The timeout for connecting to a backend, in milliseconds. */
 const CONNECT_TIMEOUT = 2000;
 
 export interface Backend {
@@ -190,7 +190,7 @@ export class Balancer implements Component {
     if (backend.ready)
       log.warn("An API server is not ready; sending new connections to the others", { name: backend.name, err: error.message });
     backend.ready = false;
-    // During a partition its clients would hang forever. Disconnecting them helps only if another server is ready.
+    // During a partition, the backend's clients would hang forever. Disconnecting them helps only if another server is ready.
     const others = this.#backends.some((b) => b.ready);
     // When all servers fail, they share a cause, so the first to recover must not get the others disconnected.
     if (!others && !refused && backend.connections.size > 0) backend.failures = 0;

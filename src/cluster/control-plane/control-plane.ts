@@ -99,7 +99,7 @@ export async function controlPlane(spec: ClusterSpec, pki: PlanePki, store: Stor
   return { api, transport, standForElection };
 }
 
-/** The spec of a cluster of `kubun up` is its whole record. That of the library has no ID and no data directory. */
+/** Describes the cluster for the web console. A library cluster has no ID and no data directory. */
 const consoleFacts = ({ name, id, path }: ClusterSpec & { id?: string; path?: string }): ClusterFacts => ({
   name: name ?? id,
   ...(path && { ingressPorts: readIngressPorts(path) }),
@@ -107,7 +107,7 @@ const consoleFacts = ({ name, id, path }: ClusterSpec & { id?: string; path?: st
 
 /** An API server that is not started yet. It follows the renewals of its certificates. */
 export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: StoreClient, place: Placement): Promise<ApiServer> {
-  // Not a static import: a cluster's start would wait for the whole API server before it makes its first key.
+  // Imported lazily, so that a cluster's start can generate keys before the whole API server has loaded.
   const { ApiServer, proxiedHeaders } = await import("../../apiserver/mod.ts");
   const { serving, kubeletClient, frontProxy, serviceAccountKeys: keys, trusted = pki.ca.cert } = pki;
   const { listen, advertiseAddress, clock } = place;

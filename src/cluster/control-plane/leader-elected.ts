@@ -46,7 +46,7 @@ export class LeaderElected implements Component {
     await this.#component.start();
   }
 
-  /** Resolves once the component works only while it holds the lease. */
+  /** Enables leader election. Resolves once the component runs only while it holds the lease. */
   async standForElection(identity: string): Promise<void> {
     if (this.#running) return;
     this.#leading = false;

@@ -81,7 +81,7 @@ async function certificates(renewal: Renewal, dir: DataDir, cluster: ClusterFile
   await pki.prepare(adminSpec);
   const admin = renewal.issue(pki, adminSpec);
   issueApiServerCertificates(renewal, pki, dir, cluster, [...addresses, ...hosts]);
-  // For etcdctl.
+  // The client certificate for etcdctl.
   renewal.issue(etcd, { name: "client", commonName: "root" });
   for (const [i, host] of hosts.entries())
     renewal.issue(etcd, { name: planeName(i), commonName: planeName(i), hosts: [host, "localhost", "127.0.0.1"], peer: true });

@@ -1,4 +1,4 @@
-// What decides whether pods can start on this machine. `up` and `doctor` both gather it here.
+// Gathers the facts that determine whether pods can start on this machine, for `up` and `doctor`.
 import { existsSync, statfsSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Family } from "../../api/rules/ip.ts";

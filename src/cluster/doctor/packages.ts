@@ -57,17 +57,17 @@ export const cniPlugins: SystemPackage = {
   files: runtimeOptions.cniBinDirs.fallback.map((dir) => join(dir, "bridge")),
 };
 
-/** What a node with the embedded runtime runs. Its bridge and host-local plugins are built in. */
+/** The packages that a node with the embedded runtime needs. The bridge and host-local plugins are built in. */
 export const nodePackages: readonly SystemPackage[] = [runc, conmon, nftables, conntrack, iproute];
 
-/** What a node runs, by its container runtime. */
+/** The packages that a node needs, by container runtime. */
 export const packagesByRuntime = {
   embedded: nodePackages,
   containerd: [runc, containerd, ctr, cniPlugins, nftables, conntrack, iproute],
   external: [nftables, conntrack, iproute],
 } as const;
 
-/** What components run when they are started on their own. */
+/** The packages that standalone components need, by command. */
 export const packagesByCommand: Readonly<Record<string, readonly SystemPackage[]>> = {
   cri: [runc, conmon],
   proxy: [nftables, conntrack],

@@ -1,4 +1,4 @@
-// What `up` does before it starts a node.
+// The preflight checks that `up` runs before it starts a node.
 
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { DataDir } from "../model/data-dir.ts";

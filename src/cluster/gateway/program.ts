@@ -1,4 +1,4 @@
-// What the gateway's process runs.
+// The entry point of the gateway's process.
 import { Gateway } from "../../gateway/gateway.ts";
 import { type GatewaySettings, METRICS_PORT } from "../../gateway/settings.ts";
 import type { Component } from "../../platform/component.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { writeArchive } from "../../runtime/build/archive.ts";
 import type { ImageTarget, NodeImages } from "../../runtime/targets/target.ts";
 
-/** Copies an image to those of the nodes that have none, or another one, under its name. Returns those nodes. */
+/** Copies an image to the nodes that lack it or have a different image under its name. Returns those nodes. */
 export async function copyImage(name: string, source: ImageTarget, nodes: readonly NodeImages[]): Promise<NodeImages[]> {
   const [original, ...present] = await Promise.all([source, ...nodes].map((node) => node.find(name)));
   const lacking = nodes.filter((_, i) => original !== undefined && present[i]?.origin !== original.origin);

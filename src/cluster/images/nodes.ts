@@ -1,19 +1,19 @@
-// The images of several nodes as if they were one's.
+// Applies image operations to several nodes at once.
 
 import type { ImageTarget, ListedImage, NodeImages } from "../../runtime/targets/target.ts";
 import { copyImage } from "./copy.ts";
 
 export interface Nodes extends ImageTarget {
-  /** Pulls an image on the first node, and where possible on the others. Resolves to whether all now have the very same. */
+  /** Pulls an image on the first node, and where possible on the others. Resolves to whether all nodes now have the same image. */
   pullBase(name: string): Promise<boolean>;
   /** Removes the tagged images that no container on any node uses, and returns their IDs. */
   removeUnused(): Promise<string[]>;
 }
 
-/** Changes images on each of them, and reads them from the first. */
+/** Combines nodes into one target. Writes go to every node, and reads to the first. */
 export function onEvery(first: ImageTarget, others: readonly NodeImages[]): Nodes {
   const each = <T>(call: (node: NodeImages) => Promise<T>) => Promise.all([first, ...others].map(call));
-  /** Throws if the first node cannot pull it. Returns the others that cannot. */
+  /** Throws if the first node cannot pull the image. Returns the other nodes on which the pull failed. */
   async function pullWherePossible(name: string): Promise<NodeImages[]> {
     const [, results] = await Promise.all([first.pull(name), Promise.allSettled(others.map((node) => node.pull(name)))]);
     return others.filter((_, i) => results[i]!.status === "rejected");
@@ -23,7 +23,7 @@ export function onEvery(first: ImageTarget, others: readonly NodeImages[]): Node
     remove: async (name) => (await each((node) => node.remove(name))).includes(true),
     prune: async () => [...new Set((await each((node) => node.prune())).flat())],
     async pull(name) {
-      // A node that cannot pull it gets a copy, such as one whose localhost is not the machine's.
+      // Copy the image to nodes that cannot pull it, such as those whose localhost is not the machine's.
       await copyImage(name, first, await pullWherePossible(name));
     },
     transfers: async () => (await each((node) => node.transfers())).flat(),
@@ -39,7 +39,7 @@ export function onEvery(first: ImageTarget, others: readonly NodeImages[]): Node
     },
     async removeUnused() {
       const nodes = await each(async (node) => ({ node, images: await node.list(), unused: await node.unused() }));
-      // A pod that moves to another node needs its image there, and no registry has one that was imported.
+      // Keep images that any node uses: a pod may move to another node, and an imported image cannot be pulled again.
       const needed = new Set(nodes.flatMap(({ images, unused }) => images.flatMap(({ id, names }) => (unused.includes(id) ? [] : names))));
       const removed: string[] = [];
       for (const { node, images, unused } of nodes)

@@ -22,7 +22,7 @@ export interface RegistryProgramSettings {
   certFile: string;
 }
 
-/** How the registry calls an image of the cluster: as Docker shows it, and without the registry's own name. */
+/** Returns the name of a cluster image in the registry: Docker's short form, without the registry's host. */
 export function inRegistry({ name, id }: ImportedImage, port: number): SourceImage[] {
   const { tag } = parseReference(name);
   const repository = name.replace(/:[^/]*$/, "").replace(new RegExp(`^(docker\\.io/(library/)?|localhost:${port}/)`), "");

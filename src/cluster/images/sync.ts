@@ -11,7 +11,7 @@ import { selfCommand } from "../../platform/program.ts";
 import { Backoff } from "../../platform/time/backoff.ts";
 import { REAL_NODES } from "./real-nodes.ts";
 
-/** Milliseconds before another attempt: at first, and at most. */
+/** The backoff between attempts, in milliseconds. */
 const retryBackoff = { initial: 2000, max: 300_000 };
 
 const log = logger("image-sync");
@@ -59,7 +59,7 @@ export class ImageSync implements Component {
   }
 
   async #work(): Promise<void> {
-    // The nodes of one list are served by one run.
+    // Yield once, so that one sync covers all nodes of the informer's initial list.
     await Promise.resolve();
     const { signal } = this.#stop;
     while (this.#isDue && !signal.aborted) {

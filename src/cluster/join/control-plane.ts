@@ -160,7 +160,7 @@ export async function moveControlPlane(
   }
   for (const path of [HISTORY_DIR, SERVERS_FILE, "pki/etcd"]) await removeTree(dir.file(path));
   unpack(dir, bundle);
-  // Without `server`, it counts as a machine that has never had etcd data.
+  // A record without `server` marks a machine that has never had etcd data.
   dir.write(
     withSpec(
       { ...dir.read()!, server: undefined },

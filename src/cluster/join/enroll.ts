@@ -105,7 +105,7 @@ export async function enrollAgain(dir: DataDir, cluster: WorkerFile, token: Join
       .then((node) => node === undefined),
     false,
   ).catch((error: unknown) => {
-    // Its certificate was revoked.
+    // A 401 means that the node's certificate was revoked.
     if (error instanceof StatusError && error.code === 401) return true;
     throw error;
   });

@@ -31,7 +31,7 @@ export const nodeSettingsOf = ({ worker, runtime = "embedded", runtimeEndpoint =
 
 export interface Session extends AsyncDisposable {
   servers: ServerList;
-  /** Not started yet. */
+  /** The node's identity, which the caller must start. */
   identity: NodeIdentity;
 }
 

@@ -194,7 +194,7 @@ export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Pr
       started.catch((error: unknown) => {
         if (end.signal.aborted) return;
         log.error("Failed to start the node", error);
-        // Its supervisor starts it again.
+        // The supervisor restarts this process.
         process.exit(1);
       });
     }

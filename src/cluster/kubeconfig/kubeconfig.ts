@@ -71,7 +71,9 @@ export function writeKubeconfig(file: string, access: ClusterAccess, owner?: Own
   return changeShared(file, change, { ownerOf: (current, text) => (owner && isForOwner(current, text) ? owner : current) });
 }
 
-/** Puts a renewed certificate into a file that has an earlier one. All else stays as the user left it, and so does a file that was deleted. */
+/**
+ * Replaces the previous certificate in a kubeconfig with the renewed one. Other content is preserved, and a deleted file is not recreated.
+ */
 export function renewKubeconfig(file: string, credentials: Credentials): Promise<void> {
   return editShared(file, async (before) => {
     // Compare whole values, because one CA's text can be part of a bundle's.

@@ -32,7 +32,7 @@ async function tryRead(file: string): Promise<Kubeconfig[]> {
   try {
     return [await readKubeconfig(readTextFile(file), file)];
   } catch {
-    // Missing, empty or damaged: it selects nothing, and kubectl reports that.
+    // A missing, empty or invalid file selects no context. kubectl reports the error.
     return [];
   }
 }

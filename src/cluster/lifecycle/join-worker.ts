@@ -34,7 +34,7 @@ export interface Join extends LaunchOptions {
   choices: WorkerChoices;
 }
 
-/** Leaves nothing of a first start that failed, on the machine or in the cluster. */
+/** Undoes a failed first start, on the machine and in the cluster. */
 async function undoJoin(dir: DataDir, isNewNode: boolean): Promise<void> {
   await takeDown(dir, { gracePeriod: 0 });
   // A Node that this machine was to replace stays as it is.

@@ -72,7 +72,7 @@ export function transitTables(hasIPv6: boolean): StaticTables {
 }
 
 export function removeTransitTables(): void {
-  // It fails if the table is gone already.
+  // Ignore the exit code: nft fails if the table is already gone.
   for (const family of Object.keys(guarded.read())) runSync(["nft", "delete", "table", family, TABLE]);
   guarded.forget();
 }

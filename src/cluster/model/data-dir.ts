@@ -226,7 +226,7 @@ export class DataDir {
     try {
       rmdirSync(this.path);
     } catch (e) {
-      // A disk may be mounted there.
+      // The directory may be a mount point.
       if (!["ENOTEMPTY", "EBUSY"].includes((e as NodeJS.ErrnoException).code ?? "")) throw e;
     }
     if (cluster) removeFromIndex(cluster.id);

@@ -22,7 +22,7 @@ const layout: Readonly<Record<string, Entry>> = {
   "\\.kubun-restoring": {},
   log: {},
   history: {},
-  // Backups and clones read its objects, not its files.
+  // Backups and clones read etcd's objects, not its files.
   "etcd(\\.recovering|\\.before-recovery|\\.restoring-\\w+)?": {},
   [PLANE_DIR]: {},
   pki: { backup: true },
@@ -32,7 +32,7 @@ const layout: Readonly<Record<string, Entry>> = {
   registry: { clone: true },
   "registry/(port|uploads)": {},
   "runtime-fs(\\.img)?": {},
-  // A clone shares its images by hard links.
+  // A clone shares a node's images through hard links.
   [NODE_DIR]: {},
   [`${NODE_DIR}/volumes`]: { backup: true, clone: true },
   // The kubelet's records of who may use which image.

@@ -91,7 +91,7 @@ export function remedy(command: string | readonly string[], subject: Subject | u
   const text = words.map(shellWord).join(" ");
   if (!subject) return `'kubun ${text}'`;
   const selector = DATA_DIR_COMMANDS.test(text) ? ["--data-dir", subject.path] : selectorOf(subject);
-  // What follows the first of kubectl's own arguments is passed on to it.
+  // For `kubun kubectl`, the selector goes first, because everything from kubectl's first argument on is passed to kubectl.
   const args = words.toSpliced(words[0] === "kubectl" ? 1 : words.length, 0, ...selector);
   return `'${commandLine(args, needsSudo(text, storedCluster(subject)))}'`;
 }

@@ -31,7 +31,7 @@ export function needsRoot(reason: string): UsageError {
 /** Throws UsageError if root runs the cluster and this user is not root. Its owner can read it, but not start or stop it. */
 export function checkMayChange(cluster: ClusterFile | undefined): void {
   if (cluster?.owner && !isRoot()) throw needsRoot("this cluster runs as root");
-  // Its images and volumes belong to that user's subordinate IDs.
+  // A rootless cluster's images and volumes belong to its user's subordinate IDs.
   if (cluster?.rootless && isMachineRoot())
     throw new UsageError(
       `this cluster runs without root: run this command as its user, without sudo:\n  ${commandLine(explicitWords(), false)}`,

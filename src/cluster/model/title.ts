@@ -1,4 +1,4 @@
-// What messages call a cluster and its version.
+// Formats a cluster's name and version for messages.
 import { releaseOf } from "../../api/version.ts";
 import type { ClusterFile } from "./cluster-file.ts";
 import { type Subject, storedCluster } from "./remedy.ts";

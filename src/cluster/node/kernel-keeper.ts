@@ -29,7 +29,7 @@ export class KernelKeeper implements Component {
   /** Sets a sysctl, and restores it whenever another program changes it. */
   readonly setSysctl: Host["setSysctl"] = (key, value) => {
     this.#set(key, value);
-    // A network manager that handles router advertisements itself turns this off.
+    // accept_ra is not restored, because a network manager that handles router advertisements turns it off.
     if (!key.endsWith("/accept_ra")) this.#sysctls[key] = value;
   };
 

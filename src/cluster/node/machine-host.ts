@@ -24,7 +24,7 @@ export async function machineHost(dir: DataDir, cluster: ClusterFile, address: s
     setSysctl,
     async prepare({ podCidrs, network }) {
       shareMounts();
-      // Such a network may give any address of the node's pod CIDR to a pod of another node.
+      // A pod network with its own IPAM may give any address of the node's pod CIDR to a pod on another node.
       const node = { address, podCidrs: network.hasOwnIpam ? [] : podCidrs };
       await makeBridge(cluster, node);
       return [await firewallKeeper(cluster, [bridgeName(cluster.id), ...network.links(cluster.id)], node)];

@@ -7,7 +7,7 @@ import { canConnect } from "../../platform/runtime/can-connect.ts";
 import { realClock, wait } from "../../platform/time/clock.ts";
 import type { Peer } from "./peers.ts";
 
-/** Milliseconds. */
+/** Milliseconds between probes, by the state of the network. */
 const intervals = { working: 10_000, failing: 500, broken: 2000 } as const;
 /** Milliseconds of failures before they count: the other machine first has to learn of this one. */
 const GRACE = 20_000;

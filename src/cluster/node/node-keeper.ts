@@ -1,4 +1,4 @@
-// Watches the node's own Node object, and restores it if it is deleted or loses what kubun has put on it.
+// Watches the node's own Node object, and restores it if it is deleted or loses the labels and annotations that kubun set.
 import { join } from "node:path";
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";

@@ -201,7 +201,7 @@ async function startComponents(
     portClaims: new PortClaims(host.id),
     routed: claimsWithin(cluster.serviceCidr, host.id),
     setSysctl: kernel.setSysctl,
-    // These use upstream's ports.
+    // The health and metrics endpoints use upstream's ports.
     status: {
       health: [host.address, "127.0.0.1"].map((host) => ({ host, port: 10256 })),
       status: metricsHosts.map((host) => ({ host, port: metricsPorts["kube-proxy"] })),
@@ -235,7 +235,7 @@ async function startComponents(
     if (!runtime.component) return progress.step({ name: "container runtime", state: "ready", note: runtime.endpoint, took: 0 });
     await group.start(runtime.component, () => `--runtime ${runtime.kind}`);
     if (runtime.attachments) background.adopt(running("pod attachments", keepAttachments(host.id, runtime.attachments)));
-    // For `kubun image`.
+    // Give the cluster's owner access to the CRI socket, for `kubun image`.
     share(realPath(host.runDir), host.owner, Access.search);
     share(realPath(runtime.endpoint), host.owner, Access.connect);
   };

@@ -67,12 +67,12 @@ export interface Openings {
 export function firewallOpenings(peers: readonly Peer[], { network, hostId, kubeletPort, podCidrs, podAddress }: Openings): string[] {
   if (peers.length === 0) return [];
   const fromPeers = peers.flatMap(({ address, addressV6 }) => [
-    // For metrics-server and Prometheus.
+    // metrics-server and Prometheus scrape the kubelet.
     incoming({ source: address, protocol: "tcp", port: kubeletPort }),
     ...[address, ...(addressV6 && podCidrs.length > 1 ? [addressV6] : [])].flatMap((source) =>
       network.ports.map((port) => incoming({ source, ...port })),
     ),
-    // Pods on their host's network use the API and DNS there.
+    // hostNetwork pods of other machines reach the API server and DNS at this address.
     ...(network.isRouted && podAddress ? [incoming({ source: address, destination: podAddress })] : []),
   ]);
   // Remote pods get the same access as local ones, whose bridge is trusted.

@@ -127,7 +127,7 @@ async function killSupervisors(cluster: Cluster): Promise<boolean> {
     try {
       process.kill(-pid, "SIGKILL");
     } catch (error) {
-      // It has exited, or it is a subshell and leads no group.
+      // The supervisor has exited, or is a subshell that leads no process group.
       if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
     }
   }
@@ -143,7 +143,7 @@ function markEnding({ runDir }: Cluster): void {
 /** Stops the main process, unless it is this one, so that nothing restarts it. */
 export async function endMainProcess(dir: DataDir, cluster: Cluster): Promise<void> {
   markEnding(cluster);
-  // Each of the two can start the other at the last moment.
+  // Repeat, because the supervisor and the main process can each restart the other just before exiting.
   for (let again = true; again; ) {
     again = await killSupervisors(cluster);
     const now = dir.read();

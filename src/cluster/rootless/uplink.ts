@@ -12,7 +12,7 @@ const MTU = "65520";
 
 /** The command for the namespaces of a process. Neither lets pods reach the machine's loopback. */
 const helpers: Readonly<Record<string, (pid: string) => string[]>> = {
-  // This one is preferred, because it also works while the machine is offline.
+  // This helper is preferred, because it also works while the machine is offline.
   slirp4netns: (pid) => ["--configure", `--mtu=${MTU}`, `--cidr=${PREFIX}.0/24`, "--disable-host-loopback", pid, LINK],
   pasta: (pid) => [
     ...["--foreground", "--quiet", "--config-net", "--ipv4-only", "--no-map-gw", "--mtu", MTU, "--ns-ifname", LINK],

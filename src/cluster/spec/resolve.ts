@@ -35,7 +35,7 @@ function normalize(request: SpecValues, stored: ClusterSpec | undefined, { lostR
   if (draft.runtime || lostRuntime || (request.nodes ?? 1) > 1) draft.containerRuntimeEndpoint ??= "";
   if (stored && request.port === 0) delete draft.port;
   if (stored && request.storageMediaType === storageOptions(stored).storageMediaType) delete draft.storageMediaType;
-  // Other servers may need no TLS.
+  // Reset the TLS files when the etcd servers change, because the new ones may not use TLS.
   return request.etcdServers ? { etcdCafile: undefined, etcdCertfile: undefined, etcdKeyfile: undefined, ...draft } : draft;
 }
 

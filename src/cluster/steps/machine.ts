@@ -36,7 +36,7 @@ export async function prepareMachine(start: Start): Promise<Machine> {
   const { cluster } = start;
   const network = cluster.runtime === "none" ? undefined : await podNetwork(cluster);
   if (network) await prepareForPods(start.dir, cluster, network, start.progress);
-  // The node makes its own bridge there, once the cluster has assigned its pod CIDR.
+  // On a joined machine, the node creates the bridge once the cluster has assigned its pod CIDR.
   if (roleOf(cluster) === "control-plane") return { network, nodeIp: joinedAddress(cluster), hosts: undefined, firewall: undefined };
   const nodeIp = network && firstNodeIp(cluster.podCidr);
   // A network's daemon needs the link to other nodes before there are any.
@@ -46,7 +46,7 @@ export async function prepareMachine(start: Start): Promise<Machine> {
       ? hostNetwork(hostCidrOf(cluster), hostsV6(cluster.ipv6))
       : undefined;
   if (nodeIp) await makeBridge(cluster, firstNode(cluster));
-  // The API server may listen on its address.
+  // Create the hosts' bridge now, because the API server may listen on its address.
   const wiring = hosts && (await makeHosts(cluster, hosts, []));
   if (wiring)
     start.group.adopt(

@@ -40,7 +40,7 @@ export async function prepareNodes(start: Start, machine: Machine, plane: Contro
     throw new SpecError(
       `port ${start.takenPort} is in use by another process, and the machines that joined connect to it: free it, or set {apiServer.port} and join them to the new URL`,
     );
-  // A control plane alone leaves the nodes as they are.
+  // A start with --control-plane-only leaves the nodes unchanged.
   if (network) await removeSurplusNodes(start, api, setup);
   if (roleOf(cluster) === "control-plane") {
     machine.published = await fetchSettings(api);

@@ -15,7 +15,7 @@ export interface Order {
 
 export type Outcome = "passed" | "failed" | "interrupted";
 
-/** The order comes first. If the input ends without an outcome, `kubun run` was killed. */
+/** The request comes first. If the input ends without an outcome, `kubun run` was killed. */
 export type ToKeeper = Order | { command: ProcessId } | { outcome: Outcome };
 
 /** The keeper's only message. */

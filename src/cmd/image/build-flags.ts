@@ -38,7 +38,7 @@ export const builderFlags = {
   pull: bool(false, "pull base images, instead of using those that the cluster has"),
 };
 
-/** Those that are set. */
+/** Returns the builder flags that the user set. */
 export function givenBuilderFlags(values: FlagValues<typeof builderFlags>): BuildFlag[] {
   return (Object.keys(builderFlags) as (keyof typeof builderFlags)[]).flatMap((name) =>
     [values[name]].flat().flatMap((value): BuildFlag[] => (value === true ? [[name]] : value ? [[name, value]] : [])),

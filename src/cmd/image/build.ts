@@ -37,7 +37,7 @@ const output: Flag<string> = {
   ...text("FILE", "", "write an archive to this file instead of importing the image"),
   short: "o",
   parse: (s) => {
-    // For Docker, these mean other kinds of output.
+    // In Docker, these values select other output types.
     if (s === "-" || /(^|,)(type|dest)=/.test(s) || s.endsWith("/") || statSync(s, { throwIfNoEntry: false })?.isDirectory())
       throw new Error("must be the name of a file, such as app.tar: the only output is an image archive");
     return s;

@@ -31,7 +31,7 @@ export default command({
       (i.names.length > 0 ? i.names : ["<none>"]).map((name) => [name, i.id.slice(7, 19), mib(i.size), i.nodes.join(",")]),
     );
     const sorted = [["NAME", "ID", "SIZE", "NODES"], ...rows.sort((a, b) => (a[0]! < b[0]! ? -1 : 1))];
-    // Where there is one node, it has all of them.
+    // With a single node, the column that lists each image's nodes is omitted.
     const table = targets.size > 1 ? sorted : sorted.map((row) => row.slice(0, 3));
     process.stdout.write(`${columns(table)}\n`);
     // The runtime of an older version has no such call.

@@ -16,7 +16,7 @@ const IMAGE_ID = /^(sha256:)?[0-9a-f]+$/;
 /** The names that an image gets on the nodes. */
 function namesFor(asked: string, { id, tags, program }: EngineImage): string[] {
   const isId = IMAGE_ID.test(asked) && hex(id).startsWith(asked.replace(/^sha256:/, ""));
-  // By the name that was asked for: Podman calls app:1 localhost/app:1, which a pod would not.
+  // Use the requested name: Podman stores app:1 as localhost/app:1, which pod specs would not match.
   if (!isId || tags.includes(`${asked}:latest`)) return [withDefaultTag(asked)];
   if (tags.length > 0) return tags;
   throw new Error(`the image ${asked} has no name; give it one with '${program.name} tag ${asked} NAME'`);

@@ -29,7 +29,7 @@ async function openNode(dir: DataDir, cluster: ClusterFile, home: NodeHome): Pro
       if (cluster.runtime !== "embedded" || cluster.pid === undefined) throw error;
     }
   }
-  // Only root can open the image store itself, and a file system of its own is mounted only while the cluster runs.
+  // Only root can open the image store directly, and a separate image file system is mounted only while the cluster runs.
   const isStoreClosed =
     home.runtimeDir !== home.dir || cluster.rootless !== undefined || (cluster.owner !== undefined && process.getuid?.() !== 0);
   if (isStoreClosed || (cluster.runtime !== undefined && cluster.runtime !== "embedded")) {
@@ -44,7 +44,7 @@ export function openFirstNode(dir: DataDir, cluster: ClusterFile): Promise<Image
   return openNode(dir, cluster, nodeHome(dir, cluster, 0));
 }
 
-/** Warns of the nodes that it leaves out. They get imported images when they become Ready. */
+/** Opens the nodes of other machines, and warns about those that it skips. They get imported images when they become Ready. */
 async function openOtherMachines(dir: DataDir, cluster: ClusterFile, local: readonly string[]): Promise<OtherMachines> {
   const { otherMachines } = await import("../../cluster/images/other-machines.ts");
   const found = await otherMachines(async () => parseKubeconfig(await adminKubeconfig(dir, cluster), dir.path), new Set(local));
@@ -60,7 +60,7 @@ export interface OpenNodes extends Nodes {
   isComplete: boolean;
 }
 
-/** All nodes of a cluster as one. */
+/** Opens all nodes of a cluster as one image target. */
 export async function openTarget(choice: ClusterChoice): Promise<OpenNodes> {
   const { dir, cluster } = await findCluster(choice);
   await using stack = new AsyncDisposableStack();

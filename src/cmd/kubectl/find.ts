@@ -38,7 +38,7 @@ async function versionOf(kubectl: string): Promise<string | undefined> {
     });
     return (JSON.parse(stdout) as { clientVersion?: { gitVersion?: string } }).clientVersion?.gitVersion;
   } catch {
-    // Not a kubectl that works.
+    // The candidate is not a working kubectl.
     return undefined;
   }
 }

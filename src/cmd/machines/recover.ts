@@ -36,7 +36,7 @@ export default command({
     }
     const lost = Object.keys(storedPeers(dir));
     await endMainProcess(dir, cluster);
-    // A node process keeps to the generation in which it started.
+    // A node process stays in the cluster generation in which it started.
     await endGroup(dir, "node");
     await recoverStore(dir);
     process.stdout.write(`This machine is now the only etcd member; its former data is in ${dir.file(BEFORE_RECOVERY)}.

@@ -19,7 +19,7 @@ export async function apiConfig(kubeconfig: string, choice: ClusterChoice): Prom
   const isDirGiven = choice.name !== undefined || choice["data-dir"] !== undefined;
   if (kubeconfig && isDirGiven) throw new UsageError(`--kubeconfig and --${choice.name ? "name" : "data-dir"} cannot be used together`);
   if (kubeconfig) return loadKubeconfig(kubeconfig);
-  // Among several running clusters, kubectl's context may still be one that is none of them.
+  // If several clusters run, kubectl's context may still point to a different one.
   const located = await locateCluster(choice).catch(() => chosenCluster(choice));
   const { dir } = located;
   const cluster = dir.read();

@@ -106,7 +106,7 @@ const used = {
   v: verbosity,
 };
 
-/** Older names, and what they are called now. */
+/** Maps deprecated flag names to the current ones. */
 export const renamedFlags = {
   "experimental-watch-progress-notify-interval": "watch-progress-notify-interval",
   "experimental-warning-apply-duration": "warning-apply-duration",

@@ -17,7 +17,10 @@ function keyIn(headers: readonly string[], cookie: AffinityCookie | undefined): 
 const alwaysOrNever = (value: string | undefined): boolean | undefined =>
   value === "always" ? true : value === "never" ? false : undefined;
 
-/** An affinity cookie decides first, then the canary's header, its cookie and its share. Throws BadRequest. */
+/**
+ * Whether a request goes to the canary. In order of precedence: the affinity cookie, the canary's header, its cookie, and its
+ * weight. Throws BadRequest.
+ */
 export function goesToCanary(primary: Target, { target, header, cookie, share }: Canary, subject: RequestAttributes): boolean {
   const { headers } = subject;
   if (keyIn(headers, primary.cookie)) return false;

@@ -1,4 +1,4 @@
-// What the filters from annotations do to a request or its response. Pure.
+// Applies the filters from Ingress annotations to a request or its response. Pure.
 import { HOST } from "../../rpc/http1/syntax.ts";
 import { fieldValue } from "../../rpc/model/fields.ts";
 import type { ProxyRequest } from "../../rpc/proxy/request.ts";
@@ -11,7 +11,7 @@ import { type Budget, charged } from "./budget.ts";
 import { setHeaders } from "./filters.ts";
 
 export interface StepContext {
-  /** Changed in place. */
+  /** The filters modify this request in place. */
   readonly request: ProxyRequest;
   readonly variables: Variables;
   readonly budget: Budget;
@@ -20,7 +20,7 @@ export interface StepContext {
 }
 
 export interface StepResult {
-  /** The request goes no further. */
+  /** If set, the gateway sends this response instead of forwarding the request. */
   readonly response?: string[] | undefined;
   readonly responseChange?: HeaderChange;
 }

@@ -70,7 +70,7 @@ export class Pool {
 
   #originOptions(serverName?: string): OriginOptions {
     const { protocol, connectTimeout = CONNECT_TIMEOUT } = this.#backend;
-    // As in other controllers: nothing says which CA or name a backend's certificate should have.
+    // The certificate is not verified, as in other controllers, because no setting gives the backend's CA or name.
     const tls = protocol === "https" || protocol === "h2" ? { insecureSkipVerify: true, serverName } : undefined;
     return { tls, connectTimeout, maxIdle: MAX_IDLE };
   }
@@ -88,7 +88,7 @@ export class Pool {
     this.#slots = undefined;
   }
 
-  /** The endpoint with an `idOf`. */
+  /** Finds an endpoint by its ID from `idOf`. */
   named(id: string): Origin | undefined {
     return this.#origins.find((origin) => idOf(origin) === id);
   }
@@ -144,7 +144,7 @@ export class Balancer {
     const key = `${server.host} ${server.port} ${keyOf(backend)}`;
     let pool = this.#external.get(key);
     if (pool) return pool;
-    // Nothing reports that a name is no longer used.
+    // The pools are capped, because no event reports that a host name is no longer used.
     if (this.#external.size >= MAX_EXTERNAL_POOLS) this.#closeExternal();
     pool = new Pool(backend);
     pool.useExternal(server, this.#resolve);

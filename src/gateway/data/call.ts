@@ -211,7 +211,7 @@ export class Call implements Destination, Outcome {
     else if (fieldValue(this.#fields, "expect") === "100-continue") this.#exchange.sendHeaders([":status", "100"]);
   }
 
-  // Destination
+  // The methods below implement Destination.
 
   pick(failed: Origin | undefined): Origin | undefined {
     if (failed) this.#port.telemetry.retried(this.source);

@@ -61,7 +61,7 @@ export interface Filtered {
   /** The head of a response that replaces the backend's. */
   readonly response: readonly string[] | undefined;
   readonly responseChanges: readonly HeaderChange[];
-  /** For mirrors. */
+  /** The copies of the request for RequestMirror filters. */
   readonly copies: readonly (readonly [Backend, ProxyRequest])[];
 }
 

@@ -1,4 +1,4 @@
-// What the filters of a route do to a request or its response. Pure.
+// Applies a route's filters to a request or its response. Pure.
 import { fieldValue, withoutFields } from "../../rpc/model/fields.ts";
 import type { Cors, PathModifier, Redirect } from "../model/api.ts";
 import { standardPorts } from "../model/host-ports.ts";

@@ -39,7 +39,7 @@ const HTTP_UPGRADE = /(^|,)\s*(h2|http\/|tls\b)/;
 const contexts = new WeakMap<KeyPair, SecureContext | undefined>();
 let selfSigned: KeyPair | undefined;
 
-/** For clients that ask for a name without a certificate. */
+/** A self-signed certificate for clients whose SNI name matches no other. */
 function defaultCertificate(): KeyPair {
   const now = Date.now();
   selfSigned ??= issue({
@@ -76,7 +76,7 @@ export class Port implements PortContext {
   readonly #publicPort: number | undefined;
   readonly #clients = new WeakMap<Peer, Client>();
   #listeners: Http2Listener[] = [];
-  /** For clients without SNI. */
+  /** The certificate for clients without SNI. */
   #certificate: KeyPair | undefined;
 
   constructor(path: DataPath, router: Router, { tls, publicPort, ports }: PortOptions) {

@@ -8,7 +8,7 @@ import type { RequestAttributes } from "./router.ts";
 /** RFC 1035, section 2.3.4. Each label costs a lookup of wildcard hosts. */
 const MAX_HOST_LENGTH = 253;
 const MAYBE_DOTS = /\.\.|\/\.|%2e/i;
-/** Servers differ on whether these leave the directory, so no route could be trusted to contain them. */
+/** Ambiguous dot segments. Servers differ on whether they mean the parent directory, so they cannot be routed safely. */
 const AMBIGUOUS_DOTS = /(?:\/|\\|%2f|%5c)\.\.(?:\\|%2f|%5c|;)|(?:\\|%2f|%5c)\.\.(?:\/|$)/i;
 const INVALID_IN_PATH = /#|%(?![\da-f]{2})|%00/i;
 const GRPC = /^application\/grpc(?:$|[+;])/;

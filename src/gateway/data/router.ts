@@ -11,7 +11,7 @@ export interface RequestAttributes extends Budget {
   /** Without the query. */
   readonly path: string;
   readonly canonicalPath: string;
-  /** With its "?", or empty. */
+  /** The query string with its "?", or empty. */
   readonly query: string;
   readonly headers: readonly string[];
   readonly grpc: boolean;
@@ -46,7 +46,7 @@ function headersOf({ headers, host }: RequestAttributes): Map<string, string> {
   return values;
 }
 
-/** Of a repeated parameter, the first counts. */
+/** Parses the query. If a parameter is repeated, its first value is used. */
 const parametersOf = ({ query }: RequestAttributes): Map<string, string> => new Map([...new URLSearchParams(query)].reverse());
 
 const matchesAll = (wanted: readonly ValueMatch[], values: ReadonlyMap<string, string>, budget: Budget): boolean =>

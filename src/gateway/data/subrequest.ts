@@ -1,4 +1,4 @@
-// A request of the gateway's own, of whose response only the head is used.
+// A subrequest that the gateway sends itself. Only the response headers are used.
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import { ErrorCode, Http2Error } from "../../rpc/model/http2-errors.ts";
 import type { StreamListener } from "../../rpc/model/stream.ts";

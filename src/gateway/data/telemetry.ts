@@ -11,9 +11,9 @@ export interface Outcome {
   readonly source: Source | undefined;
   /** 499 if the client left before the response, as in nginx. */
   readonly status: number;
-  /** By performance.now(). */
+  /** The start time, from performance.now(). */
   readonly started: number;
-  /** For the access log. */
+  /** Returns the fields for the access log. */
   describe(): Record<string, unknown>;
 }
 

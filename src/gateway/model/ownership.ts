@@ -1,4 +1,4 @@
-// Which objects are this controller's.
+// Decides which objects belong to this controller.
 import type * as networking from "../../api/gen/networking/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { builtin } from "../../client/resources.ts";

@@ -26,7 +26,7 @@ const digest = (algorithm: string, ...parts: readonly (Uint8Array | string)[]): 
 
 const isEqual = (a: Uint8Array | string, b: Uint8Array | string): boolean => timingSafeEqual(digest("sha256", a), digest("sha256", b));
 const repeated = (bytes: Uint8Array, length: number): Buffer => Buffer.alloc(length, bytes);
-/** The least significant first. */
+/** Returns the bits of a number, least significant first. */
 const bitsOf = (n: number): boolean[] => (n === 0 ? [] : [n % 2 === 1, ...bitsOf(n >> 1)]);
 
 /** The loop that MD5-crypt and SHA-crypt share. Returns the encoded digest. */

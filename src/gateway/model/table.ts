@@ -18,7 +18,7 @@ export interface Frontend {
 }
 
 export interface Certificate extends KeyPair {
-  /** Whether it is valid for a host. */
+  /** Whether the certificate is valid for a host. */
   covers(host: string): boolean;
 }
 
@@ -90,7 +90,7 @@ export interface Action {
   readonly canary?: Canary | undefined;
 }
 
-/** Who may send a request. */
+/** The access restrictions of a rule. */
 export interface Access {
   readonly deny?: readonly Network[] | undefined;
   readonly allow?: readonly Network[] | undefined;
@@ -100,11 +100,11 @@ export interface Access {
   readonly satisfyAny: boolean;
 }
 
-/** A server that decides by the status of a subrequest. */
+/** An external authentication server, whose response status to a subrequest allows or denies the request. */
 export interface ExternalAuth {
   readonly scheme: "http" | "https";
   readonly authority: Template;
-  /** With the query. */
+  /** The path, including the query. */
   readonly path: Template;
   /** Undefined if the gateway's own routes serve the URL. */
   readonly backend: Backend | undefined;
@@ -113,16 +113,16 @@ export interface ExternalAuth {
   readonly redirect: Template;
   /** Where to send a client after a 401. */
   readonly signIn: Template | undefined;
-  /** The headers of its response that the backend gets. */
+  /** The headers that are copied from the authentication response to the backend request. */
   readonly responseHeaders: readonly string[];
-  /** Its cookies are also set in error responses. */
+  /** Whether error responses also get the authentication server's cookies. */
   readonly alwaysSetCookie: boolean;
 }
 
 /** A second target for the requests that ask for it, and for a share of the others. */
 export interface Canary {
   readonly target: Target;
-  /** Without a value, "always" and "never" decide. */
+  /** The canary-by-header rule. If no value is configured, the header's values "always" and "never" select the target. */
   readonly header: { readonly name: string; readonly value: string | Pattern | undefined } | undefined;
   readonly cookie: string | undefined;
   readonly share: number;
@@ -135,11 +135,11 @@ export interface AffinityCookie {
   readonly target: string;
   /** The cookie names an endpoint, so that no client moves when others are added. */
   readonly persistent: boolean;
-  /** Each starts with "; ". */
+  /** The cookie's attributes, each starting with "; ". */
   readonly attributes: string;
   /** Seconds until the Expires attribute. */
   readonly expires: number | undefined;
-  /** By default, it is secure if the request is. */
+  /** Whether the cookie has the Secure attribute. By default, it does for HTTPS requests. */
   readonly secure: boolean | undefined;
 }
 

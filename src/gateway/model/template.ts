@@ -14,7 +14,7 @@ export interface Variables {
   readonly port: number;
   readonly ip: string;
   readonly path: string;
-  /** With its "?", or empty. */
+  /** The query string with its "?", or empty. */
   readonly query: string;
   readonly headers: readonly string[];
   readonly namespace: string;
@@ -74,7 +74,7 @@ function variable(name: string): Template {
 }
 
 /**
- * No result has a control character.
+ * Compiles a template. Its output never contains control characters.
  * @param text Latin-1
  * @throws {UnsupportedValue}
  */

@@ -1,6 +1,5 @@
-// Which images the kubelet has pulled, and with whose credentials, so that a pod
-// uses a private image only if it could have pulled it: upstream's
-// KubeletEnsureSecretPulledImages, and its files (KEP-2535).
+// Records the credentials with which each image was pulled, so that a pod uses a private image only if it could have pulled
+// it. The behavior and the files are those of upstream's KubeletEnsureSecretPulledImages (KEP-2535).
 import { hash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, rmdirSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";

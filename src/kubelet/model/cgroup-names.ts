@@ -27,7 +27,7 @@ function below({ cgroupRoot, cgroupDriver }: CgroupLayout, ...names: string[]): 
 
 const tier = (qos: coreV1.PodQOSClass): string[] => (qos === "Guaranteed" ? ["kubepods"] : ["kubepods", qos.toLowerCase()]);
 
-/** The cgroup that --cgroup-root stands for. */
+/** Returns the cgroup path for --cgroup-root. */
 export const rootCgroup = (layout: CgroupLayout): string => below(layout);
 
 /** The parent of all pods: /kubepods or /kubepods.slice. */

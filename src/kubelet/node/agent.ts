@@ -34,7 +34,7 @@ export interface NodeAgentOptions {
   name: string;
   /** The node's IP addresses. The pod workers share this array, for the pods' statuses. */
   ips: string[];
-  /** Without --node-ip: replaces the first of `ips` before each update. */
+  /** Detects the node's primary IP before each status update. Set only without --node-ip. */
   findIP?: ((before: string) => string) | undefined;
   labels: Record<string, string>;
   taints: readonly coreV1.Taint[];

@@ -28,7 +28,7 @@ export interface NodeInput {
   declaredFeatures?: readonly string[] | undefined;
   images: coreV1.ContainerImage[];
   volumesInUse: readonly string[];
-  /** What keeps the node from being ready. */
+  /** The reasons why the node is not ready. */
   problems: string[];
   /** The active pressure conditions. */
   pressure: readonly coreV1.NodeConditionType[];

@@ -58,7 +58,7 @@ interface Plugin {
   preStarts: boolean;
 }
 
-/** What one container asks of one plugin. */
+/** One container's request for the devices of one plugin. */
 interface Request {
   pod: coreV1.Pod;
   allocation: Allocation;

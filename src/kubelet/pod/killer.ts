@@ -1,6 +1,5 @@
-// Ends containers and sandboxes: preStop hook, stop signal, grace, then the
-// runtime kills (Kubernetes documentation, "Pod Termination"; upstream's
-// pkg/kubelet/kuberuntime).
+// Stops containers and sandboxes: the preStop hook, the stop signal, and SIGKILL after the grace period (Kubernetes
+// documentation, "Pod Termination"; upstream's pkg/kubelet/kuberuntime).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { allContainers, sidecarsOf } from "../../api/rules/pods.ts";
 import { isLive, type RuntimeContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
@@ -43,7 +42,7 @@ export async function allDone(operations: readonly Promise<unknown>[]): Promise<
   await Promise.all(operations);
 }
 
-/** Stops one container and waits for its end. */
+/** Stops one container and waits until it has exited. */
 export async function killContainer(ctx: KillContext, kill: Kill): Promise<void> {
   const { pod, container, grace } = kill;
   const spec = findSpec(pod, container.name) ?? { name: container.name };

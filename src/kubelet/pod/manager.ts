@@ -20,7 +20,7 @@ export interface PodManagerOptions {
   rootDir: string;
   /** The inputs of admission. */
   place: Omit<Place, "node">;
-  /** The node as last seen, and as it is now. */
+  /** `known` returns the cached Node, and `fresh` fetches it from the API server. */
   node: { readonly known: coreV1.Node; fresh(): Promise<coreV1.Node> };
   log: Logger;
 }

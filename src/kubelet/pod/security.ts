@@ -1,4 +1,4 @@
-// Security contexts of pods and containers as the runtime takes them.
+// Converts the security contexts of pods and containers to the CRI's.
 
 import { globSync } from "node:fs";
 import { join } from "node:path";

@@ -128,7 +128,7 @@ export class PodWorker {
     if (pod.metadata.deletionTimestamp) {
       this.#statusAtDeletion ??= pod.status;
       this.#abort.abort();
-      // Each deletion may give less time than the one before.
+      // A later deletion may shorten the grace period.
       for (const grace of this.#graces) grace.shorten(gracePeriod(pod));
     }
     this.wake();

@@ -1,4 +1,4 @@
-// What a probe does: exec, httpGet, tcpSocket or grpc.
+// The probe handlers: exec, httpGet, tcpSocket and grpc.
 
 import { connect } from "node:net";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -10,7 +10,7 @@ import { type Cri, rpcMessage } from "../cri/client.ts";
 import { BrokenAnswer, hostPort, httpGet, isRefused, NoAnswer } from "./http-get.ts";
 import type { Outcome } from "./outcome.ts";
 
-/** The number of a port given by number or by a name of the container's. Throws an Error. */
+/** Resolves a port number or the name of a container port. Throws if it is invalid. */
 export function resolvePort(port: number | string, container: coreV1.Container): number {
   const n = Number(port);
   if (Number.isInteger(n) && n > 0 && n < 65_536) return n;

@@ -135,16 +135,16 @@ class Worker {
     const before = this.counter.result;
     const settled = this.counter.record(outcome.ok ? "success" : "failure");
     const failed = settled && !outcome.ok && this.type !== "Readiness";
-    // A container that is about to be killed is probed no more.
+    // Stop probing a container that is about to be killed.
     if (failed || (this.type === "Startup" && settled && outcome.ok)) this.stop();
     if (failed) this.failed = true;
     if (settled && (before !== this.counter.result || failed)) this.#manager.changed(pod.metadata.uid!);
     this.kick();
   }
 
-  /** When the last probe that counts began. */
+  /** The start time of the last probe that counted toward the thresholds. */
   #scheduled = performance.now();
-  /** Set once a liveness or startup probe has failed for good. */
+  /** Set once a liveness or startup probe has reached its failure threshold. */
   failed = false;
 }
 
@@ -216,7 +216,7 @@ export class ProbeManager implements Verdicts {
     }
     const entry: Entry = { podUid: pod.metadata.uid!, name: container.name, workers: new Map() };
     this.#entries.set(runtime.id, entry);
-    // A container that was started and ready before the kubelet began still is, until a probe says otherwise.
+    // After a kubelet restart, a container keeps its started and ready state until a probe changes it.
     const before = [...(pod.status?.containerStatuses ?? []), ...(pod.status?.initContainerStatuses ?? [])].find((s) =>
       s.containerID?.endsWith(`://${runtime.id}`),
     );
@@ -233,7 +233,7 @@ export class ProbeManager implements Verdicts {
     }
   }
 
-  /** Passes changes on; a startup probe that passed lets the others begin. */
+  /** Reports a changed result. A successful startup probe triggers the other probes. */
   #notify(id: string): ProbeManagerOptions {
     return {
       ...this.#options,

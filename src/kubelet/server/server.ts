@@ -42,7 +42,7 @@ export interface KubeletServerOptions {
   nativeHistograms?: readonly Histogram[] | undefined;
   /** Returns the eviction counts and shutdown times for the metrics. */
   figures(): NodeFigures;
-  /** What is wrong with the kubelet, if anything. */
+  /** Returns the reason why the kubelet is unhealthy, if it is. */
   trouble(): string | undefined;
   /** Whether /logs/ takes queries. */
   logQuery?: boolean;

@@ -1,4 +1,4 @@
-// Which pods end first when the machine shuts down, and how long each group has. Pure.
+// Groups pods by priority for graceful node shutdown, and gives each group its grace period. Pure.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { SYSTEM_CLUSTER_CRITICAL } from "../../api/rules/well-known.ts";
 

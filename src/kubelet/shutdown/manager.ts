@@ -1,5 +1,4 @@
-// Ends the node's pods before the machine shuts down, those of a low priority first
-// (upstream's pkg/kubelet/nodeshutdown).
+// Graceful node shutdown: terminates the node's pods in ascending order of priority (upstream's pkg/kubelet/nodeshutdown).
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -50,7 +49,7 @@ export class NodeShutdown {
     this.#file = join(options.rootDir, SHUTDOWN_FILE);
   }
 
-  /** What keeps the node from being ready. */
+  /** The reasons why the node is not ready. */
   get problems(): string[] {
     return this.#isShuttingDown ? ["node is shutting down"] : [];
   }
@@ -108,7 +107,7 @@ export class NodeShutdown {
     }
   }
 
-  /** Ends the pods, group after group; resolves when all have ended, or their time is over. */
+  /** Terminates the pods one group at a time. Resolves when all have stopped or their grace periods have expired. */
   async shutDown(): Promise<void> {
     const { groups, log } = this.#o;
     this.#o.recordEvent("NodeShutdown", "Shutdown manager detected shutdown event");

@@ -98,7 +98,7 @@ export async function containerUsages(context: PodContext, podUid?: string): Pro
 
 const CLOCK_TICKS = 100;
 
-/** What the whole machine uses. */
+/** Returns the CPU and memory usage of the whole machine. */
 export function nodeUsage(): Usage {
   const [, user = 0, nice = 0, system = 0, , , irq = 0, softirq = 0] = readFileSync("/proc/stat", "utf8")
     .split("\n")[0]!

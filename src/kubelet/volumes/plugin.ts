@@ -27,7 +27,7 @@ export class VolumeError extends Error {
   override name = "VolumeError";
 }
 
-/** The Secret or ConfigMap that a volume shows does not exist. */
+/** The Secret or ConfigMap that a volume refers to does not exist. */
 export class MissingSourceError extends VolumeError {}
 
 /** The node has reached a driver's attach limit although the scheduler found capacity. The pod must run elsewhere. */

@@ -98,7 +98,7 @@ export function keyOfRequest(bytes: Uint8Array): { key: KeyObject; isSelfSigned(
       try {
         return isSignedBy(key, info.whole, algorithm, signature);
       } catch {
-        // An algorithm that is unknown, or does not fit the key.
+        // The algorithm is unknown, or does not match the key.
         return false;
       }
     },

@@ -1,4 +1,4 @@
-// What Linux has in /proc, from libproc and sysctl(3). Other users' processes are not visible.
+// Process information on macOS, from libproc and sysctl(3). Other users' processes are not visible.
 import { ffi } from "../runtime/ffi.ts";
 import { libSystem } from "./lib-system.ts";
 
@@ -7,7 +7,7 @@ const ptr = (view: NodeJS.TypedArray) => ffi().ptr(view);
 export interface DarwinProcess {
   parent: number;
   group: number;
-  /** The process group that its terminal sends input to. */
+  /** The foreground process group of the process's terminal. */
   foregroundGroup: number;
   /** Microseconds since the epoch. It stays the same when the clock is set. */
   start: string;

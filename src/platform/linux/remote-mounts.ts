@@ -49,7 +49,7 @@ function isRemote(path: string): boolean {
       names.unshift(...target.split("/"));
       at = isAbsolute(target) ? "/" : dirname(at);
     } catch {
-      // The caller's own call fails in the same place, and says why.
+      // The caller's own system call fails on the same path, and reports the error.
       return false;
     }
   }
@@ -74,7 +74,7 @@ function probe(path: string): Promise<FileSystemStats> {
     TIMEOUT,
   );
   probes.set(path, promise);
-  // Until it is killed, further callers get the error at once.
+  // Until the hung `stat` process is killed, later callers get the error immediately.
   void run(["stat", "-f", "-c", "%S %b %f %a %c %d", "--", path], { timeout: 10 * TIMEOUT })
     .then(({ code, stdout, stderr }) => {
       if (code !== 0) throw new Error(stderr.trim());

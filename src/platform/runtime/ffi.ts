@@ -3,5 +3,5 @@ import type { Ffi } from "./apis.ts";
 import { denoFfi } from "./deno-ffi.ts";
 import { isDeno } from "./runtime.ts";
 
-// Not imported, because Deno has no such module.
+// A static import would fail on Deno, which has no bun:ffi.
 export const ffi = (): Ffi => (isDeno ? denoFfi : (process.getBuiltinModule("bun:ffi") as Ffi));

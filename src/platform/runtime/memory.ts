@@ -51,7 +51,7 @@ export function shrinkWhenIdle(): void {
     const { user, system } = process.cpuUsage(before);
     before = process.cpuUsage();
     if (memory.isDue((user + system) / 1000 / period, process.memoryUsage.rss())) {
-      // Deprecated, and nothing else drops code: a Bun that lacks it keeps the memory.
+      // This API is deprecated, but no other drops compiled code. If Bun removes it, the memory stays allocated.
       runtime.shrink?.();
       period = PERIOD;
     }

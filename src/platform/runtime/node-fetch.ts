@@ -22,7 +22,7 @@ const MAX_HEADER_BYTES = 2 ** 20;
 
 const withoutBody = new Set([101, 204, 205, 304]);
 
-/** Not Readable.toWeb, which on Node.js 20 throws an uncaught error if data arrives after the reader has canceled. */
+/** Readable.toWeb is not used: on Node.js 20, it throws an uncaught error if data arrives after the reader has canceled. */
 function bodyOf(message: IncomingMessage): ReadableStream<Uint8Array> {
   const chunks = message[Symbol.asyncIterator]();
   return new ReadableStream({

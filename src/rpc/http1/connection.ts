@@ -29,8 +29,8 @@ export interface Http1Options {
   /** Bytes of a request's head. Default 64 KiB. */
   maxHead?: number;
   /**
-   * Requests are forwarded. So the fields that their Connection header names are removed, names and upgrade protocols
-   * keep their case, and an upgrade request may have a body.
+   * Proxy mode: the fields that a request's Connection header lists are removed, names and upgrade protocols keep their case,
+   * and an upgrade request may have a body.
    */
   proxy?: boolean;
 }
@@ -150,7 +150,7 @@ export class Http1Connection implements ExchangeOwner {
     this.#events.wake();
   }
 
-  // ExchangeOwner
+  // The methods below implement ExchangeOwner.
 
   abandon(): void {
     this.#queue.length = this.#queued = this.#queueOffset = 0;

@@ -18,13 +18,13 @@ export interface RetryPolicy {
 
 /** Durations are in milliseconds; 0 or absent is no limit. */
 export interface ForwardPolicy {
-  /** For the whole exchange. */
+  /** The timeout of the whole exchange. */
   readonly timeout?: number | undefined;
-  /** For each attempt. */
+  /** The timeout of each attempt. */
   readonly attemptTimeout?: number | undefined;
   /** How long the server may be silent while the proxy waits for it, and how long it may refuse to read. */
   readonly idle?: { readonly read?: number | undefined; readonly send?: number | undefined } | undefined;
-  /** Bytes of a request's body. */
+  /** The size limit of the request body, in bytes. */
   readonly maxBody?: number | undefined;
   /**
    * Retries any request. Without it, a request is retried only if that is safe: the server
@@ -134,7 +134,7 @@ class Forward implements StreamListener {
     this.#try(undefined);
   }
 
-  // The client's side
+  // The methods below handle the client's events.
 
   data(data: Uint8Array, end: boolean): void {
     if (this.#finished) return;
@@ -184,7 +184,7 @@ class Forward implements StreamListener {
     return fieldValue(this.#destination.request.headers, "upgrade") !== undefined;
   }
 
-  // The server's side
+  // The methods below handle the server's events.
 
   /** Restarts the idle timeout. It runs only while the server, not the client, holds up the exchange. */
   #watchServer(): void {
@@ -295,7 +295,7 @@ class Forward implements StreamListener {
     this.#destination.done(this.#sent, error);
   }
 
-  /** Returns false if it had finished before. */
+  /** Returns false if the exchange had already finished. */
   #finish(): boolean {
     if (this.#finished) return false;
     this.#finished = true;

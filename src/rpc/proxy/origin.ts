@@ -23,7 +23,7 @@ export interface ClientConnection {
 }
 
 export interface Borrower {
-  /** Returns false if it no longer needs the connection. */
+  /** Returns false if the borrower no longer needs the connection. */
   connected(connection: ClientConnection): boolean;
   connectFailed(error: Error): void;
 }

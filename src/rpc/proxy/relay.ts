@@ -17,7 +17,7 @@ export interface Relayed {
   /** The Host header; by default that of the origin. */
   readonly authority?: string;
   readonly method: string;
-  /** With the query. */
+  /** The path, including the query. */
   readonly path: string;
   /** Without hop-by-hop headers. Content-Length and Upgrade must be in lower case. */
   readonly headers: readonly (readonly [name: string, value: string])[];
@@ -119,7 +119,7 @@ class StreamExchange implements Exchange {
     this.#wake?.();
   }
 
-  /** `done` follows, with the error. */
+  /** Does nothing, because `done` is called next with the error. */
   reset(): void {}
 }
 

@@ -45,7 +45,7 @@ export function readRequest(fields: readonly string[]): ProxyRequest | undefined
         hasLength = true;
         break;
       case "cookie":
-        // HTTP/2 may split them (RFC 9113, section 8.2.3).
+        // HTTP/2 may split the Cookie header into several fields (RFC 9113, section 8.2.3).
         if (cookieAt >= 0 && !INVALID_VALUE.test(value)) {
           headers[cookieAt] += `; ${value}`;
           continue;

@@ -15,7 +15,7 @@ export function fullPlatform(text: string): string {
 /** The values of --build-arg. */
 export type BuildArgs = ReadonlyMap<string, string>;
 
-/** What FROM can use without a declaration. */
+/** Returns the predefined build arguments, which FROM can use without an ARG instruction. */
 export function predefinedArguments(given: BuildArgs, platform: string = ownPlatform): Map<string, string> {
   const defaults = Object.entries({ BUILD: ownPlatform, TARGET: platform }).flatMap(([side, value]) => {
     const [OS = "", ARCH = "", VARIANT = ""] = value.split("/");

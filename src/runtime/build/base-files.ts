@@ -70,7 +70,7 @@ class PackedLayer {
     return undefined;
   }
 
-  /** Lays it over the layers below. */
+  /** Applies this layer to the lower layers. */
   merge(): void {
     for (const path of this.#removed) {
       this.#below.delete(path);

@@ -5,12 +5,12 @@ import { type BuildArgs, declareArguments, fullPlatform, ownPlatform, predefined
 import { BLANKS, type Dockerfile, type Instruction } from "./dockerfile.ts";
 import { expand } from "./words.ts";
 
-/** One place that names an image. */
+/** A reference to an image in a Dockerfile. */
 export interface ImageUse {
   instruction: Instruction;
-  /** As the instruction has it. */
+  /** The reference as written in the instruction. */
   written: string;
-  /** With variables replaced. */
+  /** The reference after variable expansion. */
   name: string;
   /** Such as "linux/arm64". */
   platform: string;
@@ -27,7 +27,7 @@ function attempt<T>(work: () => T): T | undefined {
   try {
     return work();
   } catch {
-    // Not valid, or syntax that only another builder knows.
+    // The syntax is invalid, or only another builder supports it.
     return undefined;
   }
 }
@@ -38,7 +38,7 @@ function namedBy({ name, flags, rest }: Instruction): string[] {
   return flags.flatMap(({ name, value = "" }) => (name === "from" ? value : name === "mount" ? (MOUNT_FROM.exec(value)?.[1] ?? []) : []));
 }
 
-/** The instruction with another image in place of the one that is `written`. */
+/** Returns the instruction with the image reference `written` replaced. */
 export function withImage(instruction: Instruction, written: string, image: string): Instruction {
   if (instruction.name === "FROM") return { ...instruction, rest: image + instruction.rest.slice(written.length) };
   const flags = instruction.flags.map((flag) => {

@@ -53,7 +53,7 @@ class Build {
   readonly #history: NonNullable<ImageConfig["history"]> = [];
   #config: ProcessDefaults = {};
   #author: string | undefined;
-  /** What instructions can refer to: for each name, the value from the latest ARG or ENV. */
+  /** The variables that instructions can use, each with its value from the latest ARG or ENV. */
   #variables: Map<string, string>;
   /** The variables from before FROM; undefined until then. */
   #globals: Variables | undefined;
@@ -77,7 +77,7 @@ class Build {
   }
 
   async dockerfile(dockerfile: Dockerfile): Promise<BuiltImage> {
-    // Before anything is pulled or copied.
+    // Check the Dockerfile before anything is pulled or copied.
     checkSupported(dockerfile, this.#buildArgs);
     for (const i of dockerfile.instructions) {
       try {
@@ -107,7 +107,7 @@ class Build {
       case "ADD":
         return await this.#copy(i);
       case "ENV":
-        // Values are those from before the instruction.
+        // Variables expand to the values that they had before this instruction.
         for (const [name, value] of pairs(i.name, i.rest, this.#variables)) this.#setEnvironment(name, value);
         return;
       case "LABEL":
@@ -132,7 +132,7 @@ class Build {
         this.#config.User = this.#expand(i.rest);
         return;
       case "EXPOSE":
-        // Here alone, a variable may hold several words.
+        // Only in this instruction may a variable expand to several words.
         this.#config.ExposedPorts = withKeys(this.#config.ExposedPorts, this.#expand(i.rest).match(/\S+/g)?.flatMap(portsOf) ?? []);
         return;
       case "VOLUME":
@@ -206,7 +206,7 @@ class Build {
     try {
       return this.#config.User ? this.#owner(this.#config.User) : rootOwner;
     } catch (error) {
-      // The name may be one that comes with a volume. BuildKit then takes root.
+      // The user may be defined only in a volume that is mounted later. BuildKit then uses root.
       if (error instanceof Unsupported && !this.#config.User!.includes(":")) return rootOwner;
       throw error;
     }

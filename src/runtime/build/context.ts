@@ -1,5 +1,5 @@
-// Decides, once for every builder, which files of a directory a build sees. Ignore files leave some out, and so are data directories
-// and backups, which contain a cluster's keys and are often inside a project. Paths are as in images/bytes.ts, and the root is "".
+// The build context, which is the same for every builder. It excludes ignored files, and also data directories and backups,
+// which contain a cluster's keys and are often inside a project. Paths are as in images/bytes.ts, and the root is "".
 import { closeSync, lstatSync, openSync, readFileSync, readSync, realpathSync } from "node:fs";
 import { posix } from "node:path";
 import { backupMagic } from "../../platform/backup-magic.ts";
@@ -41,9 +41,9 @@ function isBackup(path: string): boolean {
 export class BuildContext {
   /** The directory on this machine, without symbolic links. */
   readonly dir: string;
-  /** The topmost paths that the build does not see. */
+  /** The topmost excluded paths. */
   readonly leftOut: ReadonlySet<string>;
-  /** The data directories and backups that the user's own patterns would have let in, as relative paths. */
+  /** The relative paths of data directories and backups that were excluded although no ignore pattern matches them. */
   readonly withheld: string[] = [];
   readonly #root: string;
   /** The paths that exceptions name in full. Only these, such as a CA certificate, are meant to be taken from a data directory. */
@@ -85,7 +85,7 @@ export class BuildContext {
     if (!isDirectory) return hasKeys && !isWanted ? undefined : [];
     if (hasKeys && !this.#named.some((named) => named.startsWith(`${path}/`))) return undefined;
     const { leftOut, isAll } = this.#scan(path, rules, hasKeys);
-    // An excluded directory stays only for the sake of its content.
+    // An excluded directory is kept only if some of its content is included.
     return isAll && (hasKeys || rules.isIgnored) ? undefined : leftOut;
   }
 

@@ -9,9 +9,9 @@ import { hasWildcard, type Ignore, matcher } from "./patterns.ts";
 
 /** A file or directory that is copied. */
 export interface Source {
-  /** Its name before symbolic links are followed. */
+  /** The name before symbolic links are resolved. */
   name: string;
-  /** Its path in the context after that. */
+  /** The path in the context after symbolic links are resolved. */
   path: string;
   file: MadeFile;
 }
@@ -43,7 +43,7 @@ export function sourcesOf(context: BuildContext, pattern: string): Source[] {
 export interface Copy {
   /** The absolute path in the image. */
   destination: string;
-  /** Whether it is written as a directory. */
+  /** Whether the instruction writes the destination as a directory. */
   isDirectory: boolean;
   /** From --chown, --chmod and --exclude. */
   owner: Owner | undefined;

@@ -1,19 +1,19 @@
-// Splits any Dockerfile into instructions, as BuildKit's frontend/dockerfile/parser does. Whether they are valid is for the builder to say.
+// Splits any Dockerfile into instructions, as BuildKit's frontend/dockerfile/parser does. The builder validates them.
 
 export interface InstructionFlag {
   name: string;
-  /** Without its quotes. Undefined if the flag has no "=". */
+  /** The unquoted value. Undefined if the flag has no "=". */
   value: string | undefined;
   /** The whole flag, as written. */
   text: string;
 }
 
 export interface Instruction {
-  /** In capitals. */
+  /** The keyword, in upper case. */
   name: string;
-  /** Its first line, from 1. */
+  /** The number of the instruction's first line, from 1. */
   line: number;
-  /** Its last line, not counting here-documents. */
+  /** The number of the instruction's last line, not counting here-documents. */
   lastLine: number;
   /** Options such as --chown, before the arguments. */
   flags: InstructionFlag[];
@@ -119,7 +119,7 @@ function skipHeredocs({ name, rest, json }: Parts, lines: readonly string[], at:
     if (quoted === undefined) continue;
     const delimiter = quoted.replace(/["'\\]/g, "");
     const end = lines.findIndex((line, i) => i > found.end && (stripsTabs ? line.replace(/^\t+/, "") : line) === delimiter);
-    // Without an end, "1 << 2" is arithmetic.
+    // Without a closing delimiter, "<<" is a shift, as in "1 << 2".
     found.hasHeredoc ||= end >= 0 || space === "";
     found.end = Math.max(found.end, end);
   }

@@ -8,7 +8,7 @@ import { namesIn } from "./layer.ts";
 
 type ListedFile = Omit<ImageFile, "$typeName">;
 
-/** Bytes of a user or group database that are sent at most. */
+/** The size limit of a user or group database in the list, in bytes. */
 const MAX_CONTENT = 4 << 20;
 
 /** Every file that containers of these unpacked layers see; the topmost layer comes first. */
@@ -27,7 +27,7 @@ export function* listFiles(layers: readonly string[], directory = ""): Generator
   }
 }
 
-/** The other end of `listFiles`. */
+/** Converts the result of `listFiles` back to ImageFiles. */
 export function filesOfList(list: readonly ListedFile[]): ImageFiles {
   const byPath = new Map(list.map((file) => [binary(file.path), file]));
   return {

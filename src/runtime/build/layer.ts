@@ -1,4 +1,4 @@
-// Writes layers: tars of files of this machine.
+// Writes local files as layer tars.
 import { constants, lstatSync, readdirSync, readlinkSync } from "node:fs";
 import { getXattr, listXattrs } from "../../platform/ffi.ts";
 import { binary, bytesOf } from "../images/bytes.ts";
@@ -44,7 +44,7 @@ export function fileAt(source: string): MadeFile | undefined {
   };
 }
 
-/** Names in a directory of this machine, in order. */
+/** Returns the sorted entries of a local directory. */
 export const namesIn = (folder: string): string[] => readdirSync(bytesOf(folder), { encoding: "latin1" as BufferEncoding }).sort();
 
 /** Yields every entry of a directory, as it appears in an image with that root. */

@@ -1,4 +1,4 @@
-// Who files belong to, by number or by name (Dockerfile reference, "COPY --chown").
+// Resolves file owners, given by ID or by name (Dockerfile reference, "COPY --chown").
 import { Unsupported } from "./dockerfile.ts";
 import type { Owner } from "./image-root.ts";
 

@@ -32,14 +32,14 @@ export const literal = (path: string): string | undefined =>
   /^\s|\s$|[\p{Cc}\ufffd\ufeff\\^+(){}|$]/u.test(path) ? undefined : path.replace(/[*?[\]!#]/g, "\\$&");
 
 interface Rule {
-  /** Whether it is an exception, which begins with "!". */
+  /** Whether the rule is an exception, which begins with "!". */
   keeps: boolean;
   pattern: RegExp;
   /** The text before its first wildcard. */
   start: string;
 }
 
-/** What ignore rules say about one path. Like Docker, it derives that from what they said about the parent directory. */
+/** The result of the ignore rules for one path. As in Docker, it is derived from the result for the parent directory. */
 export class Ignore {
   readonly isIgnored: boolean = false;
   readonly #rules: readonly Rule[];
@@ -58,7 +58,10 @@ export class Ignore {
     }
   }
 
-  /** The top directory. @throws Error for a line that is not valid */
+  /**
+   * Returns the result for the root of the context.
+   * @throws Error for a line that is not valid
+   */
   static of(lines: readonly string[]): Ignore {
     const rules = lines
       .filter((line) => !line.startsWith("#") && line.trim() !== "")

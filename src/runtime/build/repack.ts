@@ -43,7 +43,7 @@ function* pieces(dir: string): Generator<Uint8Array> {
   yield end;
 }
 
-/** The same directory gives the same bytes every time, though not those that it was unpacked from. */
+/** Yields the layer as a tar. The output is reproducible, but differs from the original tar. */
 export async function* repackLayer(dir: string): AsyncGenerator<Uint8Array> {
   const held: Uint8Array[] = [];
   let size = 0;

@@ -1,4 +1,4 @@
-// A copy of a build context without what is excluded, for a builder that would not leave it all out by itself.
+// Copies a build context without its excluded files, for a builder that would not exclude all of them.
 import { chmodSync, constants, copyFileSync, linkSync, lstatSync, lutimesSync, mkdirSync, symlinkSync } from "node:fs";
 import { setXattr } from "../../platform/ffi.ts";
 import { binary, bytesOf } from "../images/bytes.ts";
@@ -22,7 +22,7 @@ export function stageContext(context: BuildContext, to: string): string {
     else if (header.type === "link") linkSync(inCopy(header.linkname!), path);
     else copyFileSync(bytesOf(source!), path, constants.COPYFILE_FICLONE);
   }
-  // Other users than root may set no file capabilities, and could not empty a read-only directory.
+  // Non-root users cannot set file capabilities, and could not empty a read-only directory afterwards.
   const isRoot = process.getuid?.() === 0;
   for (const { header, source } of entries) {
     const { name, type, mode = 0, xattrs } = header;
@@ -30,7 +30,7 @@ export function stageContext(context: BuildContext, to: string): string {
     if (type !== "symlink") chmodSync(path, type === "directory" && !isRoot ? mode | 0o700 : mode);
     const capability = xattrs?.get(CAPABILITY);
     if (capability && isRoot) setXattr(path, CAPABILITY, capability);
-    // Docker tells a changed file by its size and time, so the time keeps its fraction.
+    // Docker detects a changed file by its size and mtime, so keep the fractional seconds.
     const seconds = lstatSync(bytesOf(source!)).mtimeMs / 1000;
     lutimesSync(path, seconds, seconds);
   }

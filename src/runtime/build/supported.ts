@@ -1,4 +1,4 @@
-// Which Dockerfiles the built-in builder takes, as far as their text shows it.
+// Checks from a Dockerfile's text whether the built-in builder supports it.
 import type { BuildArgs } from "./arguments.ts";
 import { type Dockerfile, DockerfileError, hasOtherSyntax, type Instruction, nameAndValue, Unsupported } from "./dockerfile.ts";
 import { quotedWords } from "./words.ts";

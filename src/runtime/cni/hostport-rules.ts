@@ -1,5 +1,5 @@
-// Host ports as nftables rules, with the behaviour of the portmap plugin. Nobody validates a pod's
-// hostIP before it gets here, so the rules are written from parsed values only.
+// Host ports as nftables rules, with the behaviour of the portmap plugin. No component validates a pod's hostIP before it gets
+// here, so the rules are written from parsed values only.
 import { type Address, formatAddress, parseAddress } from "../../api/rules/ip.ts";
 import type { PortMapping } from "./invoke.ts";
 

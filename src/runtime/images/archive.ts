@@ -43,7 +43,7 @@ interface DockerEntry {
   Layers: string[];
 }
 
-/** Where an entry lies in the archive; "" for the archive's root. */
+/** Returns an entry's normalized path in the archive; "" for the root. */
 const nameIn = (name: string): string => posix.normalize(`/${bytesOf(name).toString()}`).replace(/^\/|\/$/g, "");
 
 async function writeFile(path: string, entry: TarEntry): Promise<void> {
@@ -57,7 +57,7 @@ async function writeFile(path: string, entry: TarEntry): Promise<void> {
   }
 }
 
-/** Unpacks the archive's plain files; links become copies by name, for docker's old layout has them. */
+/** Extracts the archive's regular files. Links, which Docker's legacy layout uses, become aliases of their targets. */
 export async function unpackArchive(file: string, folder: string): Promise<Map<string, string>> {
   const links = new Map<string, string>();
   for await (const entry of tarEntries(await decompressed(createReadStream(file)))) {
@@ -130,7 +130,7 @@ function nameOf(descriptor: Descriptor): string | undefined {
   const full = a["io.containerd.image.name"];
   if (full !== undefined) return full;
   const ref = a["org.opencontainers.image.ref.name"];
-  // A bare tag names nothing by itself.
+  // A tag without a repository is not an image name.
   return ref !== undefined && /[/:]/.test(ref) ? ref : undefined;
 }
 
@@ -195,7 +195,7 @@ function describe(archive: Archive, names: readonly string[]): ArchivedImage[] {
   const [isLayout, isDocker] = [archive.has("index.json"), archive.has("manifest.json")];
   if (!isLayout && !isDocker)
     throw new Error("it is neither an OCI layout nor a docker archive: it has no index.json and no manifest.json");
-  // Docker writes both, and for some images only the latter has their names.
+  // Docker writes both index.json and manifest.json, and for some images only manifest.json has the names.
   const isNamed = names.length > 0 || !isDocker || (isLayout && namedIn(archive).length > 0);
   const images = isLayout && isNamed ? ofLayout(archive, names) : ofDocker(archive, names);
   const count = new Set(images.map(({ image }) => digestOf(image.configBytes!))).size;

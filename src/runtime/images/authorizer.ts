@@ -144,7 +144,7 @@ export class Authorizer {
         if (error instanceof ConnectionError) break;
       }
     }
-    // A server that lacks a method has said nothing about the credentials.
+    // An unsupported HTTP method does not mean that the credentials are wrong.
     const cause = failures.find((error) => !(error instanceof UnexpectedStatus && [404, 405].includes(error.status))) ?? failures[0];
     const kind = login.password || login.identityToken ? "oauth" : "anonymous";
     throw new Error(`failed to authorize: failed to fetch ${kind} token: ${message(cause)}`, { cause });

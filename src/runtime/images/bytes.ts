@@ -2,14 +2,14 @@
 // one character for each byte, so that they can be split, compared and looked up
 // as text, and still reach the file system as they were.
 
-/** Bytes as a name, or a path of this machine. */
+/** Converts bytes or a host path to a string with one character per byte. */
 export const binary = (text: string | Uint8Array): string =>
   (typeof text === "string" ? Buffer.from(text) : Buffer.from(text.buffer, text.byteOffset, text.length)).toString("latin1");
 
-/** The bytes that a name stands for, as the file system takes them. */
+/** The inverse of `binary`, for file system calls. */
 export const bytesOf = (name: string): Buffer => Buffer.from(name, "latin1");
 
-/** A name for a message. */
+/** Quotes a name for an error message. */
 export const quoted = (name: string): string => JSON.stringify(bytesOf(name).toString());
 
 const MAX_LINKS = 40;

@@ -27,7 +27,7 @@ const compressions: readonly Compression[] = [
     create: () => createZstdDecompress({ chunkSize: CHUNK, params: { [constants.ZSTD_d_windowLogMax]: MAX_WINDOW_LOG } }),
   },
   { name: "xz", magic: /^fd377a585a/ },
-  // With the magic of its first block, since the name of a tar's first file may begin with "BZh" too.
+  // This includes the magic number of the first block, because the name of a tar's first file may also begin with "BZh".
   { name: "bzip2", magic: /^425a683.314159265359/ },
   { name: "lz4", magic: /^04224d18/ },
 ];

@@ -78,7 +78,7 @@ export async function download(
   await partial.resume(file);
   const isComplete = () => partial.digest() === blob.digest;
   const read = async (reply: Reply) => {
-    // A connection that breaks after the last byte has done its job; asking for the rest would be answered with 416.
+    // Ignore a connection error after the last byte: a request for the rest would get a 416.
     await partial.append(reply).catch((error: unknown) => isComplete() || Promise.reject(error));
     if (partial.length < blob.size && !isComplete()) throw new ConnectionError("GET", reply.url, new Error("unexpected EOF"));
   };

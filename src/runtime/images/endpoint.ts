@@ -8,15 +8,15 @@ import { ConnectionError, UnexpectedStatus } from "./errors.ts";
 import { exchange, type HttpRequest, type ReadReply, readAll } from "./exchange.ts";
 import type { RegistryHost } from "./registry-hosts.ts";
 
-/** Challenges of one origin that one request answers: a token may be rejected once, for example because it has just expired. */
+/** The limit on challenges per origin and request. A token may be rejected once, for example because it has just expired. */
 const MAX_CHALLENGES = 2;
 /** Origins that may challenge one request as it is redirected. */
 const MAX_ORIGINS = 5;
-/** Bytes. */
+/** The size limit of a token response, in bytes. */
 const MAX_TOKEN_RESPONSE = 1 << 20;
 
 export interface ApiRequest extends Omit<HttpRequest, "url"> {
-  /** Below the repository: "manifests/latest". */
+  /** The path relative to the repository, such as "manifests/latest". */
   readonly path: string;
 }
 

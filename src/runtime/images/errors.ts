@@ -88,7 +88,7 @@ const permanent = new Set(["ENOTFOUND", "ENETUNREACH", "EPROTO"]);
 /** A connection that could not be made, or ended before its response did. */
 export class ConnectionError extends Error {
   override name = "ConnectionError";
-  /** The system's, such as "ECONNRESET"; "" without one. */
+  /** The system error code, such as "ECONNRESET"; "" if there is none. */
   readonly code: string;
   readonly isCertificateError: boolean;
 

@@ -81,7 +81,7 @@ export async function exchange<T>(request: HttpRequest, hop: (url: URL) => Hop, 
     }).catch((error: unknown) => Promise.reject(failure(error)));
     const reply = { url, status: response.status, headers: response.headers, body: bodyOf(response) };
     if (response.ok) return await read(reply);
-    // The status is the error, whether or not its explanation arrives.
+    // Report the status even if the response body cannot be read.
     const explanation = await readAll(reply, "error", MAX_ERROR_BODY).then(String, () => "");
     throw new UnexpectedStatus(method, url, response, explanation);
   } catch (error) {

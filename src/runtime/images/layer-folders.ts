@@ -1,5 +1,4 @@
-// The files of an image as its containers see them: unpacked layers laid over
-// each other, as overlayfs does it (kernel Documentation/filesystems/overlayfs.rst).
+// A merged view of an image's unpacked layers, by the rules of overlayfs (kernel Documentation/filesystems/overlayfs.rst).
 
 import { type BigIntStats, lstatSync, readlinkSync } from "node:fs";
 import { getXattr } from "../../platform/ffi.ts";
@@ -38,7 +37,7 @@ export class LayerFolders {
   /** Whether any lookup was made. If so, the layer being unpacked depends on these lower layers. */
   asked = false;
 
-  /** Takes paths of this machine, the topmost layer first. */
+  /** Takes the host paths of the layers, topmost first. */
   constructor(folders: readonly string[]) {
     this.#folders = folders.map(binary);
   }

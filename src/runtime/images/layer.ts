@@ -37,7 +37,7 @@ function setAttribute(path: string, name: string, value: Uint8Array): void {
   try {
     setXattr(bytesOf(path), bytesOf(name), value);
   } catch (error) {
-    // The file system has none of this kind, or not on links and devices (xattr(7)).
+    // The file system does not support this attribute, or not on links and devices (xattr(7)).
     const refused = error instanceof SystemError && (error.code === "ENOTSUP" || (error.code === "EPERM" && name.startsWith("user.")));
     if (!refused) throw error;
   }
@@ -113,7 +113,7 @@ class LayerWriter {
     if (name === "" || name === "." || name === ".." || name.startsWith(WHITEOUT)) return;
     const path = `${this.#root}${folder}/${name}`;
     const before = statOf(path);
-    // In a directory that is in no other layer, the kernel would list the device.
+    // If no lower layer has the directory, overlayfs would list the whiteout as a device file.
     const isNeeded = this.#below === undefined || this.#below.find(`${folder}/${name}`) !== undefined;
     if (before === undefined && isNeeded) mknod(bytesOf(path), "char", 0, 0, 0);
     // A whiteout affects only the lower layers.
@@ -137,7 +137,7 @@ class LayerWriter {
         await this.#write(path, entry);
         break;
       case "link":
-        // Its attributes are those of the file, which has an entry of its own.
+        // A hard link shares the attributes of its target, which has a separate entry.
         return this.#link(path, entry.linkname);
       case "symlink":
         symlinkSync(bytesOf(entry.linkname), bytesOf(path));

@@ -16,7 +16,7 @@ export interface Descriptor {
   digest: string;
   size: number;
   platform?: Platform;
-  /** Other places that have the content. */
+  /** Alternative URLs of the content. */
   urls?: string[];
   /** The content itself, in base64. */
   data?: string;
@@ -47,7 +47,7 @@ export interface ImageConfig {
   history?: { created?: string; created_by?: string; empty_layer?: boolean }[];
 }
 
-/** What a container of the image runs unless it says otherwise. */
+/** The default process settings for containers of the image. */
 export interface ProcessDefaults {
   User?: string;
   ExposedPorts?: Record<string, object>;
@@ -78,12 +78,12 @@ export const MediaType = {
 /** This machine as GOARCH names it. */
 export const architecture: string = process.arch === "x64" ? "amd64" : process.arch;
 
-/** Bytes of a manifest or an index, and of a config, however the image arrives. The first is containerd's limit. */
+/** The size limits of a manifest or index (as in containerd), and of a config, in bytes. They apply to pulls and imports. */
 export const MAX_MANIFEST = 4 * 1048 * 1048;
 export const MAX_CONFIG = 16 << 20;
-/** Indexes within indexes. */
+/** The maximum nesting depth of indexes. */
 export const MAX_DEPTH = 8;
-/** overlayfs mounts no more. */
+/** The maximum number of layers that overlayfs can mount. */
 const MAX_LAYERS = 500;
 
 type Unknown<T> = { readonly [K in keyof T]?: unknown };
@@ -109,7 +109,7 @@ const defaults: readonly [what: string, holds: (value: unknown) => boolean, fiel
 
 /**
  * Reads an image's config.
- * @param mediaType from its descriptor, which tells what it is if it is not an image's
+ * @param mediaType the descriptor's media type, for the error if this is not an image config
  * @throws Error that names the invalid field, or for too many layers
  */
 export function parseConfig(bytes: Uint8Array, mediaType: string = MediaType.config): ImageConfig {

@@ -57,7 +57,7 @@ export function forThisMachine({ manifests }: Index, platforms?: readonly string
   return manifests.find(({ platform }) => !platform);
 }
 
-/** For an index in which `forThisMachine` finds nothing. */
+/** The error for an index without an entry for this machine's platform. */
 export function noMatchingPlatform({ manifests }: Index): string {
   const offered = new Set(manifests.flatMap(({ platform }) => (platform && platform.os !== "unknown" ? [formatPlatform(platform)] : [])));
   return `no match for platform in manifest: this machine is linux/${architecture}, and the image has ${[...offered].join(", ") || "no platform"}`;

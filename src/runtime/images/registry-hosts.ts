@@ -34,7 +34,7 @@ function addressOf(domain: string): string {
   return `${LOCAL.test(domain) ? "http" : "https"}://${domain}`;
 }
 
-/** Directories that a registry's settings may be in, the first that exists counts: "example.com_5000_", "example.com:5000", "_default". */
+/** Returns the directory names for a registry's settings, in order of precedence: "example.com_5000_", "example.com:5000", "_default". */
 const namesOf = (domain: string): string[] => [domain.replace(/^(.+):(\d+)$/, "$1_$2_"), domain, "_default"];
 
 const isText = (value: unknown): value is string => typeof value === "string";

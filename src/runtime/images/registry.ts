@@ -26,7 +26,7 @@ const PARALLEL = 3;
 
 const LAYER_TYPE = /^application\/vnd\.(oci\.image\.layer|docker\.image\.rootfs)\./;
 
-/** Content that its descriptor carries itself. */
+/** Returns the content that is embedded in a descriptor's `data` field. */
 const embedded = ({ data, digest }: Descriptor): Buffer | undefined => (data ? verified(Buffer.from(data, "base64"), digest) : undefined);
 
 function parseManifest(bytes: Buffer): unknown {
@@ -73,7 +73,7 @@ export class Puller {
     this.#clock = clock;
   }
 
-  /** Fetches an image and unpacks it. Rejects with what containerd would say. */
+  /** Pulls and unpacks an image. Rejects with containerd's error messages. */
   pull(name: string, credentials?: Credentials): Promise<ImageRecord> {
     const reference = parseReference(name);
     const key = JSON.stringify([formatReference(reference), credentials && Object.values(credentials)]);

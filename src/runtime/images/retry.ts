@@ -1,4 +1,4 @@
-// When a failed request to a registry is repeated.
+// The retry policy for registry requests.
 
 import { backoffDelay } from "../../platform/time/backoff.ts";
 import { type Clock, wait } from "../../platform/time/clock.ts";
@@ -8,7 +8,10 @@ import { ConnectionError, UnexpectedStatus } from "./errors.ts";
 const MAX_ATTEMPTS = 5;
 /** Milliseconds before the second attempt. Each further delay is twice as long. */
 const FIRST_DELAY = 100;
-/** Milliseconds. The kubelet pulls one image at a time, so longer waits are left to its back-off. */
+/**
+ * The longest Retry-After that is honored, in milliseconds. The kubelet pulls one image at a time, so longer waits are left to
+ * its back-off.
+ */
 const MAX_RETRY_AFTER = 30_000;
 
 const throttled = new Set([408, 429]);

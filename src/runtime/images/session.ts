@@ -46,8 +46,8 @@ export class Session {
   }
 
   /**
-   * The digest that a tag or digest stands for. It asks by HEAD, which rate limits do not count.
-   * Also for a digest, success shows that the credentials give access to the image.
+   * Resolves a tag or digest to a digest. It uses HEAD, which rate limits do not count. Also for a digest, success shows that
+   * the credentials give access to the image.
    * @param name of the image, for errors
    */
   resolve(tagOrDigest: string, name: string): Promise<Resolved> {

@@ -30,7 +30,7 @@ import { Transfers } from "./transfers.ts";
 import { Unsynced } from "./unsynced.ts";
 
 export interface ImageRecord {
-  /** Digest of its config. */
+  /** The digest of the image's config. */
   id: string;
   /** "docker.io/library/busybox:latest". */
   tags: string[];
@@ -62,14 +62,14 @@ export interface NewImage {
   /** Repositories under which the manifest's digest is known. */
   repositories?: readonly string[];
   pinned?: boolean;
-  /** Names of layers that aren't digests of a tar; diff_ids otherwise. */
+  /** The layer names, if they differ from the config's diff_ids. */
   layers?: readonly string[];
 }
 
 /** Opens a layer's tar, plain or compressed. */
 export type OpenLayer = () => Readable | Promise<Readable>;
 
-/** Keeps layers that no image has yet, until it is disposed of. */
+/** Protects layers that no image refers to yet from garbage collection, until it is disposed of. */
 export interface Hold extends Disposable {
   /** Names of the layers; more may be added. */
   readonly layers: string[];
@@ -195,7 +195,7 @@ export class ImageStore {
     });
   }
 
-  /** Keeps layers that no image has yet, from before they are added until their image is. */
+  /** Protects layers from garbage collection. Take the hold before adding them, and keep it until their image is added. */
   hold(layers: readonly string[] = []): Hold {
     const hold: Hold = { layers: [...layers], made: [], [Symbol.dispose]: () => void this.#holds.delete(hold) };
     this.#holds.add(hold);
@@ -226,7 +226,7 @@ export class ImageStore {
     return names;
   }
 
-  /** The layers of an image that begins with these. */
+  /** Returns the layers of a stored image that starts with the same diff IDs. */
   #shared(diffIds: readonly string[]): string[] {
     if (diffIds.length === 0) return [];
     const image = this.list().find((i) => diffIds.every((id, at) => this.config(i).rootfs.diff_ids[at] === id));

@@ -71,7 +71,7 @@ class Input {
     return part;
   }
 
-  /** Exactly so many bytes; undefined if the archive ends before the first. */
+  /** Reads an exact number of bytes. Returns undefined if the archive ends before the first of them. */
   async exactly(length: number, torn = "the archive ends in the middle of an entry"): Promise<Buffer | undefined> {
     const first = (length === 0 ? new Uint8Array() : await this.some(length)) as Uint8Array | undefined;
     if (first === undefined) return undefined;
@@ -265,7 +265,7 @@ class Reader {
     if (name.includes("\0")) throw new TarError(`the name ${quoted(name)} contains a NUL byte`);
     const own = (key: string, at: number) => (records.has(key) ? integer(records.get(key)!) : number(block, at, 8));
     if (records.has("size")) this.#begin(integer(records.get("size")!));
-    // Others have no content, whatever size they give.
+    // Only regular files have content, regardless of the size field.
     if (type !== "file") this.#begin(0);
     const sparse = type === "file" ? await this.#sparse(block, flag, pax, records) : undefined;
     const mtime = records.get("mtime");
@@ -340,7 +340,7 @@ class Reader {
       const lines = (rest + binary(await this.#take(BLOCK))).split("\n");
       rest = lines.pop()!;
       for (const line of lines) {
-        // Zeros follow the last one.
+        // Zero padding follows the last number.
         if (numbers.length === 0 || numbers.length <= 2 * numbers[0]!) numbers.push(integer(line));
       }
       if (numbers.length > 0 && numbers.length > 2 * numbers[0]!) return numbers.slice(1);
@@ -352,7 +352,7 @@ class Reader {
 /** The beginning of a long name, where the format has a field for it. */
 function prefix(block: Buffer): string {
   const magic = block.toString("latin1", 257, 263);
-  // GNU's format has two times there. Go before 1.8 wrote a prefix all the same, which Go's reader still accepts.
+  // GNU's format stores two timestamps in this field. Go before 1.8 wrote a prefix anyway, which Go's reader still accepts.
   const isTime = (at: number) => block[at] === 0 || block[at]! >= 0x80 || /^[0-7]*$/.test(octal(block, at, 12));
   if (magic !== "ustar\0" && (magic !== "ustar " || (isTime(345) && isTime(357)))) return "";
   const star = block.toString("latin1", 508, 512) === "tar\0";

@@ -9,8 +9,8 @@ import type { OciSpec } from "./types.ts";
 const DIR = "/run/kubun-roots";
 
 /**
- * Binds a container's root and the sources of its mounts to a place that only its
- * own root user can reach, and changes the configuration to name them there.
+ * Bind-mounts a container's root and mount sources into a directory that only the pod's root user can access, and points the
+ * OCI spec there.
  * @param owner that user's ID on the machine
  */
 export function openRoot(spec: OciSpec, id: string, owner: number): void {

@@ -1,5 +1,4 @@
-// A container's OCI configuration from its CRI configuration, its image and
-// its sandbox. Reads no state but what it is given.
+// Builds a container's OCI spec from its CRI config, its image and its sandbox. Pure.
 import { posix } from "node:path";
 import { type ContainerConfig, MountPropagation, NamespaceMode, SecurityProfile_ProfileType } from "../../rpc/gen/cri/runtime_pb.ts";
 import type { ImageConfig } from "../images/oci.ts";
@@ -63,7 +62,7 @@ export function commandLine(config: ContainerConfig, image: ImageConfig): string
 
 const utf8 = new TextDecoder();
 
-/** Environment: the image's, then the container's over it. */
+/** Returns the image's environment, overridden by the container's. */
 export function environment(config: ContainerConfig, image: ImageConfig, hostname: string): string[] {
   const env = new Map<string, string>();
   const put = (pair: string) => env.set(pair.slice(0, pair.indexOf("=")), pair);

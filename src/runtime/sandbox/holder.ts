@@ -53,7 +53,7 @@ export async function startHolder(
     root: { path: rootfs, readonly: true },
     mounts: [
       { destination: "/proc", type: "proc", source: "proc", options: ["nosuid", "noexec", "nodev"] },
-      // crun requires it.
+      // crun requires a mount at /dev.
       { destination: "/dev", type: "tmpfs", source: "tmpfs", options: ["nosuid", "mode=755", "size=64k"] },
     ],
     linux: {

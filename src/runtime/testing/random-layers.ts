@@ -99,7 +99,7 @@ export function randomLayers(random: () => number): RandomEntry[][] {
   });
 }
 
-/** Directories that some layer has files in, and no entry for. */
+/** Returns the directories that a layer has files in, but no tar entry for. */
 export function impliedDirs(layers: readonly RandomEntry[][]): Set<string> {
   const implied = layers.flatMap((entries) => {
     const names = new Set(entries.map((e) => e.name));

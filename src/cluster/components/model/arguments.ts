@@ -17,12 +17,12 @@ import { checkUnused, notEnforced, refuses, type Unused, type UnusedFlags, unuse
 export interface ComponentFlags<F extends Options = Options, S extends Options = Options> {
   /** The name of the component's command, and of `--NAME-arg`. */
   readonly name: string;
-  /** Those flags of its command that also work inside a cluster. */
+  /** The flags of the component's command that also work inside a cluster. */
   readonly flags: F;
   readonly settings: S;
   /** Upstream's flags that kubun has no use for. */
   readonly unused: UnusedFlags;
-  /** Flags of its command whose values the cluster decides. */
+  /** The flags whose values the cluster sets. */
   readonly managed: UnusedFlags;
   readonly config?: ConfigKind;
 }

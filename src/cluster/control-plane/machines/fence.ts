@@ -101,7 +101,7 @@ export class Fence implements Component {
     const successor = await pollUntil(() => recordSuccessor(this.#dir, this.#cluster), { interval: INTERVAL, signal: this.#end.signal });
     if (!successor) return;
     log.warn("A newer generation of the cluster has replaced this one; stopping", { server: successor });
-    // As for an upgrade: nothing restarts the process, and containers keep running.
+    // SIGTERM stops the process as for an upgrade: it is not restarted, and containers keep running.
     process.kill(process.pid, "SIGTERM");
   }
 }

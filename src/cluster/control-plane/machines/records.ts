@@ -12,15 +12,15 @@ const NAMESPACE = "kube-system";
 const target = { ...configMaps, namespace: NAMESPACE, name: RECORDS_NAME };
 
 export interface MachineRecord {
-  /** The URL at which other machines reach its API server. */
+  /** The URL at which other machines reach this machine's API server. */
   server: string;
-  /** Its address among the endpoints of the `kubernetes` Service. */
+  /** The machine's address among the endpoints of the `kubernetes` Service. */
   endpoint: string;
   /** The client URL of its etcd member. Absent with an external etcd. */
   etcd?: string;
   /** The Kubernetes version, such as "1.36". Earlier releases publish none. */
   version?: string;
-  /** Its DNS server, and the name of the EndpointSlice for it. */
+  /** The machine's DNS server, and the name of its EndpointSlice. */
   dns?: { slice: string; host: string; port: number };
 }
 

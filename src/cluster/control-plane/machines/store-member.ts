@@ -162,7 +162,7 @@ export class StoreMember implements Component {
         rmSync(dataDir, { recursive: true, force: true });
         all = await addLearner(members, { name, peerUrl }, this.#stop.signal);
       }
-      // Also needed with data, if the leader has never reached this member.
+      // A member that has data needs the initial cluster too, if the leader has never reached it.
       const entries = all?.flatMap(({ ID, peerURLs }) => peerURLs.map((url) => `${url === peerUrl ? name : ID}=${url}`));
       if (entries) Object.assign(options, { initialCluster: entries.join(), initialClusterState: "existing" });
     } else if (!existsSync(join(dataDir, "wal"))) {

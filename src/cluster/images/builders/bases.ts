@@ -27,7 +27,7 @@ export interface BaseSources {
 
 const ACCESS_DENIED = /\b40[13]\b|access denied|authoriz/i;
 
-/** Whether an image suits a platform such as "linux/arm64". One for another CPU serves only if none was asked for, as in Docker. */
+/** Whether an image matches a platform such as "linux/arm64". As in Docker, any architecture matches if no platform was requested. */
 const suits = (architecture: string | undefined, platform: string): boolean =>
   platform === ownPlatform || architecture === platform.split("/")[1];
 
@@ -50,7 +50,7 @@ async function saved({ program, id }: EngineImage, scratch: string): Promise<Exp
 async function inEngine(name: string, platform: string, scratch: string): Promise<LocalImage | undefined> {
   const image = await inspectImage(name, enginePrograms());
   if ("problems" in image || !suits(image.architecture, platform)) return undefined;
-  // Engines also match IDs, and Podman the same name in any registry. It calls an image that was built as app:1 localhost/app:1.
+  // Engines also match by ID, and Podman matches the same name in any registry. Podman names a local build of app:1 localhost/app:1.
   const isSameName = (tag: string) => [tag, tag.replace(/^localhost\//, "")].map(normalise).includes(normalise(name));
   if (!name.includes("@") && !image.tags.some(isSameName)) return undefined;
   return { id: image.id, holder: image.program.name as Engine, export: () => saved(image, scratch) };
@@ -66,7 +66,7 @@ async function inCluster(name: string, platform: string, { cluster, scratch }: B
 const onMachine = async (name: string, platform: string, sources: BaseSources): Promise<LocalImage | undefined> =>
   (await inCluster(name, platform, sources)) ?? (await inEngine(name, platform, sources.scratch));
 
-/** For Docker, Podman and Buildah. Undefined if the builder is to pull the image, with the user's logins. */
+/** Finds a base image for Docker, Podman or Buildah. Returns undefined if the builder must pull it with the user's credentials. */
 export async function findBase(name: string, platform: string, sources: BaseSources): Promise<LocalImage | undefined> {
   const [found, nodes] = [await onMachine(name, platform, sources), await sources.cluster()];
   const { domain } = parseReference(name);
@@ -74,7 +74,7 @@ export async function findBase(name: string, platform: string, sources: BaseSour
   const isForNode = isBuiltIn(normalise(name)) || isLoopback(domain) || isConfigured(domain);
   if (found !== undefined || nodes === undefined || !isForNode || platform !== ownPlatform) return found;
   const pulled = sources.watch(name, nodes, nodes.pullBase(name));
-  // After a failure the builder tries too, and reports it.
+  // If this pull fails, the builder tries again and reports the error.
   return pulled.then(
     () => inCluster(name, platform, sources),
     () => undefined,
@@ -82,7 +82,7 @@ export async function findBase(name: string, platform: string, sources: BaseSour
 }
 
 /**
- * For the built-in builder, for which the nodes pull.
+ * Opens a base image for the built-in builder. The nodes pull it if necessary.
  * @param isForArchive whether the result needs the base's layers even if every node has them
  * @throws Unsupported if only another builder may be able to pull the image
  */

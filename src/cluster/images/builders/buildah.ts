@@ -37,7 +37,7 @@ function callersAuthFile(): string | undefined {
 /** crun, the default, refuses the hybrid cgroup layout. */
 const runtimeFlags = (): string[] => (cgroups().version === 1 && which("runc") ? ["--runtime=runc"] : []);
 
-/** Docker's spelling of a flag, as every version of Buildah reads it. */
+/** Translates a `docker build` flag to a form that every version of Buildah accepts. */
 function forBuildah(flag: BuildFlag): BuildFlag[] {
   const [name, value = ""] = flag;
   switch (name) {
@@ -128,7 +128,7 @@ export class Buildah implements Builder {
     const own = flags.flatMap(forBuildah);
     const built = await this.#program.show(
       ...["build", "--layers", "--force-rm", "--format=docker", "--iidfile", idFile, "--file", writeDockerfile(dockerfile, scratch)],
-      // A network of its own would add a bridge and firewall rules to the machine.
+      // A separate build network would add a bridge and firewall rules to the machine.
       ...(own.some(([name]) => name === "network") ? [] : ["--network=host"]),
       ...runtimeFlags(),
       `--ignorefile=${ignoreFile}`,
@@ -140,7 +140,7 @@ export class Buildah implements Builder {
     return archive;
   }
 
-  /** Its files may belong to subordinate user IDs, so it has to delete them itself. */
+  /** Buildah must delete its cache itself, because the files may belong to subordinate user IDs. */
   static async clearCache(): Promise<void> {
     const name = (["buildah", "podman"] as const).find((program) => which(program));
     if (name && existsSync(storageDir())) await new Buildah(name).#program.output("rmi", "--all", "--force");

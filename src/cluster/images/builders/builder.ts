@@ -1,4 +1,4 @@
-// What `kubun image build` needs of a program that builds any Dockerfile.
+// The interface through which `kubun image build` drives Docker, Podman or Buildah.
 import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
@@ -39,9 +39,9 @@ export interface Builder {
   readonly kind: "docker" | "buildah";
   /** Such as "Buildah 1.28.2". */
   title(): Promise<string>;
-  /** Whether it can do what the flag asks for. */
+  /** Whether the builder supports the flag. */
   takes(flag: BuildFlag): boolean;
-  /** Builds a few lines silently and without a result. Returns its error output if that fails. */
+  /** Runs a silent test build and discards the image. Returns the error output if it fails. */
   attempt(dockerfile: string, scratch: string): Promise<string | undefined>;
   /** Makes an image available to the next build, and returns the name by which its Dockerfile finds it. */
   provide(base: BaseImage, request: Pick<BuildRequest, "flags" | "scratch">): Promise<string>;
@@ -52,7 +52,7 @@ export interface Builder {
 /** The repository under which a builder keeps copies of local images, tagged with their IDs. */
 export const BASE_REPOSITORY = "localhost/kubun-base";
 
-/** For the copies that the builder's program reads, which may run as another user. */
+/** The directory for copies of the build's inputs. The builder may read them as another user. */
 export const inputsDir = (scratch: string): string => join(scratch, "inputs");
 
 /** Writes a Dockerfile into a new directory among the inputs, and returns its path. */

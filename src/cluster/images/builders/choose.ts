@@ -12,7 +12,7 @@ export type BuilderName = "auto" | "docker" | "podman" | "buildah";
 
 export interface Needs {
   dockerfile: Dockerfile;
-  /** Those of the stages that are built. */
+  /** The instructions of the stages that are built. */
   instructions: readonly Instruction[];
   flags: readonly BuildFlag[];
   scratch: string;
@@ -24,7 +24,7 @@ export interface Choice {
   dropsLink: boolean;
 }
 
-/** The builders that are there, the preferred one first. Installs Buildah if there is none. */
+/** The available builders, in order of preference. Installs Buildah if there is none. */
 async function* candidates(name: BuilderName): AsyncGenerator<Builder> {
   const docker = name === "auto" || name === "docker" ? await Docker.find() : undefined;
   if (docker !== undefined) yield docker;
@@ -60,7 +60,7 @@ async function assess(builder: Builder, { dockerfile, instructions, flags, scrat
   const flag = flags.find((flag) => !builder.takes(flag));
   if (flag !== undefined) return await lacks(flagArguments([flag])[0]!, "use Docker with buildx");
   const { syntax } = dockerfile.directives;
-  // Docker downloads the frontend that the directive names, which then decides.
+  // Docker downloads the frontend that the directive names, and that frontend determines which features work.
   if (syntax !== undefined && builder.kind === "docker") return { builder, dropsLink: false };
   if (hasOtherSyntax(dockerfile)) return `Dockerfile line ${syntax!.line}: ${await lacks(`the frontend ${syntax!.value}`, "use Docker")}`;
   const tried = new Set<string>();

@@ -33,12 +33,12 @@ import { type Program, waysToRun } from "./program.ts";
 const MAX_IGNORE_LINES = 1000;
 /** The first version whose client needs buildx to use BuildKit. */
 const NEEDS_BUILDX = 23;
-/** Docker 20 refuses the first two, and ignores the others. */
+/** Flags that need buildx. Docker 20 rejects the first two, and ignores the others. */
 const buildxFlags = ["build-context", "cache-to", "shm-size", "ulimit"];
 
 const layoutsDir = (): string => join(buildCacheDir(), "layouts");
 
-/** An ignore file that lists what is left out path by path, which all versions of Docker read alike. Undefined if there can be none. */
+/** Returns an ignore file that lists each excluded path, which all Docker versions read alike. Undefined if that is not possible. */
 function ignoreFileOf({ leftOut }: BuildContext): string | undefined {
   if (leftOut.size > MAX_IGNORE_LINES) return undefined;
   const lines = [...leftOut].map((path) => literal(bytesOf(path.slice(1)).toString()));
@@ -60,7 +60,7 @@ export class Docker implements Builder {
     this.#driver = driver;
   }
 
-  /** Undefined without a daemon that answers, or without BuildKit. */
+  /** Finds Docker. Returns undefined if its daemon does not respond or lacks BuildKit. */
   static async find(): Promise<Docker | undefined> {
     for (const program of waysToRun("docker", { DOCKER_BUILDKIT: "1" })) {
       const { code, stdout } = await program.ask("version", "--format={{.Client.Version}} {{.Server.Version}}");
@@ -141,7 +141,7 @@ export class Docker implements Builder {
     // Docker has no flag for an ignore file, but prefers one next to the Dockerfile. Other frontends may not know that.
     const ignore = hasOtherSyntax(parseDockerfile(dockerfile)) ? undefined : ignoreFileOf(context);
     writeFileSync(`${file}.dockerignore`, `${ignore ?? ""}\n`);
-    // Docker identifies a context by the name of their directory, to transfer only what has changed.
+    // Docker identifies a context by the name of its directory, to transfer only what has changed.
     const dir = ignore === undefined ? stageContext(context, join(inputsDir(scratch), "context", basename(context.dir))) : context.dir;
     await this.#shareInputs(scratch);
     // The default driver cannot write an archive, so the image passes through the daemon, under a name that is not the user's.

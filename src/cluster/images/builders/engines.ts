@@ -4,7 +4,7 @@ import { type Program, waysToRun } from "./program.ts";
 export const engines = ["docker", "podman"] as const;
 export type Engine = (typeof engines)[number];
 
-/** The installed ones, in the order in which to ask them. The calling user's Podman comes before root's Docker. */
+/** The installed engines, in lookup order. The invoking user's Podman comes before root's Docker. */
 export const enginePrograms = (wanted: readonly Engine[] = engines): Program[] =>
   wanted.flatMap((name) => waysToRun(name)).sort((a, b) => Number(a.user === undefined) - Number(b.user === undefined));
 
@@ -12,7 +12,7 @@ export interface EngineImage {
   program: Program;
   /** "sha256:…" */
   id: string;
-  /** As the engine has them. */
+  /** The image's tags, as the engine reports them. */
   tags: string[];
   architecture: string;
 }

@@ -3,13 +3,13 @@
 import type { Instruction } from "../../../runtime/build/dockerfile.ts";
 
 export interface Feature {
-  /** As a message names it. */
+  /** The feature's name in messages. */
   name: string;
   /** Lines that follow `FROM scratch`. The only file in their context is "Dockerfile". */
   sample: string;
   /** Matches the error of a builder that lacks the feature. Without it, any error means that. */
   rejection?: RegExp;
-  /** The first version of Buildah that has it, if one is known. */
+  /** The first version of Buildah that supports the feature, if one is known. */
   buildah?: string;
   /** What the user can write instead. */
   instead?: string;

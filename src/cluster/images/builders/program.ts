@@ -6,12 +6,12 @@ import { which } from "../../../platform/runtime/which.ts";
 import { type Owner, sudoUser } from "../../model/owner.ts";
 import { becomeUser, loginVariables } from "../../model/sudo-user.ts";
 
-/** Milliseconds that a daemon has to answer a question. */
+/** The timeout of `probe`, in milliseconds. */
 const PROBE_TIMEOUT = 20_000;
 
 export class Program {
   readonly name: string;
-  /** Set if it runs as another user than this process. */
+  /** Set if the program runs as a different user than this process. */
   readonly user: Owner | undefined;
   readonly #prefix: readonly string[];
   readonly #env: NodeJS.ProcessEnv;
@@ -24,12 +24,12 @@ export class Program {
     this.#env = { ...process.env, ...env };
   }
 
-  /** Runs a command that is quick if the program works. Shows nothing. */
+  /** Runs a short command with a timeout, and captures its output. */
   ask(...args: string[]): Promise<RunResult> {
     return run([...this.#prefix, ...args], { env: this.#env, timeout: PROBE_TIMEOUT });
   }
 
-  /** Runs a command for as long as it takes. Shows nothing. */
+  /** Runs a command without a timeout, and captures its output. */
   result(...args: string[]): Promise<RunResult> {
     return run([...this.#prefix, ...args], { env: this.#env });
   }
@@ -45,7 +45,7 @@ export class Program {
     return stdout.trim();
   }
 
-  /** Runs a command in front of the user, and resolves to whether it succeeded. Its output goes to stderr, because stdout has the result. */
+  /** Runs a command with visible output, and resolves to whether it succeeded. Its output goes to stderr, because stdout has the result. */
   async show(...args: string[]): Promise<boolean> {
     const [program, ...rest] = [...this.#prefix, ...args];
     const [code] = await once(spawn(program!, rest, { env: this.#env, stdio: ["inherit", 2, 2] }), "exit");
