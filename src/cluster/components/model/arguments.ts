@@ -134,5 +134,9 @@ export async function resolveArguments<F extends Options, S extends Options>(
   if (overrides["feature-gates"]) (await gateWarnings([c.name], features)).forEach(warn);
   const set = Object.fromEntries(Object.entries(overrides).filter(([name]) => !(name in c.managed)));
   const settings = Object.entries(settingsOf(c.settings, set)).filter(([, value]) => value !== undefined);
-  return { values, overrides, settings: { ...Object.fromEntries(settings), ...features } } as Resolved<F, S>;
+  return {
+    values: values as Settings<F>,
+    overrides: overrides as Partial<Settings<F>>,
+    settings: { ...Object.fromEntries(settings), ...features } as Partial<Settings<S>>,
+  };
 }
