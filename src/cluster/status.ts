@@ -14,7 +14,7 @@ import type { ClusterFile } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
 import { nodeHomes } from "./model/node-layout.ts";
 import { type Problem, problem } from "./model/problems.ts";
-import { type ClusterStatus, type ComponentStatus, componentRows, type MemberStatus, type NodeStatus } from "./processes/status-socket.ts";
+import { type ClusterStatus, type ComponentStatus, collectRows, type MemberStatus, type NodeStatus } from "./processes/status-socket.ts";
 import { restartProblems } from "./processes/supervisor.ts";
 import { rotationProblems } from "./tokens/published.ts";
 
@@ -63,13 +63,6 @@ function fileProblems({ dir, cluster, server, certificates }: StatusSources): Pr
   ];
 }
 
-/** Returns the components' rows in order. A component that supervises other processes contributes theirs. */
-async function rowsOf(components: readonly Component[], node: string): Promise<ComponentStatus[]> {
-  await Promise.all(components.map((c) => c.refresh?.()));
-  const own = componentRows(components, node);
-  return (await Promise.all(components.map((c, i) => c.rows?.() ?? own[i]!))).flat();
-}
-
 /** Collects the cluster's status. `ready` covers components and nodes; `examineRunning` also takes the problems into account. */
 export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
   const [machines, { nodes, problems }, ...rows] = await Promise.all([
@@ -79,8 +72,8 @@ export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
       nodes: undefined,
       problems: [problem("ComponentUnhealthy", "kube-apiserver", `nodes and pods can't be listed: ${error.message}`)],
     })),
-    rowsOf(s.controlPlane, ""),
-    s.node ? rowsOf(s.node.components, s.node.name) : [],
+    collectRows(s.controlPlane, ""),
+    s.node ? collectRows(s.node.components, s.node.name) : [],
     s.further(),
   ]);
   const components = rows.flat();

@@ -419,6 +419,7 @@ export class Kubelet implements Component {
       nativeHistograms: this.#nativeHistograms,
       logQuery: this.#options.enableSystemLogQuery && context.node.gates.enabled("NodeLogQuery"),
       imageCalls: this.#options.imageCalls,
+      componentLogs: this.#options.componentLogs,
       listFlows: this.#options.listFlows,
       figures: () => ({
         evictions: this.#eviction?.evictions ?? new Map(),

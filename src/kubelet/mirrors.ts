@@ -1,5 +1,6 @@
 // Keeps a mirror pod in the API for each static pod.
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import { isComponentPod } from "../api/rules/pods.ts";
 import { MIRROR_ANNOTATION } from "../api/rules/well-known.ts";
 import { Backoff, type BackoffOptions } from "../platform/time/backoff.ts";
 import { CONFIG_HASH_ANNOTATION } from "../pod/labels.ts";
@@ -37,6 +38,7 @@ export class MirrorKeeper {
   }
 
   putMirror(pod: coreV1.Pod): void {
+    if (isComponentPod(pod)) return;
     this.#mirrors.set(nameOf(pod), pod);
     this.#compare(nameOf(pod));
   }

@@ -3,6 +3,7 @@ import type { FlagValues } from "../api/options/settings.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { AroundPull, Providers } from "./images/manager.ts";
 import type { NodePaths } from "./model/node-paths.ts";
+import type { ComponentLogs } from "./server/logs.ts";
 import type { Serving } from "./server/serving.ts";
 import type { KubeletSettings } from "./settings.ts";
 
@@ -17,6 +18,7 @@ export interface KubeletOptions extends Partial<Omit<KubeletSettings, Needed>>, 
   aroundPull?: AroundPull;
   /** Answers POST /images/METHOD of the kubelet's API, which takes and returns JSON. Without it there is no such endpoint. */
   imageCalls?: (method: string, args: unknown) => Promise<object>;
+  componentLogs?: ComponentLogs | undefined;
   /** Answers GET /flows, with the messages of proto/kubun/cluster/v1/flows.proto. */
   listFlows?: ((request: Uint8Array) => Promise<Uint8Array>) | undefined;
   nodeName: string;

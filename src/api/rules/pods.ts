@@ -2,7 +2,7 @@
 
 import type * as coreV1 from "../gen/core/v1.ts";
 import { timestamp } from "./time.ts";
-import { MIRROR_ANNOTATION } from "./well-known.ts";
+import { COMPONENT_MIRROR, MIRROR_ANNOTATION } from "./well-known.ts";
 
 /** The containers that a pod starts with, in that order. The spec need not be valid. */
 export const initAndRegularContainers = (spec: coreV1.PodSpec): coreV1.Container[] => [
@@ -29,6 +29,10 @@ export const isTerminating = (pod: coreV1.Pod): boolean => !isTerminal(pod) && !
 
 /** Whether the pod represents a kubelet's static pod. */
 export const isMirrorPod = (pod: Pick<coreV1.Pod, "metadata">): boolean => pod.metadata.annotations?.[MIRROR_ANNOTATION] !== undefined;
+
+/** Whether the pod is a mirror pod of `kubun up --system-pods`, which has no static pod and no container. */
+export const isComponentPod = (pod: Pick<coreV1.Pod, "metadata">): boolean =>
+  pod.metadata.annotations?.[MIRROR_ANNOTATION] === COMPONENT_MIRROR;
 
 /** An init container that runs as long as the pod (KEP-753). */
 export const isSidecar = (container: Pick<coreV1.Container, "restartPolicy">): boolean => container.restartPolicy === "Always";

@@ -8,6 +8,8 @@ export const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
 
 /** Marks the mirror pod of a static pod. */
 export const MIRROR_ANNOTATION = "kubernetes.io/config.mirror";
+/** That annotation's value, in place of a manifest's hash, on a pod that stands for one of kubun's own processes. */
+export const COMPONENT_MIRROR = "kubun";
 
 /** The keys of the taints that reflect a node's state. */
 export const nodeTaints = {

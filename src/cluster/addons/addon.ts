@@ -14,6 +14,8 @@ export interface PlaneContext extends PlaneStart {
   hostPorts?: HostPorts | undefined;
   /** The CRI socket of this machine's first node, unless its runtime is external. */
   runtimeSocket: string | undefined;
+  /** The components of this process that `status` lists. */
+  shown: readonly Component[];
   /** Adds a component to the cluster, which stops it on shutdown and lists it in `status`. */
   adopt(component: Component): void;
   /** Like `adopt`, but `status` does not list the component. */

@@ -12,6 +12,8 @@ const classes = () => import("./classes.ts");
 const usual = () => import("./usual-objects.ts");
 const images = () => import("./images.ts");
 const withdrawRegistry: NonNullable<Addon["uninstall"]> = async (api) => (await import("./registry-hosting.ts")).withdraw(api);
+const removeSystemPods: NonNullable<Addon["uninstall"]> = async (api) =>
+  (await import("../system-pods/publisher.ts")).removeSystemPods(api);
 
 export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
   dns: {
@@ -70,6 +72,15 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
       else if (existsSync(dir.file("registry"))) await setup("registry-removal", () => withdrawRegistry(api));
     },
     uninstall: withdrawRegistry,
+  },
+  // Each node publishes its own components: see `startNode`.
+  "system-pods": {
+    async afterNodes(context) {
+      const { cluster, previous, nodeIp, api, setup } = context;
+      if (nodeIp && cluster.systemPods) await (await import("./system-pods.ts")).publishControlPlane(context, nodeIp);
+      else if (previous.systemPods) await setup("system-pods-removal", () => removeSystemPods(api));
+    },
+    uninstall: removeSystemPods,
   },
   simulation: {
     // If this started earlier, simulated nodes would be allocated the pod CIDRs of the real ones.

@@ -13,6 +13,7 @@ import type { Renewal } from "../certificates/renewal.ts";
 import type { HostNetwork } from "../hosts/addresses.ts";
 import { FIRST_PLANE, insideHost, makeHosts } from "../hosts/namespaces.ts";
 import { keepKubeconfigs } from "../kubeconfig/kubeconfig.ts";
+import { planeLogFile } from "../logs/files.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import type { ClusterSpec } from "../model/spec.ts";
@@ -123,7 +124,7 @@ export async function startControlPlanes(
       name: planeName,
       inside: (index) => insideHost(cluster.id, FIRST_PLANE + index),
       runDir: (index) => planeRunDir(cluster, index),
-      logFile: (index) => `log/${planeDir(index)}.log`,
+      logFile: planeLogFile,
       verbosity,
       settings: (index) => ({
         file: planeFile(cluster, index),

@@ -14,6 +14,7 @@ export interface ClusterSettings
     | "kubernetesVersion"
     | "featureGates"
     | "disable"
+    | "systemPods"
     | "kubeletArgs"
     | "proxyArgs"
     | "serviceLoadBalancing"

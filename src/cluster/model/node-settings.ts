@@ -32,6 +32,7 @@ export function clusterSettings(cluster: ClusterFile, hostCidr: string | undefin
     kubernetesVersion,
     featureGates,
     disable,
+    systemPods: cluster.systemPods,
     kubeletArgs,
     proxyArgs,
     serviceLoadBalancing: cluster.serviceLoadBalancing,

@@ -23,6 +23,7 @@ export interface HostedNode {
 export interface Host extends NodeHome {
   /** Eight hex digits in the names of the links, tables and cgroups that the node creates. */
   readonly id: string;
+  readonly dataDir: string;
   readonly owner: ClusterFile["owner"];
   /** The node's InternalIP. */
   readonly address: string;
@@ -47,6 +48,7 @@ export interface Host extends NodeHome {
 export const hostBase = (dir: DataDir, cluster: ClusterFile, index: number) => ({
   ...nodeHome(dir, cluster, index),
   id: cluster.id,
+  dataDir: dir.path,
   owner: cluster.owner,
   mtu: cluster.linkMtu ?? DEFAULT_MTU,
 });

@@ -156,6 +156,11 @@ async function startComponents(
     setSysctl: kernel.setSysctl,
     ...(agent.host ? failsafePortsFor(agent.host, ownAddresses()) : {}),
   });
+  const members = (): Component[] => [...group.members, ...background.members];
+  const systemPods =
+    cluster.systemPods && isEnabled(cluster, "system-pods")
+      ? (await import("../addons/system-pods.ts")).nodeSystemPods(credentials, host, cluster.network, members)
+      : undefined;
   const nodeLabels = { ...overrides?.kubelet.options.nodeLabels, ...settings.labels };
   const kubelet: InstanceType<typeof Kubelet> = new Kubelet({
     transport: credentials.kubelet,
@@ -183,6 +188,7 @@ async function startComponents(
     evictionHard: { "memory.available": "100Mi" },
     imageGCHighThresholdPercent: 100,
     connected: isBuiltInNetwork ? admit : undefined,
+    componentLogs: systemPods?.logs,
     listFlows: isBuiltInNetwork ? (request) => flows.list(request) : undefined,
     ...overrides?.kubelet.options,
     nodeLabels,
@@ -245,6 +251,7 @@ async function startComponents(
     // This waits for the Node that the kubelet registers.
     daemon && group.start(daemon),
   ]);
+  if (systemPods) await background.start(systemPods.publisher);
   return { runtimeEndpoint: runtime.endpoint, links };
 }
 

@@ -7,13 +7,13 @@ import { keepWiring } from "../../network/watcher.ts";
 import type { Component } from "../../platform/component.ts";
 import { hostNetwork } from "../hosts/addresses.ts";
 import { insideHost, makeHosts } from "../hosts/namespaces.ts";
+import { nodeLogFile } from "../logs/files.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { hostsV6 } from "../model/dual-stack.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import { firstNodeAddress, firstPodCidrs, nodeHome, nodeName } from "../model/node-layout.ts";
 import type { NodeSettings } from "../model/node-settings.ts";
-import { MAIN_LOG } from "../processes/launch.ts";
 import { endGroup, ProcessGroup } from "../processes/process-group.ts";
 import type { ComponentStatus } from "../processes/status-socket.ts";
 import type { Progress } from "../progress/progress.ts";
@@ -53,7 +53,7 @@ export class NodeProcesses implements Component {
       name: (index) => nodeName(cluster, index),
       inside: (index) => (index === 0 ? [] : insideHost(cluster.id, index)),
       runDir: (index) => processDir(dir, cluster, index),
-      logFile: (index) => (index === 0 ? MAIN_LOG : `log/node${index + 1}.log`),
+      logFile: nodeLogFile,
       verbosity: options.verbosity,
       settings: (index) => ({ file: nodeFile(cluster, index), content: this.#file(index) }),
       prepare: (index) => void mkdirSync(nodeHome(dir, cluster, index).dir, { recursive: true, mode: 0o700 }),

@@ -72,6 +72,13 @@ export function componentRows(components: readonly Component[], node: string): C
   });
 }
 
+/** Returns the components' rows in order. A component that supervises other processes contributes theirs. */
+export async function collectRows(components: readonly Component[], node: string): Promise<ComponentStatus[]> {
+  await Promise.all(components.map((c) => c.refresh?.()));
+  const own = componentRows(components, node);
+  return (await Promise.all(components.map((c, i) => c.rows?.() ?? own[i]!))).flat();
+}
+
 /** How often, and how many milliseconds apart, back-offs are cut short. A watch may have to fail once more before it lists again. */
 const reconnects = { count: 20, interval: 100 };
 

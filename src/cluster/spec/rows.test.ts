@@ -76,6 +76,7 @@ const samples: Record<SettingKey, string> = {
   disable: "dns",
   registry: "true",
   registryPort: "5555",
+  systemPods: "true",
   gatewayApi: String(!specSettings.gatewayApi.fallback),
   ingressClass: "nginx",
   ingressAddress: "0.0.0.0",

@@ -54,6 +54,7 @@ const unusedValues: readonly Rule[] = [
   (s, r) => r.ipv6Only === false && isIPv6Only(s) && `{networking.ipv6Only}=false: the cluster's pod CIDR is ${s.podCidr}`,
   (s, r) => s.runtime === "none" && (r.nodes ?? 1) > 1 && needsNode(`{nodes.count} ${r.nodes}`),
   (s, r) => s.runtime === "none" && r.containerRuntimeEndpoint && needsNode("{nodes.containerRuntimeEndpoint}"),
+  (s, r) => s.runtime === "none" && r.systemPods && "{addons.systemPods} needs a node that runs containers, such as with {nodes.count} 1",
   ...(["etcdCafile", "etcdCertfile", "etcdKeyfile"] as const).map(
     (key): Rule =>
       (s, r) =>

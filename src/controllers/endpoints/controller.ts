@@ -48,7 +48,7 @@ export function endpointsController(ctx: ControllerContext, workers: number, mon
         if (wait !== undefined) return { requeueAfter: wait };
         const write = throttle.run(key, () => {
           const matching = allPods.lister.list(splitKey(key).namespace).filter((p) => matchesLabels(selector, p.metadata.labels));
-          return reconcileEndpoints(service, matching.concat(components?.podsOf(service) ?? []), present, times.next(service, matching));
+          return reconcileEndpoints(service, components?.podsOf(service, matching) ?? matching, present, times.next(service, matching));
         });
         if (write) await execute(ctx.transport, sink, write);
       } catch (error) {

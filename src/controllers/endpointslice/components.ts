@@ -7,6 +7,7 @@ import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import { serviceOf } from "../../api/rules/endpoint-slices.ts";
 import { matchesLabels } from "../../api/rules/label-matcher.ts";
 import { type MonitoredComponent, metricsPorts } from "../../api/rules/metrics-ports.ts";
+import { isComponentPod } from "../../api/rules/pods.ts";
 import { FAKE_NODE_ANNOTATION } from "../../api/rules/well-known.ts";
 import { endpointSlices, keyOf, nodes, services } from "../../client/resources.ts";
 import type { ControllerContext } from "../framework/context.ts";
@@ -66,7 +67,8 @@ export function componentPods(service: coreV1.Service, components: readonly Moni
 }
 
 export interface Components {
-  podsOf(service: coreV1.Service): coreV1.Pod[];
+  /** The selected pods and the selected components. Mirror pods of components would list them twice, and for any port. */
+  podsOf(service: coreV1.Service, selected: readonly coreV1.Pod[]): coreV1.Pod[];
   /** The slices that `kubun up` writes for its DNS servers. */
   dnsSlices(): discoveryV1.EndpointSlice[];
 }
@@ -102,5 +104,8 @@ export function watchComponents(
     dnsSlices: dnsSlices(),
     nodes: allNodes.lister.list(),
   });
-  return { podsOf: (service) => componentPods(service, components, hosts), dnsSlices };
+  return {
+    podsOf: (service, selected) => selected.filter((pod) => !isComponentPod(pod)).concat(componentPods(service, components, hosts)),
+    dnsSlices,
+  };
 }

@@ -134,7 +134,7 @@ class EndpointSliceController implements Controller {
       const matching = this.#pods.lister.list(service.metadata.namespace).filter((p) => matchesLabels(selector, p.metadata.labels));
       return reconcileSlices({
         service,
-        pods: matching.concat(this.#components?.podsOf(service) ?? []),
+        pods: this.#components?.podsOf(service, matching) ?? matching,
         slices,
         node: (name) => this.#nodes.lister.get(name),
         shares: hintsEnabled(service) ? this.#zoneShares() : undefined,

@@ -62,19 +62,43 @@ export function containerForLogs(pod: coreV1.Pod, name: string, previous: boolea
   return id!.replace(/^.*:\/\//, "");
 }
 
+/** Returns the log of a mirror pod that stands for a process of the node, or undefined for any other pod. */
+export type ComponentLogs = (
+  namespace: string,
+  name: string,
+  options: LogOptions,
+  signal: AbortSignal,
+) => AsyncIterable<string> | undefined;
+
+async function sendLines(lines: AsyncIterable<string>, { limitBytes }: LogOptions, reply: Reply): Promise<void> {
+  reply.begin(200, "text/plain");
+  let remaining = limitBytes ?? Number.POSITIVE_INFINITY;
+  for await (const line of lines) {
+    const bytes = Buffer.from(line).subarray(0, remaining);
+    await reply.write(bytes);
+    remaining -= bytes.length;
+    if (remaining === 0 || reply.signal.aborted) break;
+  }
+  reply.end();
+}
+
 export async function containerLogs(
-  context: PodContext,
-  pods: PodManager,
+  { context, pods, componentLogs }: { context: PodContext; pods: PodManager; componentLogs?: ComponentLogs | undefined },
   [namespace = "", name = "", container = ""]: string[],
   query: URLSearchParams,
   reply: Reply,
 ): Promise<void> {
   const pod = pods.find(namespace, name);
-  if (!pod) throw new HttpError(404, `pod ${JSON.stringify(name)} does not exist`);
+  const options = logOptions(query, Date.now());
+  if (!pod) {
+    const lines = componentLogs?.(namespace, name, options, reply.signal);
+    if (!lines) throw new HttpError(404, `pod ${JSON.stringify(name)} does not exist`);
+    if (options.previous) throw new HttpError(400, `the log of pod ${JSON.stringify(name)} includes earlier runs: omit --previous`);
+    return sendLines(lines, options, reply);
+  }
   const all = allContainers(pod.spec);
   if (!all.some((c) => c.name === container))
     throw new HttpError(404, `container ${JSON.stringify(container)} not found in pod ${JSON.stringify(name)}`);
-  const options = logOptions(query, Date.now());
   const id = containerForLogs(pod, container, options.previous);
   const uid = pod.metadata.uid!;
   const find = () => context.pleg.get(uid).containers.find((c) => c.id === id);

@@ -22,7 +22,7 @@ import { cadvisorMetrics } from "./cadvisor.ts";
 import { ClaimMetrics } from "./claim-metrics.ts";
 import { HttpError, Reply, type RequestHead, requestHead } from "./http.ts";
 import { withIdleTimeout } from "./idle-timeout.ts";
-import { containerLogs } from "./logs.ts";
+import { type ComponentLogs, containerLogs } from "./logs.ts";
 import { metricsText, type NodeFigures, probeMetrics, resourceMetrics } from "./metrics.ts";
 import { withJsonBody } from "./request-body.ts";
 import type { Serving } from "./serving.ts";
@@ -47,6 +47,7 @@ export interface KubeletServerOptions {
   /** Whether /logs/ takes queries. */
   logQuery?: boolean;
   imageCalls?: ((method: string, args: unknown) => Promise<object>) | undefined;
+  componentLogs?: ComponentLogs | undefined;
   listFlows?: ((request: Uint8Array) => Promise<Uint8Array>) | undefined;
   log: Logger;
 }
@@ -104,7 +105,7 @@ const routes: Record<string, Handler> = {
     if (parts[0] !== "summary") throw new HttpError(404, "404 page not found\n");
     reply.json(await summary(s.options.context, s.options.pods.pods, s.options.nodeName));
   },
-  containerLogs: (s, parts, query, reply) => containerLogs(s.options.context, s.options.pods, parts, query, reply),
+  containerLogs: (s, parts, query, reply) => containerLogs(s.options, parts, query, reply),
   logs: async (s, parts, parameters, reply) => {
     if (!s.options.logQuery) return systemLogs(parts, reply);
     const { parseLogQuery, queryLogs } = await import("./log-query.ts");

@@ -23,7 +23,7 @@ function timeOf(match: RegExpExecArray, now: Date): number {
 }
 
 /** Groups lines into records. */
-export async function* records(lines: AsyncIterable<string>, now: Date): AsyncGenerator<LogRecord> {
+export async function* records(lines: Iterable<string> | AsyncIterable<string>, now: Date): AsyncGenerator<LogRecord> {
   let last: LogRecord | undefined;
   for await (const line of lines) {
     const match = HEADER.exec(line);

@@ -1,6 +1,6 @@
 // Maps components to their lines in a cluster's log. Names are those of `kubun status` and of the commands. A
 // component's parts, and earlier releases, also log under other names.
-import { componentNames } from "../../cluster/model/component-names.ts";
+import { componentNames, rowTitle } from "../model/component-names.ts";
 
 export const components: Readonly<Record<string, readonly string[]>> = {
   "kube-apiserver": ["kube-apiserver"],
@@ -29,7 +29,7 @@ export const components: Readonly<Record<string, readonly string[]>> = {
 /** Rows of `status` for the parts of kubun's own processes, which have no logger of their own. */
 const ownParts = [
   ...["API server list", "backups", "certificates", "control plane machine", "control planes", "fence", "join listener"],
-  ...["kernel settings", "node object", "port forwarding", "rotation", "store socket", "worker nodes"],
+  ...["kernel settings", "node object", "port forwarding", "rotation", "store socket", "system-pods", "worker nodes"],
 ];
 
 /** Other names that are accepted: upstream's, the rows of `status`, and the loggers' own. */
@@ -44,3 +44,6 @@ export const alsoCalled: Readonly<Record<string, string>> = {
   "flow-logs": "calico",
   "simulated nodes": "simulate",
 };
+
+/** The logger names of a component, by any of its names. */
+export const loggersOf = (name: string): readonly string[] | undefined => components[alsoCalled[rowTitle(name)] ?? name];

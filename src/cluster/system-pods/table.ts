@@ -1,0 +1,50 @@
+// The pods in kube-system that stand for kubun's components, with the names and labels of kubeadm and kind.
+import type { NetworkChoice } from "../model/spec.ts";
+
+export const NAMESPACE = "kube-system";
+
+export interface SystemPod {
+  /** The pod's name is this, a dash, and the name of its node or control plane replica. */
+  readonly prefix: string;
+  readonly container: string;
+  readonly labels: Readonly<Record<string, string>>;
+  /** The rows of `kubun status` that it stands for. It exists if any of them does, and is ready if all are healthy. */
+  readonly components: readonly string[];
+}
+
+export const controlPlanePods: readonly SystemPod[] = [
+  ...["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"].map((name) => ({
+    prefix: name,
+    container: name,
+    labels: { component: name, tier: "control-plane" },
+    components: [name],
+  })),
+  { prefix: "coredns", container: "coredns", labels: { "k8s-app": "kube-dns" }, components: ["kube-dns"] },
+];
+
+const proxyPod: SystemPod = {
+  prefix: "kube-proxy",
+  container: "kube-proxy",
+  labels: { "k8s-app": "kube-proxy" },
+  components: ["kube-proxy"],
+};
+
+const networkPods: Readonly<Partial<Record<NetworkChoice["name"], SystemPod>>> = {
+  // Like kindnetd, these route between the nodes and enforce network policies.
+  bridge: {
+    prefix: "kindnet",
+    container: "kindnet-cni",
+    labels: { app: "kindnet", "k8s-app": "kindnet", tier: "node" },
+    components: ["felix", "machine-network"],
+  },
+  flannel: {
+    prefix: "kube-flannel-ds",
+    container: "kube-flannel",
+    labels: { app: "flannel", "k8s-app": "flannel", tier: "node" },
+    components: ["flannel"],
+  },
+  calico: { prefix: "calico-node", container: "calico-node", labels: { "k8s-app": "calico-node" }, components: ["calico-node", "felix"] },
+};
+
+export const nodePods = (network: NetworkChoice | undefined): SystemPod[] =>
+  [proxyPod].concat(networkPods[network?.name ?? "bridge"] ?? []);
