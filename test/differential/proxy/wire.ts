@@ -68,7 +68,9 @@ export class Reader {
     if (headerValue(headers, "transfer-encoding") !== undefined) return this.#chunks();
     const length = headerValue(headers, "content-length");
     if (length !== undefined || !untilClose) return this.bytes(Number(length ?? 0));
-    return this.#take((text) => (this.#isClosed && !this.#isReset ? text.length : -1));
+    // A proxy that refuses a request leaves its body unread, so a reset can follow the proxy's own complete response.
+    const isRelayed = headerValue(headers, "x-backend") !== undefined;
+    return this.#take((text) => (this.#isClosed && !(isRelayed && this.#isReset) ? text.length : -1));
   }
 
   async #chunks(): Promise<string | undefined> {
