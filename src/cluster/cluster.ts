@@ -44,8 +44,10 @@ async function runSteps(start: Start): Promise<StatusSources> {
   await saveStorageSettings(start.dir, start.previous, start.cluster);
   const addons = addonContext(start, machine, plane, await publishPorts(start, machine, plane));
   await prepareNodes(start, machine, plane, addons.setup);
-  const [node] = await Promise.all([startFirstNode(start, machine, plane), startAddons("withControlPlane", addons)]);
-  const workers = await startWorkerNodes(start, machine, plane);
+  const first = Promise.all([startFirstNode(start, machine, plane), startAddons("withControlPlane", addons)]);
+  // Nodes that share the machine's mounts wait for the first one to prepare them.
+  if (!start.cluster.isolateNodes) await first;
+  const [[node], workers] = await Promise.all([first, startWorkerNodes(start, machine, plane)]);
   await addons.setup("secrets-encryption", () => rewriteSecrets(addons.api, start.dir));
   await startAddons("afterNodes", addons);
   if (start.previous.pid !== undefined) await endLeftovers(start.dir);

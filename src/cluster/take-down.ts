@@ -14,11 +14,11 @@ import { removeBridge } from "./machine/bridge.ts";
 import { restoreMachine } from "./machine/machine.ts";
 import { unmountRuntimeFs } from "./machine/runtime-fs.ts";
 import { removeShutdownUnit } from "./machine/systemd.ts";
-import type { ClusterFile } from "./model/cluster-file.ts";
+import { type ClusterFile, namespacesOf } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
 import { podNetwork } from "./model/network-choice.ts";
 import { cgroupRootOf, flowTable, machinesTag, nodeHomes, policyTable, proxyTable } from "./model/node-layout.ts";
-import { isRootless } from "./model/owner.ts";
+import { isInClusterNamespaces } from "./model/user.ts";
 import { type PodStopOptions, stopPods } from "./node/end-programs.ts";
 import { removeContainers } from "./node/remove-containers.ts";
 import { endGroup } from "./processes/process-group.ts";
@@ -29,7 +29,7 @@ import { takeDownInside } from "./rootless/namespaces.ts";
 export async function takeDown(dir: DataDir, ending: PodStopOptions = {}): Promise<boolean> {
   const cluster = dir.readActive();
   if (!cluster) return false;
-  if (cluster.rootless?.cgroup && !isRootless()) {
+  if (namespacesOf(cluster).cgroup && !isInClusterNamespaces()) {
     await takeDownInside(dir, cluster, ending.gracePeriod);
     return true;
   }

@@ -44,6 +44,8 @@ export interface EmbeddedRuntimeOptions extends layout.RuntimePaths {
   installedPlugins?: InstalledPluginsOptions;
   /** Translates the paths in CDI specs to host paths. */
   hostPathOf?: HostPathOf;
+  /** See `ensureBunImage`. */
+  machineRoot?: string | undefined;
   /** The default parent cgroup of pods. */
   cgroupParent: string;
   /** Path of runc or crun; found on PATH if absent. */
@@ -130,7 +132,7 @@ export class EmbeddedRuntime implements Component {
     const plugins = o.installedPlugins && new InstalledPlugins(o.installedPlugins);
     plugins?.start();
     await sandboxes.adopt();
-    await Promise.all([containers.adopt().then(() => ensureBunImage(images, containers.layersInUse())), streaming.start()]);
+    await Promise.all([containers.adopt().then(() => ensureBunImage(images, containers.layersInUse(), o.machineRoot)), streaming.start()]);
     const puller = async () => {
       const { Puller } = await import("./images/registry.ts");
       return new Puller(images);

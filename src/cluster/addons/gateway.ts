@@ -15,14 +15,15 @@ import { bridgeAddress } from "./bridge-address.ts";
 
 export async function startGateway(context: PlaneContext, nodeIp: string, overrides: Partial<GatewaySettings> = {}): Promise<void> {
   const { verbosity, dir, cluster, plane, api, renewal, progress, adopt, setup } = context;
-  const settings = { ...withDefaults(gatewayOptions, cluster), ...overrides };
+  const settings = { ...withDefaults(gatewayOptions, cluster), ...overrides, ...(cluster.isolateNodes && { ingressAddress: [nodeIp] }) };
   const gateway = new OnDemandGateway({
     dir,
     cluster,
     runDir: cluster.runDir,
     verbosity,
     transport: api,
-    hostPorts: context.hostPorts,
+    // Only port mappings lead to isolated nodes.
+    hostPorts: cluster.isolateNodes ? undefined : context.hostPorts,
     settings: { ...settings, advertiseAddress: nodeIp, nodeName: nodeName(cluster, 0) },
     credentials: () =>
       apiAccess(

@@ -112,9 +112,9 @@ export function networksFor(
   if ((pods?.ipv6 || services?.ipv6) && !cluster.ipv6)
     throw new UsageError("the backup is of a cluster without IPv6: give only IPv4 CIDRs");
   const given = { podCidr: pods?.primary, serviceCidr: services?.primary };
-  // A cluster without a node does not route its CIDRs, so they cannot conflict.
+  // The machine does not route the CIDRs of a cluster with isolated nodes or none, so they cannot conflict.
   const own = { podCidr: given.podCidr ?? cluster.podCidr, serviceCidr: given.serviceCidr ?? cluster.serviceCidr, ipv6: cluster.ipv6 };
-  const networks = cluster.runtime === "none" ? own : freeNetworks(cluster, given, reserved);
+  const networks = cluster.runtime === "none" || cluster.isolateNodes ? own : freeNetworks(cluster, given, reserved);
   checkPair(networks.podCidr, networks.serviceCidr);
   if (!networks.ipv6) return networks;
   const ipv6 = { podCidr: pods?.ipv6 ?? networks.ipv6.podCidr, serviceCidr: services?.ipv6 ?? networks.ipv6.serviceCidr };

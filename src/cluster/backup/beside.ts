@@ -19,6 +19,8 @@ function ownAuditLog(argument: string, note: (line: string) => void): string {
 export function settingsBeside(source: ClusterFile, note: (line: string) => void): ClusterFile {
   if (source.registry) note("The copy's registry has another port. Pods that name the source's port still pull from the source.");
   if (source.runtime === "external") note(`The copy uses the embedded runtime instead of ${source.runtimeEndpoint}.`);
+  if (source.nodeMounts?.length || source.portMappings?.length)
+    note("The copy has none of the source's nodes.mounts and nodes.portMappings.");
   const withoutPorts = (args: readonly string[] | undefined) => args?.filter((argument) => !FIXED_PORT.test(argument));
   return {
     ...withSpec(

@@ -96,6 +96,6 @@ export function reservedBy(newName: string | undefined): Neighbour[] {
   return knownClusters().flatMap(({ path, name, cluster }) => {
     if (!cluster || (name ?? newName) === undefined) return [];
     const { id, port, podCidr, serviceCidr, runtime } = cluster;
-    return [{ id, dataDir: path, port, ...(runtime === "none" ? {} : { podCidr, serviceCidr }) }];
+    return [{ id, dataDir: path, port, ...(runtime === "none" || cluster.isolateNodes ? {} : { podCidr, serviceCidr }) }];
   });
 }

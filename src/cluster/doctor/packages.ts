@@ -67,6 +67,12 @@ export const packagesByRuntime = {
   external: [nftables, conntrack, iproute],
 } as const;
 
+/** The additional packages that root needs for isolated nodes. */
+export const isolationPackages: readonly SystemPackage[] = [
+  { name: "slirp4netns", why: "connects isolated nodes to the network", files: ["slirp4netns"] },
+  { name: "util-linux", why: "creates namespaces", files: ["unshare"] },
+];
+
 /** The packages that standalone components need, by command. */
 export const packagesByCommand: Readonly<Record<string, readonly SystemPackage[]>> = {
   cri: [runc, conmon],

@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
-import { familyOf } from "../../api/rules/ip.ts";
+import { familyOf, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import { bridgeName } from "../../network/bridge.ts";
 import { isLinux } from "../../platform/system.ts";
 import { reservedBy } from "../catalog/catalog.ts";
@@ -10,7 +10,7 @@ import { readMembership } from "../control-plane/machines/membership.ts";
 import type { Choice } from "../machine/choose-networks.ts";
 import { checkNetworks, chooseNetworks } from "../machine/choose-networks.ts";
 import { choosePort } from "../machine/choose-port.ts";
-import { claimsOfNeighbours, machineClaims } from "../machine/claims.ts";
+import { type Claim, claimsOfNeighbours, machineClaims } from "../machine/claims.ts";
 import { canListen, holderOf, listeners, processOf } from "../machine/listeners.ts";
 import { claimNetworks, lockChoices, type Neighbour, neighbours } from "../machine/neighbours.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
@@ -53,10 +53,14 @@ function allocateNetworks(
   reserved: readonly Neighbour[],
 ): Choice {
   const { podCidr, serviceCidr, runtime } = spec;
-  const claims = machineClaims(stored?.id);
+  // The machine has no route to isolated nodes. Default CIDRs still avoid its networks, so that pods can reach those.
+  if (spec.isolateNodes && stored) return { podCidr, serviceCidr, notes: [] };
+  const isRequested = ({ cidr }: Claim) =>
+    (["podCidr", "serviceCidr"] as const).some((kind) => request[kind] && overlaps(cidr, parseNetwork(spec[kind])));
+  const claims = machineClaims(stored?.id).filter((claim) => !(spec.isolateNodes && (claim.cluster || isRequested(claim))));
   if (!stored) {
     const fixed = { podCidr: request.podCidr && podCidr, serviceCidr: request.serviceCidr && serviceCidr };
-    const avoided = fixed.podCidr || fixed.serviceCidr || runtime === "none" ? [] : claimsOfNeighbours(reserved);
+    const avoided = fixed.podCidr || fixed.serviceCidr || runtime === "none" || spec.isolateNodes ? [] : claimsOfNeighbours(reserved);
     return chooseNetworks(fixed, [...claims, ...avoided], familyOf(podCidr));
   }
   const ofNodes = Array.from({ length: spec.nodes }, (_, i) => podCidrOf(podCidr, i));
@@ -99,7 +103,7 @@ export function allocate(
   podCidrOf(networks.podCidr, spec.nodes - 1);
   checkIPv6(
     spec.ipv6 ?? {},
-    neighbours().flatMap((other) => (other.id === stored?.id ? [] : (other.ipv6 ?? other))),
+    neighbours().flatMap((other) => (other.id === stored?.id || spec.isolateNodes ? [] : (other.ipv6 ?? other))),
   );
   const { port, notes: ofPort } = allocatePort(dir, stored, spec, request, reserved);
   return { spec: { ...spec, ...networks, port }, notes: [...(notes.length > 0 ? [notes.join("; ")] : []), ...ofPort] };

@@ -35,7 +35,7 @@ import { needsRoot } from "../model/sudo.ts";
 import { nameOrPlace } from "../model/title.ts";
 import { versionOf } from "../model/upgrade.ts";
 import type { Owner } from "../model/user.ts";
-import { isRoot } from "../model/user.ts";
+import { isInClusterNamespaces, isRoot } from "../model/user.ts";
 import { fetchStatus } from "../processes/status-socket.ts";
 import { checkArguments } from "../spec/check.ts";
 import { checkEncryption } from "../spec/encryption.ts";
@@ -54,6 +54,11 @@ export function checkPlatform(spec: ResolvedSpec, owner: Owner | undefined): voi
   if (hasNode && isIPv6Only(spec)) throw new UsageError("an IPv6-only cluster does not support rootless nodes: use IPv4 or dual stack");
 }
 
+/** An init system could not supervise processes that leave its cgroup for the cluster's. */
+export function checkServiceSpec({ isolateNodes }: Pick<ClusterSpec, "isolateNodes">): void {
+  if (isolateNodes) throw new SpecError("{nodes.isolated}: such a cluster cannot be a system service: start it with 'kubun up --detach'");
+}
+
 async function checkGates(spec: ResolvedSpec, request: SpecValues): Promise<string[]> {
   if (request.featureGates) return gateWarnings(["apiserver", "kubelet"], spec);
   try {
@@ -67,7 +72,7 @@ async function checkGates(spec: ResolvedSpec, request: SpecValues): Promise<stri
 }
 
 function checkAddress(key: SettingKey, ip: string | undefined, otherwise: string): void {
-  if (ip === undefined || ip.startsWith("127.")) return;
+  if (ip === undefined || ip.startsWith("127.") || isInClusterNamespaces()) return;
   const own = Object.values(networkInterfaces()).flatMap((addresses = []) => addresses.map(({ address }) => address));
   if (!own.includes(ip))
     throw new SpecError(`${fieldOf(key)} ${ip}: this machine has no such address: choose one of ${own.join(", ")}, or ${otherwise}`);
@@ -77,6 +82,8 @@ function checkPaths(dir: DataDir, stored: ClusterFile | undefined, spec: Resolve
   const manifests = spec.manifests && spec.manifests !== stored?.manifests ? resolve(dir.path, spec.manifests) : undefined;
   if (manifests && !statSync(manifests, { throwIfNoEntry: false })?.isDirectory())
     throw new SpecError(`{addons.manifests} ${manifests}: no such directory: create it, or choose another`);
+  const missing = !isInClusterNamespaces() && spec.nodeMounts?.find(({ hostPath }) => !existsSync(hostPath));
+  if (missing) throw new SpecError(`{nodes.mounts}: ${missing.hostPath} does not exist: create it, or remove the mount`);
   const values = valuesOf(spec);
   for (const key of ["etcdCafile", "etcdCertfile", "etcdKeyfile"] as const)
     if (values[key] && !existsSync(values[key])) throw new SpecError(`${fieldOf(key)} ${values[key]}: no such file`);

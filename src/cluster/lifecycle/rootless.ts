@@ -1,10 +1,12 @@
-// `kubun up` for an ordinary user: creates the namespaces in which that user is root, and continues in them.
+// `kubun up` for an ordinary user, or with isolated nodes: creates the cluster's namespaces, and continues in them.
 import { existsSync } from "node:fs";
 import { tryLockDirectory } from "../../platform/file-lock.ts";
 import { renderChecks } from "../doctor/finding.ts";
-import { packagesByRuntime } from "../doctor/packages.ts";
+import { installPackages, isolationPackages, packagesByRuntime } from "../doctor/packages.ts";
 import { gatherRootlessFacts, rootlessProblems } from "../doctor/rootless.ts";
 import { freePort } from "../machine/free-port.ts";
+import { ensureSysctl } from "../machine/sysctls.ts";
+import { stopAtShutdown } from "../machine/systemd.ts";
 import { boundAddress, LOCAL } from "../model/bind-address.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
@@ -12,9 +14,9 @@ import { alreadyStarting } from "../model/data-dir.ts";
 import { nodeHomes } from "../model/node-layout.ts";
 import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
 import { needsRoot } from "../model/sudo.ts";
-import { runForwardingSignals } from "../processes/foreground.ts";
+import { isRoot } from "../model/user.ts";
 import { cancelRestart } from "../processes/supervisor.ts";
-import { createNamespaces, hasNamespaces, inNamespaces, removeNamespaces } from "../rootless/namespaces.ts";
+import { canUseNamespaces, createNamespaces, hasNamespaces, removeNamespaces, runInNamespaces } from "../rootless/namespaces.ts";
 import { reserve } from "./allocate.ts";
 import type { LaunchOptions } from "./launch-options.ts";
 import { upCommand } from "./launch-options.ts";
@@ -26,7 +28,7 @@ function checkRootless(spec: ResolvedSpec, stored: ClusterFile | undefined): voi
   const refuse = (what: string) => needsRoot(`${what} needs root`);
   if (spec.runtime === "containerd" || spec.runtime === "external") throw refuse("a container runtime other than the embedded one");
   if (spec.etcd) throw refuse("a node with an external etcd");
-  if (spec.nodeIp || boundAddress(spec)) throw refuse("a node on one address of this machine");
+  if (spec.nodeIp || (boundAddress(spec) && !spec.isolateNodes)) throw refuse("a node on one address of this machine");
   if (stored && hasNamespaces(stored)) return;
   const problems = rootlessProblems(gatherRootlessFacts(packagesByRuntime.embedded));
   if (problems.length === 0) return;
@@ -38,15 +40,21 @@ function checkRootless(spec: ResolvedSpec, stored: ClusterFile | undefined): voi
 
 /** Chooses the CIDRs and the port outside the namespaces, where the machine's are visible. Returns the port. */
 async function prepare(dir: DataDir, stored: ClusterFile | undefined, spec: ResolvedSpec, request: SpecValues): Promise<number> {
-  if (stored?.rootless) await removeNamespaces(dir, stored);
+  if (stored?.rootless || stored?.namespaces) await removeNamespaces(dir, stored);
   else if (stored) await cancelRestart(dir, stored);
   return reserve(dir, dir.read(), { bindAddress: LOCAL, ...spec, port: spec.port || (await freePort("127.0.0.1", 0)) }, request).port;
+}
+
+/** What a start does to the whole machine, and so cannot do or undo in the namespaces. */
+async function prepareAsRoot(dir: DataDir): Promise<void> {
+  ensureSysctl("net/bridge/bridge-nf-call-iptables");
+  await stopAtShutdown(dir.read()!, dir.path);
 }
 
 /** Locks the creation of the namespaces. Throws UsageError if another `up` is creating them, or has just done so. */
 function lockCreation(dir: DataDir): Disposable {
   const lock = tryLockDirectory(dir.path);
-  if (lock && !hasNamespaces(dir.read()!)) return lock;
+  if (lock && !canUseNamespaces(dir.read()!)) return lock;
   lock?.[Symbol.dispose]();
   throw alreadyStarting(dir);
 }
@@ -60,18 +68,20 @@ async function abandon(dir: DataDir, isNew: boolean): Promise<void> {
 }
 
 /** Resolves with the exit code. The namespaces stay for as long as the cluster or its containers run. */
-export async function upRootless(dir: DataDir, spec: ResolvedSpec, request: SpecValues, options: LaunchOptions): Promise<number> {
+export async function upInNamespaces(dir: DataDir, spec: ResolvedSpec, request: SpecValues, options: LaunchOptions): Promise<number> {
   const stored = dir.read();
-  checkRootless(spec, stored);
-  const creates = !stored || !hasNamespaces(stored);
+  if (isRoot()) installPackages([...packagesByRuntime[spec.runtime === "containerd" ? "containerd" : "embedded"], ...isolationPackages]);
+  else checkRootless(spec, stored);
+  const creates = !stored || !canUseNamespaces(stored);
+  using locks = new DisposableStack();
+  if (creates && stored) locks.use(lockCreation(dir));
   const inside = creates ? { ...request, port: await prepare(dir, stored, spec, request) } : request;
-  const lock = creates ? lockCreation(dir) : undefined;
+  if (!stored) locks.use(lockCreation(dir));
   let code: number | undefined;
   try {
-    if (lock) await createNamespaces(dir).finally(() => lock[Symbol.dispose]());
-    const launch = inNamespaces(dir.read()!, upCommand(dir.path, inside, options), process.cwd());
-    const [program = "", ...args] = launch.argv;
-    code = await runForwardingSignals(program, program, args, { ...process.env, ...launch.env });
+    if (creates) await createNamespaces(dir).finally(() => locks.dispose());
+    if (isRoot()) await prepareAsRoot(dir);
+    code = await runInNamespaces(dir.read()!, upCommand(dir.path, inside, options));
     return code;
   } finally {
     const cluster = dir.read();

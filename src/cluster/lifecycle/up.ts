@@ -6,7 +6,7 @@ import { addKubeconfig, checkKubeconfig } from "../kubeconfig/kubeconfig.ts";
 import { enableRuntimeFs } from "../machine/runtime-fs.ts";
 import type { Preloaded } from "../main-process.ts";
 import { preloadDetached } from "../main-process.ts";
-import type { ClusterFile, RunState } from "../model/cluster-file.ts";
+import { type ClusterFile, namespacesOf, type RunState } from "../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { remedy } from "../model/remedy.ts";
 import type { SpecValues } from "../model/spec.ts";
@@ -14,11 +14,11 @@ import { storedPath } from "../model/stored-path.ts";
 import { checkMayChange } from "../model/sudo.ts";
 import { clusterTitle } from "../model/title.ts";
 import { checkUpgrade, versionOf } from "../model/upgrade.ts";
-import { isRoot, sudoUser } from "../model/user.ts";
+import { isInClusterNamespaces, isRoot, sudoUser } from "../model/user.ts";
 import { checkWritable } from "../spec/check.ts";
 import { mapSpecPaths } from "../spec/files.ts";
 import { allocate, reserve } from "./allocate.ts";
-import { checkData, checkNode, checkPlatform, checkRestartable, checkSpec } from "./checks.ts";
+import { checkData, checkNode, checkPlatform, checkRestartable, checkServiceSpec, checkSpec } from "./checks.ts";
 import { lastKubeconfig, launch, resolveOnMachine } from "./launch.ts";
 import type { LaunchOptions } from "./launch-options.ts";
 import { keepsRunning, peersOf, readAfterStart, upgradeOf } from "./version.ts";
@@ -64,8 +64,8 @@ export async function up(
   checkMayChange(dir.read());
   const stored = await readAfterStart(dir);
   if (stored && readMembership(dir)) await (await import("../control-plane/machines/fence.ts")).checkNotSuperseded(dir, stored);
-  // Whether a rootless cluster runs shows only in its namespaces, where this function is called again.
-  const isOutside = !isRoot() && stored?.rootless?.cgroup !== undefined;
+  // Whether a cluster with namespaces of its own runs shows only in them, where this function is called again.
+  const isOutside = !isInClusterNamespaces() && namespacesOf(stored).cgroup !== undefined;
   const upgrade = stored && (await upgradeOf(dir, stored, request.kubernetesVersion));
   const isKept = stored !== undefined && !upgrade && !isOutside && (await keepsRunning(stored));
   const changes = { ...(await withStoredPaths(request, dir)), ...(upgrade && { kubernetesVersion: upgrade }) };
@@ -75,8 +75,8 @@ export async function up(
   if (options.kubeconfig) await checkKubeconfig(options.kubeconfig);
   if (isKept) return useRunning(dir, dir.read() as ClusterFile & RunState, options, report);
   const warnings = await checkSpec(dir, stored, wanted, changes);
-  if (isOutside || (!isRoot() && wanted.runtime !== "none"))
-    return (await import("./rootless.ts")).upRootless(dir, wanted, request, options);
+  if (isOutside || (!isRoot() && wanted.runtime !== "none") || (wanted.isolateNodes && !isInClusterNamespaces()))
+    return (await import("./rootless.ts")).upInNamespaces(dir, wanted, request, options);
   warnings.forEach(report.warn);
   const replaces = upgrade !== undefined && isRunning(stored);
   const detaches = options.detach || replaces;
@@ -103,6 +103,7 @@ export async function checkServiceStart(dir: DataDir, request: SpecValues): Prom
   if (stored && request.kubernetesVersion) checkUpgrade(versionOf(stored), request.kubernetesVersion, await peersOf(dir, stored));
   const changes = await withStoredPaths(request, dir);
   const spec = resolveOnMachine(dir, stored, changes);
+  checkServiceSpec(spec);
   const warnings = await checkSpec(dir, stored, spec, changes);
   if (isRunning(stored)) await checkRestartable(dir, stored, spec);
   await checkNode(dir, spec);

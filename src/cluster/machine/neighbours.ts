@@ -32,8 +32,8 @@ export function recordForNeighbours(runDir: string, self: Neighbour): void {
   writeAtomic(networksFile(runDir), JSON.stringify(self));
 }
 
-export const claimNetworks = (dataDir: string, { id, runDir, podCidr, serviceCidr, ipv6, port }: ClusterFile): void =>
-  recordForNeighbours(runDir, { id, dataDir, podCidr, serviceCidr, ipv6, port });
+export const claimNetworks = (dataDir: string, { id, runDir, podCidr, serviceCidr, ipv6, port, isolateNodes }: ClusterFile): void =>
+  recordForNeighbours(runDir, { id, dataDir, ...(isolateNodes ? {} : { podCidr, serviceCidr, ipv6 }), port });
 
 /** Reads the CIDRs from the proxy's nftables table, for versions that wrote no networks.json. */
 export function networksOfTable(table: string): Pick<Neighbour, "podCidr" | "serviceCidr"> {

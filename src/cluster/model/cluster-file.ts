@@ -21,7 +21,9 @@ export interface ClusterConfig extends ClusterSpec {
   /** The user who can access a cluster that root runs. */
   owner?: Owner;
   /** Set if an ordinary user runs its node. The fields are those of its namespaces, until `down`. */
-  rootless?: { cgroup?: string; holder?: ProcessId | undefined } | undefined;
+  rootless?: ClusterNamespaces | undefined;
+  /** The same for a cluster that root runs with isolated nodes. */
+  namespaces?: ClusterNamespaces | undefined;
   /** Set on a machine that joined the cluster as a control plane. The rest is then a copy of the first machine's spec. */
   joinedControlPlane?: {
     /** The node's address at its last start. */
@@ -31,6 +33,18 @@ export interface ClusterConfig extends ClusterSpec {
   worker?: Worker;
   createdAt: string;
 }
+
+/** The namespaces in which a whole cluster runs. */
+export interface ClusterNamespaces {
+  cgroup?: string;
+  /** The process that keeps them open. */
+  holder?: ProcessId | undefined;
+}
+
+export const namespacesOf = (cluster: ClusterConfig | undefined): ClusterNamespaces => cluster?.rootless ?? cluster?.namespaces ?? {};
+
+/** The root directory of the namespaces, for a process that has other mounts. */
+export const rootOfNamespaces = (cluster: ClusterFile): string => `/proc/${namespacesOf(cluster).holder!.pid}/root`;
 
 export interface Worker {
   /** PEM of the cluster's CA certificate. */

@@ -7,7 +7,7 @@ import { isSameValue, valuesOf } from "./spec-values.ts";
 import { needsVersionedFormat } from "./upgrade.ts";
 
 /** The newest format that this release reads. */
-export const FORMAT = 5;
+export const FORMAT = 6;
 
 /** The settings that releases with format 1 honor, or can safely ignore. */
 const inFormat1 =
@@ -15,6 +15,7 @@ const inFormat1 =
 
 /** The oldest format that suffices, so that going back to an earlier kubun stays possible where it is safe. */
 export function formatOf(cluster: ClusterFile): number {
+  if (cluster.isolateNodes || cluster.perNode?.length) return 6;
   if (cluster.generation) return 5;
   if (cluster.wireguard) return 4;
   if (needsVersionedFormat(cluster)) return 3;

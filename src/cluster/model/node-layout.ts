@@ -17,10 +17,13 @@ interface Directory {
 }
 
 /** A node's name. It survives a change of the hostname, because pods refer to their node by name. */
-export function nodeName({ nodeName: first = nodeNameOf() }: Pick<ClusterFile, "nodeName">, index: number): string {
+export function nodeName({ nodeName: first = nodeNameOf(), perNode }: Pick<ClusterFile, "nodeName" | "perNode">, index: number): string {
   const suffix = index === 0 ? "" : `-${index + 1}`;
-  return shortened(first, MAX_NODE_NAME - suffix.length) + suffix;
+  return perNode?.[index]?.name ?? shortened(first, MAX_NODE_NAME - suffix.length) + suffix;
 }
+
+export const nodeNames = (spec: Pick<ClusterFile, "nodeName" | "perNode" | "nodes">): string[] =>
+  Array.from({ length: spec.nodes ?? 1 }, (_, index) => nodeName(spec, index));
 
 /** The n-th /24 of the pod CIDR; with IPv6, the n-th /64. */
 export function podCidrOf(clusterPodCidr: string, index: number): string {

@@ -1,8 +1,11 @@
 // What a node is configured with: the cluster's settings, and its own. Both are plain JSON.
 import type * as core from "../../api/gen/core/v1.ts";
+import { isReservedNodeLabel } from "../../api/rules/node-labels.ts";
 import type { ClusterFile } from "./cluster-file.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
 import { nodeName } from "./node-layout.ts";
+import { labelsAndTaints } from "./node-spec.ts";
+import type { NodeOverrides } from "./per-node.ts";
 import type { RuntimeKind } from "./spec.ts";
 
 /** The node's arguments take precedence over the cluster's. Neither names a configuration file: see `expandNodeArguments`. */
@@ -38,5 +41,18 @@ export function clusterSettings(cluster: ClusterFile, hostCidr: string | undefin
     serviceLoadBalancing: cluster.serviceLoadBalancing,
     hostCidr,
     hasNamespaces: nodes > 1 || (cluster.controlPlanes ?? 1) > 1,
+  };
+}
+
+export function withOverrides(settings: NodeSettings, node: NodeOverrides | undefined): NodeSettings {
+  if (!node) return settings;
+  const taints = [...(settings.taints ?? []), ...(labelsAndTaints({ nodeTaints: node.taints }).taints ?? [])];
+  // Only the control plane may set the reserved labels, which it does when it creates the Node.
+  const labels = Object.entries(node.labels ?? {}).filter(([key]) => !isReservedNodeLabel(key));
+  return {
+    ...settings,
+    labels: { ...settings.labels, ...Object.fromEntries(labels) },
+    taints: [...new Map(taints.map((taint) => [`${taint.key}:${taint.effect}`, taint])).values()],
+    kubeletArgs: node.kubeletArgs,
   };
 }

@@ -12,7 +12,7 @@ import { simulationOptions } from "../../simulation/settings.ts";
 import { clusterSetting, machineSetting } from "./setting.ts";
 import { argumentsOf, checkedList, splitPair } from "./setting-values.ts";
 
-function checkPair(key: string, value: string): void {
+export function checkLabelPair(key: string, value: string): void {
   const [problem] = [...qualifiedName(key), ...labelValue(value)];
   if (problem) throw new Error(problem);
 }
@@ -21,7 +21,7 @@ function checkPair(key: string, value: string): void {
 export function checkNodeLabel(label: string): string {
   const [key, value] = splitPair(label);
   if (value === undefined) throw new Error("must be KEY=VALUE");
-  checkPair(key, value);
+  checkLabelPair(key, value);
   if (isReservedNodeLabel(key)) throw new Error(`a node may not give itself the label ${key}: set it with 'kubectl label node'`);
   return label;
 }
@@ -29,7 +29,7 @@ export function checkNodeLabel(label: string): string {
 function parseTaint(text: string): core.Taint {
   const [, key, value = "", effect] = /^([^=:]+)(?:=([^:]*))?:(NoSchedule|PreferNoSchedule|NoExecute)$/.exec(text) ?? [];
   if (!key) throw new Error("must be KEY=VALUE:EFFECT or KEY:EFFECT, where EFFECT is NoSchedule, PreferNoSchedule or NoExecute");
-  checkPair(key, value);
+  checkLabelPair(key, value);
   return { key, ...(value ? { value } : {}), effect: effect as core.TaintEffect };
 }
 

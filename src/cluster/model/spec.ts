@@ -16,6 +16,7 @@ import { etcdSettings } from "./etcd-settings.ts";
 import { historySize } from "./history-settings.ts";
 import { networkSettings } from "./network-settings.ts";
 import { nodeFlags, topologySettings } from "./node-spec.ts";
+import { perNodeSettings } from "./per-node.ts";
 import type { Setting } from "./setting.ts";
 import { clusterSetting, machineSetting } from "./setting.ts";
 import { argumentsOf, checkedList, configurationOf, hostName } from "./setting-values.ts";
@@ -92,6 +93,7 @@ export const specSettings = {
   schedulerArgs: clusterSetting("scheduler.args", "restart", argumentsOf("scheduler", "the scheduler", "config=scheduler.yaml")),
   schedulerConfig: clusterSetting("scheduler.config", "restart", configurationOf("KubeSchedulerConfiguration")),
   ...nodeFlags,
+  ...perNodeSettings,
   kubeletConfig: clusterSetting("kubelet.config", "restart", configurationOf("KubeletConfiguration")),
   proxyConfig: clusterSetting("proxy.config", "restart", configurationOf("KubeProxyConfiguration")),
   serviceLoadBalancing: clusterSetting("proxy.serviceLoadBalancing", "restart", serviceLoadBalancing),
@@ -227,4 +229,5 @@ export const hasNodeArguments = (spec: SpecSettings): boolean =>
 
 export const hasArguments = (spec: SpecSettings): boolean =>
   hasNodeArguments(spec) ||
+  (spec.perNode ?? []).some(hasNodeArguments) ||
   Boolean(spec.apiServerArgs?.length || spec.controllerManagerArgs?.length || spec.schedulerArgs?.length || spec.schedulerConfig);

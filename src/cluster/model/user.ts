@@ -17,6 +17,12 @@ export const ROOTLESS_VARIABLE = "KUBUN_ROOTLESS";
 /** Whether this process is root only of a rootless cluster's namespaces, and an ordinary user to the machine. */
 export const isRootless = (): boolean => isRoot() && process.env[ROOTLESS_VARIABLE] === "1";
 
+/** Set for the processes in the namespaces of a cluster that root runs with isolated nodes. */
+export const ISOLATED_VARIABLE = "KUBUN_ISOLATED";
+
+/** Whether this process has a cluster's network and mounts instead of the machine's. */
+export const isInClusterNamespaces = (): boolean => isRootless() || (isRoot() && process.env[ISOLATED_VARIABLE] === "1");
+
 /** Whether this process is root of the machine, whose clusters are in /var/lib and /run. */
 export const isMachineRoot = (): boolean => isRoot() && !isRootless();
 

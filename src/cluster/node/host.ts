@@ -8,9 +8,10 @@ import { uplinkOf } from "../hosts/namespaces.ts";
 import { shareMounts } from "../machine/shared-mounts.ts";
 import { procFile, setSysctl } from "../machine/sysctls.ts";
 import { type MachineUplink, nodeUplink, uplinkTo } from "../machine/uplink.ts";
-import { type ClusterFile, DEFAULT_MTU } from "../model/cluster-file.ts";
+import { type ClusterFile, DEFAULT_MTU, rootOfNamespaces } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { firstNodeAddress, firstPodCidrs, type NodeHome, nodeHome } from "../model/node-layout.ts";
+import { forwarderSocket } from "../rootless/port-protocol.ts";
 
 /** The node that a host is prepared for. */
 export interface HostedNode {
@@ -38,6 +39,10 @@ export interface Host extends NodeHome {
   readonly hostNetworks: readonly string[];
   /** For a host that is a network namespace of a machine: a file of the machine's own network namespace. */
   readonly machineNetns?: string;
+  /** For an isolated node: the socket of the cluster's port forwarder. */
+  readonly forwarderSocket?: string;
+  /** For an isolated node: where it finds the machine's root directory. */
+  readonly machineRoot?: string;
   /** Sets a kernel setting, by its path below /proc/sys, so that `down` can restore it. */
   setSysctl(key: string, value: string): void;
   /** Prepares the host for the node's pods. Idempotent. Returns components, not yet started, that keep the host prepared. */
@@ -51,6 +56,7 @@ export const hostBase = (dir: DataDir, cluster: ClusterFile, index: number) => (
   dataDir: dir.path,
   owner: cluster.owner,
   mtu: cluster.linkMtu ?? DEFAULT_MTU,
+  ...(cluster.isolateNodes && { forwarderSocket: forwarderSocket(cluster.runDir), machineRoot: rootOfNamespaces(cluster) }),
 });
 
 /** The machine on which the cluster was created. `up` has made its bridge, whose address stays when the machine changes networks. */

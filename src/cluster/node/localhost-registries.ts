@@ -7,6 +7,7 @@ import { nodes, resource } from "../../client/resources.ts";
 import { connectLoopback } from "../../platform/linux/netns.ts";
 import { logger } from "../../platform/log.ts";
 import { announcedPort } from "../addons/registry-hosting.ts";
+import { type LoopbackRequest, line, readLine } from "../rootless/port-protocol.ts";
 import type { NodeCredentials } from "./credentials.ts";
 
 type Dial = () => Promise<net.Socket>;
@@ -23,6 +24,19 @@ export const toMachine =
   async () => {
     const fd = await connectLoopback(netns, 4, port).catch(() => connectLoopback(netns, 6, port));
     return net.connect({ fd, allowHalfOpen: true } as unknown as net.NetConnectOpts);
+  };
+
+/** @param path the socket of the cluster's port forwarder, which runs on the machine */
+export const throughForwarder =
+  (path: string): Route =>
+  async (loopbackPort) =>
+  async () => {
+    const socket = net.connect({ path, allowHalfOpen: true });
+    socket.write(line({ loopbackPort } satisfies LoopbackRequest));
+    const { error } = await readLine<{ error?: string }>(socket);
+    if (error === undefined) return socket;
+    socket.destroy();
+    throw new Error(error);
   };
 
 /** Connects to the registry of `up --registry`, with this node's credentials. */

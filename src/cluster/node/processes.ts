@@ -13,7 +13,7 @@ import type { DataDir } from "../model/data-dir.ts";
 import { hostsV6 } from "../model/dual-stack.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import { firstNodeAddress, firstPodCidrs, nodeHome, nodeName } from "../model/node-layout.ts";
-import type { NodeSettings } from "../model/node-settings.ts";
+import { type NodeSettings, withOverrides } from "../model/node-settings.ts";
 import { endGroup, ProcessGroup } from "../processes/process-group.ts";
 import type { ComponentStatus } from "../processes/status-socket.ts";
 import type { Progress } from "../progress/progress.ts";
@@ -40,6 +40,8 @@ export class NodeProcesses implements Component {
   readonly #options: NodeProcessOptions;
   readonly #group: ProcessGroup;
   readonly #tokens = new Map<number, string>();
+  /** Loaded only for isolated nodes. */
+  #roots: typeof import("./node-root.ts") | undefined;
   #unwatch: (() => Promise<void>) | undefined;
 
   constructor(dir: DataDir, cluster: ClusterFile, options: NodeProcessOptions) {
@@ -51,12 +53,15 @@ export class NodeProcesses implements Component {
       command: "node",
       indexes: options.indexes,
       name: (index) => nodeName(cluster, index),
-      inside: (index) => (index === 0 ? [] : insideHost(cluster.id, index)),
+      inside: (index) => this.#roots?.insideNode(cluster, index) ?? (index === 0 ? [] : insideHost(cluster.id, index)),
       runDir: (index) => processDir(dir, cluster, index),
       logFile: nodeLogFile,
       verbosity: options.verbosity,
       settings: (index) => ({ file: nodeFile(cluster, index), content: this.#file(index) }),
-      prepare: (index) => void mkdirSync(nodeHome(dir, cluster, index).dir, { recursive: true, mode: 0o700 }),
+      prepare: (index) => {
+        mkdirSync(nodeHome(dir, cluster, index).dir, { recursive: true, mode: 0o700 });
+        this.#roots?.refreshProgram(index);
+      },
     });
   }
 
@@ -68,7 +73,14 @@ export class NodeProcesses implements Component {
     const { indexes } = this.#options;
     const workers = indexes.filter((index) => index > 0);
     if (workers.length > 0) await Promise.all([this.#makeHosts(workers), this.#findTokens(workers)]);
-    await Promise.all(indexes.map((index) => this.#group.adopt(index).then(() => this.#group.start(index, progress))));
+    else if (this.#cluster.perNode?.[0]?.labels) await this.#register(0);
+    if (this.#cluster.isolateNodes) this.#roots = await import("./node-root.ts");
+    const startOne = async (index: number): Promise<void> => {
+      await this.#roots?.mountNodeRoot(this.#dir, this.#cluster, index, this.#file(index).ip);
+      await this.#group.adopt(index);
+      await this.#group.start(index, progress);
+    };
+    await Promise.all(indexes.map(startOne));
   }
 
   notReady(): string | undefined {
@@ -83,16 +95,24 @@ export class NodeProcesses implements Component {
     await Promise.all([this.#group.stop(), this.#unwatch?.()]);
   }
 
-  /** The routes between the hosts need the pod CIDRs. Nodes are registered in order, so that those ascend with the names. */
-  async #makeHosts(workers: readonly number[]): Promise<void> {
+  /** Creates the Node unless it exists, and returns its pod CIDRs. */
+  #register(index: number): Promise<readonly string[]> {
     const { api, settings } = this.#options;
     const cluster = this.#cluster;
-    const register = (index: number, podCidrs: readonly string[] | undefined) =>
-      registerNode(api, api, { name: nodeName(cluster, index), labels: settings.labels, taints: settings.taints, podCidrs });
-    await register(0, firstPodCidrs(cluster));
+    const own = cluster.perNode?.[index];
+    const { labels, taints } = withOverrides(settings, own);
+    const podCidrs = index === 0 ? firstPodCidrs(cluster) : storedPodCidrs(nodeHome(this.#dir, cluster, index));
+    return registerNode(api, api, { name: nodeName(cluster, index), labels: { ...labels, ...own?.labels }, taints, podCidrs });
+  }
+
+  /** The routes between the hosts need the pod CIDRs. Nodes are registered in order, so that those ascend with the names. */
+  async #makeHosts(workers: readonly number[]): Promise<void> {
+    const { settings } = this.#options;
+    const cluster = this.#cluster;
+    await this.#register(0);
     const hosts = [];
     for (const index of workers) {
-      const [podCidr, podCidrV6] = await register(index, storedPodCidrs(nodeHome(this.#dir, cluster, index)));
+      const [podCidr, podCidrV6] = await this.#register(index);
       hosts.push({ index, podCidr, podCidrV6 });
     }
     const wiring = await makeHosts(
@@ -119,7 +139,8 @@ export class NodeProcesses implements Component {
   }
 
   #file(index: number): NodeProcessFile {
-    const { settings, server } = this.#options;
+    const { server } = this.#options;
+    const settings = withOverrides(this.#options.settings, this.#cluster.perNode?.[index]);
     const { hostCidr } = settings.cluster;
     if (index === 0) return { ip: firstNodeAddress(this.#cluster), server, settings, hostNetworks: hostCidr ? [hostCidr] : [] };
     const { address, gateway } = hostNetwork(hostCidr!);

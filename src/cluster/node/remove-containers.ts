@@ -8,6 +8,7 @@ import { containerdPaths, containerdPlugins, embeddedPaths } from "./runtime.ts"
 
 /** Kills a node's containers and removes their runtime and kubelet state. */
 export async function removeContainers(home: NodeHome, cluster: ClusterFile): Promise<void> {
+  if (cluster.isolateNodes) (await import("./node-root.ts")).unmountNodeRoot(home);
   const { removeAllPods } = await import("../../kubelet/mod.ts");
   const rootDir = join(home.dir, "kubelet");
   if (cluster.runtime === "containerd") {

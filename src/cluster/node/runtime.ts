@@ -53,7 +53,13 @@ export const runtimeSocket = (cluster: Pick<ClusterFile, "runtime">, home: Pick<
   cluster.runtime === "containerd" ? containerdPaths(home).socket : embeddedPaths(home).socketPath;
 
 /** The node settings that its runtime needs. */
-export type RuntimeSpec = NodeHome & { clusterId: string; cniConfDir: string; runtime: RuntimeKind; externalEndpoint: string };
+export type RuntimeSpec = NodeHome & {
+  clusterId: string;
+  cniConfDir: string;
+  runtime: RuntimeKind;
+  externalEndpoint: string;
+  machineRoot?: string;
+};
 
 async function stopSandbox(endpoint: string, podSandboxId: string): Promise<void> {
   const cri = await (await import("../../kubelet/cri/client.ts")).dial(endpoint);
@@ -106,6 +112,7 @@ export async function makeRuntime(
       cniPrograms,
       clusterId: spec.clusterId,
       cgroupParent: spec.cgroupRoot,
+      machineRoot: spec.machineRoot,
       hostPathOf: (path) => nodePaths.actual(path),
     }),
   };

@@ -1,5 +1,5 @@
 // The cgroup that holds all processes of a rootless cluster. It is a delegated scope of the user's
-// systemd, or a child of the cgroup that KUBUN_CGROUP names.
+// systemd, or a child of the cgroup that KUBUN_CGROUP names. For root, it is a child of the root cgroup.
 //
 //   host/        the network helper and the port forwarder
 //   node/        what the node sees as the root
@@ -8,7 +8,10 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { readText } from "../../platform/files.ts";
 import { cgroupDir, cgroupDirs, cgroups, createCgroup, killCgroup, removeCgroup } from "../../platform/linux/cgroup.ts";
+import { enableControllers } from "../../platform/linux/cgroup-limits.ts";
 import { shellWord } from "../../platform/shell-word.ts";
+import { delegateCgroupRoot } from "../machine/cgroup-root.ts";
+import { isRoot } from "../model/user.ts";
 
 export const HOST_GROUP = "host";
 export const NODE_GROUP = "node";
@@ -20,7 +23,7 @@ const KILL_TIMEOUT = 60_000;
 const STOP_TIMEOUT = 10;
 
 /** A cgroup that an administrator has delegated to this user, as a path such as /users/jo. */
-export const chosenParent = (): string | undefined => process.env.KUBUN_CGROUP || undefined;
+export const chosenParent = (): string | undefined => (isRoot() ? "/" : process.env.KUBUN_CGROUP || undefined);
 
 export const hasUserManager = (): boolean => existsSync(join(process.env.XDG_RUNTIME_DIR || "/nonexistent", "systemd/private"));
 
@@ -78,6 +81,18 @@ export function groupOf(clusterId: string, pid: number): string {
   const group = parent ? join("/", parent, nameOf(clusterId)) : (/^0::(.*)$/m.exec(readText(`/proc/${pid}/cgroup`) ?? "")?.[1] ?? "");
   if (!isGroupOf(clusterId, group)) throw new Error(`systemd did not move process ${pid} into a scope: it is in ${group}`);
   return group;
+}
+
+/** Does for root's cluster what systemd or an administrator does for a user's. */
+export function delegateGroup(group: string): void {
+  delegateCgroupRoot();
+  createCgroup(group);
+  if (cgroups().version === 2) return enableControllers(group);
+  const cpuset = cgroupDir("cpuset", group);
+  if (cpuset === undefined) return;
+  // A new cpuset takes no process until it has CPUs and memory nodes.
+  for (const file of ["cpuset.cpus", "cpuset.mems"]) writeFileSync(join(cpuset, file), readText(join(cpuset, "..", file)) ?? "");
+  writeFileSync(join(cpuset, "cgroup.clone_children"), "1");
 }
 
 /** Moves the only process of a cgroup to a new child, so that the cgroup can pass its controllers on. */

@@ -1,18 +1,34 @@
 // The machine's side of a rootless cluster's ports (port-protocol.ts).
 import { once } from "node:events";
 import { rmSync } from "node:fs";
-import { connect, createServer, type Server, type Socket } from "node:net";
-import { join } from "node:path";
+import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { readJson, writeAtomic } from "../../platform/files.ts";
 import { splice } from "../../platform/splice.ts";
-import { dialerSocket, type Forward, type ForwardRequest, forwarderSocket, line, type Refusals, readLine } from "./port-protocol.ts";
+import { listenForDatagrams } from "./datagrams.ts";
+import {
+  type Address,
+  dialerSocket,
+  type Forward,
+  type ForwardRequest,
+  forwarderSocket,
+  forwardsFile,
+  type LoopbackRequest,
+  line,
+  type Refusals,
+  readLine,
+} from "./port-protocol.ts";
 
-const keyOf = ({ from, to }: Forward): string => `${from.host} ${from.port} ${to.host} ${to.port}`;
+const keyOf = ({ from, to }: Forward): string => `${from.host} ${from.port} ${to.host} ${to.port} ${to.protocol}`;
+
+interface OpenPort {
+  forward: Forward;
+  server: { close(): void };
+}
 
 export class Forwarder {
   readonly #runDir: string;
   /** The open listeners, by holder and then by `keyOf`. */
-  readonly #open = new Map<string, Map<string, { forward: Forward; server: Server }>>();
+  readonly #open = new Map<string, Map<string, OpenPort>>();
   readonly #control = createServer((socket) => void this.#answer(socket));
   #last: Promise<unknown> = Promise.resolve();
 
@@ -22,7 +38,7 @@ export class Forwarder {
 
   /** Opens the ports again that an earlier forwarder had. */
   async start(): Promise<void> {
-    for (const request of readJson<ForwardRequest[]>(this.#stateFile) ?? []) await this.#apply(request);
+    for (const request of readJson<ForwardRequest[]>(forwardsFile(this.#runDir)) ?? []) await this.#apply(request);
     rmSync(forwarderSocket(this.#runDir), { force: true });
     await once(this.#control.listen(forwarderSocket(this.#runDir)), "listening");
   }
@@ -32,13 +48,10 @@ export class Forwarder {
     for (const open of this.#open.values()) for (const { server } of open.values()) server.close();
   }
 
-  get #stateFile(): string {
-    return join(this.#runDir, "forwards.json");
-  }
-
   async #answer(socket: Socket): Promise<void> {
     try {
-      const request = await readLine<ForwardRequest>(socket);
+      const request = await readLine<ForwardRequest | LoopbackRequest>(socket);
+      if ("loopbackPort" in request) return await connectToLoopback(socket, request.loopbackPort);
       const applied = this.#last.then(() => this.#apply(request));
       this.#last = applied.catch(() => undefined);
       socket.resume().end(line(await applied));
@@ -59,23 +72,45 @@ export class Forwarder {
     const refusals: Refusals = {};
     for (const [key, forward] of wanted) {
       try {
-        if (!open.has(key)) open.set(key, { forward, server: await this.#listen(forward) });
+        if (!open.has(key)) open.set(key, await this.#listen(forward));
       } catch (error) {
         refusals[forward.from.port] = (error as NodeJS.ErrnoException).code ?? String(error);
       }
     }
     const state = [...this.#open].map(([name, ports]) => ({ holder: name, forwards: [...ports.values()].map(({ forward }) => forward) }));
-    writeAtomic(this.#stateFile, JSON.stringify(state), 0o600);
+    writeAtomic(forwardsFile(this.#runDir), JSON.stringify(state), 0o600);
     return refusals;
   }
 
-  async #listen({ from, to }: Forward): Promise<Server> {
-    const server = createServer({ allowHalfOpen: true, noDelay: true }, (client) => {
+  async #listen(forward: Forward): Promise<OpenPort> {
+    const from = { ...forward.from, port: forward.openPort ?? forward.from.port };
+    const dial = (): Socket => {
       const inside = connect({ path: dialerSocket(this.#runDir), allowHalfOpen: true });
-      inside.write(line(to));
-      splice(client, inside);
-    });
-    await once(server.listen(from), "listening");
-    return server;
+      inside.write(line(forward.to));
+      return inside;
+    };
+    const server = await (from.protocol === "UDP" ? listenForDatagrams : listenForConnections)(from, dial);
+    return { forward: { ...forward, openPort: (server.address() as AddressInfo).port }, server };
+  }
+}
+
+async function listenForConnections({ host, port }: Address, dial: () => Socket): Promise<Server> {
+  const server = createServer({ allowHalfOpen: true, noDelay: true }, (client) => splice(client, dial()));
+  await once(server.listen({ host, port }), "listening");
+  return server;
+}
+
+async function connectToLoopback(client: Socket, port: number): Promise<void> {
+  const dial = async (host: string): Promise<Socket> => {
+    const socket = connect({ host, port, allowHalfOpen: true });
+    await once(socket, "connect");
+    return socket;
+  };
+  try {
+    const server = await dial("127.0.0.1").catch(() => dial("::1"));
+    client.write(line({}));
+    splice(client, server);
+  } catch (error) {
+    client.resume().end(line({ error: (error as Error).message }));
   }
 }

@@ -9,6 +9,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { hostPortsOf } from "../../gateway/model/host-ports.ts";
 import type { Component } from "../../platform/component.ts";
 import { splice } from "../../platform/splice.ts";
+import { relayDatagrams } from "./datagrams.ts";
 import { type Address, dialerSocket, type Forward, forwarderSocket, line, type Refusals, readLine } from "./port-protocol.ts";
 
 /** Milliseconds between attempts to open a port that is taken. */
@@ -93,13 +94,19 @@ export class HostPorts implements Component {
 
   async #dial(socket: Socket): Promise<void> {
     const to = await readLine<Address>(socket).catch(() => undefined);
-    if (to) splice(socket, connect({ ...to, allowHalfOpen: true, noDelay: true }));
+    if (to?.protocol === "UDP") relayDatagrams(socket, to);
+    else if (to) splice(socket, connect({ ...to, allowHalfOpen: true, noDelay: true }));
     else socket.destroy();
   }
 }
 
-function describeRefusals(refusals: Refusals): string | undefined {
-  const why = (code: string) => (code === "EACCES" ? "only root may open it" : code === "EADDRINUSE" ? "it is in use" : code);
-  const texts = Object.entries(refusals).map(([port, code]) => `port ${port} is not open on the machine: ${why(code)}`);
+const reasons: Readonly<Record<string, string>> = {
+  EACCES: "only root may open it",
+  EADDRINUSE: "it is in use",
+  EADDRNOTAVAIL: "the machine does not have its address",
+};
+
+export function describeRefusals(refusals: Refusals): string | undefined {
+  const texts = Object.entries(refusals).map(([port, code]) => `port ${port} is not open on the machine: ${reasons[code] ?? code}`);
   return texts.join("; ") || undefined;
 }

@@ -4,6 +4,7 @@ import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
 import { readText } from "../../platform/files.ts";
 import { mustRun, runSync } from "../../platform/process.ts";
+import { isMachineRoot } from "../model/user.ts";
 import type { Launch } from "./delegation.ts";
 
 export type IdKind = "uid" | "gid";
@@ -37,7 +38,7 @@ export function mapArguments(own: number, ranges: readonly IdRange[]): number[] 
   return map;
 }
 
-/** A process in a new user namespace that waits for `release` before it becomes its command. */
+/** A process in a new user namespace that waits for `release` before it becomes its command. Root needs no such namespace. */
 export class MappedProcess {
   readonly #child: ChildProcessByStdio<Writable, Readable, Readable>;
   readonly #lines: AsyncIterator<string>;
@@ -46,7 +47,14 @@ export class MappedProcess {
 
   /** @param launch must keep the process ID */
   constructor(command: readonly string[], launch = (argv: string[]): Launch => ({ argv, env: {} })) {
-    const { argv, env } = launch(["unshare", "--user", "sh", "-c", 'echo; read -r _ && exec "$@"', "sh", ...command]);
+    const { argv, env } = launch([
+      ...(isMachineRoot() ? [] : ["unshare", "--user"]),
+      "sh",
+      "-c",
+      'echo; read -r _ && exec "$@"',
+      "sh",
+      ...command,
+    ]);
     this.#child = spawn(argv[0]!, argv.slice(1), {
       cwd: "/",
       env: { ...process.env, ...env },
@@ -78,7 +86,7 @@ export class MappedProcess {
     const own = { uid: process.getuid!(), gid: process.getgid!() };
     const map = (kind: IdKind) =>
       mustRun([`new${kind}map`, ...[this.pid, ...mapArguments(own[kind], subordinateIds(kind, name))].map(String)]);
-    await Promise.all([map("uid"), map("gid")]);
+    if (!isMachineRoot()) await Promise.all([map("uid"), map("gid")]);
     this.#child.stdin.write("\n");
   }
 

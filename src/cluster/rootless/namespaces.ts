@@ -1,4 +1,5 @@
 // The namespaces in which an ordinary user is root of a machine. The whole cluster runs in them, unchanged.
+// A cluster that root runs with isolated nodes has the same, except for the user namespace.
 // There is no PID namespace, and paths are the same, so commands outside find its processes and sockets.
 import { spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, realpathSync } from "node:fs";
@@ -7,12 +8,18 @@ import { readText } from "../../platform/files.ts";
 import { cgroupPids, cgroups, createCgroup } from "../../platform/linux/cgroup.ts";
 import { alive, identify, run } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
+import { realPath } from "../../platform/real-path.ts";
+import { removeTree } from "../../platform/remove-tree.ts";
 import { shellWord } from "../../platform/shell-word.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
-import type { ClusterFile } from "../model/cluster-file.ts";
-import type { DataDir } from "../model/data-dir.ts";
-import { ROOTLESS_VARIABLE } from "../model/owner.ts";
+import { restoreMachine } from "../machine/machine.ts";
+import { removeShutdownUnit } from "../machine/systemd.ts";
+import { type ClusterFile, type ClusterNamespaces, namespacesOf, rootOfNamespaces } from "../model/cluster-file.ts";
+import { type DataDir, isRunning } from "../model/data-dir.ts";
+import { ISOLATED_VARIABLE, isRoot, ROOTLESS_VARIABLE } from "../model/user.ts";
+import { runForwardingSignals } from "../processes/foreground.ts";
 import {
+  delegateGroup,
   execLine,
   groupOf,
   HOST_GROUP,
@@ -33,11 +40,17 @@ const LOG = "rootless.log";
 /** Milliseconds for the network helper and the port forwarder to start. */
 const START_TIMEOUT = 60_000;
 
-/** What stays visible of /run: the user's sockets, removable disks, and the programs of NixOS. */
-const keptInRun = (): string[] =>
-  ["/run/user", "/run/media", "/run/current-system", "/run/wrappers", process.env.XDG_RUNTIME_DIR ?? ""].filter(
-    (path, i, all) => path.startsWith("/run/") && existsSync(path) && !all.slice(0, i).some((other) => path.startsWith(other)),
+/** What stays visible of /run: the user's sockets, removable disks, the programs of NixOS, and the cluster's directories. */
+const keptInRun = (own: readonly string[]): string[] =>
+  ["/run/user", "/run/media", "/run/current-system", "/run/wrappers", process.env.XDG_RUNTIME_DIR ?? "", ...own].filter(
+    (path, i, all) =>
+      path.startsWith("/run/") && existsSync(path) && !all.slice(0, i).some((other) => other !== "" && `${path}/`.startsWith(`${other}/`)),
   );
+
+const MACHINE_RUN = "/run/machine";
+
+/** Where a cluster with isolated nodes finds a path of the machine, whose /run is covered there. */
+export const machinePath = (path: string): string => realPath(path).replace(/^\/run(?=\/|$)/, MACHINE_RUN);
 
 const CGROUP_ROOT = "/sys/fs/cgroup";
 
@@ -52,17 +65,19 @@ function cgroupMounts(): string[] {
 }
 
 /** The script of the first process in the new namespaces. It keeps running, to hold them open. */
-function holderScript(): string {
+function holderScript(dir: DataDir, { runDir, isolateNodes }: ClusterFile): string {
   // The new /run is put together in a directory that is covered afterwards.
   const stage = CGROUP_ROOT;
   const resolvConf = existsSync("/etc/resolv.conf") ? realpathSync("/etc/resolv.conf") : "/run/resolv.conf";
   const ownFile = shellWord(resolvConf.startsWith("/run/") ? resolvConf : "/run/resolv.conf");
+  const keep = (path: string, at = path): string => {
+    const staged = shellWord(stage + at.slice("/run".length));
+    return `mkdir -p ${staged}; mount -n --rbind ${shellWord(path)} ${staged}`;
+  };
   return [
-    `mount -t tmpfs -o mode=755 tmpfs ${stage}`,
-    ...keptInRun().map((path) => {
-      const staged = shellWord(stage + path.slice("/run".length));
-      return `mkdir -p ${staged}; mount --rbind ${shellWord(path)} ${staged}`;
-    }),
+    `mount -n -t tmpfs -o mode=755 tmpfs ${stage}`,
+    ...keptInRun([runDir, dir.path]).map((path) => keep(path)),
+    ...(isolateNodes ? [keep("/run", MACHINE_RUN)] : []),
     `mount -n --move ${stage} /run`,
     `mkdir -p "$(dirname ${ownFile})"`,
     `printf %s ${shellWord(resolvConfOf(readText("/etc/resolv.conf") ?? ""))} >${ownFile}`,
@@ -77,10 +92,22 @@ function holderScript(): string {
 }
 
 /** Whether the cluster's namespaces exist. */
-export function hasNamespaces({ id, rootless }: ClusterFile): boolean {
-  const { holder, cgroup } = rootless ?? {};
-  return holder !== undefined && cgroup !== undefined && isGroupOf(id, cgroup) && alive(holder) && cgroupPids(cgroup).includes(holder.pid);
+export function hasNamespaces(cluster: ClusterFile): boolean {
+  const { holder, cgroup } = namespacesOf(cluster);
+  return (
+    holder !== undefined &&
+    cgroup !== undefined &&
+    isGroupOf(cluster.id, cgroup) &&
+    alive(holder) &&
+    cgroupPids(cgroup).includes(holder.pid)
+  );
 }
+
+/** False also if a command was killed while it created or removed the namespaces. */
+export const canUseNamespaces = (cluster: ClusterFile): boolean =>
+  hasNamespaces(cluster) && (isRunning(cluster) || existsSync(rootOfNamespaces(cluster) + realPath(forwarderSocket(cluster.runDir))));
+
+const recorded = (namespaces: ClusterNamespaces): Partial<ClusterFile> => (isRoot() ? { namespaces } : { rootless: namespaces });
 
 /** Starts the two programs that connect the namespaces to the machine. Each is started again if it exits. */
 async function connect(dir: DataDir, { runDir }: ClusterFile, cgroup: string, pid: number): Promise<void> {
@@ -102,12 +129,24 @@ export async function createNamespaces(dir: DataDir): Promise<void> {
   const cluster = dir.read()!;
   mkdirSync(cluster.runDir, { recursive: true, mode: 0o700 });
   // This runs after the IDs are mapped, so that the files of /proc/net and /sys belong to the namespace's root.
-  const others = ["unshare", "--mount", "--net", "--ipc", "--uts", "--cgroup", "--propagation=slave", "sh", "-ec", holderScript()];
+  const others = [
+    "unshare",
+    "--mount",
+    "--net",
+    "--ipc",
+    "--uts",
+    "--cgroup",
+    "--propagation=slave",
+    "sh",
+    "-ec",
+    holderScript(dir, cluster),
+  ];
   const holder = new MappedProcess(others, (argv) => launchFirst(cluster.id, argv));
   try {
     await holder.nextLine();
     const cgroup = groupOf(cluster.id, holder.pid);
-    dir.write({ ...cluster, rootless: { cgroup, holder: identify(holder.pid) } });
+    dir.write({ ...cluster, ...recorded({ cgroup, holder: identify(holder.pid) }) });
+    if (isRoot()) delegateGroup(cgroup);
     moveDown(cgroup, NODE_GROUP, holder.pid);
     await holder.release();
     await holder.nextLine();
@@ -115,26 +154,49 @@ export async function createNamespaces(dir: DataDir): Promise<void> {
     createCgroup(join(cgroup, HOST_GROUP));
     await connect(dir, cluster, cgroup, holder.pid);
   } catch (error) {
-    throw new Error(`failed to create the namespaces for a node without root: ${(error as Error).message}`, { cause: error });
+    throw new Error(
+      `failed to create the namespaces for ${isRoot() ? "isolated nodes" : "a node without root"}: ${(error as Error).message}`,
+      { cause: error },
+    );
   } finally {
     holder.detach();
   }
 }
 
 /** Runs a command as root of the namespaces, in this directory. They have to exist. */
-export function inNamespaces({ rootless }: ClusterFile, command: readonly string[], cwd = "/"): Launch {
-  const enter = ["nsenter", `--target=${rootless!.holder!.pid}`, "--preserve-credentials", "-U", "-m", "-n", "-i", "-u", "-C"];
-  const { argv, env } = launchIn(rootless!.cgroup!, INIT_GROUP, execLine([...enter, "sh", "-c", 'cd "$0" && exec "$@"', cwd, ...command]));
-  return { argv, env: { ...env, [ROOTLESS_VARIABLE]: "1" } };
+function inNamespaces(cluster: ClusterFile, command: readonly string[], cwd = "/"): Launch {
+  const { holder, cgroup } = namespacesOf(cluster);
+  const enter = [
+    "nsenter",
+    `--target=${holder!.pid}`,
+    ...(cluster.rootless ? ["--preserve-credentials", "-U"] : []),
+    "-m",
+    "-n",
+    "-i",
+    "-u",
+    "-C",
+  ];
+  const { argv, env } = launchIn(cgroup!, INIT_GROUP, execLine([...enter, "sh", "-c", 'cd "$0" && exec "$@"', cwd, ...command]));
+  return { argv, env: { ...env, [cluster.rootless ? ROOTLESS_VARIABLE : ISOLATED_VARIABLE]: "1" } };
+}
+
+/** Runs a command there on this terminal, and resolves with its exit code. */
+export function runInNamespaces(cluster: ClusterFile, command: readonly string[]): Promise<number> {
+  const { argv, env } = inNamespaces(cluster, command, process.cwd());
+  return runForwardingSignals(argv[0]!, argv[0]!, argv.slice(1), { ...process.env, ...env });
 }
 
 /** Kills every process in the namespaces. Their mounts, links and firewall rules disappear with them. */
 export async function removeNamespaces(dir: DataDir, cluster: ClusterFile): Promise<void> {
-  const { cgroup } = cluster.rootless ?? {};
+  const { cgroup } = namespacesOf(cluster);
   if (cgroup !== undefined && isGroupOf(cluster.id, cgroup)) await removeGroup(cgroup);
-  if (cgroup !== undefined && existsSync(cluster.runDir)) await removeAsMappedRoot([cluster.runDir]);
+  if (isRoot()) {
+    await removeShutdownUnit(cluster);
+    await removeTree(cluster.runDir);
+    restoreMachine();
+  } else if (cgroup !== undefined && existsSync(cluster.runDir)) await removeAsMappedRoot([cluster.runDir]);
   const { pid: _, startTime: __, ...stopped } = dir.read() ?? cluster;
-  dir.write({ ...stopped, rootless: {} });
+  dir.write({ ...stopped, ...recorded({}) });
 }
 
 /** Stops the pods as `down` does, and then the namespaces. */

@@ -1,5 +1,5 @@
-// How ports of the machine lead into the network namespace of a rootless cluster. No process can have
-// sockets in both, so each connection passes through a Unix socket:
+// How ports of the machine lead into the network namespace of a cluster that is rootless or has isolated nodes.
+// No process can have sockets in both, so each connection passes through a Unix socket:
 //
 //   client → forwarder, on the machine → dialer, in the cluster's main process → target
 //
@@ -10,12 +10,16 @@ import { join } from "node:path";
 export interface Address {
   host: string;
   port: number;
+  /** TCP where absent. */
+  protocol?: "UDP" | undefined;
 }
 
-/** A TCP port of the machine, and where it leads. */
+/** A port of the machine, and where it leads. Port 0 asks for a free one. */
 export interface Forward {
   from: Address;
   to: Address;
+  /** The port that the forwarder has opened. */
+  openPort?: number;
 }
 
 /** Replaces all forwards of a holder, such as the API server or the Services. */
@@ -27,7 +31,18 @@ export interface ForwardRequest {
 /** The error codes of the ports that could not be opened. */
 export type Refusals = Record<number, string>;
 
-/** Takes a ForwardRequest, and responds with Refusals. */
+/** Asks for a connection to the machine's loopback. The response is `{ error?: string }`, and the connection's bytes follow. */
+export interface LoopbackRequest {
+  loopbackPort: number;
+}
+
+/** The holder of the spec's port mappings. */
+export const MAPPINGS = "mappings";
+
+/** The forwarder's open ports, as a list of ForwardRequests. */
+export const forwardsFile = (runDir: string): string => join(runDir, "forwards.json");
+
+/** Takes a LoopbackRequest, or a ForwardRequest to which it responds with Refusals. */
 export const forwarderSocket = (runDir: string): string => join(runDir, "forward.sock");
 
 /** Takes an Address, and from then on the bytes for it. */

@@ -31,6 +31,8 @@ export async function checkArguments(spec: ClusterSpec, dataDir: string): Promis
     const { configureNode, expandNodeArguments } = await import("../components/node.ts");
     await configureNode([await expandNodeArguments(spec, dataDir, warnOf("node"))], spec, warnOf("node"));
   }
+  for (const node of spec.perNode?.filter(hasNodeArguments) ?? [])
+    await (await import("../components/node.ts")).configureNode([node], spec, warnOf("node"));
   return warnings;
 }
 

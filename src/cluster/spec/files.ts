@@ -19,6 +19,7 @@ const components: Readonly<Record<string, () => Promise<ComponentFlags>>> = {
 export async function mapSpecPaths<S extends SpecSettings>(spec: S, replace: (path: string, use: PathUse) => string): Promise<S> {
   const entries = Object.entries(spec).map(async ([key, value]: [string, unknown]) => {
     if (specSettings[key as SettingKey]?.isPath && value) return [key, replace(value as string, "output")];
+    if (key === "nodeMounts") return [key, spec.nodeMounts?.map((mount) => ({ ...mount, hostPath: replace(mount.hostPath, "node") }))];
     const load = components[key];
     return [key, load && Array.isArray(value) && value.length > 0 ? mapPaths(await load(), value, replace) : value];
   });

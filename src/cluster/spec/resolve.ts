@@ -33,6 +33,7 @@ function normalize(request: SpecValues, stored: ClusterSpec | undefined, { lostR
   if (request.nodes || request.runtime || request.containerRuntimeEndpoint) draft.controlPlaneOnly ??= false;
   if (request.runtime === "auto" || request.containerRuntimeEndpoint || request.controlPlaneOnly) delete draft.runtime;
   if (draft.runtime || lostRuntime || (request.nodes ?? 1) > 1) draft.containerRuntimeEndpoint ??= "";
+  if (request.perNode?.[0]?.name) draft.nodeName ??= request.perNode[0].name;
   if (stored && request.port === 0) delete draft.port;
   if (stored && request.storageMediaType === storageOptions(stored).storageMediaType) delete draft.storageMediaType;
   // Reset the TLS files when the etcd servers change, because the new ones may not use TLS.
@@ -81,6 +82,8 @@ function checkTransition(stored: ClusterSpec, spec: ClusterSpec, { path, state, 
       : "the built-in etcd, and they would be missing there";
     throw new SpecError(`{etcd.servers}: ${path} keeps its objects in ${where}: ${recreateRemedy()}`);
   }
+  if (state === "containers" && !isSameValue("nodeMounts", stored.nodeMounts, spec.nodeMounts))
+    throw new SpecError(`{nodes.mounts}: containers of this cluster may use the earlier mounts: run ${remedy("down")} first`);
   const [before, after] = [stored, spec].map(({ runtime = "none", runtimeEndpoint }) =>
     runtime === "external" ? runtimeEndpoint : runtime !== "none" && `the ${runtime} runtime`,
   );
@@ -110,7 +113,8 @@ export function resolveSpec(stored: ClusterSpec | undefined, request: SpecValues
 
 /** A list replaces the one that the cluster has. Returns a warning for each list that loses items, as a SpecError's template. */
 export function droppedItems(stored: ClusterSpec, request: SpecValues): string[] {
-  const namesOf = (list: unknown) => (Array.isArray(list) ? list.map(itemName) : []);
+  const namesOf = (list: unknown) =>
+    Array.isArray(list) ? list.map((item) => (typeof item === "object" ? Object.values(item).join(":") : itemName(item))) : [];
   const current = valuesOf(stored);
   return (Object.keys(request) as SettingKey[]).flatMap((key) => {
     const dropped = namesOf(current[key]).filter((name) => !namesOf(request[key]).includes(name));

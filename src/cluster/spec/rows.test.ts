@@ -67,6 +67,12 @@ const samples: Record<SettingKey, string> = {
   nodeIp: "203.0.113.77",
   nodeLabels: "a=b",
   nodeTaints: "c:NoSchedule",
+  isolateNodes: "true",
+  perNode: '[{"name":"one","labels":{"a":"b"},"taints":["c:NoSchedule"],"kubeletArgs":["max-pods=9"]}]',
+  nodeMounts: JSON.stringify([{ node: "one", hostPath: root, nodePath: "/data", readOnly: true }]),
+  nodeFiles: '[{"nodePath":"/etc/a","content":"b"}]',
+  dnsSearch: '["a.test"]',
+  portMappings: '[{"nodePort":53,"hostPort":5353,"protocol":"UDP"}]',
   kubeletArgs: "max-pods=9",
   proxyArgs: "masquerade-all=true",
   kubeletConfig: '{"maxPods":9}',
@@ -96,14 +102,17 @@ const samples: Record<SettingKey, string> = {
 };
 
 const externalEtcd: SettingKey[] = ["etcdServers", "etcdCafile", "etcdCertfile", "etcdKeyfile"];
+const isolation: SettingKey[] = ["isolateNodes", "perNode", "nodeMounts", "nodeFiles", "dnsSearch", "portMappings"];
 /** Rows that exclude some of the others. */
-const apart: SettingKey[][] = [["ipv6Only", "controlPlaneOnly", "testing"], ["containerRuntimeEndpoint"], externalEtcd];
+const apart: SettingKey[][] = [["ipv6Only", "controlPlaneOnly", "testing"], ["containerRuntimeEndpoint"], externalEtcd, isolation];
 const groups = [settingRows.map(([key]) => key).filter((key) => !apart.flat().includes(key)), ...apart];
 
 /** A copy uses the built-in etcd, and this machine lacks the node's address. */
 const notRestored: SettingKey[] = ["name", "nodeIp", ...externalEtcd];
 const notCloned: SettingKey[] = [
   ...notRestored,
+  "nodeMounts",
+  "portMappings",
   "port",
   "ingressHttpPort",
   "ingressHttpsPort",
@@ -116,6 +125,7 @@ const notCloned: SettingKey[] = [
   "serviceCidr",
 ];
 const notShared: SettingKey[] = [
+  ...isolation,
   "name",
   "nodeName",
   "nodeIp",

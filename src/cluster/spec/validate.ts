@@ -3,15 +3,18 @@
 import { familyOf } from "../../api/rules/ip.ts";
 import { checkPair } from "../model/cidr.ts";
 import { checkIPv6, checkNodesV6, isIPv6Only } from "../model/dual-stack.ts";
+import { nodeName, nodeNames } from "../model/node-layout.ts";
 import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
 import { fieldOf, isEnabled } from "../model/spec.ts";
 import { SpecError } from "../model/spec-error.ts";
+import { isSameValue } from "../model/spec-values.ts";
 
 /** Returns the template of a SpecError if the rule is broken. */
 type Rule = (spec: ResolvedSpec, request: SpecValues) => unknown;
 
 const withoutIPv4 = (what: string): string => `an IPv6-only cluster does not support ${what}: use IPv4 or dual stack`;
 const needsNode = (what: string): string => `${what} needs a node, and the cluster has {controlPlane.only}: leave one of them out`;
+const outsideIsolation = (what: string): string => `${what} and {nodes.isolated} exclude each other: the cluster has a network of its own`;
 
 const conflicts: readonly Rule[] = [
   (s) =>
@@ -43,6 +46,40 @@ const conflicts: readonly Rule[] = [
   (s) => !s.etcd?.certFile !== !s.etcd?.keyFile && "{etcd.certFile} and {etcd.keyFile} must be set together",
 ];
 
+const perNodeRules: readonly Rule[] = [
+  (s, r) =>
+    (r.perNode?.length ?? 0) > s.nodes &&
+    r.nodes === undefined &&
+    `{nodes.perNode} describes ${r.perNode?.length} nodes, and the cluster has ${s.nodes}: set {nodes.count}`,
+  (s) => s.nodeName !== nodeName(s, 0) && s.perNode?.[0]?.name && "{nodes.name} and {nodes.perNode} give the first node different names",
+  (s) => {
+    const repeated = s.perNode && nodeNames(s).find((name, i, all) => all.indexOf(name) < i);
+    return repeated && `{nodes.perNode}: two nodes have the name ${repeated}`;
+  },
+  ...(["nodeMounts", "nodeFiles", "dnsSearch", "portMappings"] as const).map(
+    (key): Rule =>
+      (s) =>
+        !s.isolateNodes &&
+        !isSameValue(key, s[key], undefined) &&
+        `${fieldOf(key)} needs {nodes.isolated}: other nodes share this machine's files and ports`,
+  ),
+  ...(["nodeMounts", "portMappings"] as const).map(
+    (key): Rule =>
+      (s) => {
+        const unknown = s[key]?.find(({ node }) => node !== undefined && !nodeNames(s).includes(node));
+        return unknown && `${fieldOf(key)}: no node ${JSON.stringify(unknown.node)}: there are ${nodeNames(s).join(", ")}`;
+      },
+  ),
+  (s) => s.isolateNodes && s.runtime === "none" && needsNode("{nodes.isolated}"),
+  (s) => s.isolateNodes && s.runtime === "external" && outsideIsolation("{nodes.containerRuntimeEndpoint}"),
+  (s) => s.isolateNodes && s.etcd && outsideIsolation("{etcd.servers}"),
+  (s) =>
+    s.isolateNodes &&
+    !isSameValue("ingressAddress", s.ingressAddress, undefined) &&
+    "{gateway.addresses}: with {nodes.isolated}, Ingresses are served on the first node: reach them with {nodes.portMappings}",
+  (s) => s.isolateNodes && s.nodeIp && outsideIsolation("{nodes.ip}"),
+];
+
 /** Requested values that the start would ignore. */
 const unusedValues: readonly Rule[] = [
   (_, r) =>
@@ -66,7 +103,7 @@ const hasDaemon = ({ network }: ResolvedSpec): boolean => network?.name === "fla
 
 /** Throws a SpecError for the first rule that is broken. */
 export function validateSpec(spec: ResolvedSpec, request: SpecValues): void {
-  const broken = [...unusedValues, ...conflicts].map((rule) => rule(spec, request)).find(Boolean);
+  const broken = [...unusedValues, ...conflicts, ...perNodeRules].map((rule) => rule(spec, request)).find(Boolean);
   if (broken) throw new SpecError(String(broken));
   checkPair(spec.podCidr, spec.serviceCidr);
   checkIPv6(spec.ipv6 ?? {}, []);

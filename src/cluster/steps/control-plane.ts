@@ -23,8 +23,10 @@ export async function startPlane(start: Start, { nodeIp, hosts, firewall }: Mach
   const family = familyOf(cluster.podCidr);
   const ips = () => [nodeIp, cluster.nodeIp, boundAddress(cluster), nodeAddress(family), hosts?.gateway].filter((ip) => ip !== undefined);
   const links = [nodeIp, hosts?.gateway].filter((ip) => ip !== undefined);
-  const listen = listenHosts(cluster, cluster.runtime !== "none", links);
-  const address = joinedAddress(cluster) ?? boundAddress(cluster) ?? cluster.nodeIp ?? nodeAddress(family) ?? "127.0.0.1";
+  // With isolated nodes, the port forwarder listens on the machine's address.
+  const bound = cluster.isolateNodes ? { bindAddress: LOCAL } : cluster;
+  const listen = listenHosts(bound, cluster.runtime !== "none", links);
+  const address = joinedAddress(cluster) ?? boundAddress(bound) ?? cluster.nodeIp ?? nodeAddress(family) ?? "127.0.0.1";
   const addresses = { ips: ips(), listen, address };
   const starting = several && hosts ? startControlPlanes(start, hosts, addresses) : startControlPlane(start, addresses);
   let listener: JoinListener | undefined;

@@ -15,6 +15,8 @@ import type { ClusterSettings } from "../model/cluster-settings.ts";
 import { hostsV6 } from "../model/dual-stack.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import { firstNodeIp, firstPodCidrs } from "../model/node-layout.ts";
+import { remedy } from "../model/remedy.ts";
+import { isInClusterNamespaces } from "../model/user.ts";
 import type { Start } from "./start.ts";
 
 export interface Machine {
@@ -34,6 +36,7 @@ const firstNode = (cluster: ClusterFile): BridgedNode => ({ address: firstNodeIp
 
 export async function prepareMachine(start: Start): Promise<Machine> {
   const { cluster } = start;
+  if (cluster.isolateNodes && !isInClusterNamespaces()) throw new Error(`only ${remedy("up")} can start a cluster with isolated nodes`);
   const network = cluster.runtime === "none" ? undefined : await podNetwork(cluster);
   if (network) await prepareForPods(start.dir, cluster, network, start.progress);
   // On a joined machine, the node creates the bridge once the cluster has assigned its pod CIDR.

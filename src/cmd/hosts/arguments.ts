@@ -1,8 +1,11 @@
 // What the commands of `kubun hosts` share.
 import { type ClusterHost, hostCalled, openHosts } from "../../cluster/hosts/hosts.ts";
-import { remedy } from "../../cluster/model/remedy.ts";
-import { needsRoot } from "../../cluster/model/sudo.ts";
-import { isRoot } from "../../cluster/model/user.ts";
+import { remedy, startRemedy } from "../../cluster/model/remedy.ts";
+import { checkMayChange, needsRoot } from "../../cluster/model/sudo.ts";
+import { clusterTitle } from "../../cluster/model/title.ts";
+import { isInClusterNamespaces, isRoot } from "../../cluster/model/user.ts";
+import { hasNamespaces, runInNamespaces } from "../../cluster/rootless/namespaces.ts";
+import { selfCommand } from "../../platform/program.ts";
 import { type ClusterChoice, findCluster } from "../model/find-cluster.ts";
 import { UsageError } from "../model/flags.ts";
 
@@ -17,8 +20,17 @@ export function hostsOf(list: string, hosts: readonly ClusterHost[]): ClusterHos
 export const hostNames = async (choice: ClusterChoice): Promise<string[]> =>
   openHosts(await findCluster(choice)).hosts.map(({ name }) => name);
 
+/** For a cluster with namespaces of its own, runs the whole command in them instead, and exits. */
 export async function findHosts(choice: ClusterChoice): Promise<ReturnType<typeof openHosts>> {
   const found = await findCluster(choice);
-  if (!isRoot()) throw needsRoot("hosts are network namespaces, which only root can enter");
+  const { dir, cluster } = found;
+  if (!isRoot() && !cluster.rootless) throw needsRoot("hosts are network namespaces, which only root can enter");
+  if ((cluster.isolateNodes || cluster.rootless) && !isInClusterNamespaces()) {
+    checkMayChange(cluster);
+    if (!hasNamespaces(cluster)) throw new UsageError(`${clusterTitle(dir)} is not running; start it with ${startRemedy(dir)}`);
+    // Ctrl-C is left to that command.
+    process.on("SIGINT", () => {});
+    process.exit(await runInNamespaces(cluster, selfCommand(...process.argv.slice(2))));
+  }
   return openHosts(found);
 }

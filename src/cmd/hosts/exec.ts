@@ -3,7 +3,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { constants } from "node:os";
 import { hostCalled } from "../../cluster/hosts/hosts.ts";
-import { hostNamespace } from "../../cluster/hosts/namespaces.ts";
+import { FIRST_PLANE, hostNamespace } from "../../cluster/hosts/namespaces.ts";
+import { insideNode } from "../../cluster/node/node-root.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command, UsageError } from "../model/flags.ts";
@@ -11,7 +12,7 @@ import { findHosts, hostNames } from "./arguments.ts";
 
 export default command({
   name: "hosts exec",
-  summary: "Runs a command in the network namespace of a cluster host, with this machine's file system",
+  summary: "Runs a command in the network namespace of a cluster host, and in the file system of an isolated node",
   examples: [["kubun hosts exec HOST -- ip route", "Show the routes of a host from 'kubun hosts list'"]],
   usage: "HOST -- COMMAND [ARGUMENT...]",
   flags: clusterFlags,
@@ -22,8 +23,9 @@ export default command({
     const { cluster, hosts } = await findHosts(values);
     const { index } = hostCalled(name, hosts);
     // Unlike nsenter, `ip netns exec` shows the host's links in /sys.
-    const inside = index === 0 ? [] : ["ip", "netns", "exec", hostNamespace(cluster.id, index)];
-    if (index === 0 && which(program[0]!) === undefined) throw new UsageError(`${program[0]}: no such program`);
+    const inNetwork = index === 0 ? [] : ["ip", "netns", "exec", hostNamespace(cluster.id, index)];
+    const inside = cluster.isolateNodes && index < FIRST_PLANE ? insideNode(cluster, index) : inNetwork;
+    if (inside.length === 0 && which(program[0]!) === undefined) throw new UsageError(`${program[0]}: no such program`);
     const [file, ...args] = [...inside, ...program] as [string, ...string[]];
     const child = spawn(file, args, { stdio: "inherit" });
     // Ctrl-C is left to the program to handle.

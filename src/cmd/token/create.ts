@@ -97,6 +97,8 @@ export default command({
       throw new UsageError(`--node-name ${nodeName}: must be a DNS name in lower case, of at most 63 characters`);
     const shown = values.server === undefined ? undefined : parseServer(values.server);
     const { dir, cluster, config, api } = await openAdmin(values);
+    if (cluster.isolateNodes)
+      throw new UsageError("other machines cannot join a cluster with isolated nodes: create one without --isolate-nodes");
     if (cluster.rootless) throw new UsageError("other machines cannot join a cluster that runs without root: create one with sudo");
     if (isControlPlane) {
       checkMayChange(cluster);

@@ -13,7 +13,9 @@ import type { FlagSource } from "../model/flag-file.ts";
 import { flagOf } from "./flags.ts";
 
 export const withFlags = (error: SpecError): string =>
-  error.render((field) => settingRows.flatMap(([key, row]) => (row.field === field ? `--${flagOf(key)}` : []))[0]);
+  error.render(
+    (field) => settingRows.flatMap(([key, row]) => (row.field !== field ? [] : row.placeholder === "JSON" ? field : `--${flagOf(key)}`))[0],
+  );
 
 /** The settings whose flags were given, with absolute paths. */
 export function requestOf({ values, given }: FlagSource, cwd = "."): Promise<SpecValues> {

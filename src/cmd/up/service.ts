@@ -1,5 +1,6 @@
 // The flags of `kubun install up`, for a service that runs in another directory.
 import { dashed } from "../../api/options/settings.ts";
+import { checkServiceSpec } from "../../cluster/lifecycle/checks.ts";
 import { checkServiceStart } from "../../cluster/lifecycle/up.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";
 import { settingRows } from "../../cluster/model/spec.ts";
@@ -53,6 +54,7 @@ export function checkService(line: FlagSource, dataDir: string | undefined): Pro
   return withRequest(
     line,
     async (request) => {
+      checkServiceSpec(request);
       if (dataDir === undefined) return void (await checkArguments(specFrom(request), "."));
       const { dir, name } = clusterToStart({ name: request.name, "data-dir": dataDir });
       (await checkServiceStart(dir, withName(request, name))).forEach(reporter.warn);

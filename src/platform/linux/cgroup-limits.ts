@@ -86,7 +86,7 @@ async function setSlice(path: string, limits: CgroupLimits): Promise<void> {
 }
 
 /** In cgroup v2 a group has a controller only if every ancestor enables it for its children. */
-function enableControllers(path: string): void {
+export function enableControllers(path: string): void {
   const parts = path.split("/").filter((part) => part !== "");
   for (let i = 0; i < parts.length; i++) {
     const dir = cgroupDir("", parts.slice(0, i).join("/"))!;

@@ -43,6 +43,17 @@ export function bindMount(source: string, target: string, options: { recursive?:
   if (options.readonly) mount(null, target, null, bind | MountFlag.REMOUNT | MountFlag.RDONLY);
 }
 
+const SYS_MOUNT_SETATTR = 442;
+const AT_FDCWD = -100;
+const AT_RECURSIVE = 0x8000;
+
+/** Makes a mount read-only, and from Linux 5.12 on also the mounts below it. Unlike a remount, this keeps flags such as nosuid. */
+export function makeReadOnly(target: string): void {
+  const [path, attributes] = [cstring(target), BigUint64Array.of(BigInt(MountFlag.RDONLY), 0n, 0n, 0n)];
+  if (Number(libc().syscall(SYS_MOUNT_SETATTR, AT_FDCWD, ptr(path), AT_RECURSIVE, ptr(attributes), attributes.byteLength)) !== 0)
+    mount(null, target, null, MountFlag.BIND | MountFlag.REMOUNT | MountFlag.RDONLY);
+}
+
 /** A path that needs no escaping in overlayfs options. */
 const PLAIN = /^[^\\,:]+$/;
 /** Mount options fill one page at most; the kernel cuts the rest off silently. */

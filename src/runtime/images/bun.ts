@@ -23,18 +23,17 @@ export const BUN_REPOSITORY = "kubun.dev/bun";
 const CA_BUNDLE = "/etc/ssl/certs/ca-certificates.crt";
 const BUN = "/usr/local/bin/bun";
 
-/** Hard-links a file, or copies it if that fails. Symbolic links are resolved first. */
+/** Hard-links a file, or copies it if that fails. */
 function share(source: string, target: string): number {
   mkdirSync(dirname(target), { recursive: true, mode: 0o755 });
-  const real = realpathSync(source);
   try {
-    linkSync(real, target);
+    linkSync(source, target);
   } catch (error) {
     if (!["EXDEV", "EPERM", "EMLINK"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
-    copyFileSync(real, target, constants.COPYFILE_FICLONE);
+    copyFileSync(source, target, constants.COPYFILE_FICLONE);
     chmodSync(target, 0o755);
   }
-  return statSync(real).size;
+  return statSync(source).size;
 }
 
 interface Part {
@@ -42,11 +41,14 @@ interface Part {
   target: string;
 }
 
-function parts(): Part[] {
+function parts(machineRoot = ""): Part[] {
   const program = realpathSync(bunProgram().path);
   const list = [{ source: program, target: BUN }, ...sharedObjects(program).map((path) => ({ source: path, target: path }))];
   if (existsSync(CA_BUNDLE)) list.push({ source: CA_BUNDLE, target: CA_BUNDLE });
-  return list;
+  return list.map(({ source, target }) => {
+    const real = realpathSync(source);
+    return { source: existsSync(machineRoot + real) ? machineRoot + real : real, target };
+  });
 }
 
 /** Changes whenever one of the files does, without reading them. */
@@ -95,15 +97,18 @@ function config(layer: string): ImageConfig {
   };
 }
 
-/** Adds the image for the running Bun unless it exists. Layers of the previous image are kept if they are in `inUse`. */
-export async function ensureBunImage(store: ImageStore, inUse: ReadonlySet<string>): Promise<ImageRecord> {
-  const list = parts();
+/**
+ * Adds the image for the running Bun unless it exists. Layers of the previous image are kept if they are in `inUse`.
+ * @param machineRoot a prefix that leads to the same files without this process's bind mounts, which a hard link cannot cross
+ */
+export async function ensureBunImage(store: ImageStore, inUse: ReadonlySet<string>, machineRoot = ""): Promise<ImageRecord> {
+  const list = parts(machineRoot);
   const layer = fingerprint(list);
   const name = `${BUN_REPOSITORY}:latest`;
   const present = store.find(name);
   if (present?.layers.includes(layer) && store.hasLayer(layer)) return present;
   using _hold = store.hold([layer]);
-  await store.buildLayer(layer, (diff) => fill(diff, list));
+  await store.buildLayer(layer, (diff) => fill(machineRoot + realpathSync(diff), list));
   if (present !== undefined) await store.remove(present.id, inUse);
   return store.add({ config: config(layer), names: [name], pinned: true });
 }

@@ -1,0 +1,91 @@
+// What an isolated node has in place of an image: the machine's operating system, copy-on-write, and kubun itself.
+import { existsSync, lstatSync, readlinkSync, renameSync, statSync, symlinkSync } from "node:fs";
+import { dirname, isAbsolute, join } from "node:path";
+import { isWithin } from "../../kubelet/model/node-paths.ts";
+import { mountOverlay, mountsUnder } from "../../platform/linux/mount.ts";
+import { logger } from "../../platform/log.ts";
+import { run } from "../../platform/process.ts";
+import { bunProgram, isStandalone, launcher } from "../../platform/program.ts";
+import { realPath } from "../../platform/real-path.ts";
+import { removeTree } from "../../platform/remove-tree.ts";
+import { which } from "../../platform/runtime/which.ts";
+import { isRootless } from "../model/user.ts";
+import { type MountTree, makeDirectory } from "./mount-tree.ts";
+
+const systemDirs: readonly string[] = [
+  ...["/usr", "/etc", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/opt/cni/bin"],
+  // NixOS keeps its programs here, and SUSE its CAs.
+  ...["/nix", "/run/current-system", "/var/lib/ca-certificates"],
+];
+
+/** Without root, an overlay cannot copy up root's directories. These get a copy in advance, because DaemonSets install files there. */
+const writableInUsr: readonly string[] = ["bin", "sbin", "lib", "libexec", "share", "src", "local/bin"];
+
+/** The files that differ between nodes. */
+export const identityFiles = ["/etc/hostname", "/etc/hosts", "/etc/machine-id", "/etc/resolv.conf"] as const;
+
+const isDirectory = (path: string): boolean => lstatSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false;
+
+function mountCopyOnWrite(tree: MountTree, path: string, layersDir: string): void {
+  const layer = join(layersDir, encodeURIComponent(path.slice(1)));
+  const [upper, work] = [join(layer, "upper"), join(layer, "work")];
+  if (path === "/usr" && !existsSync(work))
+    for (const name of writableInUsr)
+      if (isDirectory(join(path, name)) && isDirectory(dirname(join(path, name)))) makeDirectory(join(upper, name));
+  try {
+    mountOverlay(tree.directory(path), [path], makeDirectory(upper), makeDirectory(work));
+  } catch (err) {
+    // The kernel refuses some file systems, and without root any directory that has mounts below it.
+    logger("kubun").warn("Failed to mount an overlay; the directory is read-only on the node", { path, err });
+    tree.bind({ source: path, path, readOnly: true });
+  }
+}
+
+/** Copies what the user may read of /etc, once. An overlay would not let a node without root change any of it. */
+async function copyEtc(tree: MountTree): Promise<void> {
+  const [copy, partial] = [tree.entry("/etc"), tree.entry("/etc.partial")];
+  if (lstatSync(copy, { throwIfNoEntry: false })) return;
+  await removeTree(partial);
+  const { stderr } = await run(["sh", "-c", 'umask 022; LC_ALL=C exec cp -RP /etc/. "$0"', partial]);
+  const failure = stderr.split("\n").find((line) => line !== "" && !/Permission denied|not permitted|No such file/.test(line));
+  if (failure) throw new Error(failure);
+  renameSync(partial, copy);
+}
+
+/**
+ * @param layersDir keeps the node's changes
+ * @param dataDir may be in a system directory, and has the mounts of containers
+ */
+export async function mountSystem(tree: MountTree, layersDir: string, dataDir: string): Promise<void> {
+  for (const dir of systemDirs.filter((path) => existsSync(path))) {
+    if (dir === "/etc" && isRootless()) await copyEtc(tree);
+    else if (isDirectory(dir)) {
+      // An overlay shows only one file system.
+      for (const path of new Set([dir, ...mountsUnder(dir).sort()])) {
+        if (!existsSync(path) || isWithin(path, dataDir) || identityFiles.some((file) => file === path)) continue;
+        if (statSync(path).isDirectory()) mountCopyOnWrite(tree, path, layersDir);
+        else tree.bind({ source: path, path, readOnly: true });
+      }
+    } else if (!lstatSync(tree.entry(dir), { throwIfNoEntry: false })) symlinkSync(readlinkSync(dir), tree.entry(dir));
+  }
+}
+
+/** kubun's files, outermost first. */
+export function programPaths(): string[] {
+  if (isStandalone) return [process.execPath];
+  // An installed package has its dependencies beside it.
+  const top = join(launcher(), "../..").replace(/(?<=\/node_modules)\/.*/, "");
+  const linked = [join(top, "node_modules"), process.execPath, bunProgram().path].filter((path) => existsSync(path)).map(realPath);
+  return [top, ...new Set(linked.filter((path) => !isWithin(path, top)))];
+}
+
+/** The programs and CAs that the environment names outside of the system's directories. */
+export function environmentPaths(): string[] {
+  const { SSL_CERT_FILE, SSL_CERT_DIR = "", NODE_EXTRA_CA_CERTS } = process.env;
+  const programs = ["runc", "crun", "conmon", "containerd", "containerd-shim-runc-v2", "ctr", "nft", "ip", "conntrack"].map((name) =>
+    which(name),
+  );
+  return [...programs, SSL_CERT_FILE, NODE_EXTRA_CA_CERTS, ...SSL_CERT_DIR.split(":")]
+    .filter((path): path is string => path !== undefined && isAbsolute(path) && existsSync(path))
+    .filter((path) => ![path, realPath(path)].every((place) => systemDirs.some((dir) => isWithin(place, dir))));
+}

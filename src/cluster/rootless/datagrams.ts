@@ -1,0 +1,69 @@
+// Carries the datagrams of one UDP client over a stream, each after its length in two bytes.
+import { createSocket, type Socket as UdpSocket } from "node:dgram";
+import { once } from "node:events";
+import { isIPv6, type Socket } from "node:net";
+import { logger } from "../../platform/log.ts";
+import type { Address } from "./port-protocol.ts";
+
+/** Milliseconds after which a silent client is forgotten, as in Docker's proxy. */
+const IDLE_TIMEOUT = 90_000;
+/** Each client takes descriptors in two processes. */
+const MAX_CLIENTS = 512;
+/** Datagrams are dropped while a stream has this many bytes queued. */
+const MAX_QUEUED = 1 << 20;
+
+function writeDatagram(stream: Socket, datagram: Buffer): void {
+  if (stream.writableLength < MAX_QUEUED) stream.write(Buffer.concat([Buffer.of(datagram.length >> 8, datagram.length), datagram]));
+}
+
+function readDatagrams(stream: Socket, receive: (datagram: Buffer) => void): void {
+  let rest = Buffer.alloc(0);
+  stream.on("data", (chunk: Buffer) => {
+    rest = Buffer.concat([rest, chunk]);
+    while (rest.length >= 2 && rest.length >= 2 + rest.readUInt16BE()) {
+      const end = 2 + rest.readUInt16BE();
+      receive(rest.subarray(2, end));
+      rest = rest.subarray(end);
+    }
+  });
+  for (const event of ["end", "error"]) stream.on(event, () => stream.destroy());
+  stream.resume();
+}
+
+const socketFor = ({ host }: Address): UdpSocket =>
+  createSocket(isIPv6(host) ? "udp6" : "udp4").on("error", (err) => logger("kubun").info("Failed to forward a datagram", { err }, 4));
+
+/** Opens a UDP port. `dial` opens the stream of a new client. */
+export async function listenForDatagrams(address: Address, dial: () => Socket): Promise<UdpSocket> {
+  const socket = socketFor(address);
+  const streams = new Map<string, Socket>();
+  const forget = (key: string): void => {
+    streams.get(key)?.destroy();
+    streams.delete(key);
+  };
+  socket.on("message", (datagram, client) => {
+    const key = `${client.address} ${client.port}`;
+    const stream = streams.getOrInsertComputed(key, () => {
+      const opened = dial().setTimeout(IDLE_TIMEOUT, () => opened.destroy());
+      readDatagrams(opened, (reply) => socket.send(reply, client.port, client.address));
+      return opened.once("close", () => streams.get(key) === opened && forget(key));
+    });
+    writeDatagram(stream, datagram);
+    if (streams.size > MAX_CLIENTS) forget(streams.keys().next().value!);
+  });
+  socket.once("close", () => streams.keys().forEach(forget));
+  try {
+    await once(socket.bind(address.port, address.host), "listening");
+  } catch (error) {
+    socket.close();
+    throw error;
+  }
+  return socket;
+}
+
+/** Sends a stream's datagrams to their target, and the replies back. */
+export function relayDatagrams(stream: Socket, to: Address): void {
+  const socket = socketFor(to).on("message", (reply) => writeDatagram(stream, reply));
+  stream.once("close", () => socket.close());
+  readDatagrams(stream, (datagram) => socket.send(datagram, to.port, to.host));
+}
