@@ -38,6 +38,7 @@ describe("on two nodes", () => {
   test("kubectl logs prints the component's own lines", async () => {
     const all = await logs("etcd-a");
     expect(all).toContain(" etcd] ");
+    expect(all.match(/Health check passed/g)).toHaveLength(1);
     expect((await cluster.kubun(["logs", "etcd", `--data-dir=${cluster.dataDir}`])).stdout).toStartWith(all);
     expect(await logs("etcd-a", "--limit-bytes=10", "--follow")).toBe(all.slice(0, 10));
     expect(await logs("etcd-a", "--tail=1", "--timestamps")).toMatch(/^\S+Z [IW].*\n?$/);
@@ -70,7 +71,7 @@ test.skipIf(lacks(exhaustive)).each([
   ["flannel", "kube-flannel-ds-a"],
   ["calico", "calico-node-a"],
 ])("each control plane replica has its pods, and so has %s", async (network, pod) => {
-  await using cluster = await TestCluster.up(["--system-pods", "--control-planes=3", "--node-name=a", `--network=${network}`]);
+  await using cluster = await TestCluster.up(["--system-pods", "--control-planes=3", "-v=2", "--node-name=a", `--network=${network}`]);
   expect(await readyPods(cluster, 15)).toContain(pod);
   expect(await cluster.kubectl(["logs", SYSTEM, "etcd-control-plane-3"])).toContain(" etcd] ");
 });

@@ -35,6 +35,13 @@ export interface PublisherOptions {
 const deletePod = (api: ApiTransport, { metadata: { name, uid } }: core.Pod): Promise<unknown> =>
   api.delete({ ...systemPods, name: name! }, { gracePeriodSeconds: 0, preconditions: { uid } });
 
+/** A healthy component logs next to nothing, and an empty log would look like a broken one. */
+function logHealth({ name: pod, rows }: Instance): void {
+  const { name, healthy, message, version } = rows.find((row) => !row.healthy) ?? rows[0]!;
+  if (healthy) logger(name).info("Health check passed", { pod, version });
+  else logger(name).info("Health check failed", { pod, err: message });
+}
+
 export class SystemPodPublisher implements Component {
   readonly name = "system-pods";
   readonly #options: PublisherOptions;
@@ -93,8 +100,9 @@ export class SystemPodPublisher implements Component {
       current ??
       (await transport.create<core.Pod>(systemPods, mirrorPod(instance, await transport.get<core.Node>({ ...nodes, name: nodeName }))));
     const status = podStatus(instance, pod, ip, timestamp(realClock.now()));
-    if (!deepEqual(status, pod.status))
-      await transport.update({ ...systemPods, name: instance.name, subresource: "status" }, { ...pod, status });
+    if (deepEqual(status, pod.status)) return;
+    await transport.update({ ...systemPods, name: instance.name, subresource: "status" }, { ...pod, status });
+    logHealth(instance);
   }
 }
 
