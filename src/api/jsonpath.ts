@@ -20,11 +20,11 @@ export interface Path {
 /** Reads the text between the braces, such as `.spec.ports[0].name`. Throws a PathError. */
 export function parsePath(text: string): Path {
   const parser = new Parser(text);
-  const step = inTurn(parser.steps());
+  const step = sequence(parser.steps());
   return { find: (value) => step([value]) };
 }
 
-const inTurn =
+const sequence =
   (steps: readonly Step[]): Step =>
   (values) =>
     steps.reduce<Json[]>((found, step) => step(found), [...values]);
@@ -41,7 +41,7 @@ const members = (value: Json): Json[] => {
   return isObject(value) ? Object.values(value) : [];
 };
 
-const everything: Step = (values) => values.flatMap(members);
+const wildcard: Step = (values) => values.flatMap(members);
 
 const descend: Step = (values) =>
   values.flatMap((value) => {
@@ -105,7 +105,7 @@ class Parser {
 
   #field(): Step {
     const name = this.#until((c) => TERMINATORS.includes(c));
-    return name === "*" ? everything : field(name.replaceAll("\\", ""));
+    return name === "*" ? wildcard : field(name.replaceAll("\\", ""));
   }
 
   #word(): Step {
@@ -142,7 +142,7 @@ class Parser {
     this.#at = end + 1;
     const parts = text.split(",");
     if (parts.length > 1) {
-      const union = parts.map((part) => inTurn(new Parser(`[${part.trim()}]`).steps()));
+      const union = parts.map((part) => sequence(new Parser(`[${part.trim()}]`).steps()));
       return [(values) => union.flatMap((step) => step(values))];
     }
     const [, key] = /^'([^']*)'$/.exec(text) ?? [];
@@ -161,7 +161,7 @@ class Parser {
     const text = this.#text.slice(from, this.#at++);
     if (!this.#takes("]")) throw new PathError("unclosed array expect ]");
     const [, left = text, operator, right = ""] = /^([^!<>=]+)([!<>=]+)(.+?)$/.exec(text) ?? [];
-    return filter(inTurn(new Parser(left).steps()), operator, inTurn(new Parser(right).steps()));
+    return filter(sequence(new Parser(left).steps()), operator, sequence(new Parser(right).steps()));
   }
 }
 

@@ -6,10 +6,18 @@ import { type GroupVersionKind, nameOfKind } from "./object.ts";
 export const kindRows: ReadonlyMap<string, (typeof rows)[number]> = new Map(rows.map((row) => [nameOfKind(row), row]));
 
 /** Options and watch events of meta/v1, which are known in every group and version. */
-const everywhere = new Set(["DeleteOptions", "CreateOptions", "PatchOptions", "UpdateOptions", "ListOptions", "GetOptions", "WatchEvent"]);
+const unversionedKinds = new Set([
+  "DeleteOptions",
+  "CreateOptions",
+  "PatchOptions",
+  "UpdateOptions",
+  "ListOptions",
+  "GetOptions",
+  "WatchEvent",
+]);
 
 /** A kind's key in `kindRows`. The row may not exist. */
 export function rowName(gvk: GroupVersionKind): string {
   const name = nameOfKind(gvk);
-  return !kindRows.has(name) && everywhere.has(gvk.kind) ? `v1/${gvk.kind}` : name;
+  return !kindRows.has(name) && unversionedKinds.has(gvk.kind) ? `v1/${gvk.kind}` : name;
 }

@@ -40,7 +40,7 @@ export interface ListType {
 }
 export type MergeType = LeafType | UntypedType | StructType | MapType | SetType | ListType;
 
-/** Levels of untyped JSON whose fields have owners. What is deeper is owned as a whole: the code that merges is recursive. */
+/** The depth up to which fields of untyped JSON have owners. Deeper values are atomic, because merging is recursive. */
 const MAX_UNTYPED_DEPTH = 500;
 
 const untypedTo = (depth: number): UntypedType => ({ kind: "untyped", element: depth > 1 ? untypedTo(depth - 1) : { kind: "leaf" } });

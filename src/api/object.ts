@@ -1,6 +1,5 @@
-// What all API objects share. In memory an object is its JSON form: camelCase
-// names, times and quantities as strings, bytes as base64. Objects that leave
-// the apiserver, a cache or a codec are frozen; a change starts from a copy.
+// The types that all API objects share. In memory an object is its JSON form: camelCase names, times and quantities as strings, bytes as
+// base64. Objects that leave the apiserver, a cache or a codec are frozen; a change starts from a copy.
 import type * as metaV1 from "./gen/meta/v1.ts";
 
 /** An API object of any kind. */

@@ -78,7 +78,7 @@ function parseText(text: string): Parsed {
   return { nano: sign === "-" ? -nano : nano, format, keep };
 }
 
-/** The canonical string: no fraction, and the largest suffix that leaves none. */
+/** Formats a quantity canonically, with the largest suffix that needs no fraction. */
 export function formatQuantity(q: Quantity): string {
   if (q.nano === 0n) return "0";
   if (q.format === "BinarySI" && q.nano % NANO === 0n && (q.nano >= 1024n * NANO || q.nano <= -1024n * NANO)) {

@@ -47,7 +47,7 @@ export interface FieldSchema extends Lifetime {
   readonly map?: boolean;
   /** Go has a pointer: absent and zero differ. */
   readonly pointer?: boolean;
-  /** The message's fields stand in the parent's JSON object. */
+  /** The message's fields are inlined in the parent's JSON object. */
   readonly inline?: boolean;
   readonly required?: boolean;
   readonly omitEmpty?: boolean;
@@ -67,7 +67,7 @@ export interface FieldSchema extends Lifetime {
 }
 
 /** Custom behavior that replaces the field list. A CRD uses it to prune, preserve and default by its own schema. */
-export interface OwnShape {
+export interface CustomShape {
   /** As decodeJson. */
   decode(value: unknown, options: DecodeOptions): Decoded;
   /** How objects merge in an apply. */
@@ -85,7 +85,7 @@ export interface MessageDefinition {
   readonly kind?: boolean;
   /** In Go's order. */
   readonly fields?: readonly FieldSchema[];
-  readonly own?: OwnShape;
+  readonly own?: CustomShape;
 }
 
 /**
@@ -116,7 +116,7 @@ export class MessageSchema {
   get json(): JsonForm {
     return this.#resolved.json ?? "OBJECT";
   }
-  get own(): OwnShape | undefined {
+  get own(): CustomShape | undefined {
     return this.#resolved.own;
   }
   get structType(): "atomic" | "granular" | undefined {

@@ -135,7 +135,7 @@ export function aggregated(errors: readonly string[]): string {
   return distinct.length === 1 ? distinct[0]! : `[${distinct.join(", ")}]`;
 }
 
-/** Causes in one Status, and characters of the field and the message of each. */
+/** The maximum number of causes in a Status, and the maximum length of a cause's field and message. */
 export const MAX_CAUSES = 200;
 export const MAX_CAUSE_LENGTH = 8192;
 

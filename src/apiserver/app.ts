@@ -17,7 +17,7 @@ import type { Authenticator } from "./auth/authenticator.ts";
 import { allows, Impersonation } from "./auth/impersonation.ts";
 import type { NodeRevocation } from "./auth/node-revocation.ts";
 import type { Fairness, ReleaseSeats } from "./fairness/fairness.ts";
-import { oneSeat, workOf } from "./fairness/work.ts";
+import { estimateWork, oneSeat } from "./fairness/work.ts";
 import type { FaultInjector } from "./faults/injector.ts";
 import type { Documents } from "./http/documents.ts";
 import { Failure } from "./http/failure.ts";
@@ -25,13 +25,13 @@ import { injectFaults } from "./http/faults.ts";
 import type { FrontProxy } from "./http/front-proxy.ts";
 import { type HealthChecks, health } from "./http/health.ts";
 import { wantedUser } from "./http/impersonation.ts";
-import { type Incoming, sourcesOf } from "./http/incoming.ts";
+import { type Incoming, sourceIPsOf } from "./http/incoming.ts";
 import type { InFlight } from "./http/inflight.ts";
 import { ApiMetrics } from "./http/metrics.ts";
-import { documentPath, isOldWatch, type ResourcePath } from "./http/path.ts";
-import { json, Reply, Switch } from "./http/reply.ts";
+import { documentPath, isLegacyWatchPath, type ResourcePath } from "./http/path.ts";
+import { json, Reply, UpgradeReply } from "./http/reply.ts";
 import { requestedTimeout, withRequestDeadline } from "./http/request-deadline.ts";
-import { attributesOf, dryRunOf, isRead, labelsOf, parseRequestInfo, type RequestInfo, wantsMessages } from "./http/request-info.ts";
+import { attributesOf, dryRunOf, isRead, labelsOf, parseRequestInfo, type RequestInfo, wantsWebSocket } from "./http/request-info.ts";
 import { handleResource } from "./http/resources.ts";
 import type { StallMonitor } from "./http/stalls.ts";
 import { Warnings } from "./http/warnings.ts";
@@ -65,7 +65,7 @@ export interface AppOptions {
   configured: readonly ({ metrics(): string } | undefined)[];
   /** Undefined if auditing is off. */
   audit: Audit | undefined;
-  described: Described;
+  componentInfo: Described;
 }
 
 interface Routed extends RequestInfo {
@@ -119,7 +119,7 @@ export class App {
         incoming.followRevocation(() => socket.destroy()),
       );
     try {
-      if (reply instanceof Switch) await reply.session(upgrade);
+      if (reply instanceof UpgradeReply) await reply.session(upgrade);
       else if (socket.writable) refuseWith(reply);
     } catch (error) {
       const refusal = failure(error, incoming);
@@ -147,8 +147,8 @@ export class App {
       code = failure(error, incoming).code;
       throw error;
     } finally {
-      incoming.audit?.responded(code);
-      incoming.audit?.reach("ResponseComplete");
+      incoming.audit?.logResponseCode(code);
+      incoming.audit?.emitStage("ResponseComplete");
     }
   }
 
@@ -162,15 +162,16 @@ export class App {
     try {
       requestInfo = parseRequestInfo(incoming);
       const { target, watch } = requestInfo;
-      incoming.longRunning = isUpgrade || watch || (target !== undefined && connect.handles(target)) || aggregation.takesLong(requestInfo);
+      incoming.longRunning =
+        isUpgrade || watch || (target !== undefined && connect.handles(target)) || aggregation.isLongRunning(requestInfo);
       const known = await this.#identify(incoming, requestInfo);
       const user = await this.#impersonate(incoming, requestInfo, known);
-      const loseAnswer = this.#options.faults && (await injectFaults(this.#options.faults, incoming, requestInfo, user));
-      if (!incoming.longRunning) leave = inflight.enter(!isRead(incoming.method));
-      const turn = this.#options.fairness && this.#acquireSeats(this.#options.fairness, incoming, requestInfo, user);
-      if (turn) {
+      const dropResponse = this.#options.faults && (await injectFaults(this.#options.faults, incoming, requestInfo, user));
+      if (!incoming.longRunning) leave = inflight.acquire(!isRead(incoming.method));
+      const seats = this.#options.fairness && this.#acquireSeats(this.#options.fairness, incoming, requestInfo, user);
+      if (seats) {
         const uncount = leave;
-        const done = turn instanceof Promise ? await incoming.waits.during(turn) : turn;
+        const done = seats instanceof Promise ? await incoming.waits.during(seats) : seats;
         leave = () => {
           uncount?.();
           done();
@@ -181,7 +182,7 @@ export class App {
       incoming.resumed = () => stalls.mark(cause);
       incoming.resumed();
       reply = await withRequestDeadline(limit, this.#dispatch(incoming, user, requestInfo, isUpgrade));
-      if (loseAnswer && reply.ok) await loseAnswer();
+      if (dropResponse && reply.ok) await dropResponse();
     } catch (error) {
       reply = failure(error, incoming);
       // Handlers respond with their own errors, so these come from the chain: load shedding and timeouts.
@@ -197,13 +198,13 @@ export class App {
     const code = reply instanceof Reply ? reply.code : reply.status;
     const { audit } = incoming;
     if (audit) reply = auditResponse(audit, incoming.longRunning, code, reply);
-    else incoming.marks = [...incoming.marks, "audit-id", incoming.header("audit-id") || crypto.randomUUID()];
+    else incoming.responseHeaders = [...incoming.responseHeaders, "audit-id", incoming.header("audit-id") || crypto.randomUUID()];
     const labels = labelsOf(incoming, this.#served(requestInfo));
     if (requestInfo?.target && labels.resource && this.#options.api.kind(requestInfo.target)?.deprecated) this.metrics.deprecated(labels);
     const left = incoming.longRunning ? this.metrics.enter(labels) : leave;
     incoming.onDone = (bytes) => {
       left?.();
-      audit?.reach("ResponseComplete");
+      audit?.emitStage("ResponseComplete");
       // The resource's CRD may have been deleted during the request.
       const counted = this.#served(requestInfo) ? labels : labelsOf(incoming, undefined);
       this.metrics.observe(counted, code, (performance.now() - started) / 1000, bytes, incoming.waits.seconds, dryRunOf(requestInfo));
@@ -221,11 +222,13 @@ export class App {
     if (incoming.longRunning && !requestInfo.watch) return undefined;
     const attributes = attributesOf(requestInfo, incoming.method, user);
     const flow = fairness.classify(attributes);
-    incoming.marks = incoming.marks.length > 0 ? [...incoming.marks, ...flow.headers] : flow.headers;
+    incoming.responseHeaders = incoming.responseHeaders.length > 0 ? [...incoming.responseHeaders, ...flow.headers] : flow.headers;
     const { target, query } = requestInfo;
     const resource = target && this.#options.api.registry.resources.find(target.group, target.version, target.resource);
-    const { seats, after } = resource ? workOf(attributes.verb, query, resource.watchCache.size, resource.watchers.size) : oneSeat;
-    return fairness.enter(flow, attributes, seats, after);
+    const { seats, additionalLatency } = resource
+      ? estimateWork(attributes.verb, query, resource.watchCache.size, resource.watchers.size)
+      : oneSeat;
+    return fairness.acquire(flow, attributes, seats, additionalLatency);
   }
 
   /** Authorizes non-resource URLs, and routes. Resources are authorized in the verbs, which in-process clients call too. */
@@ -236,7 +239,7 @@ export class App {
   }
 
   /** The response to a request that timed out. */
-  late(incoming: Incoming): Response {
+  timeoutResponse(incoming: Incoming): Response {
     const reply = failure(timeout("request did not complete within the allotted timeout"), incoming);
     this.metrics.terminated(labelsOf(incoming, this.#served(parseRequestInfo(incoming))), reply.code);
     return incoming.audit ? auditResponse(incoming.audit, false, reply.code, reply) : reply;
@@ -267,10 +270,12 @@ export class App {
     const peer = aggregation.peerOf(incoming, requestInfo);
     if (peer) return aggregation.upgradeAtPeer(peer, { incoming, user, ...requestInfo });
     if (requestInfo.path === TUNNEL_PATH) return acceptTunnel(this.#options.api.registry.resources, user);
-    if (wantsMessages(incoming, requestInfo)) {
+    if (wantsWebSocket(incoming, requestInfo)) {
       const reply = await this.#route(incoming, user, requestInfo);
       if (!(reply instanceof Reply) || typeof reply.payload !== "function") return reply;
-      return new Switch(async ({ socket, head }) => (await import("./http/websocket.ts")).sendMessages(incoming, socket, head, reply));
+      return new UpgradeReply(async ({ socket, head }) =>
+        (await import("./http/websocket.ts")).sendMessages(incoming, socket, head, reply),
+      );
     }
     if (!target || !connect.handles(target)) throw unknownPath();
     return connect.upgrade({ incoming, context: { user, audit: incoming.audit }, target, query });
@@ -295,13 +300,13 @@ export class App {
     const wanted = wantedUser(incoming);
     if (!wanted) return known;
     const { user, constraint } = await this.#impersonation.authorize(attributesOf(requestInfo, incoming.method, known), wanted);
-    incoming.audit?.impersonates(user, constraint);
+    incoming.audit?.logImpersonatedUser(user, constraint);
     impersonators.set(user, known.name);
     return user;
   }
 
   async #authenticated(incoming: Incoming, { path, target }: RequestInfo): Promise<UserInfo> {
-    const proxyUser = this.#options.frontProxy?.take(incoming);
+    const proxyUser = this.#options.frontProxy?.authenticate(incoming);
     if (proxyUser) return proxyUser;
     const known = await this.#options.authenticator.authenticate({
       certificate: incoming.certificate,
@@ -323,8 +328,8 @@ export class App {
       attributes: attributesOf(requestInfo, incoming.method, user ?? noUser),
       uri: incoming.target,
       userAgent: incoming.header("user-agent") ?? "",
-      sourceIPs: sourcesOf(incoming),
-      isUnknown: !user,
+      sourceIPs: sourceIPsOf(incoming),
+      isUnauthenticated: !user,
     });
   }
 
@@ -343,10 +348,10 @@ export class App {
     app.get(TUNNEL_PATH, (c) => checkKubelet(this.#options.api.registry.resources, c.env.user));
     // The calls of proto/kubun/test are authorized and audited as requests for these paths.
     app.on(["GET", "POST"], ["/testing/clock", "/testing/faults"], () => json(200, { enabled: this.#options.faults !== undefined }));
-    const { described } = this.#options;
-    for (const path of zPaths(described.gates))
+    const { componentInfo } = this.#options;
+    for (const path of zPaths(componentInfo.gates))
       app.get(path, async (c) => {
-        const { status, headers, body } = await zPage(described, path, c.env.incoming.header("accept"));
+        const { status, headers, body } = await zPage(componentInfo, path, c.env.incoming.header("accept"));
         return new Reply(status, headers, body);
       });
     app.get("/version", () => documents.version());
@@ -382,9 +387,9 @@ export class App {
     const warnings = new Warnings();
     try {
       // Another API server may already have reported the CRD as established.
-      if (!api.kind(target)) await api.arrival(target);
+      if (!api.kind(target)) await api.whenServed(target);
       if (connect.handles(target)) return await connect.handle({ incoming, context: { user, audit: incoming.audit }, target, query });
-      return await handleResource(api, { incoming, user, target, query, oldWatch: isOldWatch(path) }, warnings);
+      return await handleResource(api, { incoming, user, target, query, oldWatch: isLegacyWatchPath(path) }, warnings);
     } catch (error) {
       return failure(error, incoming, warnings);
     }
@@ -436,10 +441,10 @@ const noUser: UserInfo = { name: "", groups: [] };
 
 /** Audits a response that is about to be sent. A long-running request is audited again when it ends. */
 function auditResponse(audit: AuditRecord, isLongRunning: boolean, code: number, reply: Response): Response {
-  audit.responded(code);
-  if (isLongRunning || audit.isUnknown) audit.reach("ResponseStarted");
-  if (!isLongRunning) audit.reach("ResponseComplete");
-  if (reply instanceof Switch) return reply;
+  audit.logResponseCode(code);
+  if (isLongRunning || audit.isUnauthenticated) audit.emitStage("ResponseStarted");
+  if (!isLongRunning) audit.emitStage("ResponseComplete");
+  if (reply instanceof UpgradeReply) return reply;
   if (reply instanceof Reply) return new Reply(reply.code, { ...reply.fields, "audit-id": audit.id }, reply.payload);
   const headers = new Headers(reply.headers);
   headers.set("audit-id", audit.id);
@@ -452,11 +457,11 @@ function failure(error: unknown, incoming: Incoming, warnings?: Warnings): Reply
   if (error instanceof StatusError) status = error;
   else {
     // Errors after a client disconnect are not logged.
-    if (!incoming.rest.gone) log.error("Failed to handle request", error, { path: incoming.target });
+    if (!incoming.rest.disconnected) log.error("Failed to handle request", error, { path: incoming.target });
     status = internalError(error instanceof Error ? error.message : String(error));
   }
-  incoming.audit?.answeredBy(status.status);
-  incoming.audit?.answered(JSON.stringify(status.status));
+  incoming.audit?.logResponseStatus(status.status);
+  incoming.audit?.logResponseObject(JSON.stringify(status.status));
   const retry = status.status.details?.retryAfterSeconds;
   return new Failure(
     status.code,

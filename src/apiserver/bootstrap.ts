@@ -11,7 +11,7 @@ import { builtinServices } from "./aggregation/registration.ts";
 import { bootstrapRbac, withdrawn } from "./auth/bootstrap-roles.ts";
 import { keepAdditions, reconciled } from "./auth/reconcile.ts";
 import { fairnessObjects, upToDate } from "./fairness/defaults.ts";
-import type { Fresh } from "./model/object.ts";
+import type { MutableObject } from "./model/object.ts";
 import { loopback } from "./model/request.ts";
 import type { Resource, Resources } from "./registry/registry.ts";
 import { objectKey } from "./storage/keys.ts";
@@ -49,20 +49,20 @@ function objects(gates: FeatureGates): KubeObject[] {
 
 function resourceFor({ apiVersion = "", kind = "" }: KubeObject, resources: Resources): Resource {
   const { group, version, plural } = kindOf({ ...parseApiVersion(apiVersion), kind })!;
-  return resources.need(group, version, plural);
+  return resources.mustFind(group, version, plural);
 }
 
 /** Creates missing objects in bulk, and reconciles the roles. The cache must be loaded. */
 export async function bootstrap(resources: Resources, now: number, gates: FeatureGates): Promise<void> {
-  const all = [...systemObjects(timestamp(now)), ...objects(gates), ...builtinServices(now, resources.off)];
-  const { watchCache: roles } = resources.need("rbac.authorization.k8s.io", "v1", "clusterroles");
+  const all = [...systemObjects(timestamp(now)), ...objects(gates), ...builtinServices(now, resources.disabled)];
+  const { watchCache: roles } = resources.mustFind("rbac.authorization.k8s.io", "v1", "clusterroles");
   const wanted = all.filter((o) => o.kind === "ClusterRole") as rbac.ClusterRole[];
   keepAdditions(wanted, (name) => roles.get(name)?.object as rbac.ClusterRole | undefined, withdrawn);
   await ensureObjects(resources, all, now, gates);
 }
 
 /** Ensures that the system namespaces and the flow control configuration exist. */
-export const keepSystemObjects = (resources: Resources, now: number, gates: FeatureGates): Promise<void> =>
+export const ensureSystemObjects = (resources: Resources, now: number, gates: FeatureGates): Promise<void> =>
   ensureObjects(resources, systemObjects(timestamp(now)), now, gates);
 
 async function ensureObjects(resources: Resources, all: readonly KubeObject[], now: number, gates: FeatureGates): Promise<void> {
@@ -73,7 +73,7 @@ async function ensureObjects(resources: Resources, all: readonly KubeObject[], n
     const key = objectKey(o.metadata.namespace, o.metadata.name!);
     if (resource.watchCache.get(key)) return [];
     const { kind, apiVersion, metadata, ...rest } = o;
-    const object = { kind, apiVersion, metadata: { ...metadata, uid: crypto.randomUUID(), creationTimestamp }, ...rest } as Fresh;
+    const object = { kind, apiVersion, metadata: { ...metadata, uid: crypto.randomUUID(), creationTimestamp }, ...rest } as MutableObject;
     if (resource.info.generation && resource.info.countsFromCreation) object.metadata.generation = 1;
     resource.strategy.prepareCreate?.(object, { user: loopback }, gates);
     return [{ storage: resource.storage, watchCache: resource.watchCache, key, object: deepFreeze(object) }];

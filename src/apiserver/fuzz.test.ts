@@ -44,7 +44,7 @@ const definition: Json = {
   },
 };
 
-/** Objects of many kinds that upstream took. */
+/** Objects of many kinds that upstream accepted. */
 const good = readFileSync(join(import.meta.dirname, "../api/validation/testdata/upstream.txt"), "utf8")
   .trimEnd()
   .split("\n")
@@ -72,7 +72,7 @@ test("a corrupted object never causes a server error", async () => {
   const pick = <T>(from: readonly T[]): T => from[Math.floor(random() * from.length)]!;
   await using server = await startApiServer();
   const make = (path: string, object: Json) => server.call("POST", `/api/v1/namespaces/default/${path}`, { apiVersion: "v1", ...object });
-  // These make more admission plugins process a pod before validation.
+  // These objects make more admission plugins process a pod before validation.
   await make("serviceaccounts", { kind: "ServiceAccount", metadata: { name: "default" } });
   const limits = [
     { type: "Container", default: { memory: "1Gi" } },
@@ -111,7 +111,7 @@ test("a corrupted object never causes a server error", async () => {
     if (typeof stored === "object" && stored !== null) for (const name of ["uid", "resourceVersion"]) delete (stored as Json)[name];
     check(await server.call("POST", `${path}?dryRun=All`, wrong), `POST ${path}`, wrong);
   }
-  const some = (least: number, most: number) => [...codes].some(([code, n]) => code >= least && code < most && n > rounds(60) / 3);
+  const some = (min: number, max: number) => [...codes].some(([code, n]) => code >= min && code < max && n > rounds(60) / 3);
   expect([some(200, 300), some(400, 500)]).toEqual([true, true]);
 });
 

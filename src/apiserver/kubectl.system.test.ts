@@ -190,7 +190,7 @@ describe.skipIf(lacks("kubectl"))("kubectl", () => {
     await s.kubectl(["create", "-f", "-"], { stdin: JSON.stringify(held) });
     const foreign = await s.kubectl(["create", "service", "clusterip", "other", "--tcp=80:80", "--clusterip=10.96.0.77"], { fails: true });
     expect(foreign).toContain("provided IP is already allocated");
-    // Left by a start that was killed between the two writes.
+    // Simulate a start that was killed between the two writes.
     await k("create", "service", "clusterip", "late", "--tcp=80:80", "--clusterip=10.96.0.77");
     expect((await get("svc", "kubernetes")).spec.clusterIP).toBe("10.96.0.1");
     expect((await get("endpointslices", "kubernetes")).endpoints[0].addresses).toEqual(["192.0.2.1"]);

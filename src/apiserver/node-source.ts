@@ -8,11 +8,11 @@ import type { Resources } from "./registry/registry.ts";
 import { objectKey } from "./storage/keys.ts";
 
 export function nodeSource(resources: Resources): NodeSource {
-  const watchCache = (group: string, plural: string) => resources.need(group, "v1", plural).watchCache;
+  const watchCache = (group: string, plural: string) => resources.mustFind(group, "v1", plural).watchCache;
   const [pods, volumes] = [watchCache("", "pods"), watchCache("", "persistentvolumes")];
   const [attachments, slices] = [watchCache("storage.k8s.io", "volumeattachments"), watchCache("resource.k8s.io", "resourceslices")];
   return {
-    podsOn: (node) => pods.by("spec.nodeName", node).map((e) => e.object as core.Pod),
+    podsOn: (node) => pods.byIndex("spec.nodeName", node).map((e) => e.object as core.Pod),
     pod: (namespace, name) => pods.get(objectKey(namespace, name))?.object as core.Pod | undefined,
     volume: (name) => volumes.get(name)?.object as core.PersistentVolume | undefined,
     volumes: () => volumes.all().map((e) => e.object as core.PersistentVolume),

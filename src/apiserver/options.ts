@@ -88,7 +88,7 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   generation?: number | undefined;
   /** What /flagz shows; by default the settings. */
   flags?: FlagValues;
-  /** Where the history of the objects in `store` is kept, and its size in bytes. There is none without it. */
+  /** The directory and the size limit, in bytes, of the history of objects in `store`. If absent, no history is recorded. */
   history?: { dir: string; maxBytes: number } | undefined;
   now?: () => number;
 }

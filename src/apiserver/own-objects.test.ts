@@ -10,14 +10,14 @@ import { proxiedHeaders } from "./aggregation/trust.ts";
 import { ApiServer, type ApiServerOptions } from "./mod.ts";
 
 const DAY = 86_400_000;
-const authority = (commonName: string, days = 1) =>
+const newCa = (commonName: string, days = 1) =>
   issue({ commonName, authority: true, notBefore: new Date(Date.now() - 2 * DAY), notAfter: new Date(Date.now() + days * DAY) }).cert;
 
 async function started(options: Partial<ApiServerOptions> = {}) {
   const api = new ApiServer({
     store: new MemoryStore(),
     listen: [],
-    tls: { cert: "", key: "", clientCa: authority("clients") },
+    tls: { cert: "", key: "", clientCa: newCa("clients") },
     serviceAccount: { issuer: "https://kubernetes.default.svc", publicKeysPem: [] },
     serviceCidr: "10.96.0.0/16",
     ...options,
@@ -77,7 +77,7 @@ const trust = { group: "", version: "v1", resource: "configmaps", namespace: "ku
 
 test("servers with different CAs publish their union", async () => {
   const store = new MemoryStore();
-  const [old, next, proxies, ended] = [authority("old"), authority("next"), authority("proxies"), authority("ended", -1)];
+  const [old, next, proxies, ended] = [newCa("old"), newCa("next"), newCa("proxies"), newCa("ended", -1)];
   const tls = (clientCa: string) => ({ cert: "", key: "", clientCa });
   const headers = (name: string) => ({ ...proxiedHeaders, clientCa: proxies, allowedNames: [name] });
   await using one = await started({ store, tls: tls(old + ended), requestHeaders: headers("a") });

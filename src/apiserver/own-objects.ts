@@ -8,7 +8,7 @@ import { logger } from "../platform/log.ts";
 import { waitAtMost } from "../platform/time/wait.ts";
 import { hostPortOf, type PeerAddress, PeerLease } from "./aggregation/peer-lease.ts";
 import { authenticationConfig } from "./aggregation/trust.ts";
-import { keepSystemObjects, namespaces } from "./bootstrap.ts";
+import { ensureSystemObjects, namespaces } from "./bootstrap.ts";
 import { trackingSince } from "./kinds/core/secret-use.ts";
 import type { RequestHeaders } from "./model/request-headers.ts";
 import { BootstrapController, type Task } from "./post-start/bootstrap-controller.ts";
@@ -50,8 +50,8 @@ export class OwnObjects {
       const { name, namespace } = wanted().metadata;
       return {
         name: name!,
-        every: MINUTE,
-        objects: [{ watchCache: resources.need("", "v1", "configmaps").watchCache, key: objectKey(namespace, name!) }],
+        interval: MINUTE,
+        objects: [{ watchCache: resources.mustFind("", "v1", "configmaps").watchCache, key: objectKey(namespace, name!) }],
         run: () => ensure(registry, "", "configmaps", wanted, fields),
       };
     };
@@ -59,15 +59,15 @@ export class OwnObjects {
     this.#controller = new BootstrapController([
       {
         name: "service kubernetes",
-        every: SERVICE_INTERVAL,
-        objects: [{ watchCache: resources.need("", "v1", "services").watchCache, key: objectKey(service.namespace, service.name) }],
+        interval: SERVICE_INTERVAL,
+        objects: [{ watchCache: resources.mustFind("", "v1", "services").watchCache, key: objectKey(service.namespace, service.name) }],
         run: () => ensureKubernetesService(registry, networks, port),
       },
       {
         name: "system objects",
-        every: MINUTE,
-        objects: namespaces.map((name) => ({ watchCache: resources.need("", "v1", "namespaces").watchCache, key: name })),
-        run: () => keepSystemObjects(resources, registry.now(), gates),
+        interval: MINUTE,
+        objects: namespaces.map((name) => ({ watchCache: resources.mustFind("", "v1", "namespaces").watchCache, key: name })),
+        run: () => ensureSystemObjects(resources, registry.now(), gates),
       },
       this.#authentication,
       configMap(() => trackingSince(registry.now()), []),

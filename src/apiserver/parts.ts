@@ -115,11 +115,11 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
       services: services,
       tokens: serviceAccounts,
       escalation,
-      eventSeconds: Math.ceil(options.eventTtl / 1000),
+      eventTtlSeconds: Math.ceil(options.eventTtl / 1000),
       minWatchSeconds: options.minRequestTimeout,
       definitionOf: (name) =>
-        resources.need("apiextensions.k8s.io", "v1", "customresourcedefinitions").watchCache.get(name)?.object as never,
-      labelsOf: (namespace) => resources.need("", "v1", "namespaces").watchCache.get(namespace)?.object.metadata.labels,
+        resources.mustFind("apiextensions.k8s.io", "v1", "customresourcedefinitions").watchCache.get(name)?.object as never,
+      labelsOf: (namespace) => resources.mustFind("", "v1", "namespaces").watchCache.get(namespace)?.object.metadata.labels,
     },
     now,
   };
@@ -143,7 +143,7 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
       ...components(registry, options.store, colocated),
       ...usage(resources, clientTls.kubelet, now),
     ],
-    arrival: (target) => customResources.arrival(target),
+    whenServed: (target) => customResources.whenServed(target),
   });
   resources.onChange(() => documents.changed());
   const documents: Documents = new Documents({
@@ -161,4 +161,4 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
 }
 
 const served = (resources: Resources): Kind[] =>
-  [...[...resources.all()].map(({ info }) => info), ...virtualKinds].filter((info) => !resources.off.has(info));
+  [...[...resources.all()].map(({ info }) => info), ...virtualKinds].filter((info) => !resources.disabled.has(info));

@@ -59,7 +59,7 @@ export class ApiServer implements Component {
   async start(): Promise<void> {
     const { listen } = this.#options;
     const { storages, registry, customResources, services, availability, peers } = this.#parts;
-    // The sockets' code loads while the cache does.
+    // Import the HTTP layer while the cache loads.
     const opened = listen.length ? this.#serving.app() : undefined;
     opened?.catch(() => undefined);
     await this.#options.encryption?.waitForStart();
@@ -175,7 +175,7 @@ export class ApiServer implements Component {
     return this.#problem;
   }
 
-  /** The kinds that are served. Others can come and go while the server runs. */
+  /** The served kinds. Kinds can be added and removed while the server runs. */
   get resources(): Resources {
     return this.#parts.registry.resources;
   }
@@ -199,18 +199,18 @@ export class ApiServer implements Component {
     const { resources } = this.#parts.registry;
     const raw = async (path: string): Promise<unknown> => {
       const [, group, version] = /^\/apis\/([^/]+)\/([^/?]+)/.exec(path) ?? [];
-      if (group && version && remoteServiceOf(resources, group, version)) return toOthers().raw(path);
+      if (group && version && remoteServiceOf(resources, group, version)) return aggregatedTransport().raw(path);
       const [app, { Incoming, contentOf }] = await Promise.all([this.#serving.app(), import("./sockets.ts")]);
       return contentOf(await app.fetchAs(user, Incoming.local(path)));
     };
     // Requests for aggregated APIs go through the HTTP handlers.
     let others: ApiTransport | undefined;
-    const toOthers = () => {
+    const aggregatedTransport = () => {
       others ??= new HttpTransport({ server: "http://apiserver" }, { fetch: (url, init) => this.fetchAs(user, url, init) });
       return others;
     };
     return new DirectTransport(this.#parts.api, user, raw, ({ group, version }) =>
-      remoteServiceOf(resources, group, version) ? toOthers() : undefined,
+      remoteServiceOf(resources, group, version) ? aggregatedTransport() : undefined,
     );
   }
 
@@ -234,7 +234,7 @@ const WEBHOOK_WAIT = 1000;
 
 const hasWebhooks = (resources: Resources): boolean =>
   ["mutatingwebhookconfigurations", "validatingwebhookconfigurations"].some(
-    (plural) => resources.need("admissionregistration.k8s.io", "v1", plural).watchCache.size > 0,
+    (plural) => resources.mustFind("admissionregistration.k8s.io", "v1", plural).watchCache.size > 0,
   );
 
 /** Milliseconds for the etcd health check at shutdown. */

@@ -73,7 +73,7 @@ export class Serving {
           configured: [this.#options.encryption, this.#options.authentication, this.#options.authorization],
           authenticator: this.#parts.authenticator,
           revocation: new NodeRevocation(
-            this.#parts.registry.resources.need("", "v1", "configmaps").watchCache,
+            this.#parts.registry.resources.mustFind("", "v1", "configmaps").watchCache,
             this.#options.tls.clientCa,
           ),
           frontProxy:
@@ -81,7 +81,7 @@ export class Serving {
           anonymous: (path) => this.#options.authentication?.allowsAnonymous(path) ?? this.#options.anonymous ?? true,
           ...this.#concurrencyLimits(InFlight, Fairness),
           health: this.#health,
-          described: describe("apiserver", apiServerOptions, this.#options, [...healthPaths, "/metrics", "/version"]),
+          componentInfo: describe("apiserver", apiServerOptions, this.#options, [...healthPaths, "/metrics", "/version"]),
           documents: this.#parts.documents,
           metrics: { countObjects: this.#options.countPeriod > 0, sizes: this.#parts.sizes },
           stalls: this.#stalls,
@@ -133,7 +133,7 @@ export class Serving {
       goawayChance: this.#options.goawayChance,
       requestTimeout: this.#options.requestTimeout,
       handler: withConsole(this.#options.console, (request) => app.fetch(request)),
-      late: (request) => app.late(request),
+      timeoutResponse: (request) => app.timeoutResponse(request),
       handshakeFailed: () => app.metrics.handshakeFailed(),
       upgrade: (request, socket, head) => void app.upgrade(request, socket, head),
       calls: (port) =>
@@ -163,7 +163,7 @@ export class Serving {
 
   /** Samples are only served over the network, so the recorder is created with a listener. */
   #recorderOf(app: App): Recorder {
-    const sizeOf = (plural: string) => () => this.#parts.registry.resources.need("", "v1", plural).watchCache.size;
+    const sizeOf = (plural: string) => () => this.#parts.registry.resources.mustFind("", "v1", plural).watchCache.size;
     this.#recorder ??= new Recorder({
       store: this.#options.store,
       api: this.#loopback(),

@@ -24,7 +24,7 @@ import { callWebhook } from "./webhooks/client.ts";
 const RBAC_GROUP = "rbac.authorization.k8s.io";
 
 export function rbacSource(resources: Resources): RbacSource {
-  const watchCache = (plural: string) => resources.need(RBAC_GROUP, "v1", plural).watchCache;
+  const watchCache = (plural: string) => resources.mustFind(RBAC_GROUP, "v1", plural).watchCache;
   const [clusterRoles, roles, clusterBindings, bindings] = [
     watchCache("clusterroles"),
     watchCache("roles"),
@@ -36,21 +36,21 @@ export function rbacSource(resources: Resources): RbacSource {
     role: (namespace, name) => roles.get(objectKey(namespace, name))?.object as rbac.Role | undefined,
     generation: () => clusterBindings.generation + bindings.generation,
     clusterRoleBindings: () => clusterBindings.all().map((e) => e.object as rbac.ClusterRoleBinding),
-    roleBindings: (namespace) => bindings.within(namespace).map((e) => e.object as rbac.RoleBinding),
+    roleBindings: (namespace) => bindings.inNamespace(namespace).map((e) => e.object as rbac.RoleBinding),
   };
 }
 
 export function storedRole(resources: Resources): EscalationOptions["role"] {
   return async (resource, namespace, name) =>
-    (await get(resources.need(RBAC_GROUP, "v1", resource), namespace, name)).object as rbac.ClusterRole;
+    (await get(resources.mustFind(RBAC_GROUP, "v1", resource), namespace, name)).object as rbac.ClusterRole;
 }
 
 export function tokenLookup(resources: Resources): ServiceAccountTokenOptions["lookup"] {
   const lookup = (plural: string) => {
-    const { watchCache } = resources.need("", "v1", plural);
+    const { watchCache } = resources.mustFind("", "v1", plural);
     return (namespace: string, name: string): KubeObject | undefined => watchCache.get(objectKey(namespace, name))?.object;
   };
-  const nodes = resources.need("", "v1", "nodes").watchCache;
+  const nodes = resources.mustFind("", "v1", "nodes").watchCache;
   return {
     serviceAccount: lookup("serviceaccounts"),
     pod: lookup("pods"),
@@ -60,7 +60,7 @@ export function tokenLookup(resources: Resources): ServiceAccountTokenOptions["l
 }
 
 export function fairnessSource(resources: Resources, now: () => number): FairnessSource {
-  const of = (plural: string) => resources.need("flowcontrol.apiserver.k8s.io", "v1", plural);
+  const of = (plural: string) => resources.mustFind("flowcontrol.apiserver.k8s.io", "v1", plural);
   const { watchCache: levels } = of("prioritylevelconfigurations");
   const { watchCache: schemas, storage } = of("flowschemas");
   const all = (watchCache: typeof levels) => watchCache.all().map((e) => e.object);
@@ -97,19 +97,19 @@ export function admissionSource(
     // An object that is missing from the cache may have just been created.
     async get(group, resource, namespace, name) {
       const key = objectKey(namespace, name);
-      const { storage, watchCache } = resources.need(group, "v1", resource);
+      const { storage, watchCache } = resources.mustFind(group, "v1", resource);
       return (watchCache.get(key) ?? (await storage.get(watchCache, key)))?.object;
     },
     list(group, resource, namespace) {
-      const { watchCache } = resources.need(group, "v1", resource);
+      const { watchCache } = resources.mustFind(group, "v1", resource);
       // A webhook or a quota that cannot be read still applies.
       watchCache.checkDecrypted(spanOf(namespace));
-      return (namespace === undefined ? watchCache.all() : watchCache.within(namespace)).map((e) => e.object);
+      return (namespace === undefined ? watchCache.all() : watchCache.inNamespace(namespace)).map((e) => e.object);
     },
-    async along(beside, group, resource, objects, change) {
-      const { storage, watchCache } = resources.need(group, "v1", resource);
+    async updateInTxn(primary, group, resource, objects, change) {
+      const { storage, watchCache } = resources.mustFind(group, "v1", resource);
       const keys = objects.map(({ metadata }) => objectKey(metadata.namespace, metadata.name!));
-      if (storage !== beside.storage) {
+      if (storage !== primary.storage) {
         for (const key of keys)
           await storage.update(watchCache, key, (latest) => {
             const put = latest && change(latest.object);
@@ -124,15 +124,15 @@ export function admissionSource(
       });
       return changed.flatMap((next, i) => (next ? [chains.add(storage, watchCache, keys[i]!, next)] : []));
     },
-    ofKind: (version, kind) => [...resources.all()].find(({ info }) => info.kind === kind && apiVersion(info) === version),
-    others: (resource) => [...resources.all()].filter((r) => r !== resource && r.watchCache === resource.watchCache),
-    async provide(name) {
+    resourceForKind: (version, kind) => [...resources.all()].find(({ info }) => info.kind === kind && apiVersion(info) === version),
+    equivalentResources: (resource) => [...resources.all()].filter((r) => r !== resource && r.watchCache === resource.watchCache),
+    async ensureNamespace(name) {
       const object = { kind: "Namespace", apiVersion: "v1", metadata: { name }, spec: {} };
-      await create(registry(), resources.need("", "v1", "namespaces"), { user: loopback }, undefined, object).catch((error) => {
+      await create(registry(), resources.mustFind("", "v1", "namespaces"), { user: loopback }, undefined, object).catch((error) => {
         if (!isAlreadyExists(error)) throw error;
       });
     },
-    ask: (...question) => callWebhook(resources, ...question),
+    callWebhook: (...question) => callWebhook(resources, ...question),
     allowed: authorizer.allowed,
   };
 }

@@ -222,7 +222,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("objects in a real etcd", () => {
     expect((await get("/readyz?verbose"))[1]).toMatch(/^\[\+\]ping ok\n\[\+\]log ok\n\[\+\]etcd ok\n\[\+\]etcd-readiness ok\n/);
     process.kill(etcd.pid, "SIGSTOP");
     try {
-      // A thread that runs meanwhile stops only once the signal's thread had its turn.
+      // Other threads keep running until the thread that received the signal is scheduled.
       const state = (thread: string) => /\) (.)/.exec(readFileSync(`/proc/${etcd.pid}/task/${thread}/stat`, "utf8"))?.[1];
       while (!readdirSync(`/proc/${etcd.pid}/task`).every((thread) => state(thread) === "T")) await Bun.sleep(5);
       const [code, text] = await get("/livez/etcd");

@@ -31,12 +31,12 @@ const answer = async (s: TestApiServer, path: string) => {
 };
 
 test("a resource with its own store is written, read, watched, compacted and health-checked there", async () => {
-  const [main, apart] = [new MemoryStore(), new MemoryStore()];
-  await using s = await startApiServer({ store: main, storeOverrides: new Map([["/events", apart]]), compactionInterval: 20 });
+  const [main, override] = [new MemoryStore(), new MemoryStore()];
+  await using s = await startApiServer({ store: main, storeOverrides: new Map([["/events", override]]), compactionInterval: 20 });
   const api = admin(s);
   await api.create(maps, configMap("a"));
   for (const name of ["e1", "e2"]) await api.create(events, event(name));
-  expect(await keys(apart)).toEqual(["/registry/events/default/e1", "/registry/events/default/e2"]);
+  expect(await keys(override)).toEqual(["/registry/events/default/e1", "/registry/events/default/e2"]);
   const kept = await keys(main);
   expect(kept).toContain("/registry/configmaps/default/a");
   expect(kept.filter((key) => key.startsWith("/registry/events/"))).toEqual([]);
@@ -54,27 +54,27 @@ test("a resource with its own store is written, read, watched, compacted and hea
 
   // Each store has a key of its own by which apiservers agree on a compaction.
   const deadline = performance.now() + 10_000;
-  for (const store of [main, apart])
+  for (const store of [main, override])
     while ((await store.range(Buffer.from("compact_rev_key"))).count === 0 && performance.now() < deadline) await Bun.sleep(5);
-  for (const store of [main, apart]) expect((await store.range(Buffer.from("compact_rev_key"))).count).toBe(1);
+  for (const store of [main, override]) expect((await store.range(Buffer.from("compact_rev_key"))).count).toBe(1);
 
   expect(await answer(s, "/livez/etcd-override-0")).toBe("200 ok");
-  const range = apart.range.bind(apart);
-  apart.range = () => Promise.reject(new Error("no leader"));
+  const range = override.range.bind(override);
+  override.range = () => Promise.reject(new Error("no leader"));
   expect(await answer(s, "/livez/etcd-override-0")).toBe("500 internal server error: error getting data from etcd: no leader\n");
   expect(await answer(s, "/readyz/etcd-override-readiness-0")).toStartWith("500 ");
   expect(await answer(s, "/readyz?exclude=etcd&exclude=etcd-readiness")).toBe("200 ok");
   expect(await answer(s, "/livez/etcd")).toBe("200 ok");
-  apart.range = range;
+  override.range = range;
 });
 
 test("/metrics counts objects and reports the size of each store, unless that is disabled", async () => {
-  const [main, apart] = [new MemoryStore(), new MemoryStore()];
+  const [main, override] = [new MemoryStore(), new MemoryStore()];
   const sized = (store: MemoryStore, dbSize: number) => {
     store.status = async () => ({ revision: 1, dbSize, version: "3.6.0", errors: [] });
     return store;
   };
-  const storeOverrides = new Map([["/events", sized(apart, 456)]]);
+  const storeOverrides = new Map([["/events", sized(override, 456)]]);
   await using s = await startApiServer({ store: sized(main, 123), storeOverrides });
   const metrics = await answer(s, "/metrics");
   expect(metrics).toContain('apiserver_storage_size_bytes{storage_cluster_id="etcd-0"} 123\n');

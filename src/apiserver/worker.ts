@@ -31,7 +31,11 @@ async function rulesOf({ kind, definition }: TaskMessage): Promise<Rules> {
   if (lastDefined?.definition !== definition) {
     const { kindsOf } = await import("./customresources/kind/kind.ts");
     // The host's feature gates matter only for OpenAPI, which no task builds.
-    const host = { gates: defaultGates, isTerminating: () => false, ask: () => Promise.reject(new Error("tasks do not convert objects")) };
+    const host = {
+      gates: defaultGates,
+      isTerminating: () => false,
+      sendReview: () => Promise.reject(new Error("tasks do not convert objects")),
+    };
     lastDefined = { definition, kinds: kindsOf(JSON.parse(definition), host) };
   }
   return lastDefined.kinds.find(({ info }) => info.version === kind.version)!;

@@ -48,7 +48,7 @@ export function componentCommand<F extends FlagTable>({ config: kind, settings, 
         const read = await readConfig(line.config as string | undefined, config, flags, line["config-dir"] as string | undefined);
         warnings.push(...read.warnings);
         const fromFile = [...read.values]
-          .filter(([name]) => !given.has(name) || flags[name]!.addsUp)
+          .filter(([name]) => !given.has(name) || flags[name]!.mergesWithConfig)
           .map(([name, text]) => `--${name}=${text}`);
         Object.assign(values, overlay(flags, { values: line, given }, parseFlags({ name: c.name, flags }, fromFile)).values);
       }

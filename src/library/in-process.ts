@@ -42,7 +42,7 @@ class InProcess implements Backend {
     });
     return intercept(this.#plane.transport(user, ...groups), {
       before: (...request) => faults.admit(requestOf(...request)),
-      after: (...request) => faults.answer(requestOf(...request)),
+      after: (...request) => faults.afterWrite(requestOf(...request)),
       follow: (target, options, next, end) => faults.follow(requestOf("watch", target, options), next, end),
     });
   }

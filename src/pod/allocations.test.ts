@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { evaluated } from "../api/rules/deferred-resize.ts";
+import { evaluatedCondition } from "../api/rules/deferred-resize.ts";
 import type { Place } from "./admission.ts";
 import { Allocations, resizeMessage } from "./allocations.ts";
 import { SysctlAllowlist } from "./sysctls.ts";
@@ -98,7 +98,7 @@ test("pending resizes are ordered by growth, priority, QoS class and age", () =>
 test("the scheduler is asked again once for each shortage that it did not see", () => {
   const allocations = new Allocations();
   allocations.take(podRequesting("1"));
-  const pod = podRequesting("2", { conditions: [evaluated] });
+  const pod = podRequesting("2", { conditions: [evaluatedCondition] });
   const beside = (cpu: string) => allocations.settle(pod, [podRequesting(cpu)], place).pending!;
   expect(allocations.disputes(podRequesting("2"), beside("1"))).toBe(false);
   expect(["1", "1", "500m", "500m"].map((cpu) => allocations.disputes(pod, beside(cpu)))).toEqual([true, false, true, false]);

@@ -3,8 +3,8 @@
 
 import { deepEqual } from "../api/equal.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { evaluated } from "../api/rules/deferred-resize.ts";
-import { revived, statusLists } from "../api/rules/restarts.ts";
+import { evaluatedCondition } from "../api/rules/deferred-resize.ts";
+import { illegallyRestarted, statusLists } from "../api/rules/restarts.ts";
 import { isOwn } from "./status.ts";
 
 type Addresses = { ip: string }[];
@@ -42,7 +42,7 @@ export function statusPatch(
   const over = (before.conditions ?? []).filter((c) => isOwn(c) && !after.conditions?.some((a) => a.type === c.type));
   const changes = [
     ...conditions.map((c) => ({ reason: null, message: null, ...c })),
-    ...(dropsEvaluation ? [...over, evaluated] : over).map(({ type }) => ({ $patch: "delete", type })),
+    ...(dropsEvaluation ? [...over, evaluatedCondition] : over).map(({ type }) => ({ $patch: "delete", type })),
   ];
   if (changes.length > 0) patch.conditions = changes;
   return Object.keys(patch).length > 0 ? patch : undefined;
@@ -55,7 +55,7 @@ export function statusPatch(
 export function withEndsKept(spec: coreV1.PodSpec, sent: coreV1.PodStatus, wanted: coreV1.PodStatus): coreV1.PodStatus {
   let status = wanted;
   for (const list of statusLists) {
-    const ended = revived(spec, list, sent, wanted);
+    const ended = illegallyRestarted(spec, list, sent, wanted);
     if (ended.length > 0) status = { ...status, [list]: wanted[list]!.map((now) => ended.find(({ name }) => name === now.name) ?? now) };
   }
   return status;

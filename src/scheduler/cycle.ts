@@ -4,8 +4,15 @@ import * as L from "../../wasm/scheduler/layout.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { featuresToRun, undeclared } from "../api/rules/declared-features.ts";
 import { portsConflict } from "../api/rules/host-ports.ts";
-import { matchesAffinity, matchesRequired, namedNodes, preference, preferredKey, requiredKey } from "../api/rules/node-affinity.ts";
-import { disliked, toleratesUnschedulable, untolerated } from "../api/rules/taints.ts";
+import {
+  matchesAffinity,
+  matchesRequired,
+  namedNodes,
+  preferredKey,
+  preferredTermsScore,
+  requiredKey,
+} from "../api/rules/node-affinity.ts";
+import { countIntolerablePreferNoSchedule, toleratesUnschedulable, untolerated } from "../api/rules/taints.ts";
 import type { Cache } from "./cache.ts";
 import { MAX_BATCH } from "./columns.ts";
 import { slotlessRequests, slotlessUsage } from "./diagnosis.ts";
@@ -191,7 +198,9 @@ export class Cycle {
     const key = JSON.stringify([tolerations, filters]);
     let table = this.#taints.get(key);
     if (!table || table.length < sets.length) {
-      table = Int32Array.from(sets, (set) => (filters && untolerated(set, tolerations) ? L.TAINT_UNTOLERATED : disliked(set, tolerations)));
+      table = Int32Array.from(sets, (set) =>
+        filters && untolerated(set, tolerations) ? L.TAINT_UNTOLERATED : countIntolerablePreferNoSchedule(set, tolerations),
+      );
       this.#taints.set(key, table);
     }
     return this.#writeTable(`taints ${key}`, bytesOf(table));
@@ -258,7 +267,7 @@ export class Cycle {
     let weights = this.#preferred.get(key);
     if (!weights) {
       weights = this.#perRow(new Int32Array(this.#cache.columns.rows), ({ node }) =>
-        node ? preference(spec.affinity?.nodeAffinity, node) + preference(addedAffinity, node) : 0,
+        node ? preferredTermsScore(spec.affinity?.nodeAffinity, node) + preferredTermsScore(addedAffinity, node) : 0,
       );
       this.#preferred.set(key, weights);
     }

@@ -1,7 +1,7 @@
 // Computes each plugin's filter result and score for a pod on every node.
 import type * as core from "../api/gen/core/v1.ts";
-import { preference } from "../api/rules/node-affinity.ts";
-import { disliked } from "../api/rules/taints.ts";
+import { preferredTermsScore } from "../api/rules/node-affinity.ts";
+import { countIntolerablePreferNoSchedule } from "../api/rules/taints.ts";
 import type { Cache } from "./cache.ts";
 import { Cycle } from "./cycle.ts";
 import { type Rejection, rejections } from "./diagnosis.ts";
@@ -74,9 +74,12 @@ function scoreByPlugin(
   const { columns } = cache;
   const by = (score: (row: number) => number) => nodes.map(({ row }) => score(row));
   const images = imageScores(info, cache);
-  const preferred = ({ node }: NodeInfo) => preference(pod.spec.affinity?.nodeAffinity, node!) + preference(profile.addedAffinity, node!);
+  const preferred = ({ node }: NodeInfo) =>
+    preferredTermsScore(pod.spec.affinity?.nodeAffinity, node!) + preferredTermsScore(profile.addedAffinity, node!);
   const balance = info.bestEffort && !profile.balanced ? () => 0 : balanceScore(profile.balanced ?? ["cpu", "memory"], info, columns);
-  const taints = normalized(nodes.map(({ node }) => disliked(node!.spec?.taints ?? [], pod.spec.tolerations ?? [])));
+  const taints = normalized(
+    nodes.map(({ node }) => countIntolerablePreferNoSchedule(node!.spec?.taints ?? [], pod.spec.tolerations ?? [])),
+  );
   if (attempt && nodes.length > 0) for (const { plugin } of profile.plugins.preScore) plugin.preScore!(attempt, nodes.map(stateOf));
   return [
     { plugin: "TaintToleration", scores: taints.map((part) => 100 - part) },

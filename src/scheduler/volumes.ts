@@ -2,7 +2,7 @@
 import type * as core from "../api/gen/core/v1.ts";
 import { toValue } from "../api/quantity.ts";
 import { claimOf } from "../api/rules/pod-references.ts";
-import { bindsLate, findVolume, reachesNode, storageClassOf, volumeAnnotations, volumesFor } from "../api/rules/volumes.ts";
+import { findVolume, isDelayBindingMode, storageClassOf, volumeAnnotations, volumeMatchesNode, volumesFor } from "../api/rules/volumes.ts";
 import type { Profile } from "./framework/profile.ts";
 import { type CapacityCheck, type CapacityListers, capacityCheckFor } from "./storage-capacity.ts";
 import { type LimitListers, type Limits, missingDrivers, volumeLimits } from "./volume-limits.ts";
@@ -89,7 +89,7 @@ export class Volumes {
       if (volume.ephemeral && !claim.metadata.ownerReferences?.some((o) => o.controller && o.uid === pod.metadata.uid))
         return unschedulable(`PVC ${namespace}/${name} was not created for pod ${namespace}/${pod.metadata.name} (pod is not owner)`);
       if (claim.spec.volumeName && claim.metadata.annotations?.[volumeAnnotations.bindCompleted] !== undefined) bound.push(claim);
-      else if (!claim.spec.volumeName && bindsLate(this.#listers.classes.get(storageClassOf(claim))))
+      else if (!claim.spec.volumeName && isDelayBindingMode(this.#listers.classes.get(storageClassOf(claim))))
         delayed.push({
           claim,
           candidates: volumesFor(claim, this.#listers.volumes),
@@ -112,7 +112,7 @@ export class Volumes {
     for (const claim of claims) {
       const volume = this.#listers.volumes.get(claim.spec.volumeName!);
       if (!volume) return REASON_PV_NOT_EXIST;
-      if (checksAffinity && !reachesNode(volume, node)) return REASON_NODE_CONFLICT;
+      if (checksAffinity && !volumeMatchesNode(volume, node)) return REASON_NODE_CONFLICT;
       if (checksZones && !inZoneOf(volume, node)) return REASON_ZONE_CONFLICT;
     }
     return undefined;

@@ -292,7 +292,7 @@ test("whatever two managers apply, each field of a configuration is live and own
     selector: (c) => c.name,
   });
   const steps = fc.array(fc.record({ manager: fc.constantFrom("p", "q"), labels, containers }), { minLength: 1, maxLength: 6 });
-  // An empty map or list would be a path of its own, and gone once stored.
+  // An empty map or list would be a field path of its own, but is dropped when the object is stored.
   const of = (s: { labels: object; containers: object[] }) =>
     config(s.containers.length > 0 ? pod(...s.containers) : { paused: true }, Object.keys(s.labels).length > 0 ? { labels: s.labels } : {});
   fc.assert(
@@ -320,7 +320,7 @@ test("the fast path for new objects agrees with a comparison against an empty ob
   const objects = readFileSync(join(import.meta.dir, "../validation/testdata/upstream.txt"), "utf8")
     .trimEnd()
     .split("\n");
-  /** Sets as text, whatever the order of their members. */
+  /** Serializes a field set independently of the order of its members. */
   const ordered = (set: FieldSet): unknown =>
     Object.entries(set)
       .sort(([a], [b]) => (a < b ? -1 : 1))

@@ -15,16 +15,16 @@ export const quoted = memo((field) => `${JSON.stringify(`f:${field}`)}:`);
 const leaf: MergeType = { kind: "leaf" };
 
 /** The field set below a value, with braces; "" if the value adds nothing to `empty`. */
-export function below(type: MergeType, empty: unknown, value: unknown): string {
+export function fieldSetText(type: MergeType, empty: unknown, value: unknown): string {
   if (value === undefined || value === empty) return "";
-  const parts = inside(type, empty, value);
+  const parts = membersText(type, empty, value);
   if (parts === undefined) return empty === undefined || !deepEqual(empty, value) ? "{}" : "";
   if (empty === undefined) return parts === "" ? `{${MEMBER}}` : `{${MEMBER},${parts}}`;
   return parts === "" ? "" : `{${parts}}`;
 }
 
 /** The members of the set below a value; undefined where nothing can be below it. */
-function inside(type: MergeType, empty: unknown, value: unknown): string | undefined {
+function membersText(type: MergeType, empty: unknown, value: unknown): string | undefined {
   switch (type.kind) {
     case "leaf":
       return undefined;
@@ -40,7 +40,7 @@ function inside(type: MergeType, empty: unknown, value: unknown): string | undef
         if (member === undefined) continue;
         any = true;
         const of = type.kind === "struct" ? (type.field(key) ?? untyped) : type.element;
-        const text = below(of, (empty as Json | undefined)?.[key], member);
+        const text = fieldSetText(of, (empty as Json | undefined)?.[key], member);
         if (text) parts += `${parts && ","}${quoted(key)}${text}`;
       }
       return any || (isObject(empty) && Object.keys(empty).length > 0) ? parts : undefined;
@@ -54,7 +54,7 @@ function elements(type: ListType | SetType, list: readonly unknown[]): string {
   for (let i = 0; i < list.length; i++) {
     const key = keyOf(type, list[i]) ?? `i:${i}`;
     // Elements with duplicate keys have no individually owned fields.
-    texts.set(key, texts.has(key) ? "{}" : below(element, undefined, list[i]));
+    texts.set(key, texts.has(key) ? "{}" : fieldSetText(element, undefined, list[i]));
   }
   let parts = "";
   for (const [key, text] of texts) parts += `${parts && ","}${jsonOf(key)}:${text}`;

@@ -2,7 +2,7 @@
 import { valueOfJson } from "../codec/raw-json.ts";
 import { deepEqual, isObject } from "../equal.ts";
 import { type ListType, type MergeType, type SetType, untyped } from "../merge-type.ts";
-import { below } from "./below.ts";
+import { fieldSetText } from "./below.ts";
 import { emptySet, type FieldSet, insert } from "./sets.ts";
 import { keyOf } from "./types.ts";
 
@@ -25,7 +25,7 @@ const isEmptyList = (v: unknown) => v === undefined || v === null || (Array.isAr
 const leaf: MergeType = { kind: "leaf" };
 
 /** The metadata fields that the server sets and that no manager owns. */
-export const unowned: ReadonlySet<string> = new Set([
+export const unownedMetadata: ReadonlySet<string> = new Set([
   "name",
   "namespace",
   "creationTimestamp",
@@ -56,7 +56,7 @@ class Walker implements Comparison {
 
   /** Records a new value with all its fields. */
   #add(type: MergeType, b: unknown): void {
-    const text = below(type, undefined, b);
+    const text = fieldSetText(type, undefined, b);
     insert(this.added, this.path, text === "{}" ? emptySet : (valueOfJson(text) as FieldSet));
   }
 
@@ -95,7 +95,7 @@ class Walker implements Comparison {
 
   members(a: Json | undefined, b: Json | undefined, typeOf: (key: string) => MergeType): void {
     const depth = this.path.length;
-    const skip = depth === 0 ? this.#ignored : depth === 1 && this.path[0] === "f:metadata" ? unowned : none;
+    const skip = depth === 0 ? this.#ignored : depth === 1 && this.path[0] === "f:metadata" ? unownedMetadata : none;
     if (a)
       for (const key in a) {
         const x = a[key];
@@ -124,7 +124,7 @@ class Walker implements Comparison {
       this.path.push(key);
       if (x instanceof Duplicates === y instanceof Duplicates) this.value(typeOf(x), x, y);
       else {
-        // One element that becomes several, or the reverse, is replaced with all its fields.
+        // When an element gains or loses duplicates, it counts as replaced, with all its fields.
         this.value(typeOf(x), x, undefined);
         this.value(typeOf(y), undefined, y);
       }

@@ -1,7 +1,7 @@
 // A fast path for the field set of a new object. It gives the same result as compare() against an empty object.
 import { type MergeType, untyped } from "../merge-type.ts";
-import { below, quoted } from "./below.ts";
-import { unowned } from "./compare.ts";
+import { fieldSetText, quoted } from "./below.ts";
+import { unownedMetadata } from "./compare.ts";
 
 type Json = Record<string, unknown>;
 
@@ -19,13 +19,13 @@ export function createdFields(type: MergeType, empty: Json, object: Json, ignore
   for (const key in object) {
     if (key === "apiVersion" || key === "kind" || ignored.includes(key)) continue;
     if (key !== "metadata") {
-      add(key, below(typeOf(type, key), empty[key], object[key]));
+      add(key, fieldSetText(typeOf(type, key), empty[key], object[key]));
       continue;
     }
     const metadata = typeOf(type, key);
     const owned: Json = {};
-    for (const name in object.metadata as Json) if (!unowned.has(name)) owned[name] = (object.metadata as Json)[name];
-    add(key, below(metadata, empty.metadata ?? {}, owned));
+    for (const name in object.metadata as Json) if (!unownedMetadata.has(name)) owned[name] = (object.metadata as Json)[name];
+    add(key, fieldSetText(metadata, empty.metadata ?? {}, owned));
   }
   return parts && `{${parts}}`;
 }

@@ -1,7 +1,7 @@
 // Merges an applied configuration into an object, and removes paths from one.
 import { isObject, setKey } from "../equal.ts";
 import { type ListType, type MergeType, type SetType, untyped } from "../merge-type.ts";
-import { type FieldSet, look } from "./sets.ts";
+import { type FieldSet, lookUp } from "./sets.ts";
 import { keyOf } from "./types.ts";
 
 type Json = Record<string, unknown>;
@@ -63,7 +63,7 @@ function elements(type: ListType | SetType, live: unknown[], config: unknown[]):
         next++;
         continue;
       }
-      // A shared element that is not the next one in the configuration's order waits for its turn.
+      // An element of both lists is deferred until it is next in the configuration's order.
       if (inConfig.has(key) && shared[next] !== undefined && shared[next] !== key) {
         l++;
         continue;
@@ -101,7 +101,7 @@ export function remove(type: MergeType | undefined, value: unknown, set: FieldSe
       if (!Array.isArray(value) || value.length === 0) return value;
       const out: unknown[] = [];
       value.forEach((x, i) => {
-        const { member, below } = look(set, keyOf(type, x) ?? `i:${i}`);
+        const { member, below } = lookUp(set, keyOf(type, x) ?? `i:${i}`);
         if (member) return;
         out.push(below && type.kind === "list" ? remove(type.element, x, below) : x);
       });
@@ -116,7 +116,7 @@ function removeMembers(value: Json, set: FieldSet, typeOf: (key: string) => Merg
   const out: Json = {};
   let filled = false;
   for (const key in value) {
-    const { member, below } = look(set, `f:${key}`);
+    const { member, below } = lookUp(set, `f:${key}`);
     if (member) continue;
     filled = true;
     setKey(out, key, below ? remove(typeOf(key), value[key], below) : value[key]);

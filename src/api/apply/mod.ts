@@ -7,7 +7,7 @@ import type { ManagedFieldsEntry } from "../gen/meta/v1.ts";
 import type { MergeType } from "../merge-type.ts";
 import type { MessageSchema } from "../schema.ts";
 import { badRequest, StatusError, unknown } from "../status.ts";
-import { type Comparison, compare, unowned } from "./compare.ts";
+import { type Comparison, compare, unownedMetadata } from "./compare.ts";
 import { applyConflict, type Conflict } from "./conflicts.ts";
 import { createdFields } from "./created.ts";
 import { fieldSetOf, reconciled } from "./fieldset.ts";
@@ -38,7 +38,7 @@ import {
 } from "./sets.ts";
 import { mergeTypeOf } from "./types.ts";
 import { TypedError, validateTyped } from "./validate.ts";
-import { ConversionError, during, type OtherVersions, type Version, Versioned } from "./versions.ts";
+import { ConversionError, type OtherVersions, type Version, Versioned, withErrorContext } from "./versions.ts";
 
 type Json = Record<string, unknown>;
 
@@ -65,7 +65,7 @@ export interface Applied {
 }
 
 const stripped: FieldSet = {};
-for (const path of [["f:apiVersion"], ["f:kind"], ["f:metadata"], ...[...unowned].map((name) => ["f:metadata", `f:${name}`])])
+for (const path of [["f:apiVersion"], ["f:kind"], ["f:metadata"], ...[...unownedMetadata].map((name) => ["f:metadata", `f:${name}`])])
   insert(stripped, path);
 
 const resets = new WeakMap<readonly string[], FieldSet>();
@@ -161,8 +161,8 @@ function changesByVersion(live: Versioned | undefined, next: Json, own: Changes,
   return (manager) => {
     const version = versionOf(manager, options);
     if (!known.has(version.apiVersion)) {
-      const before = during("failed to convert old object", () => live?.in(version).value ?? emptyObject(version.schema));
-      const after = during("failed to convert new object", () => versioned(next, options).in(version).value);
+      const before = withErrorContext("failed to convert old object", () => live?.in(version).value ?? emptyObject(version.schema));
+      const after = withErrorContext("failed to convert new object", () => versioned(next, options).in(version).value);
       known.set(version.apiVersion, changesIn(version, compare(mergeTypeOf(version.schema), before, after)));
     }
     return known.get(version.apiVersion)!;
@@ -181,7 +181,7 @@ function takeFrom(managers: Managers, changesFor: ChangesFor, except?: string): 
 }
 
 /**
- * The managedFields of an object that a create, update or patch leaves behind.
+ * The managedFields of an object after a create, update or patch.
  * @param live the stored object; absent on create
  * @param next the object to be stored, canonical, with the managedFields of the request
  */
@@ -333,7 +333,7 @@ function pruned(merged: Json, managers: Managers, last: Manager, configured: Fie
     { version: options, set: configured },
     ...managers.values().map((m) => ({ version: versionOf(m, options), set: m.set })),
   ];
-  return during("failed to prune fields", () => prune(versioned(merged, options), { version, set }, managed).in(options).value);
+  return withErrorContext("failed to prune fields", () => prune(versioned(merged, options), { version, set }, managed).in(options).value);
 }
 
 function refuseConflicts(

@@ -3,7 +3,7 @@ import { fieldSetOf, withNamedFields } from "./fieldset.ts";
 import { remove } from "./merge.ts";
 import { difference, type FieldSet, intersection, union } from "./sets.ts";
 import { mergeTypeOf } from "./types.ts";
-import { during, type Version, type Versioned } from "./versions.ts";
+import { type Version, type Versioned, withErrorContext } from "./versions.ts";
 
 export interface VersionedSet {
   readonly version: Version;
@@ -17,17 +17,19 @@ const without = ({ schema }: Version, object: Versioned, set: FieldSet): Version
   object.with(remove(mergeTypeOf(schema), object.value, set));
 
 /**
- * @param last what the manager applied before
- * @param managed what each manager has now, this one included
+ * @param last the fields that the manager applied before
+ * @param managed the current fields of each manager, including this one
  */
 export function prune(object: Versioned, last: VersionedSet, managed: readonly VersionedSet[]): Versioned {
   const { version } = last;
   const lastPaths = named(last);
-  const merged = during("failed to convert merged object to last applied version", () => object.in(version));
+  const merged = withErrorContext("failed to convert merged object to last applied version", () => object.in(version));
   const isLast = (other: VersionedSet): number => Number(other.version.apiVersion === version.apiVersion);
   const lastFirst = managed.toSorted((a, b) => isLast(b) - isLast(a));
-  const owned = during("failed add back owned items", () => addBackOwned(merged, without(version, merged, lastPaths), lastFirst));
-  const pruned = during("failed add back dangling items: failed to convert pruned object to last applied version", () => owned.in(version));
+  const owned = withErrorContext("failed add back owned items", () => addBackOwned(merged, without(version, merged, lastPaths), lastFirst));
+  const pruned = withErrorContext("failed add back dangling items: failed to convert pruned object to last applied version", () =>
+    owned.in(version),
+  );
   // Keep fields that this manager never owned.
   return without(version, merged, intersection(difference(pathsOf(version, merged), pathsOf(version, pruned)), lastPaths));
 }
@@ -36,8 +38,8 @@ function addBackOwned(merged: Versioned, pruned: Versioned, managed: readonly Ve
   for (const [apiVersion, sets] of Map.groupBy(managed, ({ version }) => version.apiVersion)) {
     const { version } = sets[0]!;
     const set = sets.map(({ set }) => set).reduce((a, b) => union(a, b));
-    merged = during(`failed to convert merged object at version ${apiVersion}`, () => merged.in(version));
-    pruned = during(`failed to convert pruned object at version ${apiVersion}`, () => pruned.in(version));
+    merged = withErrorContext(`failed to convert merged object at version ${apiVersion}`, () => merged.in(version));
+    pruned = withErrorContext(`failed to convert pruned object at version ${apiVersion}`, () => pruned.in(version));
     pruned = without(version, merged, difference(pathsOf(version, merged), union(pathsOf(version, pruned), named({ version, set }))));
   }
   return pruned;

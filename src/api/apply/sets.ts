@@ -1,7 +1,6 @@
-// Sets of field paths, kept in the very form of metav1.FieldsV1: an object
-// whose members are path elements ("f:name", `k:{"name":"a"}`, `v:"x"`, "i:0").
-// An element belongs to the set itself when its object is empty or holds ".".
-// Sets are never changed once built; operations share what stays the same.
+// Sets of field paths, kept in the format of metav1.FieldsV1: an object whose members are path elements ("f:name", `k:{"name":"a"}`,
+// `v:"x"`, "i:0"). An element belongs to the set itself when its object is empty or holds ".". Sets are never changed once built;
+// operations share what stays the same.
 import { goEscaped } from "../codec/go-json.ts";
 import { isShared } from "../codec/raw-json.ts";
 
@@ -166,7 +165,7 @@ export function equalSets(a: FieldSet, b: FieldSet): boolean {
 }
 
 /** Looks up a path element: whether it is a member, and the paths below it. */
-export function look(set: FieldSet, element: string): { member: boolean; below?: FieldSet } {
+export function lookUp(set: FieldSet, element: string): { member: boolean; below?: FieldSet } {
   const found = set[element];
   if (found === undefined) return { member: false };
   return { member: isMember(found), below: hasChildren(found) ? found : undefined };

@@ -25,7 +25,7 @@ export class ConversionError extends Error {
 }
 
 /** Runs `work`, and prefixes the message of its ConversionError. */
-export function during<T>(prefix: string, work: () => T): T {
+export function withErrorContext<T>(prefix: string, work: () => T): T {
   try {
     return work();
   } catch (error) {

@@ -43,7 +43,7 @@ function evaluate(source: string, limit?: number) {
   if ("error" in compiled) throw new Error(compiled.error);
   const meter = new Meter(limit);
   const value = compiled.program((name) => (name === "self" ? fromJson(self, schema) : undefined), meter);
-  return { value, spent: meter.spent, most: compiled.mostCost };
+  return { value, spent: meter.spent, most: compiled.maxCost };
 }
 
 // The runtime and estimated costs that kube-apiserver reports for the same rules.

@@ -36,7 +36,7 @@ export function compileSelector(source: string, shared = false): Compiled | { er
   return compiled;
 }
 
-export const isTooCostly = ({ mostCost }: Compiled): boolean => mostCost > CALL_LIMIT;
+export const isTooCostly = ({ maxCost }: Compiled): boolean => maxCost > CALL_LIMIT;
 
 const none = new Entries();
 

@@ -19,7 +19,7 @@ import { dynType, isOptional, type Type } from "./model/types.ts";
 import { sizeOf } from "./model/values.ts";
 
 /** Size information about a variable or one of its fields. */
-interface Known {
+interface SizeInfo {
   /** Set for values that are reachable from the input. */
   readonly schema?: Type;
   readonly size?: Range;
@@ -39,7 +39,7 @@ const none = exactly(0);
 /** Upstream gives no size to type names, or to the elements of computed values. */
 const sizeless: Type = { ...dynType, minSerializedSize: 0 };
 /** The identity element of `union`. */
-const nothing: Range = { min: Number.POSITIVE_INFINITY, max: 0 };
+const emptyRange: Range = { min: Number.POSITIVE_INFINITY, max: 0 };
 
 export function estimateCost(checked: Checked): Range {
   return new Estimator(checked).cost(checked.expr);
@@ -50,7 +50,7 @@ class Estimator {
   readonly #schemas = new Map<number, Type>();
   readonly #sizes = new Map<number, Range>();
   readonly #entries = new Map<number, Entries>();
-  readonly #locals = new Map<string, Known[]>();
+  readonly #locals = new Map<string, SizeInfo[]>();
 
   constructor(checked: Checked) {
     this.#checked = checked;
@@ -100,11 +100,11 @@ class Estimator {
     return type.kind === "type" ? sizeless : type;
   }
 
-  #local(name: string): Known | undefined {
+  #local(name: string): SizeInfo | undefined {
     return this.#locals.get(name)?.at(-1);
   }
 
-  #with<T>(names: Readonly<Record<string, Known>>, inside: () => T): T {
+  #with<T>(names: Readonly<Record<string, SizeInfo>>, inside: () => T): T {
     for (const [name, known] of Object.entries(names)) this.#locals.set(name, [...(this.#locals.get(name) ?? []), known]);
     const result = inside();
     for (const name of Object.keys(names)) this.#locals.get(name)!.pop();
@@ -122,7 +122,7 @@ class Estimator {
 
   /** The union of the parts' size ranges. */
   #span(parts: readonly Expr[]): Range {
-    return parts.length === 0 ? none : parts.reduce((span, part) => union(span, this.#size(part) ?? unknown), nothing);
+    return parts.length === 0 ? none : parts.reduce((span, part) => union(span, this.#size(part) ?? unknown), emptyRange);
   }
 
   #entriesOf(e: Expr): Entries | undefined {
@@ -223,10 +223,10 @@ class Estimator {
     const entries = this.#entriesOf(e.range);
     const schema = this.#schemas.get(e.range.id);
     const isMap = (entries?.kind ?? this.#checked.typeOf(e.range).kind) === "map";
-    const keys: Known = { schema: schema ? (isMap ? schema.params[0] : undefined) : sizeless, size: entries?.key };
-    const values: Known = { schema: schema ? schema.params[isMap ? 1 : 0] : sizeless, size: entries?.value };
+    const keys: SizeInfo = { schema: schema ? (isMap ? schema.params[0] : undefined) : sizeless, size: entries?.key };
+    const values: SizeInfo = { schema: schema ? schema.params[isMap ? 1 : 0] : sizeless, size: entries?.value };
     const variables = e.second === undefined ? { [e.variable]: isMap ? keys : values } : { [e.variable]: keys, [e.second]: values };
-    const accumulated: Known = { size: this.#size(e.init), entries: this.#entriesOf(e.init) };
+    const accumulated: SizeInfo = { size: this.#size(e.init), entries: this.#entriesOf(e.init) };
     return this.#with({ [e.result]: accumulated }, () => {
       const iteration = this.#with(variables, () => add(this.cost(e.condition), this.cost(e.step)));
       const then = this.cost(e.last);

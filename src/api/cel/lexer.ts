@@ -63,7 +63,7 @@ function numberOf(text: string, at: number): Value {
   if (/^0x|^\d+[uU]?$/.test(text)) {
     const unsigned = /[uU]$/.test(text);
     const value = BigInt(unsigned ? text.slice(0, -1) : text);
-    // One more than the largest int may follow a minus.
+    // The magnitude of the smallest int is one more than the largest int.
     if (value > (unsigned ? 2n ** 64n - 1n : 2n ** 63n)) throw new SyntaxIssue(at, `invalid ${unsigned ? "uint" : "int"} literal`);
     return unsigned ? new Uint(value) : value;
   }

@@ -8,15 +8,15 @@ import { parseDuration, parseTimestamp } from "./library/time.ts";
 import { formatType, unwrapOptional } from "./model/types.ts";
 import { CelError } from "./model/values.ts";
 
-const readers = new Map<string, (text: string) => unknown>([
+const literalParsers = new Map<string, (text: string) => unknown>([
   ["duration", parseDuration],
   ["timestamp", parseTimestamp],
   ["matches", regex],
 ]);
 
-export function unreadable(e: Expr): Issue | undefined {
+export function invalidLiteralIssue(e: Expr): Issue | undefined {
   if (e.kind !== "call") return undefined;
-  const [read, text] = [readers.get(e.name), e.args.at(-1)];
+  const [read, text] = [literalParsers.get(e.name), e.args.at(-1)];
   if (!read || text?.kind !== "literal" || typeof text.value !== "string") return undefined;
   try {
     read(text.value);
@@ -33,8 +33,8 @@ function withElements(e: Expr): Expr[] {
   return e.kind === "map" ? [e, ...e.entries.flatMap(({ key, value }) => [key, value].flatMap(withElements))] : [e];
 }
 
-/** What is wrong with a call of `format` whose template and list are literals. */
-export function misformatted(e: Expr, checked: Checked): Issue | undefined {
+/** Validates a call of `format` whose template and arguments are literals. */
+export function formatCallIssue(e: Expr, checked: Checked): Issue | undefined {
   if (e.kind !== "call" || e.name !== "format" || e.target?.kind !== "literal" || e.args[0]?.kind !== "list") return undefined;
   const { elements } = e.args[0];
   let { at } = e;
@@ -56,7 +56,7 @@ export function misformatted(e: Expr, checked: Checked): Issue | undefined {
 }
 
 /** The checker lets a dynamic value stand beside a typed one in a list or map literal. Upstream then rejects that. */
-export function mixed(e: Expr, checked: Checked): Issue[] {
+export function mixedTypeIssue(e: Expr, checked: Checked): Issue[] {
   const columns =
     e.kind === "list" ? [e.elements] : e.kind === "map" ? [e.entries.map(({ key }) => ({ value: key, optional: false })), e.entries] : [];
   return columns.flatMap((elements) => {

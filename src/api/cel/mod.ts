@@ -14,7 +14,7 @@ import { operators } from "./library/operators.ts";
 import { standard } from "./library/standard.ts";
 import { jsonPatch, strings } from "./library/strings.ts";
 import { time } from "./library/time.ts";
-import { misformatted, mixed, quotedNames, unreadable } from "./literals.ts";
+import { formatCallIssue, invalidLiteralIssue, mixedTypeIssue, quotedNames } from "./literals.ts";
 import { type Functions, merge } from "./model/functions.ts";
 import {
   boolType,
@@ -48,17 +48,19 @@ export const CALL_LIMIT = 1_000_000;
 /** The runtime cost budget for all rules of one object. */
 export const OBJECT_LIMIT = 10_000_000;
 
-const older: Functions = merge(operators, standard, time, strings, collections, kubernetes);
-const newest: Functions = merge(older, includes);
+const baseFunctions: Functions = merge(operators, standard, time, strings, collections, kubernetes);
+const latestFunctions: Functions = merge(baseFunctions, includes);
 /** Includes functions that earlier versions of kubun accepted and upstream does not. */
-const stored: Functions = merge(newest, jsonPatch, { sign: kubernetes.sign!.map((overload) => ({ ...overload, member: true })) });
+const storedFunctions: Functions = merge(latestFunctions, jsonPatch, {
+  sign: kubernetes.sign!.map((overload) => ({ ...overload, member: true })),
+});
 
 export interface Compiled {
   readonly program: Program;
   readonly type: Type;
   /** The estimated worst-case cost. */
-  readonly mostCost: number;
-  /** Variables that it reads. */
+  readonly maxCost: number;
+  /** The variables that the expression reads. */
   readonly uses: ReadonlySet<string>;
 }
 
@@ -107,7 +109,7 @@ const failed = (source: string, issues: readonly Issue[]): { error: string } => 
 export function compileExpression(source: string, environment: Environment): Compiled | { error: string } {
   const parsed = parse(source, environment.hasBind);
   if ("issues" in parsed) return failed(source, parsed.issues);
-  const functions = environment.gates?.has("CELIncludes") === false ? older : environment.isNew ? newest : stored;
+  const functions = environment.gates?.has("CELIncludes") === false ? baseFunctions : environment.isNew ? latestFunctions : storedFunctions;
   const declarations: Declarations = {
     variables: new Map(Object.entries(environment.variables)),
     types: (name) => (Object.hasOwn(names, name) ? names[name] : environment.types?.(name)),
@@ -124,7 +126,7 @@ export function compileExpression(source: string, environment: Environment): Com
   collect(parsed.expr, checked, uses);
   const { program, constantErrors } = compile(checked);
   if (environment.isNew && constantErrors[0]) return { error: `program instantiation failed: ${constantErrors[0].message}` };
-  return { program, type: checked.typeOf(parsed.expr), mostCost: estimateCost(checked).max, uses };
+  return { program, type: checked.typeOf(parsed.expr), maxCost: estimateCost(checked).max, uses };
 }
 
 function collect(e: Expr, checked: Checked, uses: Set<string>): void {
@@ -135,7 +137,7 @@ function collect(e: Expr, checked: Checked, uses: Set<string>): void {
 
 /** @param isFormatted whether the expression is inside a call of `format`, whose arguments can have any types */
 function literalIssues(e: Expr, checked: Checked, isFormatted = false): Issue[] {
-  const own = unreadable(e) ?? misformatted(e, checked) ?? (isFormatted ? [] : mixed(e, checked));
+  const own = invalidLiteralIssue(e) ?? formatCallIssue(e, checked) ?? (isFormatted ? [] : mixedTypeIssue(e, checked));
   return partsOf(e)
     .flatMap((part) => literalIssues(part, checked, isFormatted || (e.kind === "call" && e.name === "format")))
     .concat(own);

@@ -68,7 +68,7 @@ class Parser {
     return token.kind === "symbol" && token.text === symbol ? this.#take() : undefined;
   }
 
-  #want(symbol: string): Token {
+  #expect(symbol: string): Token {
     const token = this.#try(symbol);
     if (token) return token;
     const { at, text } = this.#peek();
@@ -82,7 +82,7 @@ class Parser {
     let expr = condition;
     if (question) {
       const yes = this.#binary(0);
-      this.#want(":");
+      this.#expect(":");
       expr = this.#make.call(question.at, "_?_:_", condition, yes, this.#expression());
     }
     this.#depth--;
@@ -136,7 +136,7 @@ class Parser {
       if (bracket) {
         const name = this.#try("?") ? "_[?_]" : "_[_]";
         const index = this.#expression();
-        this.#want("]");
+        this.#expect("]");
         expr = this.#make.call(bracket.at, name, expr, index);
         continue;
       }
@@ -162,7 +162,7 @@ class Parser {
     if (token.kind === "symbol") {
       if (token.text === "(") {
         const inner = this.#expression();
-        this.#want(")");
+        this.#expect(")");
         return inner;
       }
       if (token.text === "[") return this.#make.list(token.at, this.#elements());
@@ -184,7 +184,7 @@ class Parser {
     if (this.#try(")")) return [];
     const args = [this.#expression()];
     while (this.#try(",")) args.push(this.#expression());
-    this.#want(")");
+    this.#expect(")");
     return args;
   }
 
@@ -194,7 +194,7 @@ class Parser {
     while (!this.#try(end)) {
       found.push(one());
       if (this.#try(",")) continue;
-      this.#want(end);
+      this.#expect(end);
       break;
     }
     return found;
@@ -208,7 +208,7 @@ class Parser {
     return this.#commaSeparated("}", () => {
       const optional = this.#try("?") !== undefined;
       const key = this.#expression();
-      this.#want(":");
+      this.#expect(":");
       return { optional, key, value: this.#expression() };
     });
   }
@@ -217,7 +217,7 @@ class Parser {
     return this.#commaSeparated("}", () => {
       const optional = this.#try("?") !== undefined;
       const name = this.#fieldName();
-      const colon = this.#want(":");
+      const colon = this.#expect(":");
       return { optional, name: plain(name), at: colon.at, value: this.#expression() };
     });
   }

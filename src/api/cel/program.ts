@@ -241,7 +241,7 @@ class Compiler {
           },
         };
     }
-    const gathered = this.#gather(name, parts, args);
+    const gathered = this.#accumulate(name, parts, args);
     if (gathered) return { run: gathered };
     const within = name === "@in" ? second.constant : undefined;
     if (within instanceof List)
@@ -261,7 +261,7 @@ class Compiler {
   }
 
   /** Appends to a comprehension's accumulator in place. */
-  #gather(name: string, parts: readonly Expr[], args: readonly Node[]): Run | undefined {
+  #accumulate(name: string, parts: readonly Expr[], args: readonly Node[]): Run | undefined {
     const [into, added] = parts;
     if (name !== "_+_" || into?.kind !== "ident" || into.name !== ACCUMULATOR || added?.kind !== "list") return undefined;
     const [accumulator, list] = args as [Node, Node];
@@ -329,15 +329,15 @@ function folded(run: Run, parts: readonly Part[], errors?: CelError[]): Node {
 
 function entries(parts: readonly (Part & { readonly key: Node })[], cost: number, typeName?: string): Run {
   return (frame) => {
-    const made = new Entries(typeName);
+    const literal = new Entries(typeName);
     for (const { key, value, optional } of parts) {
       const at = key.run(frame);
       const found = value.run(frame);
       const kept = optional ? optionalOf(found).value : found;
-      if (kept !== undefined) made.set(at, kept);
+      if (kept !== undefined) literal.set(at, kept);
     }
     frame.meter.charge(cost);
-    return made;
+    return literal;
   };
 }
 
@@ -385,7 +385,7 @@ function fieldOf(v: Value, field: string): Value | undefined {
 }
 
 /** Whether a value matches a parameter's type. */
-function takes(t: Type, v: Value): boolean {
+function matchesType(t: Type, v: Value): boolean {
   if (t.kind === "param" || t.kind === "dyn") return true;
   const given = runtimeType(v);
   return t.kind === "object"
@@ -398,8 +398,8 @@ function dispatch(overloads: readonly Overload[], args: readonly Run[]): Run {
   return (frame) => {
     try {
       const values = args.map((arg) => arg(frame));
-      const overload = single ?? overloads.find((o) => o.args.every((t, i) => takes(t, values[i]!)));
-      if (!overload || (single && !single.args.every((t, i) => takes(t, values[i]!)))) throw noSuchOverload();
+      const overload = single ?? overloads.find((o) => o.args.every((t, i) => matchesType(t, values[i]!)));
+      if (!overload || (single && !single.args.every((t, i) => matchesType(t, values[i]!)))) throw noSuchOverload();
       const result = overload.call(...values);
       frame.meter.charge(overload.cost.spent(values, result));
       return result;

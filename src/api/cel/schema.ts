@@ -156,7 +156,7 @@ function goType(json: unknown): string {
   return Array.isArray(json) ? "[]interface {}" : "map[string]interface {}";
 }
 
-const wrong = (what: string) => new CelError(`invalid data, expected ${what}`);
+const typeError = (what: string) => new CelError(`invalid data, expected ${what}`);
 
 /** Converts JSON according to its schema. Lists and objects are converted on first access. */
 export function fromJson(json: unknown, schema: Schema): Value {
@@ -167,29 +167,29 @@ export function fromJson(json: unknown, schema: Schema): Value {
   if (schema["x-kubernetes-int-or-string"]) {
     if (typeof json === "string") return json;
     if (typeof json === "bigint" || (typeof json === "number" && Number.isInteger(json))) return BigInt(json);
-    throw wrong("XIntOrString value to be either a string or integer");
+    throw typeError("XIntOrString value to be either a string or integer");
   }
   switch (schema.type) {
     case "object":
-      if (typeof json !== "object" || Array.isArray(json)) throw wrong("a map for the provided schema with type=object");
+      if (typeof json !== "object" || Array.isArray(json)) throw typeError("a map for the provided schema with type=object");
       return new ObjectValue(json as Record<string, unknown>, schema["x-kubernetes-embedded-resource"] ? asResource(schema) : schema);
     case "array": {
-      if (!Array.isArray(json)) throw wrong("an array for the provided schema with type=array");
+      if (!Array.isArray(json)) throw typeError("an array for the provided schema with type=array");
       const { items } = schema;
       if (!items) throw new CelError("invalid array type, expected Items with a non-empty Schema");
       return new List(() => json.map((item) => fromJson(item, items)), identityOf(schema));
     }
     case "string":
-      if (typeof json !== "string") throw wrong(`string, got ${goType(json)}`);
+      if (typeof json !== "string") throw typeError(`string, got ${goType(json)}`);
       return fromText(json, schema.format);
     case "boolean":
-      if (typeof json !== "boolean") throw wrong(`bool, got ${goType(json)}`);
+      if (typeof json !== "boolean") throw typeError(`bool, got ${goType(json)}`);
       return json;
     case "number":
-      if (typeof json !== "number" && typeof json !== "bigint") throw wrong(`float, got ${goType(json)}`);
+      if (typeof json !== "number" && typeof json !== "bigint") throw typeError(`float, got ${goType(json)}`);
       return Number(json);
     case "integer":
-      if (typeof json !== "bigint" && !Number.isInteger(json)) throw wrong(`int, got ${goType(json)}`);
+      if (typeof json !== "bigint" && !Number.isInteger(json)) throw typeError(`int, got ${goType(json)}`);
       return BigInt(json as number | bigint);
     default:
       return fromPlain(json);

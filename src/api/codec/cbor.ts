@@ -14,7 +14,7 @@ export class CborError extends Error {
 const selfDescribed = Uint8Array.of(0xd9, 0xd9, 0xf7);
 const SELF_DESCRIBED_TAG = 55799;
 /** Byte strings that stand for text in base64, base64url or base16 (RFC 8949, 3.4.5.2). */
-const laterEncodings: Record<number, BufferEncoding> = { 21: "base64url", 22: "base64", 23: "hex" };
+const encodingsByTag: Record<number, BufferEncoding> = { 21: "base64url", 22: "base64", 23: "hex" };
 
 const decoder = new Decoder({ mapsAsObjects: false, useRecords: false, int64AsNumber: true, tagUint8Array: false } as never);
 const encoder = new Encoder({ mapsAsObjects: true, useRecords: false, tagUint8Array: false, variableMapSize: true } as never);
@@ -22,7 +22,10 @@ const encoder = new Encoder({ mapsAsObjects: true, useRecords: false, tagUint8Ar
 const text = (bytes: Uint8Array, encoding: BufferEncoding = "utf8") =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString(encoding);
 
-/** What is left of the size of the input. The decoder resolves shared and packed values, with which a few bytes can stand for gigabytes. */
+/**
+ * The remaining output budget, which starts at the input's size. The decoder resolves shared and packed values, with which a few bytes
+ * can stand for gigabytes.
+ */
 interface Budget {
   bytes: number;
 }
@@ -38,7 +41,7 @@ function plain(value: unknown, budget: Budget, depth = 1): unknown {
   if (value instanceof Date) return timestamp(value.getTime());
   if (value instanceof Tag) {
     if (value.tag === SELF_DESCRIBED_TAG) return plain(value.value, budget, depth);
-    const encoding = laterEncodings[value.tag];
+    const encoding = encodingsByTag[value.tag];
     if (encoding === undefined || !(value.value instanceof Uint8Array)) throw new CborError(`unexpected CBOR tag ${value.tag}`);
     budget.bytes -= value.value.length;
     return text(value.value, encoding);

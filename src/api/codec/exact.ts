@@ -25,22 +25,22 @@ const INTEGER = /^-?\d+$/;
 const [MIN_INT64, MAX_INT64] = [-(2n ** 63n), 2n ** 63n - 1n];
 
 /** Whether a text may contain an integer beyond 2^53. */
-export const hasLong = (text: string): boolean => LONG.test(text);
+export const hasLongNumber = (text: string): boolean => LONG.test(text);
 
 const fits = (integer: bigint) => integer >= MIN_INT64 && integer <= MAX_INT64;
 
 /** Converts a parser's BigInts to numbers, except for int64 values that a double would round. */
-export function settled(value: unknown): unknown {
+export function narrowBigInts(value: unknown): unknown {
   if (typeof value === "bigint") return fits(value) && !Number.isSafeInteger(Number(value)) ? value : Number(value);
-  if (Array.isArray(value)) return value.map(settled);
+  if (Array.isArray(value)) return value.map(narrowBigInts);
   if (typeof value !== "object" || value === null) return value;
-  for (const [key, member] of Object.entries(value)) setKey(value as Record<string, unknown>, key, settled(member));
+  for (const [key, member] of Object.entries(value)) setKey(value as Record<string, unknown>, key, narrowBigInts(member));
   return value;
 }
 
 /** As JSON.parse, for text that is valid. */
 export function parseExact(text: string): unknown {
-  if (!hasLong(text)) return JSON.parse(text);
+  if (!hasLongNumber(text)) return JSON.parse(text);
   return json.parse(text, (_, value, { source }) => {
     if (typeof value !== "number" || Number.isSafeInteger(value) || !INTEGER.test(source)) return value;
     const integer = BigInt(source);

@@ -1,5 +1,5 @@
-// The order in which Go writes JSON keys: a struct's fields as declared, and a map's keys sorted. Clients can tell
-// where they iterate over a map, or keep a part of a custom resource as raw JSON and hash it.
+// The order in which Go writes JSON keys: a struct's fields as declared, and a map's keys sorted. The order is visible to clients that
+// iterate over a map, or keep a part of a custom resource as raw JSON and hash it.
 import { setKey } from "../equal.ts";
 import { isDeeperThan } from "../limits.ts";
 import type { KubeObject } from "../object.ts";
@@ -86,7 +86,7 @@ class Sorter {
       const given = struct[key];
       if (given === undefined) continue;
       const place = layout.get(key);
-      // A field of a later version, which has no known place.
+      // A field of a later version has no known position.
       if (!place) return result;
       if (place.rank < last) isSorted = false;
       last = place.rank;

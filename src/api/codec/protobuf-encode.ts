@@ -29,7 +29,7 @@ interface Plan {
   /** In descending field number, the order of writing. */
   readonly fields: readonly FieldPlan[];
   /** The index in `fields`, by name. */
-  readonly places: ReadonlyMap<string, number>;
+  readonly indexByName: ReadonlyMap<string, number>;
   /** Each field's `zero`. */
   readonly zeros: readonly unknown[];
 }
@@ -169,7 +169,7 @@ function planOf(schema: MessageSchema): Plan {
     const fields = schema.fields.map(planField).sort((a, b) => b.number - a.number);
     plan = {
       fields,
-      places: new Map(fields.map((f, i) => [f.name, i])),
+      indexByName: new Map(fields.map((f, i) => [f.name, i])),
       zeros: fields.map((f) => (f.shape === "inline" ? true : f.shape === "one" ? f.zero : undefined)),
     };
     plans.set(schema, plan);
@@ -177,11 +177,11 @@ function planOf(schema: MessageSchema): Plan {
   return plan;
 }
 
-function writeFields(w: BackWriter, object: Json, { fields, places, zeros }: Plan): void {
+function writeFields(w: BackWriter, object: Json, { fields, indexByName, zeros }: Plan): void {
   // Objects are sparse, and looking up a missing property is slow.
   const values = zeros.slice();
   for (const name in object) {
-    const at = places.get(name);
+    const at = indexByName.get(name);
     if (at !== undefined) values[at] = object[name] ?? zeros[at];
   }
   for (let i = 0; i < values.length; i++) {
@@ -239,7 +239,7 @@ function writeEncoding(w: BackWriter): void {
   w.stringField(3, "");
 }
 
-/** The envelope around what `write` writes. */
+/** Wraps the output of `write` in the envelope. */
 function wrapped(w: BackWriter, type: { apiVersion: string; kind: string }, write: () => void): Uint8Array<ArrayBuffer> {
   writeEncoding(w);
   w.nested(2, write);
@@ -260,16 +260,16 @@ export function encodeProtobuf(schema: MessageSchema, object: { apiVersion?: str
   return wrapped(w, { apiVersion, kind }, () => writeFields(w, object as Json, planOf(schema)));
 }
 
-/** The few bytes that `write` writes. */
-function short(write: (w: BackWriter) => void, prefix?: Uint8Array): Uint8Array {
+/** Returns the output of `write`, which is expected to be small. */
+function encodeSmall(write: (w: BackWriter) => void, prefix?: Uint8Array): Uint8Array {
   const w = new BackWriter(16);
   write(w);
   return w.finish(prefix);
 }
 
 /** The tag and length of field 2, which holds a list's items or an envelope's message. */
-const before = (length: number): Uint8Array =>
-  short((w) => {
+const payloadHeader = (length: number): Uint8Array =>
+  encodeSmall((w) => {
     w.varint(length);
     w.tag(2, Wire.Bytes);
   });
@@ -280,13 +280,13 @@ const before = (length: number): Uint8Array =>
  */
 export function encodeList(type: { apiVersion: string; kind: string }, metadata: object, items: readonly Uint8Array[]): Uint8Array[] {
   const heads = new Map<number, Uint8Array>();
-  const list = [short((w) => w.nested(1, () => writeFields(w, metadata as Json, planOf(listMeta))))];
+  const list = [encodeSmall((w) => w.nested(1, () => writeFields(w, metadata as Json, planOf(listMeta))))];
   for (const item of items) {
-    if (!heads.has(item.length)) heads.set(item.length, before(item.length));
+    if (!heads.has(item.length)) heads.set(item.length, payloadHeader(item.length));
     list.push(heads.get(item.length)!, item);
   }
   const length = list.reduce((sum, part) => sum + part.length, 0);
-  return [short((w) => writeType(w, type), magic), before(length), ...list, short(writeEncoding)];
+  return [encodeSmall((w) => writeType(w, type), magic), payloadHeader(length), ...list, encodeSmall(writeEncoding)];
 }
 
 /** One event of a watch stream: four bytes of length, and a WatchEvent without an envelope around an object with one. */

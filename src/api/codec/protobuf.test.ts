@@ -73,7 +73,7 @@ function anyValue(f: FieldSchema, depth: number): fc.Arbitrary<unknown> {
 function objectOf(schema: MessageSchema, depth: number): fc.Arbitrary<Record<string, unknown>> {
   if (depth <= 0) return fc.constant({});
   const fields = schema.jsonFields;
-  // A few fields at a time: objects with all of them would be huge.
+  // Set only a few fields at a time, because objects with all fields would be huge.
   return fc.subarray([...fields], { maxLength: Math.min(4, fields.length) }).chain((some) =>
     fc.record(
       Object.fromEntries(

@@ -19,7 +19,7 @@ interface Texts {
 const values = new Map<string, object>();
 const texts = new WeakMap<object, Texts>();
 
-/** Its instances are plain objects, to which a subclass adds its private fields. */
+/** A base class whose instances are plain objects, to which a subclass adds its private fields. */
 class Plain {
   constructor() {
     // biome-ignore lint/correctness/noConstructorReturn: encoders have to see no class

@@ -2,7 +2,7 @@
 // before and after decodeJson.
 import { deepFreeze } from "../equal.ts";
 
-/** Longer messages are hardly ever the same. */
+/** The size limit for interning. Longer messages rarely repeat. */
 export const SHARED_BYTES = 400;
 /** The cache size for each field. */
 const MAX_ENTRIES = 500;

@@ -137,14 +137,14 @@ class Walker {
     for (;;) {
       if (this.#text[this.#at] !== '"') throw this.#invalid("looking for beginning of object key string");
       const key = this.#string();
-      const here = path === "" ? key : `${path}.${key}`;
-      if (seen.has(key) && this.duplicates.length < MAX_STRICT_ERRORS) this.duplicates.push(here);
+      const keyPath = path === "" ? key : `${path}.${key}`;
+      if (seen.has(key) && this.duplicates.length < MAX_STRICT_ERRORS) this.duplicates.push(keyPath);
       seen.add(key);
       this.#space();
       if (this.#text[this.#at] !== ":") throw this.#invalid("after object key");
       this.#at++;
       this.#space();
-      this.#value(here, "looking for beginning of value");
+      this.#value(keyPath, "looking for beginning of value");
       this.#space();
       const c = this.#text[this.#at];
       if (c !== "," && c !== "}") throw this.#invalid("after object key:value pair");

@@ -1,5 +1,5 @@
-// The protobuf wire format. Messages are written from their end to their
-// beginning, so that the length of a nested one is known when its tag is due.
+// The protobuf wire format. Messages are written from their end to their beginning, so that the length of a nested one is known when its
+// tag is written.
 
 export enum Wire {
   Varint = 0,
@@ -168,7 +168,7 @@ function sharedString(text: string, hash: number): string {
   return text;
 }
 
-/** Reads the fields of one message. Throws a WireError where the bytes end early or are not what was asked for. */
+/** Reads the fields of one message. Throws a WireError if the input is truncated or has an unexpected wire type. */
 export class Reader {
   /** All bytes, also those outside this message. */
   readonly source: Uint8Array;
@@ -343,11 +343,11 @@ export class Reader {
 }
 
 /** Created once, because leaving a fast path is no error, and a stack trace would cost more than the slow path. */
-const uncommon = new WireError("an uncommon message");
+const fastPathExit = new WireError("an uncommon message");
 
 /** Ends the `read` of {@link readCommon}. */
 export function leaveFastPath(): never {
-  throw uncommon;
+  throw fastPathExit;
 }
 
 /** Runs a fast decoder for a message's common forms. Returns undefined for other or malformed bytes, which protobuf-es then decodes. */

@@ -96,11 +96,11 @@ export class YamlConverter {
       const converted = this.convert(key, path, depth) ?? "";
       if (typeof converted === "object") throw new YamlValueError(`invalid map key${path && ` in ${path}`}: a key must be a scalar`);
       const name = String(converted);
-      const here = path === "" ? name : `${path}.${name}`;
+      const keyPath = path === "" ? name : `${path}.${name}`;
       if (seen.has(name) && this.duplicates.length < MAX_STRICT_ERRORS)
-        this.duplicates.push({ path: here, name, offset: (key as Node | null)?.range?.[0] ?? 0 });
+        this.duplicates.push({ path: keyPath, name, offset: (key as Node | null)?.range?.[0] ?? 0 });
       seen.add(name);
-      setKey(map, name, this.convert(value, here, depth));
+      setKey(map, name, this.convert(value, keyPath, depth));
     }
     return map;
   }

@@ -2,7 +2,7 @@
 // but no times and no base-60 numbers. Import lazily: the parser is large.
 
 import { Document, Lexer, parseAllDocuments, Scalar, type Tags, visit } from "yaml";
-import { hasExactJson, hasLong, parseExact, settled } from "./exact.ts";
+import { hasExactJson, hasLongNumber, narrowBigInts, parseExact } from "./exact.ts";
 import { JsonSyntaxError, parseJsonStrict } from "./strict.ts";
 import { withGoNumbers } from "./yaml-numbers.ts";
 import { MAX_YAML_DEPTH, YamlConverter, YamlValueError } from "./yaml-value.ts";
@@ -44,7 +44,7 @@ const encodings: readonly (readonly [mark: readonly number[], name: "utf-8" | "u
   [[0xfe, 0xff], "utf-16be"],
 ];
 
-/** The text of bytes in an encoding that YAML allows. Throws a YamlError for any other: its letters would be lost. */
+/** Decodes bytes in an encoding that YAML allows. Throws a YamlError for any other encoding, which would corrupt the text. */
 function textOf(bytes: Uint8Array): string {
   const name = encodings.find(([mark]) => mark.every((b, i) => bytes[i] === b))?.[1] ?? "utf-8";
   try {
@@ -120,12 +120,12 @@ function fromJson(text: string, isExact: boolean): DecodedYaml | undefined {
  */
 export function decodeYaml(source: string | Uint8Array, isExact = false, maxTokens = Number.POSITIVE_INFINITY): DecodedYaml {
   const given = typeof source === "string" ? source : textOf(source);
-  // A carriage return alone ends a line too, which the parser does not know.
+  // A lone carriage return also ends a line, but the parser does not support that.
   const text = given.includes("\r") ? given.replace(/\r\n?/g, "\n") : given;
   const json = fromJson(text, isExact);
   if (json) return json;
   checkSize(text, maxTokens);
-  const isLong = isExact && hasLong(text);
+  const isLong = isExact && hasLongNumber(text);
   const documents = parseAllDocuments(text, { ...options, uniqueKeys: false, intAsBigInt: isLong });
   const document = Array.isArray(documents) ? documents[0] : undefined;
   if (!document) return { value: null, duplicates: [] };
@@ -140,7 +140,7 @@ export function decodeYaml(source: string | Uint8Array, isExact = false, maxToke
   const converter = new YamlConverter();
   const value = convert(converter, document);
   const found = converter.duplicates;
-  const decoded = { value: isLong ? settled(value) : value, duplicates: found.map((d) => d.path) };
+  const decoded = { value: isLong ? narrowBigInts(value) : value, duplicates: found.map((d) => d.path) };
   if (found.length === 0) return decoded;
   const lines = found.map(({ name, offset }) => `  line ${lineOf(text, offset)}: key ${JSON.stringify(name)} already set in map`);
   return { ...decoded, repeated: ["yaml: unmarshal errors:", ...lines].join("\n") };

@@ -10,7 +10,7 @@ export interface ParseOptions {
   readonly isExact?: boolean;
 }
 
-/** Before a line that starts a document, and after one that ends a document. YAML allows neither within a scalar. */
+/** Matches before a line that starts a document, and after one that ends a document. YAML allows neither within a scalar. */
 const BOUNDARY = /(?<=\n)(?=---(?:\s|$))|(?<=(?:^|\n)\.\.\.(?:[ \t][^\n]*)?\n)/;
 
 function decode(text: string, { allowDuplicates, isExact }: ParseOptions): unknown {
@@ -20,7 +20,7 @@ function decode(text: string, { allowDuplicates, isExact }: ParseOptions): unkno
 }
 
 /** The error of one document, with its line counted from the start of the file. */
-function explained(error: unknown, before: string, document: string): unknown {
+function withFilePosition(error: unknown, before: string, document: string): unknown {
   if (!(error instanceof YamlError)) return error;
   const offset = before.split("\n").length - 1;
   const message = error.message.replace(/^yaml: line (\d+)/, (_, line: string) => `yaml: line ${Number(line) + offset}`);
@@ -40,7 +40,7 @@ export function parseDocuments(source: string, options: ParseOptions = {}): unkn
     try {
       value = decode(part, options);
     } catch (error) {
-      throw explained(error, parts.slice(0, i).join(""), part);
+      throw withFilePosition(error, parts.slice(0, i).join(""), part);
     }
     return value === null || value === undefined ? [] : [value];
   });

@@ -5,7 +5,7 @@ import { type Document, isScalar, LineCounter, parseAllDocuments, parseDocument 
 export { type Document, isMap, isSeq, YAMLMap, type YAMLSeq } from "yaml";
 
 export interface SyntaxTree {
-  /** Its `contents` are null if the text has only comments. */
+  /** The parsed document. Its `contents` are null if the text has only comments. */
   readonly document: Document;
   /** The first syntax error. */
   readonly error?: { readonly line: number; readonly message: string };

@@ -33,7 +33,7 @@ const parents: Readonly<Record<string, "always" | "empty">> = {
   "Lifecycle.stopSignal": "empty",
 };
 
-/** Fields that only one kind loses. Templates of that kind keep them. */
+/** Fields that are dropped only from one kind, and not from templates of that kind. */
 const onlyIn: Readonly<Record<string, string>> = {
   "TypedObjectReference.namespace": "k8s.io.api.core.v1.PersistentVolumeClaim",
 };
@@ -43,7 +43,7 @@ export const fieldName = (message: MessageSchema, field: FieldSchema): string =>
 
 /** The fields of a message to visit: disabled ones, and those that contain some. */
 interface Plan {
-  /** For messages that lose more than single fields. */
+  /** Custom logic for messages in which a disabled feature spans several fields. */
   readonly whole?: (object: Json, old: Json | undefined) => void;
   readonly off: readonly { readonly field: FieldSchema; readonly parent?: "always" | "empty" }[];
   readonly into: readonly { readonly field: FieldSchema; readonly plan: Plan }[];
@@ -52,7 +52,7 @@ interface Plan {
 const POD_SPEC = "k8s.io.api.core.v1.PodSpec";
 
 /** The disabled fields that an object used before the write. */
-interface Before {
+interface FieldsInUse {
   /** Fields of features that are off now. */
   readonly fields: Set<FieldSchema>;
   /** The old value to pass to `whole`. A kind has at most one pod spec. */
@@ -132,7 +132,7 @@ function messagesIn({ list, map }: FieldSchema, value: unknown): Json[] {
   return (list ? (value as Json[]) : map ? Object.values(value as Json) : [value]) as Json[];
 }
 
-function collect(object: Json, { whole, off, into }: Plan, found: Before): void {
+function collect(object: Json, { whole, off, into }: Plan, found: FieldsInUse): void {
   if (whole) found.whole = object;
   for (const { field } of off) if (object[field.json] !== undefined) found.fields.add(field);
   for (const { field, plan } of into) for (const inner of messagesIn(field, object[field.json])) collect(inner, plan, found);
@@ -142,7 +142,7 @@ function collect(object: Json, { whole, off, into }: Plan, found: Before): void 
  * Returns whether the object itself must be dropped too.
  * @param old the previous value; parts that both share are skipped
  */
-function drop(object: Json, { whole, off, into }: Plan, before: () => Before, old?: Json): boolean {
+function drop(object: Json, { whole, off, into }: Plan, before: () => FieldsInUse, old?: Json): boolean {
   let dropsParent = false;
   whole?.(object, before().whole);
   for (const { field, parent } of off) {
@@ -165,7 +165,7 @@ function drop(object: Json, { whole, off, into }: Plan, before: () => Before, ol
 export function dropDisabled(schema: MessageSchema, gates: FeatureGates, object: object, old?: object): void {
   const plan = planOf(schema, gates);
   if (!plan) return;
-  let found: Before | undefined;
+  let found: FieldsInUse | undefined;
   const before = () => {
     if (found) return found;
     found = { fields: new Set() };
@@ -180,7 +180,7 @@ export function unimplementedWarnings(schema: MessageSchema, gates: FeatureGates
   const plan = warningPlanOf(schema, gates);
   if (!plan) return [];
   const [now, before] = [object, old ?? {}].map((one) => {
-    const found: Before = { fields: new Set() };
+    const found: FieldsInUse = { fields: new Set() };
     collect(one as Json, plan, found);
     return found.fields;
   });

@@ -38,7 +38,7 @@ function check(gates: ReadonlyMap<string, Gate>, given: Iterable<[name: string, 
   if (errors.length > 0) throw aggregateError(errors);
 }
 
-const words: Partial<Record<Stage, string>> = { "": "GA", DEPRECATED: "deprecated" };
+const stageNames: Partial<Record<Stage, string>> = { "": "GA", DEPRECATED: "deprecated" };
 
 export class FeatureGates {
   readonly version: KubernetesVersion;
@@ -100,7 +100,7 @@ export class FeatureGates {
   /** Warnings for explicitly set gates that will be removed. */
   get warnings(): string[] {
     return [...this.#given].flatMap(([name, on]) => {
-      const word = words[this.#gates.get(name)?.stage ?? "ALPHA"];
+      const word = stageNames[this.#gates.get(name)?.stage ?? "ALPHA"];
       return word ? [`Setting ${word} feature gate ${name}=${on}. It will be removed in a future release.`] : [];
     });
   }

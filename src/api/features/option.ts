@@ -1,7 +1,7 @@
 // --kubernetes-version, --feature-gates, and featureGates of configuration files.
 
 import type { Option } from "../options/option.ts";
-import { switchOf } from "../options/switch.ts";
+import { parseSwitch } from "../options/switch.ts";
 import { DEFAULT_VERSION, type KubernetesVersion, kubernetesVersions, parseKubernetesVersion } from "../version.ts";
 
 /** Gates as the user set them. FeatureGates validates the combination. */
@@ -23,14 +23,14 @@ const gates = (help: string, read: (pairs: readonly string[]) => readonly string
   placeholder: "GATE=BOOL,…",
   fallback: {},
   help,
-  addsUp: true,
+  mergesWithConfig: true,
   parse: (text) =>
     Object.fromEntries(
       read(text.split(",").filter((pair) => pair !== "")).map((pair) => {
         const at = pair.indexOf("=");
         const name = (at < 0 ? pair : pair.slice(0, at)).trim();
         if (at < 0) throw new Error(`missing bool value for ${name}`);
-        return [name, switchOf(name, pair.slice(at + 1).trim())];
+        return [name, parseSwitch(name, pair.slice(at + 1).trim())];
       }),
     ),
   merge: (before, next) => ({ ...before, ...next }),
@@ -50,7 +50,7 @@ export const kubernetesVersion: Option<KubernetesVersion> = {
   parse: parseKubernetesVersion,
 };
 
-/** Upstream's name for the same choice. */
+/** Upstream's name for --kubernetes-version. */
 export const emulatedVersion: Option<KubernetesVersion | undefined> = {
   placeholder: "VERSION",
   fallback: undefined,

@@ -1,6 +1,6 @@
-// The OpenAPI documents of the apiserver, built when first asked for. A document is a
-// list of encoded parts, one for each kind's paths and one for each schema. Parts outlive
-// documents, so a changed CRD costs only its own, and other requests run between them.
+// The OpenAPI documents of the apiserver, built when first asked for. A document is a list of encoded parts, one for each kind's paths
+// and one for each schema. Parts outlive documents, so a changed CRD rebuilds only its own parts. The build yields to other requests
+// between parts.
 
 import { hash } from "node:crypto";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -13,7 +13,7 @@ import { docsText } from "./docs.ts";
 import { type Format, v2Json, v2Protobuf, v3Json } from "./formats.ts";
 import type { v2MediaTypes } from "./media.ts";
 import { pathsOf } from "./operations.ts";
-import { definer, definitionName, reach } from "./schemas.ts";
+import { definitionBuilder, definitionName, reachableMessages } from "./schemas.ts";
 
 export interface Document {
   /** The document's bytes, in chunks. */
@@ -60,11 +60,11 @@ class Builder {
     const format = this.#format;
     const paths = await cachedMap(kinds, this.#paths, (kind) => {
       const all = pathsOf(kind).sort((a, b) => (a.path < b.path ? -1 : 1));
-      const bodies = all.flatMap((path) => path.operations.flatMap((operation) => [operation.body, operation.answer]));
+      const bodies = all.flatMap((path) => path.operations.flatMap((operation) => [operation.body, operation.response]));
       return { part: format.paths(all), schemas: [...new Set(bodies.filter((body) => typeof body === "object"))] };
     });
-    const define = definer(format.dialect, kinds, version);
-    const schemas = [...reach(paths.flatMap((p) => p.schemas.map((schema) => schemaIn(version, schema))))].sort((a, b) =>
+    const define = definitionBuilder(format.dialect, kinds, version);
+    const schemas = [...reachableMessages(paths.flatMap((p) => p.schemas.map((schema) => schemaIn(version, schema))))].sort((a, b) =>
       a.name < b.name ? -1 : 1,
     );
     // A document has each name once, even if a custom kind takes that of a built-in schema.

@@ -8,7 +8,7 @@ import { lacks } from "../../testing/needs.ts";
 import { Discovery } from "../discovery/discovery.ts";
 import { kinds } from "../kinds/mod.ts";
 import { definedKind } from "../kinds/model/kind.ts";
-import { MessageSchema, type OwnShape } from "../schema.ts";
+import { type CustomShape, MessageSchema } from "../schema.ts";
 import { v2ContentTypes, v2MediaTypes } from "./media.ts";
 import { type Document, OpenApi } from "./mod.ts";
 import type { Json } from "./schemas.ts";
@@ -47,7 +47,7 @@ test("every group version has a document whose references all resolve", async ()
 
 test("a changed kind changes the hash of its own group only, and no other part is built again", async () => {
   const custom = (group: string, description: string) => {
-    const own = { document: () => ({ type: "object", description }) } as unknown as OwnShape;
+    const own = { document: () => ({ type: "object", description }) } as unknown as CustomShape;
     const schema = new MessageSchema(`${group}.v1.Widget`, () => ({ kind: true, fields: [], own }));
     const names = { kind: "Widget", listKind: "WidgetList", plural: "widgets", singular: "widget", shortNames: [], categories: [] };
     return definedKind({ ...names, group, version: "v1", namespaced: true, subresources: [], schema });

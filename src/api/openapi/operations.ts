@@ -33,7 +33,7 @@ export interface Operation {
   /** Shape of the request's body; "patch" for any of the patch types. */
   body?: MessageSchema | "patch";
   /** The response's schema; "string" for plain text. */
-  answer: MessageSchema | "string";
+  response: MessageSchema | "string";
   /** Success codes. */
   codes: number[];
   /** The response may be a watch stream. */
@@ -41,8 +41,8 @@ export interface Operation {
 }
 
 /** The media types of an operation's response. */
-export function responseTypes({ answer, formats, stream }: Operation): readonly string[] {
-  if (answer === "string") return ["*/*"];
+export function responseTypes({ response, formats, stream }: Operation): readonly string[] {
+  if (response === "string") return ["*/*"];
   const objects = formats.map((f) => mediaTypes[f]);
   return stream ? [...objects, ...formats.filter((f) => f !== "yaml").map((f) => streamTypes[f])] : objects;
 }
@@ -75,7 +75,7 @@ const fieldValidation = query("fieldValidation", "string", "What to do about unk
 const force = query("force", "boolean", "Force an apply to take over conflicting fields from other managers.");
 
 const write = [dryRun, fieldManager, fieldValidation];
-const listing = [
+const listParameters = [
   query("allowWatchBookmarks", "boolean", "Request watch events of type BOOKMARK."),
   query("continue", "string", "The token of the previous page of a list."),
   query("fieldSelector", "string", "Restricts the returned objects by their fields; everything by default."),
@@ -87,7 +87,7 @@ const listing = [
   query("timeoutSeconds", "integer", "Timeout of the list or watch in seconds."),
   query("watch", "boolean", "Watch for changes instead of listing."),
 ];
-const deleting = [
+const deleteParameters = [
   dryRun,
   query("gracePeriodSeconds", "integer", "Seconds that the object has to terminate; zero deletes it immediately."),
   query("ignoreStoreReadErrorWithClusterBreakingPotential", "boolean", "Delete an object even though it can't be read."),
@@ -166,8 +166,8 @@ const list = (info: Kind, suffix: string): Operation => ({
   action: "list",
   id: identify("list", info, suffix, suffix !== ""),
   description: `list or watch objects of kind ${info.kind}`,
-  parameters: listing,
-  answer: info.listSchema,
+  parameters: listParameters,
+  response: info.listSchema,
   codes: [200],
   stream: true,
 });
@@ -180,7 +180,7 @@ const create = (info: Kind): Operation => ({
   description: `create a ${info.kind}`,
   parameters: write,
   body: info.schema,
-  answer: info.schema,
+  response: info.schema,
   codes: [200, 201, 202],
 });
 
@@ -190,9 +190,9 @@ const deleteCollection = (info: Kind): Operation => ({
   action: "deletecollection",
   id: identify("delete", { ...info, kind: `Collection${info.namespaced ? "Namespaced" : ""}${info.kind}`, namespaced: false }, ""),
   description: `delete collection of ${info.kind}`,
-  parameters: [...deleting, ...listing.filter((p) => p.name !== "allowWatchBookmarks" && p.name !== "watch")],
+  parameters: [...deleteParameters, ...listParameters.filter((p) => p.name !== "allowWatchBookmarks" && p.name !== "watch")],
   body: deleteOptionsSchema,
-  answer: statusSchema,
+  response: statusSchema,
   codes: [200],
 });
 
@@ -203,7 +203,7 @@ const read = (info: Kind, suffix: string, kind: GroupVersionKind): Operation => 
   id: identify("read", info, suffix),
   description: `read ${suffix ? `${suffix.toLowerCase()} of ` : ""}the specified ${info.kind}`,
   parameters: [],
-  answer: schemaOf(info, kind),
+  response: schemaOf(info, kind),
   codes: [200],
 });
 
@@ -215,7 +215,7 @@ const replace = (info: Kind, suffix: string, kind: GroupVersionKind): Operation 
   description: `replace ${suffix ? `${suffix.toLowerCase()} of ` : ""}the specified ${info.kind}`,
   parameters: write,
   body: schemaOf(info, kind),
-  answer: schemaOf(info, kind),
+  response: schemaOf(info, kind),
   codes: [200, 201],
 });
 
@@ -227,7 +227,7 @@ const patch = (info: Kind, suffix: string, kind: GroupVersionKind): Operation =>
   description: `partially update ${suffix ? `${suffix.toLowerCase()} of ` : ""}the specified ${info.kind}`,
   parameters: [...write, force],
   body: "patch",
-  answer: schemaOf(info, kind),
+  response: schemaOf(info, kind),
   codes: [200, 201],
 });
 
@@ -237,20 +237,20 @@ const remove = (info: Kind): Operation => ({
   action: "delete",
   id: identify("delete", info, ""),
   description: `delete a ${info.kind}`,
-  parameters: deleting,
+  parameters: deleteParameters,
   body: deleteOptionsSchema,
-  answer: info.returnsDeleted ? info.schema : statusSchema,
+  response: info.returnsDeleted ? info.schema : statusSchema,
   codes: [200, 202],
 });
 
-/** Subresources whose requests become a stream or are passed on. */
-const connects = new Set(["attach", "exec", "portforward", "proxy"]);
+/** Subresources whose requests are upgraded to a stream or proxied. */
+const connectSubresources = new Set(["attach", "exec", "portforward", "proxy"]);
 const connectMethods: Record<string, Method> = { create: "post", get: "get", update: "put", patch: "patch", delete: "delete" };
 
 function subresource(info: Kind, name: string): Operation[] {
   const { verbs, kind } = subresourceOf(info, name);
   const suffix = camel(name);
-  if (connects.has(name)) {
+  if (connectSubresources.has(name)) {
     return verbs.map((verb) => ({
       ...common(info, kind),
       method: connectMethods[verb]!,
@@ -258,14 +258,14 @@ function subresource(info: Kind, name: string): Operation[] {
       id: `connect${camel(groupName(info.group))}${camel(info.version)}${camel(connectMethods[verb]!)}${info.namespaced ? "Namespaced" : ""}${info.kind}${suffix}`,
       description: `connect ${connectMethods[verb]!.toUpperCase()} requests to ${name} of ${info.kind}`,
       parameters: optionParameters(schemaOf(info, kind)),
-      answer: "string",
+      response: "string",
       codes: [200],
     }));
   }
   const operations: Operation[] = [];
   if (verbs.includes("get")) {
     const operation = read(info, suffix, kind);
-    if (name === "log") Object.assign(operation, { answer: "string", parameters: optionParameters(podLogOptions) });
+    if (name === "log") Object.assign(operation, { response: "string", parameters: optionParameters(podLogOptions) });
     operations.push(operation);
   }
   if (verbs.includes("create"))
@@ -274,7 +274,7 @@ function subresource(info: Kind, name: string): Operation[] {
       ...common(info, kind),
       id: identify("create", info, suffix),
       body: schemaOf(info, kind),
-      answer: schemaOf(info, kind),
+      response: schemaOf(info, kind),
     });
   if (verbs.includes("update")) operations.push(replace(info, suffix, kind));
   if (verbs.includes("patch")) operations.push(patch(info, suffix, kind));

@@ -60,14 +60,14 @@ function valueSchema(message: string, f: FieldSchema, dialect: Dialect): Json {
 }
 
 /** In v3, $ref cannot have siblings, so further keywords need a wrapper. */
-const beside = (schema: Json, more: Json, dialect: Dialect): Json => {
+const withSiblings = (schema: Json, more: Json, dialect: Dialect): Json => {
   if (Object.keys(more).length === 0) return schema;
   return dialect === 3 && "$ref" in schema ? { allOf: [schema], ...more } : { ...schema, ...more };
 };
 
 function withDefault(f: FieldSchema, schema: Json, dialect: Dialect, inList: boolean): Json {
   if (dialect === 2) return schema;
-  if (f.message !== undefined) return f.pointer && !inList ? schema : beside(schema, isStruct(f) ? { default: {} } : {}, dialect);
+  if (f.message !== undefined) return f.pointer && !inList ? schema : withSiblings(schema, isStruct(f) ? { default: {} } : {}, dialect);
   const zero = zeros[f.type!];
   return zero === undefined || (f.pointer && !inList) || (!inList && !f.required) ? schema : { ...schema, default: zero };
 }
@@ -89,10 +89,10 @@ function property(message: string, f: FieldSchema, dialect: Dialect): Json {
   if (f.mapType ?? f.structType) more["x-kubernetes-map-type"] = f.mapType ?? f.structType;
   if (f.patchMergeKey) more["x-kubernetes-patch-merge-key"] = f.patchMergeKey;
   if (f.patchStrategy) more["x-kubernetes-patch-strategy"] = f.patchStrategy.join(",");
-  return beside(schema, more, dialect);
+  return withSiblings(schema, more, dialect);
 }
 
-/** What every object has besides its metadata. */
+/** The TypeMeta fields: apiVersion and kind. */
 export const typeMeta: Json = {
   apiVersion: {
     type: "string",
@@ -164,7 +164,7 @@ function ownerOf(schema: MessageSchema, field: FieldSchema): string {
 }
 
 /** The messages that are reachable from a message, including itself. */
-export function reach(roots: Iterable<MessageSchema>): Set<MessageSchema> {
+export function reachableMessages(roots: Iterable<MessageSchema>): Set<MessageSchema> {
   const seen = new Set<MessageSchema>();
   const visit = (schema: MessageSchema) => {
     if (seen.has(schema)) return;
@@ -177,7 +177,7 @@ export function reach(roots: Iterable<MessageSchema>): Set<MessageSchema> {
 }
 
 /** Returns a function that builds message schemas for a document with the `served` kinds. */
-export function definer(dialect: Dialect, served: readonly Kind[], version: KubernetesVersion): (schema: MessageSchema) => Json {
+export function definitionBuilder(dialect: Dialect, served: readonly Kind[], version: KubernetesVersion): (schema: MessageSchema) => Json {
   const kindsOf = kindsAmong(served);
   return (schema) => definition(schema, dialect, kindsOf, version);
 }

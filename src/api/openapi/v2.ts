@@ -21,7 +21,7 @@ function body(o: Operation): Json | undefined {
 
 function operation(o: Operation): Json {
   const parameters = [body(o), ...o.parameters.map(parameter)].filter((p) => p !== undefined);
-  const schema = o.answer === "string" ? { type: "string" } : reference(o.answer, 2);
+  const schema = o.response === "string" ? { type: "string" } : reference(o.response, 2);
   return {
     description: o.description,
     consumes: o.body === "patch" ? o.patches : ["*/*"],

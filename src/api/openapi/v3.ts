@@ -15,7 +15,7 @@ const parameter = (p: Parameter): Json => ({
 const content = (types: readonly string[], schema: Json): Json => Object.fromEntries(types.map((t) => [t, { schema }]));
 
 function operation(o: Operation): Json {
-  const schema = o.answer === "string" ? { type: "string" } : reference(o.answer, 3);
+  const schema = o.response === "string" ? { type: "string" } : reference(o.response, 3);
   const types = responseTypes(o);
   const out: Json = {
     tags: [o.tag],

@@ -20,16 +20,16 @@ export interface Option<T> {
   readonly boolean?: boolean;
   /** See `lenient`. */
   readonly isLenient?: true;
-  /** May be given more than once; `parse` gets each, `merge` adds them up. */
-  // A method, because TypeScript then lets tables hold flags of any type.
+  /** Lets the flag be repeated: `parse` gets each value, and `merge` combines the results. */
+  // This is declared as a method, so that TypeScript lets tables hold flags of any type.
   merge?(before: T, next: T): T;
   /** Flags are merged over the configuration file's value, instead of replacing it. */
-  readonly addsUp?: boolean;
+  readonly mergesWithConfig?: boolean;
   readonly hidden?: boolean;
   /** The valid values, if they can be listed. */
   readonly choices?: readonly string[];
   /** The flag's value is optional. It defaults to `text` unless the next argument matches `value`. */
-  readonly alone?: { text: string; value: RegExp };
+  readonly optionalValue?: { text: string; value: RegExp };
 }
 
 /** Expands the ~ in --kubeconfig=~/.kube/config, which shells leave alone. */
@@ -107,7 +107,6 @@ export const list = (placeholder: string, fallback: readonly string[], help: str
   merge: (before, next) => [...before, ...next],
 });
 
-/** Nanoseconds of a millisecond. */
 const NANOS_PER_MS = 1e6;
 
 /** Go's duration syntax ("1m30s"), as milliseconds. */

@@ -24,7 +24,7 @@ export const flagsByField = (options: Options): Record<string, string> =>
 export const settingsOf = <O extends Options>(options: O, flags: Readonly<Record<string, unknown>>): Settings<O> =>
   Object.fromEntries(Object.entries(options).map(([name, option]) => [name, flags[flagOf(name, option)]])) as Settings<O>;
 
-/** `given`, and the defaults of what it leaves out. */
+/** Fills in the defaults of the settings that `given` omits. */
 export function withDefaults<O extends Options>(options: O, given: Partial<Settings<O>>): Settings<O> {
   const of = given as Record<string, unknown>;
   return Object.fromEntries(Object.entries(options).map(([name, { fallback }]) => [name, of[name] ?? fallback])) as Settings<O>;

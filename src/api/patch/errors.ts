@@ -1,12 +1,12 @@
 import { isObject } from "../equal.ts";
 
-type PatchProblem = "malformed" | "unprocessable" | "unforeseen" | "too-large";
+type PatchProblem = "malformed" | "unprocessable" | "internal" | "too-large";
 
 /** A patch that can't be read, or does not fit the object it is applied to. */
 export class PatchError extends Error {
   override name = "PatchError";
   /**
-   * "malformed" is an invalid patch (400), "unprocessable" one that does not apply (422), "unforeseen" an error without
+   * "malformed" is an invalid patch (400), "unprocessable" one that does not apply (422), "internal" an error without
    * a code upstream (500), and "too-large" is 413.
    */
   readonly reason: PatchProblem;

@@ -118,7 +118,7 @@ function replace(root: { value: unknown }, path: string, value: unknown): void {
   const parent = parentOf(root.value, tokens);
   if (!parent) throw failed(`replace operation does not apply: doc is missing path: ${path}: missing value`);
   const key = tokens[tokens.length - 1]!;
-  // A member that isn't there is set, against RFC 6902: upstream's library does, and controllers rely on it.
+  // Contrary to RFC 6902, replacing an absent member sets it. Upstream's library does that, and controllers rely on it.
   if (!Array.isArray(parent)) return setKey(parent, key, value);
   if (child(parent, key) === missing) throw failed(`replace operation does not apply: doc is missing key: ${path}: missing value`);
   parent[index(key, parent.length, false)!] = value;
@@ -187,15 +187,15 @@ export function applyJsonPatch(original: unknown, patch: unknown): unknown {
 export function addedBy(patch: unknown): unknown {
   const root: Record<string, unknown> = {};
   // The operations' own values must not be changed.
-  const made = new Set<unknown>();
+  const created = new Set<unknown>();
   for (const operation of Array.isArray(patch) ? patch : []) {
     if (typeof operation?.path !== "string" || !["add", "replace", "remove"].includes(operation.op)) continue;
     const tokens = ["value", ...pointer(operation.path)].slice(0, MAX_DEPTH);
     let node = root;
     for (const token of tokens.slice(0, -1)) {
-      if (!made.has(node[token])) setKey(node, token, {});
+      if (!created.has(node[token])) setKey(node, token, {});
       node = node[token] as Record<string, unknown>;
-      made.add(node);
+      created.add(node);
     }
     setKey(node, tokens.at(-1)!, operation.value);
   }

@@ -12,7 +12,7 @@ const RETAIN_KEYS = "$retainKeys";
 const DELETE_PRIMITIVES = "$deleteFromPrimitiveList/";
 const SET_ELEMENT_ORDER = "$setElementOrder/";
 
-const unforeseen = (message: string) => new PatchError("unforeseen", message);
+const internalPatchError = (message: string) => new PatchError("internal", message);
 const malformed = (message: string) => new PatchError("malformed", message);
 const show = (value: unknown) => JSON.stringify(value);
 
@@ -66,7 +66,7 @@ function mergeMap(original: Json, patch: Json, schema: MessageSchema | undefined
   if (how !== undefined) {
     if (how === "replace") return withoutDirectives(patch) as Json;
     if (how === "delete") return {};
-    throw unforeseen(`unknown patch type: ${goText(how)} in map: ${goText(patch)}`);
+    throw internalPatchError(`unknown patch type: ${goText(how)} in map: ${goText(patch)}`);
   }
   const out: Json = { ...original };
   keepOnly(out, patch);
@@ -132,14 +132,14 @@ function mergeElements(original: unknown[], patch: unknown[], rule: Rule): unkno
     if (!isObject(element)) throw malformed(`delete patch type with no merge key defined: ${show(element)}`);
     const how = element[DIRECTIVE];
     if (how === undefined) {
-      if (!(key in element)) throw unforeseen(`map: ${goText(element)} does not contain declared merge key: ${key}`);
+      if (!(key in element)) throw internalPatchError(`map: ${goText(element)} does not contain declared merge key: ${key}`);
       changes.push(element);
     } else if (how === "delete") {
-      if (!(key in element)) throw unforeseen(`map: ${goText(element)} does not contain declared merge key: ${key}`);
+      if (!(key in element)) throw internalPatchError(`map: ${goText(element)} does not contain declared merge key: ${key}`);
       deleted.add(identity(element, key));
     } else if (how === "replace") replace = true;
-    else if (how === "merge") throw unforeseen("merging lists cannot yet be specified in the patch");
-    else throw unforeseen(`unknown patch type: ${goText(how)} in map: ${goText(element)}`);
+    else if (how === "merge") throw internalPatchError("merging lists cannot yet be specified in the patch");
+    else throw internalPatchError(`unknown patch type: ${goText(how)} in map: ${goText(element)}`);
   }
   if (replace) return changes.map(withoutDirectives);
   const out = original.filter((x) => !(isObject(x) && deleted.has(identity(x, key))));

@@ -90,7 +90,7 @@ export const accessModes = (list: readonly string[] = []) =>
 const FEW = 3;
 
 /** The first few values, and a count of the rest. */
-export const few = (values: readonly string[], all = values.length): string =>
+export const listWithMore = (values: readonly string[], all = values.length): string =>
   values.length > FEW ? `${values.slice(0, FEW).join(",")} + ${all - FEW} more...` : values.join(",");
 
 /** The distinct IPs and hostnames of a load balancer, sorted. */

@@ -13,7 +13,7 @@ interface Summary {
   total: number;
 }
 
-const endOf = (s: core.ContainerStatus): number =>
+const lastTerminationTime = (s: core.ContainerStatus): number =>
   s.lastState?.terminated?.finishedAt ? Date.parse(s.lastState.terminated.finishedAt) : 0;
 
 function terminatedReason(t: core.ContainerStateTerminated): string {
@@ -43,7 +43,7 @@ function initializing(pod: core.Pod, s: Summary): string | undefined {
 
 function count(c: core.ContainerStatus, s: Summary): void {
   s.restarts += c.restartCount;
-  s.lastRestart = Math.max(s.lastRestart, endOf(c));
+  s.lastRestart = Math.max(s.lastRestart, lastTerminationTime(c));
 }
 
 function running(pod: core.Pod, s: Summary): void {

@@ -8,7 +8,7 @@ export const bootstrapField = (secret: Pick<core.Secret, "data">, key: string): 
   Buffer.from(secret.data?.[key] ?? "", "base64").toString();
 
 /** The expiration in milliseconds since the epoch, or Infinity. An invalid time counts as expired. */
-export function bootstrapEnd(secret: Pick<core.Secret, "data">): number {
+export function bootstrapTokenExpiration(secret: Pick<core.Secret, "data">): number {
   const text = bootstrapField(secret, "expiration");
   return text === "" ? Number.POSITIVE_INFINITY : Date.parse(text) || 0;
 }

@@ -3,14 +3,16 @@
 import type * as coreV1 from "../gen/core/v1.ts";
 
 /** The scheduler sets this condition when a deferred resize fits in its view. The kubelet removes it. */
-export const evaluated = { type: "SchedulerEvaluationCompleted", status: "True", reason: "DeferredPodResize" } as const;
+export const evaluatedCondition = { type: "SchedulerEvaluationCompleted", status: "True", reason: "DeferredPodResize" } as const;
 
 export const isResizeDeferred = ({ status }: coreV1.Pod): boolean =>
   status?.conditions?.find((c) => c.type === "PodResizePending")?.reason === "Deferred";
 
 /** The scheduler's condition, for whichever generation it was set. */
 export const evaluationOf = ({ status }: coreV1.Pod): coreV1.PodCondition | undefined =>
-  status?.conditions?.find((c) => c.type === evaluated.type && c.status === evaluated.status && c.reason === evaluated.reason);
+  status?.conditions?.find(
+    (c) => c.type === evaluatedCondition.type && c.status === evaluatedCondition.status && c.reason === evaluatedCondition.reason,
+  );
 
 export function awaitsEvaluation(pod: coreV1.Pod): boolean {
   if (!isResizeDeferred(pod)) return false;

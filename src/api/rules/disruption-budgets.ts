@@ -10,11 +10,11 @@ export const SYNC_FAILED = "SyncFailed";
 type ConditionState = Pick<meta.Condition, "status" | "reason" | "message">;
 
 /** The condition for a number of allowed disruptions. */
-export const allowing = (pods: number): ConditionState =>
+export const disruptionAllowedState = (pods: number): ConditionState =>
   pods > 0 ? { status: "True", reason: "SufficientPods", message: "" } : { status: "False", reason: "InsufficientPods", message: "" };
 
 /** The budget's conditions with DisruptionAllowed set. */
-export function withAllowed(
+export function withDisruptionAllowed(
   budget: policy.PodDisruptionBudget,
   now: number,
   observedGeneration: number | undefined,

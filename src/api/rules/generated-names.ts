@@ -1,6 +1,6 @@
 // Generated name suffixes (k8s.io/apimachinery/pkg/util/rand and k8s.io/apiserver/pkg/storage/names).
 
-/** No vowels, and no digits that look like them, so that no word comes out. */
+/** The alphabet has no vowels or digits that resemble them, so that suffixes cannot spell words. */
 const ALPHABET = "bcdfghjklmnpqrstvwxz2456789";
 const SUFFIX_LENGTH = 5;
 const MAX_LENGTH = 63;

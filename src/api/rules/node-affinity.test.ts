@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../gen/core/v1.ts";
-import { matchesRequired, matchesTerm, preference } from "./node-affinity.ts";
+import { matchesRequired, matchesTerm, preferredTermsScore } from "./node-affinity.ts";
 
 const node: coreV1.Node = { metadata: { name: "n1", labels: { disk: "ssd", cores: "16", version: "4.5" } }, spec: {} };
 type Row = [key: string, operator: coreV1.NodeSelectorOperator, values: string[] | undefined, expected: boolean];
@@ -39,5 +39,5 @@ test("a node's score is the total weight of its matching terms, excluding empty 
   const prefers = (weight: number, preference: coreV1.NodeSelectorTerm) => ({ weight, preference });
   const exists = (key: string): coreV1.NodeSelectorTerm => ({ matchExpressions: [{ key, operator: "Exists" }] });
   const preferredDuringSchedulingIgnoredDuringExecution = [prefers(1, exists("disk")), prefers(10, exists("absent")), prefers(100, {})];
-  expect(preference({ preferredDuringSchedulingIgnoredDuringExecution }, node)).toBe(1);
+  expect(preferredTermsScore({ preferredDuringSchedulingIgnoredDuringExecution }, node)).toBe(1);
 });

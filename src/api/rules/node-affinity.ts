@@ -31,7 +31,7 @@ export const matchesAffinity = (affinity: coreV1.NodeAffinity | undefined, node:
   affinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms.some((term) => matchesTerm(term, node)) ?? true;
 
 /** The total weight of the matching preferred terms. An empty term never matches. */
-export function preference(affinity: coreV1.NodeAffinity | undefined, node: coreV1.Node): number {
+export function preferredTermsScore(affinity: coreV1.NodeAffinity | undefined, node: coreV1.Node): number {
   let sum = 0;
   for (const { weight, preference } of affinity?.preferredDuringSchedulingIgnoredDuringExecution ?? []) {
     if (matchesTerm(preference, node)) sum += weight;
@@ -50,8 +50,8 @@ export function namedNodes(spec: coreV1.PodSpec): ReadonlySet<string> | undefine
     let names: ReadonlySet<string> | undefined;
     for (const { key, operator, values = [] } of matchFields) {
       if (key !== "metadata.name" || operator !== "In") continue;
-      const these = new Set(values);
-      names = names?.intersection(these) ?? these;
+      const valueSet = new Set(values);
+      names = names?.intersection(valueSet) ?? valueSet;
     }
     if (!names) return undefined;
     all = all?.union(names) ?? names;

@@ -15,7 +15,10 @@ export const JOIN_GROUP = "system:bootstrappers:kubun";
 
 const BOUND_PREFIX = `${JOIN_GROUP}:node:`;
 
-/** The additional group of a token that is valid for this node only, even if it exists. A group has no dots, and a name no colons. */
+/**
+ * The additional group of a token that is valid only for this node, even if the Node already exists. Group names cannot contain dots, and
+ * node names cannot contain colons.
+ */
 export const boundGroup = (nodeName: string): string => BOUND_PREFIX + nodeName.replaceAll(".", ":");
 
 /** The node that a token with these groups is bound to, if any. */
@@ -41,7 +44,10 @@ export const revokedBeforeKey = (nodeName: string): string => `revoked-before_${
 
 /** A label of the Nodes that have MACHINE_ADDRESS. */
 export const MACHINE_LABEL = "kubun.dev/machine";
-/** On a Node: the IPv4 address at which other machines reach its machine, and after a comma any of IPv6. */
+/**
+ * A Node annotation with the IPv4 address at which other machines reach the node's machine, optionally followed by a comma and an IPv6
+ * address.
+ */
 export const MACHINE_ADDRESS = "kubun.dev/machine-address";
 /** The reason of the condition NetworkUnavailable on a Node whose pods do not reach the other machines. */
 export const POD_NETWORK_BROKEN = "PodNetworkBroken";

@@ -51,11 +51,11 @@ export const claimOf = ({ metadata }: Pick<core.Pod, "metadata">, volume: core.V
 export const claimsOf = (pod: Pick<core.Pod, "metadata" | "spec">): Set<string> =>
   present((pod.spec.volumes ?? []).map((volume) => claimOf(pod, volume)));
 
-/** Names of the ResourceClaims in the pod's namespace, as far as they have been made. */
+/** The names of the pod's ResourceClaims, except those not yet created from their templates. */
 export function resourceClaimsOf({ spec, status }: Pick<core.Pod, "spec" | "status">): Set<string> {
-  const made = new Map((status?.resourceClaimStatuses ?? []).map((s) => [s.name, s.resourceClaimName]));
+  const generatedNames = new Map((status?.resourceClaimStatuses ?? []).map((s) => [s.name, s.resourceClaimName]));
   return present([
-    ...(spec.resourceClaims ?? []).map((claim) => claim.resourceClaimName ?? made.get(claim.name)),
+    ...(spec.resourceClaims ?? []).map((claim) => claim.resourceClaimName ?? generatedNames.get(claim.name)),
     status?.extendedResourceClaimStatus?.resourceClaimName,
   ]);
 }

@@ -2,20 +2,20 @@
 import type * as coreV1 from "../gen/core/v1.ts";
 import { compareQuantity } from "../quantity.ts";
 
-const counted = ["cpu", "memory"] as const;
+const qosResources = ["cpu", "memory"] as const;
 
-const isSome = (quantity: string | undefined): quantity is string => quantity !== undefined && compareQuantity(quantity, 0) > 0;
+const isPositive = (quantity: string | undefined): quantity is string => quantity !== undefined && compareQuantity(quantity, 0) > 0;
 
 /** Pod-level resources decide the class if they are set, even to an empty value. Otherwise the containers' do. */
 export function qosClass(spec: Partial<Pick<coreV1.PodSpec, "containers" | "initContainers" | "resources">>): coreV1.PodQOSClass {
   let any = false;
   let guaranteed = true;
   for (const { resources } of spec.resources ? [spec] : [...(spec.containers ?? []), ...(spec.initContainers ?? [])]) {
-    for (const name of counted) {
+    for (const name of qosResources) {
       const limit = resources?.limits?.[name];
       const request = resources?.requests?.[name];
-      if (isSome(limit) || isSome(request)) any = true;
-      if (!isSome(limit) || (request !== undefined && compareQuantity(request, limit) !== 0)) guaranteed = false;
+      if (isPositive(limit) || isPositive(request)) any = true;
+      if (!isPositive(limit) || (request !== undefined && compareQuantity(request, limit) !== 0)) guaranteed = false;
     }
   }
   return !any ? "BestEffort" : guaranteed ? "Guaranteed" : "Burstable";

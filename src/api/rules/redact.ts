@@ -1,4 +1,4 @@
-// What may be shown of a Secret where its RBAC permissions do not apply: on a terminal, or in a CI artifact.
+// Redacts Secrets for output that RBAC does not protect, such as a terminal or a CI artifact.
 import type * as core from "../gen/core/v1.ts";
 
 type Values = Readonly<Record<string, string>> | undefined;

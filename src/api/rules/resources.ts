@@ -26,7 +26,7 @@ function add(to: Quantities, from: Quantities): void {
   }
 }
 
-function raise(to: Quantities, from: Quantities): void {
+function raiseToMax(to: Quantities, from: Quantities): void {
   for (const [name, quantity] of from) {
     const before = to.get(name);
     if (!before || before.nano < quantity.nano) to.set(name, quantity);
@@ -45,13 +45,13 @@ function aggregate(spec: coreV1.PodSpec, of: (container: coreV1.Container) => Re
     if (isSidecar(container)) {
       add(total, own);
       add(sidecars, own);
-      raise(init, sidecars);
+      raiseToMax(init, sidecars);
     } else {
       add(own, sidecars);
-      raise(init, own);
+      raiseToMax(init, own);
     }
   }
-  raise(total, init);
+  raiseToMax(total, init);
   return total;
 }
 
@@ -73,7 +73,7 @@ export const containerRequests = (spec: coreV1.PodSpec, missing?: Readonly<Recor
 export const containerLimits = (spec: coreV1.PodSpec): Quantities => aggregate(spec, ({ resources }) => resources?.limits);
 
 /** Applies pod-level requests and overhead to the containers' total. */
-function ofPod(total: Quantities, spec: coreV1.PodSpec): Quantities {
+function requestsOfPod(total: Quantities, spec: coreV1.PodSpec): Quantities {
   override(total, spec.resources?.requests);
   add(total, quantities(spec.overhead));
   return total;
@@ -92,13 +92,13 @@ function limitsOfPod(total: Quantities, spec: coreV1.PodSpec): Quantities {
 
 /** A defaulted pod's total requests, including overhead. */
 export const podRequests = (spec: coreV1.PodSpec, missing?: Readonly<Record<string, string>>): Amounts =>
-  amounts(ofPod(containerRequests(spec, missing), spec));
+  amounts(requestsOfPod(containerRequests(spec, missing), spec));
 
 /** The sum of the limits that are set, even if some containers have none. */
 export const podLimits = (spec: coreV1.PodSpec): Amounts => amounts(limitsOfPod(containerLimits(spec), spec));
 
 /** A pod's usage during a resize: the maximum of each container's desired, allocated and actual resources (KEP-1287). */
-export function taken(
+export function usageDuringResize(
   { spec, status }: coreV1.Pod,
   missing?: Readonly<Record<string, string>>,
 ): { requests: Quantities; limits: Quantities } {
@@ -109,26 +109,30 @@ export function taken(
     const wanted = container.resources?.[what];
     const has = known.get(container.name);
     if (!has?.resources || !longRunning.has(container.name)) return wanted;
-    return greatest(refused ? undefined : wanted, has.resources[what], what === "requests" ? has.allocatedResources : undefined);
+    return maxResourceList(refused ? undefined : wanted, has.resources[what], what === "requests" ? has.allocatedResources : undefined);
   };
   const requests = aggregate(spec, (container) => ({ ...missing, ...max("requests")(container) }));
   const whole = (what: "requests" | "limits") => {
     const wanted = spec.resources?.[what];
     if (!wanted || !status?.resources) return wanted;
-    const all = greatest(refused ? undefined : wanted, status.resources[what], what === "requests" ? status.allocatedResources : undefined);
+    const all = maxResourceList(
+      refused ? undefined : wanted,
+      status.resources[what],
+      what === "requests" ? status.allocatedResources : undefined,
+    );
     return Object.fromEntries(Object.entries(all).filter(([name]) => name in wanted));
   };
   const resized = { ...spec, resources: { requests: whole("requests"), limits: whole("limits") } };
-  return { requests: ofPod(requests, resized), limits: limitsOfPod(aggregate(spec, max("limits")), resized) };
+  return { requests: requestsOfPod(requests, resized), limits: limitsOfPod(aggregate(spec, max("limits")), resized) };
 }
 
 /** The requests that count against the node. They can differ from the spec only after the spec has changed. */
 export const effectiveRequests = (pod: coreV1.Pod, missing?: Readonly<Record<string, string>>): Amounts =>
   (pod.metadata.generation ?? 0) === 1 || !pod.status?.containerStatuses
     ? podRequests(pod.spec, missing)
-    : amounts(taken(pod, missing).requests);
+    : amounts(usageDuringResize(pod, missing).requests);
 
-function greatest(...lists: readonly ResourceList[]): Record<string, string> {
+function maxResourceList(...lists: readonly ResourceList[]): Record<string, string> {
   const max: Record<string, string> = {};
   for (const list of lists)
     for (const [name, quantity] of Object.entries(list ?? {}))

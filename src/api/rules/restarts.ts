@@ -32,7 +32,12 @@ export const statusLists = Object.keys(containersOf) as readonly StatusList[];
  * The containers that had terminated permanently in `old` but are not terminated in `next`. Jobs count terminations, so
  * this transition is invalid.
  */
-export function revived(spec: coreV1.PodSpec, list: StatusList, old: coreV1.PodStatus, next: coreV1.PodStatus): coreV1.ContainerStatus[] {
+export function illegallyRestarted(
+  spec: coreV1.PodSpec,
+  list: StatusList,
+  old: coreV1.PodStatus,
+  next: coreV1.PodStatus,
+): coreV1.ContainerStatus[] {
   const key = containersOf[list];
   if (key && canRestartAll(spec)) return [];
   return (old[list] ?? []).filter(({ name, state }) => {

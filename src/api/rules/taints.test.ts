@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../gen/core/v1.ts";
-import { disliked, tolerates, untolerated } from "./taints.ts";
+import { countIntolerablePreferNoSchedule, tolerates, untolerated } from "./taints.ts";
 
 const taint: coreV1.Taint = { key: "load", value: "950", effect: "NoExecute" };
 
@@ -27,7 +27,7 @@ test("a taint either excludes a node or lowers its score", () => {
   const soft: coreV1.Taint = { key: "old", effect: "PreferNoSchedule" };
   expect(untolerated([soft, taint], [])).toBe(taint);
   expect(untolerated([soft, taint], [{ key: "load", operator: "Exists" }])).toBeUndefined();
-  expect(disliked([soft, taint], [])).toBe(1);
-  expect(disliked([soft, taint], [{ key: "old", operator: "Exists", effect: "NoExecute" }])).toBe(1);
-  expect(disliked([soft, taint], [{ key: "old", operator: "Exists" }])).toBe(0);
+  expect(countIntolerablePreferNoSchedule([soft, taint], [])).toBe(1);
+  expect(countIntolerablePreferNoSchedule([soft, taint], [{ key: "old", operator: "Exists", effect: "NoExecute" }])).toBe(1);
+  expect(countIntolerablePreferNoSchedule([soft, taint], [{ key: "old", operator: "Exists" }])).toBe(0);
 });

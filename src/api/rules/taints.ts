@@ -40,7 +40,7 @@ export function untolerated(taints: readonly coreV1.Taint[], tolerations: readon
 }
 
 /** How many PreferNoSchedule taints the pod does not tolerate. */
-export function disliked(taints: readonly coreV1.Taint[], tolerations: readonly coreV1.Toleration[]): number {
+export function countIntolerablePreferNoSchedule(taints: readonly coreV1.Taint[], tolerations: readonly coreV1.Toleration[]): number {
   const soft = tolerations.filter((t) => !t.effect || t.effect === "PreferNoSchedule");
   return taints.filter((t) => t.effect === "PreferNoSchedule" && !tolerated(soft, t)).length;
 }

@@ -6,7 +6,7 @@ export interface UrlParts {
   readonly scheme: string;
   /** Undefined without an "@". */
   readonly user: string | undefined;
-  /** With the port. */
+  /** The host, including the port. */
   readonly host: string;
   readonly path: string;
   readonly query: string;
@@ -70,11 +70,11 @@ function split(text: string, isRequest: boolean): UrlParts | string {
   return hostProblem(host) ?? userProblem(user) ?? escapeProblem(path) ?? { ...url, user, host: unescaped(host), path };
 }
 
-const located = (text: string, result: UrlParts | string): UrlParts | SyntaxError =>
+const toParseResult = (text: string, result: UrlParts | string): UrlParts | SyntaxError =>
   typeof result === "string" ? new SyntaxError(`parse ${JSON.stringify(text)}: ${result}`) : result;
 
 /** As url.ParseRequestURI: an absolute URL or path, in which "#" starts no fragment. */
-export const parseRequestUri = (text: string): UrlParts | SyntaxError => located(text, split(text, true));
+export const parseRequestUri = (text: string): UrlParts | SyntaxError => toParseResult(text, split(text, true));
 
 /** OpenAPI's format "uri", and CEL's isURL. */
 export const isRequestUri = (text: string): boolean => typeof split(text, true) !== "string";
@@ -83,7 +83,7 @@ export const isRequestUri = (text: string): boolean => typeof split(text, true) 
 export function parseUrl(text: string): UrlParts | SyntaxError {
   const [start, fragment] = cut(text, "#");
   const url = split(start, false);
-  return typeof url === "string" ? located(start, url) : located(text, escapeProblem(fragment) ?? { ...url, fragment });
+  return typeof url === "string" ? toParseResult(start, url) : toParseResult(text, escapeProblem(fragment) ?? { ...url, fragment });
 }
 
 /** The path as it was written if that is a valid encoding, and otherwise its canonical encoding. */

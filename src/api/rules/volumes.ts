@@ -15,7 +15,7 @@ export const volumeAnnotations = {
   boundByController: "pv.kubernetes.io/bound-by-controller",
   /** On a volume: which provisioner made it. */
   provisionedBy: "pv.kubernetes.io/provisioned-by",
-  /** On a claim: which provisioner is to make its volume. */
+  /** On a claim: the provisioner that should create its volume. */
   provisioner: "volume.kubernetes.io/storage-provisioner",
   betaProvisioner: "volume.beta.kubernetes.io/storage-provisioner",
   /** On a claim: the node where its first pod will run. */
@@ -29,22 +29,22 @@ export const storageClassOf = ({ metadata, spec }: Claim | Volume): string =>
   metadata.annotations?.[volumeAnnotations.betaClass] ?? spec.storageClassName ?? "";
 
 /** Whether binding waits until a pod that uses the claim is scheduled. */
-export const bindsLate = (storageClass: storage.StorageClass | undefined): boolean =>
+export const isDelayBindingMode = (storageClass: storage.StorageClass | undefined): boolean =>
   storageClass?.volumeBindingMode === "WaitForFirstConsumer";
 
 /** Whether the volume's claimRef points to this claim. */
-export function isFor(volume: Volume, { metadata }: Claim): boolean {
+export function isVolumeBoundToClaim(volume: Volume, { metadata }: Claim): boolean {
   const ref = volume.spec.claimRef;
   return ref !== undefined && ref.name === metadata.name && ref.namespace === metadata.namespace && (!ref.uid || ref.uid === metadata.uid);
 }
 
 /** Whether pods of the node can use the volume. */
-export function reachesNode({ spec }: Volume, node: core.Node): boolean {
+export function volumeMatchesNode({ spec }: Volume, node: core.Node): boolean {
   const required = spec.nodeAffinity?.required;
   return !required || required.nodeSelectorTerms.some((term) => matchesTerm(term, node));
 }
 
-/** Indexes by which a cache of volumes finds those that a claim may get. */
+/** The indexes for finding a PVC's candidate volumes. */
 export const volumeIndexes = {
   "claim of volume": ({ spec: { claimRef } }: Volume): string[] => (claimRef ? [`${claimRef.namespace}/${claimRef.name}`] : []),
   "class of free volume": (volume: Volume): string[] => (volume.spec.claimRef ? [] : [storageClassOf(volume)]),
@@ -90,10 +90,10 @@ export function findVolume(claim: Claim, volumes: Iterable<Volume>, { node, take
   let best: Volume | undefined;
   for (const volume of volumes) {
     if (taken?.has(volume.metadata.name!) || volume.metadata.deletionTimestamp) continue;
-    const reserved = isFor(volume, claim);
+    const reserved = isVolumeBoundToClaim(volume, claim);
     if (volume.spec.claimRef && !reserved) continue;
     if (compareQuantity(capacity(volume), requested(claim)) < 0 || !sameMode(volume, claim) || !sameAttributes(volume, claim)) continue;
-    const reachable = !node || reachesNode(volume, node);
+    const reachable = !node || volumeMatchesNode(volume, node);
     // Choosing another volume would leave this one reserved forever.
     if (reserved) return reachable ? volume : undefined;
     if (reservedOnly || !reachable) continue;

@@ -11,7 +11,7 @@ type Loose = Record<string, unknown>;
 
 function wrong(kind: string, object: Loose, before?: Loose): string[] {
   const info = kinds.findLast((k) => k.kind === kind)!;
-  const made = (o: Loose) => {
+  const build = (o: Loose) => {
     const all = copy({
       ...o,
       metadata: { name: "a", ...(info.namespaced && { namespace: "default" }), ...(o.metadata as object) },
@@ -21,7 +21,7 @@ function wrong(kind: string, object: Loose, before?: Loose): string[] {
     info.defaults?.(all, defaultGates);
     return all;
   };
-  return validate(info, made(object), before && made(before)).map((e) => `${e.field}: ${e.message}`);
+  return validate(info, build(object), before && build(before)).map((e) => `${e.field}: ${e.message}`);
 }
 
 const labels = { app: "a" };

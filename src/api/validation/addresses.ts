@@ -52,19 +52,19 @@ function rangeProblem(text: string, isStrict: boolean): string | undefined {
 }
 
 /** Validates an IP address, and returns whether it is valid. */
-export function address(value: string, field: string, errors: Errors): boolean {
+export function validateIP(value: string, field: string, errors: Errors): boolean {
   const problem = addressProblem(value, errors.gates.enabled("StrictIPCIDRValidation"));
   if (problem) errors.invalid(field, value, problem);
   return !problem;
 }
 
-export function range(value: string, field: string, errors: Errors): void {
+export function validateCIDR(value: string, field: string, errors: Errors): void {
   const problem = rangeProblem(value, errors.gates.enabled("StrictIPCIDRValidation"));
   if (problem) errors.invalid(field, value, problem);
 }
 
-/** An address with its prefix length, in its canonical form: "192.0.2.7/24". */
-export function interfaceAddress(value: string, field: string, errors: Errors): void {
+/** Validates an address with its prefix length, in canonical form: "192.0.2.7/24". */
+export function validateInterfaceAddress(value: string, field: string, errors: Errors): void {
   const problem =
     isRange(value) && value.includes("/")
       ? canonicalAddressProblem(value.split("/")[0]!)
@@ -72,8 +72,8 @@ export function interfaceAddress(value: string, field: string, errors: Errors): 
   if (problem) errors.invalid(field, value, problem);
 }
 
-/** A CIDR that begins with its first address, in its canonical form. */
-export function strictRange(value: string, field: string, errors: Errors): void {
+/** Validates a CIDR in canonical form, without host bits. */
+export function validateCanonicalCIDR(value: string, field: string, errors: Errors): void {
   const problem = rangeProblem(value, true);
   if (problem) return errors.invalid(field, value, problem);
   const canonical = formatNetwork(parseNetwork(value));
@@ -87,9 +87,9 @@ const unroutable: readonly [name: string, cidrs: readonly string[]][] = [
 ];
 const unroutableNetworks = unroutable.flatMap(([name, cidrs]) => cidrs.map((cidr) => [name, parseNetwork(cidr)] as const));
 
-/** An address that other nodes can reach. */
-export function endpointAddress(ip: string, field: string, errors: Errors): void {
-  if (!address(ip, field, errors)) return;
+/** Validates that an address is routable from other nodes. */
+export function validateEndpointIP(ip: string, field: string, errors: Errors): void {
+  if (!validateIP(ip, field, errors)) return;
   const parsed = unmapped(parseAddress(ip)!);
   if (parsed.value === 0n) errors.invalid(field, ip, `may not be unspecified (${ip})`);
   for (const [name, network] of unroutableNetworks) if (contains(network, parsed)) errors.invalid(field, ip, `may not be in the ${name}`);

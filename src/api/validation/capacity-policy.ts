@@ -12,7 +12,7 @@ const nano = (text: string): bigint => parseQuantity(text).nano;
 /** Rounded up to a multiple of the unit, in that unit. */
 const inUnits = (text: string, unit: bigint): bigint => (nano(text) + unit - 1n) / unit;
 
-function values(list: readonly string[], defaultValue: string, capacity: string, field: string, errors: Errors): void {
+function validateValues(list: readonly string[], defaultValue: string, capacity: string, field: string, errors: Errors): void {
   list.forEach((value, i) => {
     if (i > 0 && nano(list[i - 1]!) > nano(value)) errors.invalid(`${field}[${i}]`, value, "values must be sorted in ascending order");
   });
@@ -26,7 +26,7 @@ function values(list: readonly string[], defaultValue: string, capacity: string,
     errors.invalid(field, defaultValue, "default value is not valid according to the requestPolicy");
 }
 
-function range(
+function validateRange(
   { min, max, step }: resource.CapacityRequestPolicyRange,
   defaultValue: string,
   capacity: string,
@@ -60,7 +60,7 @@ function range(
       invalid("step", value, `value is not a multiple of a given step (${step}) from (${min})`);
 }
 
-export function requestPolicy(policy: resource.CapacityRequestPolicy, capacity: string, field: string, errors: Errors): void {
+export function validateRequestPolicy(policy: resource.CapacityRequestPolicy, capacity: string, field: string, errors: Errors): void {
   const { validValues = [], validRange } = policy;
   // The field is null where it is not set.
   const defaultValue = policy.default ?? undefined;
@@ -69,6 +69,6 @@ export function requestPolicy(policy: resource.CapacityRequestPolicy, capacity: 
   else if (validValues.length === 0 && !validRange) return;
   else if (defaultValue === undefined)
     errors.required(`${field}.default`, `required when ${validRange ? "validRange" : "validValues"} is defined`);
-  else if (validRange) range(validRange, defaultValue, capacity, `${field}.validRange`, errors);
-  else values(validValues, defaultValue, capacity, `${field}.validValues`, errors);
+  else if (validRange) validateRange(validRange, defaultValue, capacity, `${field}.validRange`, errors);
+  else validateValues(validValues, defaultValue, capacity, `${field}.validValues`, errors);
 }

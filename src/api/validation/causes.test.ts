@@ -7,20 +7,20 @@ import { decodeJson } from "../codec/json.ts";
 import { defaultGates } from "../features/gates.ts";
 import { kindNamed } from "../kinds/mod.ts";
 import type { KubeObject } from "../object.ts";
-import { fixedLevels, fixedSchemas } from "./fixed-flow-control.ts";
+import { mandatoryFlowSchemas, mandatoryPriorityLevels } from "./fixed-flow-control.ts";
 import { validate } from "./mod.ts";
 
 type Loose = Record<string, unknown>;
 
 function causes(name: string, object: Loose, old?: Loose, subresource = ""): string[] {
   const kind = kindNamed(name as never);
-  const made = (fields: Loose): KubeObject => {
+  const build = (fields: Loose): KubeObject => {
     const metadata = { name: "a", ...(kind.namespaced && { namespace: "default" }), ...(fields.metadata as object) };
     const { object: decoded } = decodeJson(kind.schema, { ...fields, metadata });
     kind.defaults?.(decoded, defaultGates);
     return decoded as unknown as KubeObject;
   };
-  const errors = validate(kind, made(object), old && made(old), subresource);
+  const errors = validate(kind, build(object), old && build(old), subresource);
   return [...new Set(errors.map(({ field, reason }) => `${field} ${reason.replace("FieldValue", "")}`))].sort();
 }
 
@@ -155,7 +155,7 @@ test("a resize to no containers", () => {
 
 test.each(["exempt", "catch-all"])("the FlowSchema and the level %s are fixed", (name) => {
   const of = (kind: string, spec: object) => causes(`flowcontrol.apiserver.k8s.io/v1/${kind}`, { metadata: { name }, spec });
-  const [schema, level] = [fixedSchemas.get(name)!, fixedLevels.get(name)!];
+  const [schema, level] = [mandatoryFlowSchemas.get(name)!, mandatoryPriorityLevels.get(name)!];
   expect([...of("FlowSchema", schema), ...of("PriorityLevelConfiguration", level)]).toEqual([]);
   expect(of("FlowSchema", { ...schema, matchingPrecedence: 5 })).toEqual(["spec Invalid"]);
   const more = level.exempt ? { exempt: { lendablePercent: 5 } } : { limited: { ...level.limited, lendablePercent: 5 } };

@@ -1,13 +1,18 @@
 // The clusterTrustBundle and podCertificate sources of projected volumes.
 import type * as core from "../gen/core/v1.ts";
 import { type Errors, internal } from "./errors.ts";
-import { labelSelector } from "./meta.ts";
-import { expirationRange, signerName, trustBundleName, userAnnotations } from "./signers.ts";
+import { validateLabelSelector } from "./meta.ts";
+import { expirationRange, trustBundleName, validateSignerName, validateUserAnnotations } from "./signers.ts";
 
 /** Validates a path in the volume and claims it. */
 type AddPath = (path: string, field: string) => void;
 
-export function trustBundleProjection(source: core.ClusterTrustBundleProjection, field: string, errors: Errors, addPath: AddPath): void {
+export function validateTrustBundleProjection(
+  source: core.ClusterTrustBundleProjection,
+  field: string,
+  errors: Errors,
+  addPath: AddPath,
+): void {
   const { name, signerName: signer, labelSelector: selector, path = "" } = source;
   if (name !== undefined && signer !== undefined) {
     const shown = { ...internal(source, ["name", "signerName", "labelSelector", "optional"]), Path: path };
@@ -19,8 +24,8 @@ export function trustBundleProjection(source: core.ClusterTrustBundleProjection,
     if (selector) errors.invalid(`${field}.labelSelector`, selector, "labelSelector must be unset if name is specified");
   } else if (signer !== undefined) {
     if (!signer) errors.required(`${field}.signerName`, "must be a valid signer name");
-    signerName(signer, `${field}.signerName`, errors);
-    labelSelector(selector, `${field}.labelSelector`, errors);
+    validateSignerName(signer, `${field}.signerName`, errors);
+    validateLabelSelector(selector, `${field}.labelSelector`, errors);
   } else errors.required(field, "either name or signerName must be specified");
   if (!path) errors.required(`${field}.path`);
   addPath(path, `${field}.path`);
@@ -29,10 +34,15 @@ export function trustBundleProjection(source: core.ClusterTrustBundleProjection,
 const keyTypes = ["RSA3072", "RSA4096", "ECDSAP256", "ECDSAP384", "ECDSAP521", "ED25519"];
 const pathFields = ["credentialBundlePath", "keyPath", "certificateChainPath"] as const;
 
-export function podCertificateProjection(source: core.PodCertificateProjection, field: string, errors: Errors, addPath: AddPath): void {
+export function validatePodCertificateProjection(
+  source: core.PodCertificateProjection,
+  field: string,
+  errors: Errors,
+  addPath: AddPath,
+): void {
   const { keyType = "", maxExpirationSeconds: seconds } = source;
-  signerName(source.signerName, `${field}.signerName`, errors);
-  userAnnotations(source.userAnnotations, `${field}.userAnnotations`, errors);
+  validateSignerName(source.signerName, `${field}.signerName`, errors);
+  validateUserAnnotations(source.userAnnotations, `${field}.userAnnotations`, errors);
   if (!keyTypes.includes(keyType)) errors.notSupported(`${field}.keyType`, keyType, keyTypes, true);
   const { min, max } = expirationRange(source.signerName);
   if (seconds !== undefined && (seconds < min || seconds > max)) {

@@ -3,12 +3,18 @@
 import { deepEqual } from "../equal.ts";
 import type * as resource from "../gen/resource/v1.ts";
 import { dns1123Label } from "../names.ts";
-import { interfaceAddress } from "./addresses.ts";
-import { conditions as checkConditions } from "./conditions.ts";
-import { bindingConditions, capacityAmounts, driverName, poolName, skippedOperations } from "./device-slice.ts";
-import { configuration, rawObject, requestNames, requestReference, requestReferences } from "./devices.ts";
+import { validateInterfaceAddress } from "./addresses.ts";
+import { validateConditions } from "./conditions.ts";
+import {
+  validateBindingConditions,
+  validateCapacityAmounts,
+  validateDriverName,
+  validatePoolName,
+  validateSkippedOperations,
+} from "./device-slice.ts";
+import { requestNames, validateConfiguration, validateRawObject, validateRequestReference, validateRequestReferences } from "./devices.ts";
 import { type Errors, IMMUTABLE } from "./errors.ts";
-import { nodeSelector } from "./node-selector.ts";
+import { validateNodeSelector } from "./node-selector.ts";
 
 const MAX_CONSUMERS = 256;
 const MAX_RESULTS = 32;
@@ -24,7 +30,7 @@ const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 type Named = Pick<resource.AllocatedDeviceStatus, "driver" | "pool" | "device" | "shareID">;
 const identity = ({ driver, pool, device, shareID }: Named) => [driver, pool, device, ...(shareID ? [shareID] : [])].join("/");
 
-function consumers(status: resource.ResourceClaimStatus, errors: Errors): void {
+function validateConsumers(status: resource.ResourceClaimStatus, errors: Errors): void {
   const { reservedFor = [] } = status;
   if (reservedFor.length > MAX_CONSUMERS) errors.tooMany("status.reservedFor", reservedFor.length, MAX_CONSUMERS);
   const seen = new Set<string>();
@@ -36,36 +42,44 @@ function consumers(status: resource.ResourceClaimStatus, errors: Errors): void {
   });
 }
 
-function device({ driver, pool, device: name, shareID }: Named, at: string, errors: Errors): void {
-  driverName(driver ?? "", `${at}.driver`, errors);
-  poolName(pool ?? "", `${at}.pool`, errors);
+function validateDevice({ driver, pool, device: name, shareID }: Named, at: string, errors: Errors): void {
+  validateDriverName(driver ?? "", `${at}.driver`, errors);
+  validatePoolName(pool ?? "", `${at}.pool`, errors);
   errors.names(`${at}.device`, name, dns1123Label(name));
   if (shareID !== undefined && !UUID.test(shareID))
     errors.invalid(`${at}.shareID`, shareID, "must be a lowercase UUID in 8-4-4-4-12 format");
 }
 
-function networkData({ interfaceName = "", hardwareAddress = "", ips = [] }: resource.NetworkDeviceData, at: string, errors: Errors): void {
+function validateNetworkData(
+  { interfaceName = "", hardwareAddress = "", ips = [] }: resource.NetworkDeviceData,
+  at: string,
+  errors: Errors,
+): void {
   if (Buffer.byteLength(interfaceName) > MAX_INTERFACE_NAME) errors.tooLong(`${at}.interfaceName`, MAX_INTERFACE_NAME);
   if (Buffer.byteLength(hardwareAddress) > MAX_HARDWARE_ADDRESS) errors.tooLong(`${at}.hardwareAddress`, MAX_HARDWARE_ADDRESS);
   if (ips.length > MAX_IPS) return errors.tooMany(`${at}.ips`, ips.length, MAX_IPS);
   ips.forEach((ip, i) => {
-    interfaceAddress(ip, `${at}.ips[${i}]`, errors);
+    validateInterfaceAddress(ip, `${at}.ips[${i}]`, errors);
     if (ips.indexOf(ip) < i) errors.duplicate(`${at}.ips[${i}]`, ip);
   });
 }
 
-function allocation({ devices, nodeSelector: selector }: resource.AllocationResult, claim: resource.ResourceClaim, errors: Errors): void {
+function validateAllocation(
+  { devices, nodeSelector: selector }: resource.AllocationResult,
+  claim: resource.ResourceClaim,
+  errors: Errors,
+): void {
   const names = requestNames(claim.spec.devices);
   const { results = [], config = [] } = devices ?? {};
   const at = "status.allocation.devices";
   if (results.length > MAX_RESULTS) errors.tooMany(`${at}.results`, results.length, MAX_RESULTS);
   results.forEach((result, i) => {
     const field = `${at}.results[${i}]`;
-    requestReference(result.request, names, `${field}.request`, errors);
-    device(result, field, errors);
-    bindingConditions(result, field, errors);
-    capacityAmounts(result.consumedCapacity, `${field}.consumedCapacity`, errors);
-    skippedOperations(result.skipNodeOperations, `${field}.skipNodeOperations`, errors);
+    validateRequestReference(result.request, names, `${field}.request`, errors);
+    validateDevice(result, field, errors);
+    validateBindingConditions(result, field, errors);
+    validateCapacityAmounts(result.consumedCapacity, `${field}.consumedCapacity`, errors);
+    validateSkippedOperations(result.skipNodeOperations, `${field}.skipNodeOperations`, errors);
   });
   if (config.length > MAX_CONFIGURATIONS) errors.tooMany(`${at}.config`, config.length, MAX_CONFIGURATIONS);
   config.forEach((c, i) => {
@@ -73,37 +87,37 @@ function allocation({ devices, nodeSelector: selector }: resource.AllocationResu
     if (!c.source) errors.required(`${field}.source`);
     else if (c.source !== "FromClaim" && c.source !== "FromClass")
       errors.notSupported(`${field}.source`, c.source, ["FromClaim", "FromClass"]);
-    requestReferences(c.requests, names, `${field}.requests`, errors);
-    configuration(c, field, errors);
+    validateRequestReferences(c.requests, names, `${field}.requests`, errors);
+    validateConfiguration(c, field, errors);
   });
-  if (selector) nodeSelector(selector, "status.allocation.nodeSelector", errors);
+  if (selector) validateNodeSelector(selector, "status.allocation.nodeSelector", errors);
 }
 
 /** Validates the status that drivers report for allocated devices. */
-function reports({ devices = [], allocation: given }: resource.ResourceClaimStatus, errors: Errors): void {
+function validateDeviceStatuses({ devices = [], allocation: given }: resource.ResourceClaimStatus, errors: Errors): void {
   const allocated = new Set((given?.devices?.results ?? []).map(identity));
   const seen = new Set<string>();
   devices.forEach((report, i) => {
     const at = `status.devices[${i}]`;
     const id = identity(report);
-    device(report, at, errors);
+    validateDevice(report, at, errors);
     if (!allocated.has(id)) errors.invalid(at, id, "must be an allocated device in the claim");
     if (seen.has(id)) errors.duplicate(at, id);
     seen.add(id);
-    if (report.networkData) networkData(report.networkData, `${at}.networkData`, errors);
+    if (report.networkData) validateNetworkData(report.networkData, `${at}.networkData`, errors);
     const { conditions, data } = report;
-    checkConditions(conditions, `${at}.conditions`, errors);
+    validateConditions(conditions, `${at}.conditions`, errors);
     if ((conditions?.length ?? 0) > MAX_CONDITIONS) errors.tooMany(`${at}.conditions`, conditions!.length, MAX_CONDITIONS);
-    if (data !== undefined && data !== null) rawObject(data, `${at}.data`, errors);
+    if (data !== undefined && data !== null) validateRawObject(data, `${at}.data`, errors);
   });
 }
 
 /** An allocation is immutable until it is cleared. */
-export function claimStatus(claim: resource.ResourceClaim, old: resource.ResourceClaim | undefined, errors: Errors): void {
+export function validateResourceClaimStatus(claim: resource.ResourceClaim, old: resource.ResourceClaim | undefined, errors: Errors): void {
   const { status = {} } = claim;
   const before = old?.status ?? {};
-  consumers(status, errors);
-  reports(status, errors);
+  validateConsumers(status, errors);
+  validateDeviceStatuses(status, errors);
   if (status.reservedFor?.length) {
     const known = new Set(before.reservedFor?.map((r) => r.uid));
     if (!status.allocation) errors.forbidden("status.reservedFor", "may not be specified when `allocated` is not set");
@@ -111,7 +125,7 @@ export function claimStatus(claim: resource.ResourceClaim, old: resource.Resourc
       errors.forbidden("status.reservedFor", "new entries may not be added while `deallocationRequested` or `deletionTimestamp` are set");
   }
   if (!status.allocation) return;
-  if (!before.allocation) allocation(status.allocation, claim, errors);
+  if (!before.allocation) validateAllocation(status.allocation, claim, errors);
   else if (!deepEqual(before.allocation, status.allocation)) {
     errors.invalid("status.allocation", status.allocation, IMMUTABLE);
     errors.skip("status.allocation");
@@ -121,8 +135,8 @@ export function claimStatus(claim: resource.ResourceClaim, old: resource.Resourc
 /** Drops the status of deallocated devices, because drivers do not remove it. */
 export function withoutStaleReports(next: resource.ResourceClaimStatus, old: resource.ResourceClaimStatus): resource.ResourceClaimStatus {
   const { devices, ...rest } = next;
-  const here = new Set((next.allocation?.devices?.results ?? []).map(identity));
-  const gone = new Set((old.allocation?.devices?.results ?? []).map(identity)).difference(here);
+  const allocated = new Set((next.allocation?.devices?.results ?? []).map(identity));
+  const gone = new Set((old.allocation?.devices?.results ?? []).map(identity)).difference(allocated);
   const left = (devices ?? []).filter((d) => !gone.has(identity(d)));
   return { ...rest, ...(left.length > 0 ? { devices: left } : {}) };
 }

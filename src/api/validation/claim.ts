@@ -3,21 +3,21 @@ import type * as core from "../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain } from "../names.ts";
 import { compareQuantity } from "../quantity.ts";
 import type { Errors } from "./errors.ts";
-import { labelSelector } from "./meta.ts";
+import { validateLabelSelector } from "./meta.ts";
 
 const modes = ["ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod"];
 
-export function accessModes(list: readonly string[] | undefined, field: string, errors: Errors): void {
+export function validateAccessModes(list: readonly string[] | undefined, field: string, errors: Errors): void {
   for (const mode of list ?? []) if (!modes.includes(mode)) errors.notSupported(field, mode, modes);
   if (list?.includes("ReadWriteOncePod") && list.some((m) => m !== "ReadWriteOncePod" && modes.includes(m)))
     errors.forbidden(field, "may not use ReadWriteOncePod with other access modes");
 }
 
-export function positiveQuantity(quantity: string, field: string, errors: Errors): void {
+export function validatePositiveQuantity(quantity: string, field: string, errors: Errors): void {
   if (compareQuantity(quantity, "0") <= 0) errors.invalid(field, quantity, "must be greater than zero");
 }
 
-function source(ref: core.TypedObjectReference | core.TypedLocalObjectReference, at: string, errors: Errors): void {
+function validateDataSource(ref: core.TypedObjectReference | core.TypedLocalObjectReference, at: string, errors: Errors): void {
   if (!ref.name) errors.required(`${at}.name`);
   if (!ref.kind) errors.required(`${at}.kind`);
   if (ref.apiGroup) errors.names(`${at}.apiGroup`, ref.apiGroup, dns1123Subdomain(ref.apiGroup));
@@ -30,18 +30,18 @@ function source(ref: core.TypedObjectReference | core.TypedLocalObjectReference,
 export const isSameSource = (a: core.TypedLocalObjectReference, b: core.TypedObjectReference): boolean =>
   (["apiGroup", "kind", "name"] as const).every((key) => (a[key] ?? undefined) === (b[key] ?? undefined));
 
-export function claimSpec(spec: core.PersistentVolumeClaimSpec, field: string, errors: Errors): void {
+export function validatePersistentVolumeClaimSpec(spec: core.PersistentVolumeClaimSpec, field: string, errors: Errors): void {
   if (!spec.accessModes?.length) errors.required(`${field}.accessModes`, "at least 1 access mode is required");
-  labelSelector(spec.selector, `${field}.selector`, errors);
-  accessModes(spec.accessModes, `${field}.accessModes`, errors);
+  validateLabelSelector(spec.selector, `${field}.selector`, errors);
+  validateAccessModes(spec.accessModes, `${field}.accessModes`, errors);
   const storage = spec.resources?.requests?.storage;
   if (storage === undefined) errors.required(`${field}.resources[storage]`);
-  else positiveQuantity(storage, `${field}.resources[storage]`, errors);
+  else validatePositiveQuantity(storage, `${field}.resources[storage]`, errors);
   for (const key of ["storageClassName", "volumeAttributesClassName"] as const)
     if (spec[key]) errors.names(`${field}.${key}`, spec[key], dns1123Subdomain(spec[key]));
   const { dataSource, dataSourceRef } = spec;
-  if (dataSource) source(dataSource, `${field}.dataSource`, errors);
-  if (dataSourceRef) source(dataSourceRef, `${field}.dataSourceRef`, errors);
+  if (dataSource) validateDataSource(dataSource, `${field}.dataSource`, errors);
+  if (dataSourceRef) validateDataSource(dataSourceRef, `${field}.dataSourceRef`, errors);
   if (!dataSource || !dataSourceRef) return;
   if (dataSourceRef.namespace)
     errors.invalid(field, `${field}.dataSource`, "may not be specified when dataSourceRef.namespace is specified");

@@ -10,13 +10,13 @@ const NO_REASON = `a condition reason must start with alphabetic character, opti
 const MAX_REASON_LENGTH = 1024;
 const MAX_MESSAGE_LENGTH = 32 * 1024;
 
-export function conditionReason(reason: string, field: string, errors: Errors, max = MAX_REASON_LENGTH): void {
+export function validateConditionReason(reason: string, field: string, errors: Errors, max = MAX_REASON_LENGTH): void {
   if (!reason) return errors.required(field);
   if (!isReason.test(reason)) errors.invalid(field, reason, NO_REASON);
   if (reason.length > max) errors.tooLong(field, max);
 }
 
-export function conditions(list: readonly metaV1.Condition[] | undefined, field: string, errors: Errors): void {
+export function validateConditions(list: readonly metaV1.Condition[] | undefined, field: string, errors: Errors): void {
   const types = new Set<string>();
   const isDeclarative = errors.gates.has("DeclarativeValidation");
   list?.forEach(({ type, status, observedGeneration, lastTransitionTime, reason, message = "" }, i) => {
@@ -29,7 +29,7 @@ export function conditions(list: readonly metaV1.Condition[] | undefined, field:
     else if (!conditionStatuses.includes(status)) errors.notSupported(`${at}.status`, status, conditionStatuses);
     if (observedGeneration! < 0) errors.invalid(`${at}.observedGeneration`, observedGeneration, "must be greater than or equal to zero");
     if (!lastTransitionTime) errors.required(`${at}.lastTransitionTime`);
-    conditionReason(reason, `${at}.reason`, errors);
+    validateConditionReason(reason, `${at}.reason`, errors);
     if (Buffer.byteLength(message) > MAX_MESSAGE_LENGTH) errors.tooLong(`${at}.message`, MAX_MESSAGE_LENGTH);
   });
 }

@@ -2,10 +2,10 @@
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Label } from "../names.ts";
 import type { Errors } from "./errors.ts";
-import { requirements } from "./quantities.ts";
-import { envFrom, fieldRef, isVariable, keyRef, resourceFieldRef, VARIABLE } from "./references.ts";
-import { containerSecurityContext } from "./security-context.ts";
-import { volumeDevices, volumeMounts } from "./volume.ts";
+import { validateResourceRequirements } from "./quantities.ts";
+import { isVariable, VARIABLE, validateEnvFrom, validateFieldRef, validateKeyRef, validateResourceFieldRef } from "./references.ts";
+import { validateContainerSecurityContext } from "./security-context.ts";
+import { validateVolumeDevices, validateVolumeMounts } from "./volume.ts";
 
 /** A port's name: IANA_SVC_NAME (RFC 6335). */
 function portName(name: string): string[] {
@@ -18,12 +18,12 @@ function portName(name: string): string[] {
   return errors;
 }
 
-export function intOrPort(value: number | string | undefined, field: string, errors: Errors): void {
+export function validatePortNumOrName(value: number | string | undefined, field: string, errors: Errors): void {
   if (typeof value === "string") errors.names(field, value, portName(value));
   else errors.port(field, value);
 }
 
-function ports(list: readonly core.ContainerPort[] | undefined, field: string, errors: Errors): void {
+function validatePorts(list: readonly core.ContainerPort[] | undefined, field: string, errors: Errors): void {
   const names = new Set<string>();
   (list ?? []).forEach((p, i) => {
     const at = `${field}[${i}]`;
@@ -40,7 +40,7 @@ function ports(list: readonly core.ContainerPort[] | undefined, field: string, e
 }
 
 /** Validates a fileKeyRef: a variable from a file that an earlier container has written. */
-function fileKeyRef(ref: core.FileKeySelector, volumes: ReadonlyMap<string, core.Volume>, field: string, errors: Errors): void {
+function validateFileKeyRef(ref: core.FileKeySelector, volumes: ReadonlyMap<string, core.Volume>, field: string, errors: Errors): void {
   for (const key of ["key", "volumeName", "path"] as const) if (!ref[key]) errors.required(`${field}.${key}`);
   if (ref.key && !isVariable(ref.key)) errors.invalid(`${field}.key`, ref.key, VARIABLE);
   if (ref.path?.split("/").includes("..")) errors.invalid(`${field}.path`, ref.path, "must not contain '..'");
@@ -50,7 +50,12 @@ function fileKeyRef(ref: core.FileKeySelector, volumes: ReadonlyMap<string, core
   else if (!volume.emptyDir) errors.invalid(`${field}.volumeName`, ref.volumeName, "referenced volume must be of type emptyDir");
 }
 
-function env(list: readonly core.EnvVar[] | undefined, volumes: ReadonlyMap<string, core.Volume>, field: string, errors: Errors): void {
+function validateEnv(
+  list: readonly core.EnvVar[] | undefined,
+  volumes: ReadonlyMap<string, core.Volume>,
+  field: string,
+  errors: Errors,
+): void {
   (list ?? []).forEach((e, i) => {
     const at = `${field}[${i}]`;
     if (!e.name) errors.required(`${at}.name`);
@@ -66,32 +71,32 @@ function env(list: readonly core.EnvVar[] | undefined, volumes: ReadonlyMap<stri
       );
     else if (e.value) errors.invalid(`${at}.valueFrom`, "", "may not be specified when `value` is not empty");
     else if (sources.length > 1) errors.invalid(`${at}.valueFrom`, "", "may not have more than one field specified at a time");
-    if (from.fieldRef) fieldRef(from.fieldRef, `${at}.valueFrom.fieldRef`, errors);
-    if (from.resourceFieldRef) resourceFieldRef(from.resourceFieldRef, `${at}.valueFrom.resourceFieldRef`, errors);
-    if (from.fileKeyRef) fileKeyRef(from.fileKeyRef, volumes, `${at}.valueFrom.fileKeyRef`, errors);
+    if (from.fieldRef) validateFieldRef(from.fieldRef, `${at}.valueFrom.fieldRef`, errors);
+    if (from.resourceFieldRef) validateResourceFieldRef(from.resourceFieldRef, `${at}.valueFrom.resourceFieldRef`, errors);
+    if (from.fileKeyRef) validateFileKeyRef(from.fileKeyRef, volumes, `${at}.valueFrom.fileKeyRef`, errors);
     for (const key of ["configMapKeyRef", "secretKeyRef"] as const) {
       const ref = from[key];
-      if (ref) keyRef(ref, `${at}.valueFrom.${key}`, errors);
+      if (ref) validateKeyRef(ref, `${at}.valueFrom.${key}`, errors);
     }
   });
 }
 
 type Handler = core.ProbeHandler | core.LifecycleHandler;
 
-function handler(h: Handler, field: string, errors: Errors): void {
+function validateHandler(h: Handler, field: string, errors: Errors): void {
   const kinds = (["exec", "httpGet", "tcpSocket", "grpc", "sleep"] as const).filter((k) => (h as Record<string, unknown>)[k] !== undefined);
   if (kinds.length === 0) errors.required(field, "must specify a handler type");
   for (const k of kinds.slice(1)) {
     errors.forbidden(`${field}.${k}`, "may not specify more than 1 handler type");
     errors.skip(`${field}.${k}`);
   }
-  action({ [kinds[0] ?? ""]: h[kinds[0] as keyof Handler] }, field, errors);
+  validateAction({ [kinds[0] ?? ""]: h[kinds[0] as keyof Handler] }, field, errors);
 }
 
 /** If several handlers are set, only the first is validated. */
-function action(h: Handler, field: string, errors: Errors): void {
+function validateAction(h: Handler, field: string, errors: Errors): void {
   if (h.exec && !h.exec.command?.length) errors.required(`${field}.exec.command`);
-  if (h.httpGet) intOrPort(h.httpGet.port, `${field}.httpGet.port`, errors);
+  if (h.httpGet) validatePortNumOrName(h.httpGet.port, `${field}.httpGet.port`, errors);
   (h.httpGet?.httpHeaders ?? []).forEach((header) => {
     if (!/^[-A-Za-z0-9]+$/.test(header.name))
       errors.invalid(
@@ -105,14 +110,14 @@ function action(h: Handler, field: string, errors: Errors): void {
     if (scheme !== "HTTP") errors.invalid(`${field}.httpGet.protocol`, "HTTP2", "is only supported with HTTP (H2C)");
     else if (host) errors.invalid(`${field}.httpGet.host`, host, 'must be empty when `protocol` is "HTTP2"');
   }
-  if (h.tcpSocket) intOrPort(h.tcpSocket.port, `${field}.tcpSocket.port`, errors);
+  if (h.tcpSocket) validatePortNumOrName(h.tcpSocket.port, `${field}.tcpSocket.port`, errors);
   const grpc = (h as core.ProbeHandler).grpc;
   if (grpc) errors.port(`${field}.grpc.port`, grpc.port);
 }
 
-function probe(p: core.Probe | undefined, field: string, errors: Errors, once: boolean): void {
+function validateProbe(p: core.Probe | undefined, field: string, errors: Errors, once: boolean): void {
   if (!p) return;
-  handler(p, field, errors);
+  validateHandler(p, field, errors);
   for (const key of ["initialDelaySeconds", "timeoutSeconds", "periodSeconds", "successThreshold", "failureThreshold"] as const)
     errors.nonNegative(`${field}.${key}`, p[key]);
   if (once && p.successThreshold !== undefined && p.successThreshold !== 1)
@@ -126,7 +131,7 @@ const resizable = ["cpu", "memory"];
 const resizePolicies = ["NotRequired", "RestartContainer"];
 
 /** Only the error for a duplicate resource includes the list index. */
-function resizePolicy(list: readonly core.ContainerResizePolicy[] | undefined, ofPod: string, field: string, errors: Errors): void {
+function validateResizePolicy(list: readonly core.ContainerResizePolicy[] | undefined, ofPod: string, field: string, errors: Errors): void {
   const seen = new Set<string>();
   (list ?? []).forEach(({ resourceName, restartPolicy }, i) => {
     if (seen.has(resourceName)) errors.duplicate(`${field}[${i}]`, resourceName);
@@ -154,38 +159,38 @@ export interface ContainerContext {
   restartPolicy: string;
   /** The pod's terminationGracePeriodSeconds. */
   gracePeriod: number;
-  /** Names that are taken; each container adds its own. */
+  /** The container names in use so far. Each container adds its own. */
   names: Set<string>;
 }
 
-export function container(c: core.Container, field: string, context: ContainerContext, errors: Errors): void {
+export function validateContainer(c: core.Container, field: string, context: ContainerContext, errors: Errors): void {
   if (!c.name) errors.required(`${field}.name`);
   else errors.names(`${field}.name`, c.name, dns1123Label(c.name));
   if (context.names.has(c.name)) errors.duplicate(`${field}.name`, c.name);
   if (c.name || !field.includes(".initContainers[")) context.names.add(c.name);
   if (!c.image) errors.required(`${field}.image`);
-  ports(c.ports, `${field}.ports`, errors);
-  env(c.env, context.allVolumes, `${field}.env`, errors);
-  envFrom(c.envFrom, `${field}.envFrom`, errors);
-  volumeMounts(c, context.volumes, `${field}.volumeMounts`, errors);
-  volumeDevices(c, context.volumes, `${field}.volumeDevices`, errors);
-  resizePolicy(c.resizePolicy, context.restartPolicy, `${field}.resizePolicy`, errors);
-  requirements(c.resources, `${field}.resources`, errors);
-  if (c.securityContext) containerSecurityContext(c.securityContext, context.ownUsers, `${field}.securityContext`, errors);
+  validatePorts(c.ports, `${field}.ports`, errors);
+  validateEnv(c.env, context.allVolumes, `${field}.env`, errors);
+  validateEnvFrom(c.envFrom, `${field}.envFrom`, errors);
+  validateVolumeMounts(c, context.volumes, `${field}.volumeMounts`, errors);
+  validateVolumeDevices(c, context.volumes, `${field}.volumeDevices`, errors);
+  validateResizePolicy(c.resizePolicy, context.restartPolicy, `${field}.resizePolicy`, errors);
+  validateResourceRequirements(c.resources, `${field}.resources`, errors);
+  if (c.securityContext) validateContainerSecurityContext(c.securityContext, context.ownUsers, `${field}.securityContext`, errors);
 }
 
 /** Validates the probes and lifecycle hooks of a regular container or a sidecar. */
-export function probesAndHooks(c: core.Container, field: string, { gracePeriod }: ContainerContext, errors: Errors): void {
-  probe(c.livenessProbe, `${field}.livenessProbe`, errors, true);
-  probe(c.readinessProbe, `${field}.readinessProbe`, errors, false);
-  probe(c.startupProbe, `${field}.startupProbe`, errors, true);
+export function validateProbesAndHooks(c: core.Container, field: string, { gracePeriod }: ContainerContext, errors: Errors): void {
+  validateProbe(c.livenessProbe, `${field}.livenessProbe`, errors, true);
+  validateProbe(c.readinessProbe, `${field}.readinessProbe`, errors, false);
+  validateProbe(c.startupProbe, `${field}.startupProbe`, errors, true);
   const grace = c.readinessProbe?.terminationGracePeriodSeconds;
   if (grace !== undefined)
     errors.invalid(`${field}.readinessProbe.terminationGracePeriodSeconds`, grace, "must not be set for readinessProbes");
   for (const key of ["postStart", "preStop"] as const) {
     const hook = c.lifecycle?.[key];
     if (!hook) continue;
-    handler(hook, `${field}.lifecycle.${key}`, errors);
+    validateHandler(hook, `${field}.lifecycle.${key}`, errors);
     const seconds = hook.exec || hook.httpGet || hook.tcpSocket ? undefined : hook.sleep?.seconds;
     if (seconds !== undefined && (seconds < 0 || seconds > gracePeriod))
       errors.invalid(

@@ -8,7 +8,7 @@ interface Counted<T> {
 }
 
 /** Requires the counters to be non-negative. */
-export function counts<T>({ status }: Counted<T>, names: readonly Name<T>[], errors: Errors): void {
+export function validateCounts<T>({ status }: Counted<T>, names: readonly Name<T>[], errors: Errors): void {
   for (const name of names) errors.nonNegative(`status.${name}`, status?.[name] as number | undefined);
 }
 
@@ -23,7 +23,7 @@ interface Replicas {
  * @param parts the counts other than ready and available
  * @param ready the name of the ready count in this kind's error
  */
-export function replicas<T extends Replicas>(
+export function validateReplicas<T extends Replicas>(
   { status }: Counted<T>,
   parts: readonly Name<T>[],
   errors: Errors,
@@ -42,7 +42,7 @@ export function replicas<T extends Replicas>(
 type Colliding = Counted<{ readonly collisionCount?: number }>;
 
 /** collisionCount cannot decrease: it is hashed into revision names, so a reused value would collide again. */
-export function collisions({ status }: Colliding, old: Colliding | undefined, errors: Errors): void {
+export function validateCollisionCount({ status }: Colliding, old: Colliding | undefined, errors: Errors): void {
   const [now, before] = [status?.collisionCount, old?.status?.collisionCount];
   errors.nonNegative("status.collisionCount", now);
   if (before !== undefined && (now === undefined || now < before))

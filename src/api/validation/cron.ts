@@ -108,7 +108,7 @@ function range(expression: string, { min, max, names }: Bounds): { start: number
   }
   if (tooManySlashes.length > 0) throw new RangeError(`too many slashes: ${expression}`);
   const step = steps === undefined ? 1 : number(steps);
-  // "5/15" goes on to the largest value.
+  // "5/15" ranges from 5 to the field's maximum.
   if (steps !== undefined && high === undefined) end = max;
   if (start < min) throw new RangeError(`beginning of range (${start}) below minimum (${min}): ${expression}`);
   if (end > max) throw new RangeError(`end of range (${end}) above maximum (${max}): ${expression}`);
@@ -197,7 +197,7 @@ class FieldSchedule implements Schedule {
         if (c.getUTCMinutes() === 0) continue search;
       }
       if (c.getUTCSeconds() === 0) return t;
-      // Schedules know no seconds: the next full minute is the next candidate.
+      // Schedules have no seconds field, so the next candidate is the next full minute.
       moved = true;
       t = (Math.floor(t / MINUTE) + 1) * MINUTE;
     }

@@ -7,7 +7,7 @@ export const MAX_DATA = 1024 * 1024;
 const KEY =
   "a valid config key must consist of alphanumeric characters, '-', '_' or '.' (e.g. 'key.name',  or 'KEY_NAME',  or 'key-name', regex used for validation is '[-._a-zA-Z0-9]+')";
 
-export function dataKey(key: string, field: string, errors: Errors): void {
+export function validateDataKey(key: string, field: string, errors: Errors): void {
   if (key.length > 253) errors.invalid(field, key, "must be no more than 253 characters");
   if (!/^[-._a-zA-Z0-9]+$/.test(key)) errors.invalid(field, key, KEY);
   if (key === "." || key === "..") errors.invalid(field, key, `must not be '${key}'`);
@@ -18,7 +18,7 @@ export function dataKey(key: string, field: string, errors: Errors): void {
 export const decodedSize = (base64: string) => (base64.length / 4) * 3;
 
 /** Once `immutable` is set, neither it nor `fields` may change. */
-export function sealed<T extends { immutable?: boolean }>(
+export function validateImmutableData<T extends { immutable?: boolean }>(
   object: T,
   old: T | undefined,
   fields: readonly (keyof T & string)[],

@@ -2,9 +2,9 @@
 import type * as resource from "../gen/resource/v1.ts";
 import { dns1123Label, dns1123Subdomain, labelValue, qualifiedName } from "../names.ts";
 import { compareQuantity } from "../quantity.ts";
-import { requestPolicy } from "./capacity-policy.ts";
+import { validateRequestPolicy } from "./capacity-policy.ts";
 import type { Errors } from "./errors.ts";
-import { nodeSelector } from "./node-selector.ts";
+import { validateNodeSelector } from "./node-selector.ts";
 
 const MAX_DEVICES = 128;
 /** The limit if any device has taints or consumes shared counters. */
@@ -40,21 +40,21 @@ const keyPath = (field: string, key: string, errors: Errors, max?: number): stri
 
 const quoted = (names: readonly string[]) => names.map((name) => `\`${name}\``).join(", ");
 
-export function driverName(name: string, field: string, errors: Errors): void {
+export function validateDriverName(name: string, field: string, errors: Errors): void {
   if (!name) return errors.required(field);
   if (name.length > MAX_DOMAIN_LENGTH) errors.tooLong(field, MAX_DOMAIN_LENGTH);
   errors.names(field, name, dns1123Subdomain(name.toLowerCase()));
 }
 
 /** One or more DNS subdomains, separated by slashes. */
-export function poolName(name: string, field: string, errors: Errors): void {
+export function validatePoolName(name: string, field: string, errors: Errors): void {
   if (!name) return errors.required(field);
   if (name.length > MAX_POOL_LENGTH) errors.tooLong(field, MAX_POOL_LENGTH);
   for (const part of name.split("/")) errors.names(field, part, dns1123Subdomain(part));
 }
 
-/** "size", or "example.com/size". */
-export function property(name: string, field: string, errors: Errors): void {
+/** Validates a name such as "size" or "example.com/size". */
+export function validateQualifiedName(name: string, field: string, errors: Errors): void {
   const at = name.indexOf("/");
   if (at !== name.lastIndexOf("/")) {
     if (errors.gates.has("DeviceNameSingleSlash")) errors.invalid(field, name, "must not contain more than one slash");
@@ -62,7 +62,7 @@ export function property(name: string, field: string, errors: Errors): void {
   }
   const id = name.slice(at + 1);
   if (at === 0) errors.invalid(field, "", "the domain must not be empty");
-  else if (at > 0) driverName(name.slice(0, at), field, errors);
+  else if (at > 0) validateDriverName(name.slice(0, at), field, errors);
   if (at >= 0 && !id) return errors.invalid(field, "", "the name must not be empty");
   if (id.length > MAX_NAME_LENGTH) errors.tooLong(field, MAX_NAME_LENGTH);
   if (!IDENTIFIER.test(id))
@@ -73,30 +73,30 @@ export function property(name: string, field: string, errors: Errors): void {
     );
 }
 
-function nonNegative(amount: string, field: string, errors: Errors): void {
+function validateNonNegative(amount: string, field: string, errors: Errors): void {
   if (compareQuantity(amount, "0") < 0) errors.invalid(field, amount, "must be greater than or equal to 0");
 }
 
 /** The capacity that a request asks for, or that its allocation consumes. */
-export function capacityAmounts(amounts: Readonly<Record<string, string>> | undefined, field: string, errors: Errors): void {
+export function validateCapacityAmounts(amounts: Readonly<Record<string, string>> | undefined, field: string, errors: Errors): void {
   if (!errors.gates.has("DeviceAmountsValidated")) return;
   for (const [name, amount] of Object.entries(amounts ?? {})) {
-    property(name, field, errors);
-    nonNegative(amount, `${field}[${name}]`, errors);
+    validateQualifiedName(name, field, errors);
+    validateNonNegative(amount, `${field}[${name}]`, errors);
   }
 }
 
-function version(value: string, field: string, errors: Errors): void {
+function validateVersion(value: string, field: string, errors: Errors): void {
   const text = "must be a string compatible with semver.org spec 2.0.0";
   if (!errors.gates.has("DeviceVersionDigits")) {
     if (!semver.test(value)) errors.invalid(field, value, text);
   } else if (!semver.test(value) || LONG_NUMBER.test(value)) errors.invalid(field, value, `${text}, with at most 18 digits in numbers`);
 }
 
-function attribute(a: resource.DeviceAttribute, field: string, errors: Errors): void {
+function validateAttribute(a: resource.DeviceAttribute, field: string, errors: Errors): void {
   const text = (value: string, at: string, isVersion: boolean): void => {
     if (value.length > MAX_VALUE_LENGTH) errors.tooLong(at, MAX_VALUE_LENGTH);
-    if (isVersion) version(value, at, errors);
+    if (isVersion) validateVersion(value, at, errors);
   };
   for (const key of ["string", "version"] as const) {
     if (a[key] !== undefined) text(a[key], `${field}.${key}`, key === "version");
@@ -110,18 +110,18 @@ function attribute(a: resource.DeviceAttribute, field: string, errors: Errors): 
 
 const hasLists = ({ attributes = {} }: resource.Device): boolean => Object.values(attributes).flatMap(Object.values).some(Array.isArray);
 
-/** Names of counters, or of sets of them. */
-function counters(map: Record<string, resource.Counter> | undefined, field: string, errors: Errors): void {
+/** Validates the names of counters or counter sets. */
+function validateCounters(map: Record<string, resource.Counter> | undefined, field: string, errors: Errors): void {
   const names = Object.keys(map ?? {});
   if (names.length === 0) return errors.required(field);
   if (names.length > MAX_COUNTERS) return errors.tooMany(field, names.length, MAX_COUNTERS);
   for (const name of names) errors.names(keyPath(field, name, errors, 63), name, dns1123Label(name));
   if (errors.gates.has("DeviceAmountsValidated"))
-    for (const name of names) nonNegative(map![name]!.value ?? "0", `${field}[${name}].value`, errors);
+    for (const name of names) validateNonNegative(map![name]!.value ?? "0", `${field}[${name}].value`, errors);
 }
 
 /** Validates a list whose items have unique names. */
-function named<T>(
+function validateNamedItems<T>(
   list: readonly T[] | undefined,
   max: number,
   nameOf: (item: T) => string,
@@ -139,10 +139,10 @@ function named<T>(
   });
 }
 
-type Placed = Pick<resource.Device, "nodeName" | "nodeSelector" | "allNodes">;
+type NodeSelection = Pick<resource.Device, "nodeName" | "nodeSelector" | "allNodes">;
 
 /** Validates the node selection fields, and returns those that are set. */
-function places(of: Placed & { perDeviceNodeSelection?: boolean }, field: string, errors: Errors): string[] {
+function validateNodeSelection(of: NodeSelection & { perDeviceNodeSelection?: boolean }, field: string, errors: Errors): string[] {
   const found: string[] = [];
   if (of.nodeName) {
     found.push("nodeName");
@@ -150,7 +150,7 @@ function places(of: Placed & { perDeviceNodeSelection?: boolean }, field: string
   } else if (of.nodeName === "") errors.invalid(`${field}.nodeName`, "", "must be either unset or set to a non-empty string");
   if (of.nodeSelector) {
     found.push("nodeSelector");
-    nodeSelector(of.nodeSelector, `${field}.nodeSelector`, errors);
+    validateNodeSelector(of.nodeSelector, `${field}.nodeSelector`, errors);
   }
   for (const key of ["allNodes", "perDeviceNodeSelection"] as const)
     if (of[key]) found.push(key);
@@ -159,13 +159,13 @@ function places(of: Placed & { perDeviceNodeSelection?: boolean }, field: string
 }
 
 /** Requires a single term, so that the selectors of several devices can be combined. */
-function oneTerm({ nodeSelector: selector }: Placed, field: string, errors: Errors): void {
+function validateSingleTermSelector({ nodeSelector: selector }: NodeSelection, field: string, errors: Errors): void {
   const terms = selector?.nodeSelectorTerms;
   if (selector && terms?.length !== 1)
     errors.invalid(`${field}.nodeSelector.nodeSelectorTerms`, terms, "must have exactly one node selector term");
 }
 
-export function taint({ key = "", value = "", effect }: resource.DeviceTaint, field: string, errors: Errors): void {
+export function validateTaint({ key = "", value = "", effect }: resource.DeviceTaint, field: string, errors: Errors): void {
   errors.names(`${field}.key`, key, qualifiedName(key));
   if (value) errors.names(`${field}.value`, value, labelValue(value));
   const effects = ["NoExecute", "NoSchedule", "None"];
@@ -173,14 +173,14 @@ export function taint({ key = "", value = "", effect }: resource.DeviceTaint, fi
   else if (!effects.includes(effect)) errors.notSupported(`${field}.effect`, effect, effects);
 }
 
-export function bindingConditions(
+export function validateBindingConditions(
   device: Pick<resource.Device, "bindingConditions" | "bindingFailureConditions">,
   field: string,
   errors: Errors,
 ): void {
   const { bindingConditions: binding = [], bindingFailureConditions: failing = [] } = device;
   for (const [name, list] of Object.entries({ bindingConditions: binding, bindingFailureConditions: failing }))
-    named(
+    validateNamedItems(
       list,
       MAX_CONDITIONS,
       (condition) => condition,
@@ -202,7 +202,7 @@ export function bindingConditions(
     errors.invalid(`${field}.bindingFailureConditions`, failing, "bindingFailureConditions are required to use bindingConditions");
 }
 
-function device(d: resource.Device, field: string, errors: Errors, placedAlone: boolean): void {
+function validateDevice(d: resource.Device, field: string, errors: Errors, perDeviceNodeSelection: boolean): void {
   errors.names(`${field}.name`, d.name, dns1123Label(d.name));
   const { attributes = {}, capacity = {} } = d;
   const properties = Object.keys(attributes).length + Object.keys(capacity).length;
@@ -212,18 +212,18 @@ function device(d: resource.Device, field: string, errors: Errors, placedAlone: 
   if (errors.gates.enabled("DRAListTypeAttributes") && values > MAX_ATTRIBUTE_VALUES)
     errors.invalid(field, values, `the total number of attribute values must not exceed ${MAX_ATTRIBUTE_VALUES}`);
   for (const [name, value] of Object.entries(attributes)) {
-    property(name, keyPath(`${field}.attributes`, name, errors), errors);
-    attribute(value, entry(`${field}.attributes`, name), errors);
+    validateQualifiedName(name, keyPath(`${field}.attributes`, name, errors), errors);
+    validateAttribute(value, entry(`${field}.attributes`, name), errors);
   }
   for (const [name, { value = "0", requestPolicy: policy }] of Object.entries(capacity)) {
-    property(name, keyPath(`${field}.capacity`, name, errors), errors);
+    validateQualifiedName(name, keyPath(`${field}.capacity`, name, errors), errors);
     const at = `${entry(`${field}.capacity`, name)}.requestPolicy`;
     if (policy && !d.allowMultipleAllocations) errors.forbidden(at, "allowMultipleAllocations must be true");
-    else if (policy) requestPolicy(policy, value, at, errors);
+    else if (policy) validateRequestPolicy(policy, value, at, errors);
   }
   if ((d.taints?.length ?? 0) > MAX_TAINTS) errors.tooMany(`${field}.taints`, d.taints!.length, MAX_TAINTS);
-  else (d.taints ?? []).forEach((t, i) => taint(t, `${field}.taints[${i}]`, errors));
-  named(
+  else (d.taints ?? []).forEach((t, i) => validateTaint(t, `${field}.taints[${i}]`, errors));
+  validateNamedItems(
     d.consumesCounters,
     MAX_CONSUMED_SETS,
     ({ counterSet }) => counterSet,
@@ -232,24 +232,24 @@ function device(d: resource.Device, field: string, errors: Errors, placedAlone: 
     ({ counterSet, counters: used }, at) => {
       if (!counterSet) errors.required(`${at}.counterSet`);
       else errors.names(`${at}.counterSet`, counterSet, dns1123Label(counterSet));
-      counters(used, `${at}.counters`, errors);
+      validateCounters(used, `${at}.counters`, errors);
     },
   );
-  const found = placedAlone ? places(d, field, errors) : [];
-  if (placedAlone && errors.gates.has("DeviceNodeSelectorOneTerm")) oneTerm(d, field, errors);
+  const found = perDeviceNodeSelection ? validateNodeSelection(d, field, errors) : [];
+  if (perDeviceNodeSelection && errors.gates.has("DeviceNodeSelectorOneTerm")) validateSingleTermSelector(d, field, errors);
   const one = `exactly one of ${quoted(["nodeName", "nodeSelector"])}, or \`allNodes\` is required when \`perDeviceNodeSelection\` is set to true in the ResourceSlice spec`;
-  if (!placedAlone && (d.nodeName ?? d.nodeSelector ?? d.allNodes) !== undefined)
+  if (!perDeviceNodeSelection && (d.nodeName ?? d.nodeSelector ?? d.allNodes) !== undefined)
     errors.invalid(
       field,
       undefined,
       "`nodeName`, `nodeSelector` and `allNodes` can only be set if `perDeviceNodeSelection` is set to true in the ResourceSlice spec",
     );
-  else if (placedAlone && found.length === 0) errors.required(field, one);
+  else if (perDeviceNodeSelection && found.length === 0) errors.required(field, one);
   else if (found.length > 1) errors.invalid(field, `{${quoted(found)}}`, one);
-  bindingConditions(d, field, errors);
+  validateBindingConditions(d, field, errors);
 }
 
-export function skippedOperations(skipped: readonly string[] = [], field: string, errors: Errors): void {
+export function validateSkippedOperations(skipped: readonly string[] = [], field: string, errors: Errors): void {
   skipped.forEach((operation, i) => {
     if (skipped.indexOf(operation) < i) errors.duplicate(`${field}[${i}]`, operation);
   });
@@ -257,25 +257,25 @@ export function skippedOperations(skipped: readonly string[] = [], field: string
     errors.invalid(field, skipped, "NodePrepareResources cannot be skipped unless NodeUnprepareResources is also skipped");
 }
 
-export function deviceSlice(spec: resource.ResourceSliceSpec, field: string, errors: Errors): void {
-  driverName(spec.driver, `${field}.driver`, errors);
-  const found = places(spec, field, errors);
+export function validateResourceSliceSpec(spec: resource.ResourceSliceSpec, field: string, errors: Errors): void {
+  validateDriverName(spec.driver, `${field}.driver`, errors);
+  const found = validateNodeSelection(spec, field, errors);
   const one = "exactly one of `nodeName`, `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is required";
   if (found.length === 0) errors.required(field, one);
   else if (found.length > 1) errors.invalid(field, `{${quoted(found)}}`, `${one}, but multiple fields are set`);
-  oneTerm(spec, field, errors);
-  skippedOperations(spec.skipNodeOperations, `${field}.skipNodeOperations`, errors);
+  validateSingleTermSelector(spec, field, errors);
+  validateSkippedOperations(spec.skipNodeOperations, `${field}.skipNodeOperations`, errors);
   if (spec.sharedCounters && spec.devices) errors.invalid(field, "", "only one of `sharedCounters` or `devices` is allowed");
-  const isSpecial = (spec.devices ?? []).some((d) => d.taints?.length || d.consumesCounters?.length || hasLists(d));
-  named(
+  const hasAdvancedFeatures = (spec.devices ?? []).some((d) => d.taints?.length || d.consumesCounters?.length || hasLists(d));
+  validateNamedItems(
     spec.devices,
-    isSpecial ? MAX_ADVANCED_DEVICES : MAX_DEVICES,
+    hasAdvancedFeatures ? MAX_ADVANCED_DEVICES : MAX_DEVICES,
     ({ name }) => name,
     `${field}.devices`,
     errors,
-    (d, at) => device(d, at, errors, spec.perDeviceNodeSelection === true),
+    (d, at) => validateDevice(d, at, errors, spec.perDeviceNodeSelection === true),
   );
-  named(
+  validateNamedItems(
     spec.sharedCounters,
     MAX_COUNTER_SETS,
     ({ name }) => name,
@@ -284,7 +284,7 @@ export function deviceSlice(spec: resource.ResourceSliceSpec, field: string, err
     ({ name, counters: list }, at) => {
       if (!name) errors.required(`${at}.name`);
       else errors.names(`${at}.name`, name, dns1123Label(name));
-      counters(list, `${at}.counters`, errors);
+      validateCounters(list, `${at}.counters`, errors);
     },
   );
 }

@@ -1,7 +1,7 @@
 // Validates device requests (pkg/apis/resource/validation). CEL expressions are not compiled here.
 import type * as resource from "../gen/resource/v1.ts";
 import { dns1123Label, dns1123Subdomain, labelValue, qualifiedName } from "../names.ts";
-import { capacityAmounts, driverName, property } from "./device-slice.ts";
+import { validateCapacityAmounts, validateDriverName, validateQualifiedName } from "./device-slice.ts";
 import type { Errors } from "./errors.ts";
 
 const MAX_ITEMS = 32;
@@ -22,7 +22,7 @@ export function deviceDefaults(claim: resource.DeviceClaim | undefined): void {
   }
 }
 
-export function selectors(list: readonly resource.DeviceSelector[] | undefined, field: string, errors: Errors): void {
+export function validateSelectors(list: readonly resource.DeviceSelector[] | undefined, field: string, errors: Errors): void {
   if ((list?.length ?? 0) > MAX_ITEMS) return errors.tooMany(field, list!.length, MAX_ITEMS);
   (list ?? []).forEach(({ cel }, i) => {
     if (!cel) errors.required(`${field}[${i}].cel`);
@@ -30,46 +30,50 @@ export function selectors(list: readonly resource.DeviceSelector[] | undefined, 
   });
 }
 
-export function classConfigurations(list: readonly resource.DeviceConfiguration[] = [], field: string, errors: Errors): void {
+export function validateClassConfigurations(list: readonly resource.DeviceConfiguration[] = [], field: string, errors: Errors): void {
   if (list.length > MAX_ITEMS) errors.tooMany(field, list.length, MAX_ITEMS);
-  else list.forEach((one, i) => configuration(one, `${field}[${i}]`, errors));
+  else list.forEach((one, i) => validateConfiguration(one, `${field}[${i}]`, errors));
 }
 
-export function configuration({ opaque }: resource.DeviceConfiguration, field: string, errors: Errors): void {
+export function validateConfiguration({ opaque }: resource.DeviceConfiguration, field: string, errors: Errors): void {
   if (!opaque) return errors.required(`${field}.opaque`);
   const { driver, parameters } = opaque;
-  driverName(driver, `${field}.opaque.driver`, errors);
-  rawObject(parameters, `${field}.opaque.parameters`, errors);
+  validateDriverName(driver, `${field}.opaque.driver`, errors);
+  validateRawObject(parameters, `${field}.opaque.parameters`, errors);
 }
 
 /** Validates a driver's opaque data, which must be a small JSON object. */
-export function rawObject(value: unknown, field: string, errors: Errors): void {
+export function validateRawObject(value: unknown, field: string, errors: Errors): void {
   if (value === undefined || value === null) errors.required(field);
   else if (JSON.stringify(value).length > MAX_PARAMETERS_LENGTH) errors.tooLong(field, MAX_PARAMETERS_LENGTH);
   else if (typeof value !== "object" || Array.isArray(value)) errors.invalid(field, "<value omitted>", "must be a valid JSON object");
 }
 
-function request(r: Request, field: string, errors: Errors): void {
+function validateRequest(r: Request, field: string, errors: Errors): void {
   const { deviceClassName: name, allocationMode: mode = "", count = 0 } = r;
   if (!name) errors.required(`${field}.deviceClassName`);
   else errors.names(`${field}.deviceClassName`, name, dns1123Subdomain(name));
-  selectors(r.selectors, `${field}.selectors`, errors);
+  validateSelectors(r.selectors, `${field}.selectors`, errors);
   if (mode === "All") {
     if (count !== 0) errors.invalid(`${field}.count`, count, "must not be specified when allocationMode is 'All'");
   } else if (mode !== "ExactCount") errors.notSupported(`${field}.allocationMode`, mode, ["All", "ExactCount"]);
   else if (count <= 0) errors.invalid(`${field}.count`, count, "must be greater than zero");
-  r.tolerations?.forEach((one, i) => toleration(one, `${field}.tolerations[${i}]`, errors));
+  r.tolerations?.forEach((one, i) => validateToleration(one, `${field}.tolerations[${i}]`, errors));
   if (r.capacity?.requests && errors.gates.has("DeviceAmountsValidated"))
-    capacityRequests(r.capacity.requests, `${field}.capacity.requests`, errors);
+    validateCapacityRequests(r.capacity.requests, `${field}.capacity.requests`, errors);
 }
 
-function capacityRequests(requests: Readonly<Record<string, string>>, field: string, errors: Errors): void {
-  capacityAmounts(requests, field, errors);
+function validateCapacityRequests(requests: Readonly<Record<string, string>>, field: string, errors: Errors): void {
+  validateCapacityAmounts(requests, field, errors);
   const count = Object.keys(requests).length;
   if (count > MAX_ITEMS) errors.tooMany(field, count, MAX_ITEMS);
 }
 
-function toleration({ key, operator = "Equal", value = "", effect }: resource.DeviceToleration, field: string, errors: Errors): void {
+function validateToleration(
+  { key, operator = "Equal", value = "", effect }: resource.DeviceToleration,
+  field: string,
+  errors: Errors,
+): void {
   const effects = ["NoExecute", "NoSchedule", "None"];
   if (key) errors.names(`${field}.key`, key, qualifiedName(key));
   if (operator === "Equal") errors.names(`${field}.value`, value, labelValue(value));
@@ -78,16 +82,16 @@ function toleration({ key, operator = "Equal", value = "", effect }: resource.De
   if (effect && !effects.includes(effect)) errors.notSupported(`${field}.effect`, effect, effects);
 }
 
-function attribute(name: string, field: string, errors: Errors): void {
-  property(name, field, errors);
+function validateAttribute(name: string, field: string, errors: Errors): void {
+  validateQualifiedName(name, field, errors);
   if (!name.includes("/")) errors.invalid(field, name, "a fully qualified name must be a domain and a name separated by a slash");
 }
 
-function constraint({ matchAttribute, distinctAttribute }: resource.DeviceConstraint, field: string, errors: Errors): void {
-  if (matchAttribute !== undefined) attribute(matchAttribute, `${field}.matchAttribute`, errors);
+function validateConstraint({ matchAttribute, distinctAttribute }: resource.DeviceConstraint, field: string, errors: Errors): void {
+  if (matchAttribute !== undefined) validateAttribute(matchAttribute, `${field}.matchAttribute`, errors);
   // From 1.37 on, declarative validation checks distinctAttribute even if matchAttribute is set too.
   if (distinctAttribute !== undefined && (matchAttribute === undefined || errors.gates.has("DeclarativeValidation")))
-    attribute(distinctAttribute, `${field}.distinctAttribute`, errors);
+    validateAttribute(distinctAttribute, `${field}.distinctAttribute`, errors);
   if (matchAttribute !== undefined || distinctAttribute !== undefined) return;
   if (errors.gates.allEnabled("DRAConsumableCapacity"))
     errors.required(field, 'exactly one of "matchAttribute" or "distinctAttribute" is required');
@@ -101,22 +105,22 @@ export function requestNames(claim: resource.DeviceClaim | undefined): Set<strin
 }
 
 /** @param names see `requestNames` */
-export function requestReference(name: string, names: ReadonlySet<string>, field: string, errors: Errors): void {
+export function validateRequestReference(name: string, names: ReadonlySet<string>, field: string, errors: Errors): void {
   const segments = name.split("/");
   if (segments.length <= 2) for (const part of segments) errors.names(field, part, dns1123Label(part));
   if (!names.has(name) || segments.length > 2)
     errors.invalid(field, name, "must be the name of a request in the claim or the name of a request and a subrequest separated by '/'");
 }
 
-export function requestReferences(list: readonly string[] = [], names: ReadonlySet<string>, field: string, errors: Errors): void {
+export function validateRequestReferences(list: readonly string[] = [], names: ReadonlySet<string>, field: string, errors: Errors): void {
   if (list.length > MAX_ITEMS) return errors.tooMany(field, list.length, MAX_ITEMS);
   list.forEach((name, i) => {
     if (list.indexOf(name) < i) errors.duplicate(`${field}[${i}]`, name);
-    requestReference(name, names, `${field}[${i}]`, errors);
+    validateRequestReference(name, names, `${field}[${i}]`, errors);
   });
 }
 
-export function deviceClaim(claim: resource.DeviceClaim | undefined, field: string, errors: Errors): void {
+export function validateDeviceClaim(claim: resource.DeviceClaim | undefined, field: string, errors: Errors): void {
   // A required list is null if it was omitted.
   const [requests, constraints, config] = [claim?.requests ?? [], claim?.constraints ?? [], claim?.config ?? []];
   const names = requestNames(claim);
@@ -135,23 +139,23 @@ export function deviceClaim(claim: resource.DeviceClaim | undefined, field: stri
     if (r.exactly && choices.length) {
       errors.invalid(at, undefined, "exactly one of `exactly` or `firstAvailable` is required, but multiple fields are set");
       errors.skip(at);
-    } else if (r.exactly) request(r.exactly, `${at}.exactly`, errors);
+    } else if (r.exactly) validateRequest(r.exactly, `${at}.exactly`, errors);
     else if (choices.length === 0) errors.required(at, "exactly one of `exactly` or `firstAvailable` is required");
     const own = new Set<string>();
     if (r.exactly) return;
     if (choices.length > MAX_SUBREQUESTS) return errors.tooMany(`${at}.firstAvailable`, choices.length, MAX_SUBREQUESTS);
     choices.forEach((choice, j) => {
       once(choice.name ?? "", `${at}.firstAvailable[${j}]`, own);
-      request(choice, `${at}.firstAvailable[${j}]`, errors);
+      validateRequest(choice, `${at}.firstAvailable[${j}]`, errors);
     });
   });
 
   constraints.forEach((c, i) => {
-    requestReferences(c.requests, names, `${field}.constraints[${i}].requests`, errors);
-    constraint(c, `${field}.constraints[${i}]`, errors);
+    validateRequestReferences(c.requests, names, `${field}.constraints[${i}].requests`, errors);
+    validateConstraint(c, `${field}.constraints[${i}]`, errors);
   });
   config.forEach((c, i) => {
-    requestReferences(c.requests, names, `${field}.config[${i}].requests`, errors);
-    configuration(c, `${field}.config[${i}]`, errors);
+    validateRequestReferences(c.requests, names, `${field}.config[${i}].requests`, errors);
+    validateConfiguration(c, `${field}.config[${i}]`, errors);
   });
 }

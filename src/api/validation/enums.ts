@@ -3,7 +3,7 @@ import type { MessageSchema, StringType } from "../schema.ts";
 import { existsIn, type KubernetesVersion } from "../version.ts";
 import type { Errors } from "./errors.ts";
 
-interface Place {
+interface EnumField {
   json: string;
   list: boolean;
   map: boolean;
@@ -11,7 +11,7 @@ interface Place {
   pointer: boolean;
   /** The allowed values, or where to look further down. */
   values?: StringType;
-  below?: readonly Place[];
+  below?: readonly EnumField[];
 }
 
 /** Fields that their kinds validate, because upstream uses another path or message. */
@@ -65,15 +65,15 @@ const orders: Readonly<Record<string, readonly string[]>> = {
   TerminationMessagePolicy: ["File", "FallbackToLogsOnError"],
 };
 
-const cache = new WeakMap<MessageSchema, readonly Place[]>();
+const cache = new WeakMap<MessageSchema, readonly EnumField[]>();
 
-/** The fields of a message that are of a closed type, or hold one further down. */
-function places(schema: MessageSchema): readonly Place[] {
+/** The fields of a message that are enums, or that contain enums. */
+function enumFields(schema: MessageSchema): readonly EnumField[] {
   const known = cache.get(schema);
   if (known) return known;
   // Stops the recursion for recursive messages, such as JSONSchemaProps.
   cache.set(schema, []);
-  const found: Place[] = [];
+  const found: EnumField[] = [];
   if (schema.json === "OBJECT") {
     for (const f of schema.jsonFields) {
       const name = `${schema.name.split(".").at(-1)}.${f.json}`;
@@ -87,7 +87,7 @@ function places(schema: MessageSchema): readonly Place[] {
         below: undefined,
       };
       if (f.values?.closed) found.push({ ...place, values: f.values });
-      else if (f.message && places(f.message).length > 0) found.push({ ...place, below: places(f.message) });
+      else if (f.message && enumFields(f.message).length > 0) found.push({ ...place, below: enumFields(f.message) });
     }
   }
   cache.set(schema, found);
@@ -108,12 +108,12 @@ function prefix(found: Unlisted[], from: number, step: string): void {
   for (let i = from; i < found.length; i++) found[i]!.path = step + found[i]!.path;
 }
 
-function inValue({ values, below }: Place, value: unknown, found: Unlisted[], old?: unknown): void {
+function inValue({ values, below }: EnumField, value: unknown, found: Unlisted[], old?: unknown): void {
   if (below) inMessage(below, value, found, old);
   else if (!values!.values.includes(value as string) || values!.since?.[value as string]) found.push({ path: "", value, type: values! });
 }
 
-function inMessage(all: readonly Place[], object: unknown, found: Unlisted[], old: unknown): void {
+function inMessage(all: readonly EnumField[], object: unknown, found: Unlisted[], old: unknown): void {
   if (object === null || typeof object !== "object") return;
   for (const place of all) {
     const value = (object as Json)[place.json];
@@ -138,9 +138,9 @@ function inMessage(all: readonly Place[], object: unknown, found: Unlisted[], ol
  * Adds NotSupported for each value that its type does not list. Empty values count as not given, unless the field can be without one.
  * @param old the stored object; members that it shares with `object` are unchanged
  */
-export function enums(schema: MessageSchema, object: object, errors: Errors, old?: object): void {
+export function validateEnums(schema: MessageSchema, object: object, errors: Errors, old?: object): void {
   const found: Unlisted[] = [];
-  inMessage(places(schema), object, found, old);
+  inMessage(enumFields(schema), object, found, old);
   for (const { path, value, type } of found) {
     const ordered = orders[type.name.split(".").at(-1)!];
     const supported = ordered ?? valuesIn(errors.gates.version, type);

@@ -1,6 +1,6 @@
 // Validates ephemeral containers.
 import type * as core from "../gen/core/v1.ts";
-import { type ContainerContext, container } from "./container.ts";
+import { type ContainerContext, validateContainer } from "./container.ts";
 import type { Errors } from "./errors.ts";
 
 /** Container fields that ephemeral containers may not set. */
@@ -20,7 +20,7 @@ const forbidden = [
 const isEmpty = (key: string, value: unknown) => value === undefined || (key === "resources" && Object.keys(value as object).length === 0);
 
 /** @param context has the names of all other containers */
-export function ephemeralContainers(
+export function validateEphemeralContainers(
   list: readonly core.EphemeralContainer[] | undefined,
   field: string,
   context: ContainerContext,
@@ -29,7 +29,7 @@ export function ephemeralContainers(
   const others = new Set(context.names);
   (list ?? []).forEach((c, i) => {
     const at = `${field}[${i}]`;
-    container(c as core.Container, at, context, errors);
+    validateContainer(c as core.Container, at, context, errors);
     if (c.image && c.image !== c.image.trim()) errors.invalid(`${at}.image`, c.image, "must not have leading or trailing whitespace");
     if (c.targetContainerName && !others.has(c.targetContainerName)) errors.notFound(`${at}.targetContainerName`, c.targetContainerName);
     for (const key of forbidden.filter((name) => !isEmpty(name, c[name]))) {

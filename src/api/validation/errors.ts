@@ -3,7 +3,7 @@ import { defaultGates, type FeatureGates } from "../features/gates.ts";
 import { type FieldError, invalid, StatusError } from "../status.ts";
 
 /** How Go's field.Error prints the value: strings quoted, objects as JSON. */
-function shown(value: unknown): string {
+function formatValue(value: unknown): string {
   return value === undefined ? "null" : JSON.stringify(value);
 }
 
@@ -25,7 +25,7 @@ export class TooManyErrors extends StatusError {
 
 export class Errors {
   readonly list: FieldError[] = [];
-  /** Parts of the object that upstream does not look into, because they are wrong as a whole or cannot have changed. */
+  /** Field paths that upstream does not validate further, because they are invalid as a whole or cannot have changed. */
   readonly skipped = new Set<string>();
   #length = 0;
   /** Which features are on, for checks that depend on it. */
@@ -44,7 +44,7 @@ export class Errors {
     this.#add("FieldValueRequired", field, detail ? `Required value: ${detail}` : "Required value");
   }
   invalid(field: string, value: unknown, detail: string): void {
-    this.#add("FieldValueInvalid", field, `Invalid value: ${shown(value)}${detail && `: ${detail}`}`);
+    this.#add("FieldValueInvalid", field, `Invalid value: ${formatValue(value)}${detail && `: ${detail}`}`);
   }
   /** For a value that is too large or too sensitive to show. */
   invalidOmitted(field: string, detail: string): void {
@@ -52,21 +52,21 @@ export class Errors {
   }
   /** A value of another type than the schema's. */
   typeInvalid(field: string, value: unknown, detail: string): void {
-    this.#add("FieldValueTypeInvalid", field, `Invalid value: ${shown(value)}: ${detail}`);
+    this.#add("FieldValueTypeInvalid", field, `Invalid value: ${formatValue(value)}: ${detail}`);
   }
   /** With `ordered`, the supported values are not sorted. */
   notSupported(field: string, value: unknown, supported: readonly string[], ordered = false): void {
-    const list = (ordered ? supported : [...supported].sort()).map(shown).join(", ");
-    this.#add("FieldValueNotSupported", field, `Unsupported value: ${shown(value)}: supported values: ${list}`);
+    const list = (ordered ? supported : [...supported].sort()).map(formatValue).join(", ");
+    this.#add("FieldValueNotSupported", field, `Unsupported value: ${formatValue(value)}: supported values: ${list}`);
   }
   duplicate(field: string, value: unknown, detail = ""): void {
-    this.#add("FieldValueDuplicate", field, `Duplicate value: ${shown(value)}${detail && `: ${detail}`}`);
+    this.#add("FieldValueDuplicate", field, `Duplicate value: ${formatValue(value)}${detail && `: ${detail}`}`);
   }
   forbidden(field: string, detail: string): void {
     this.#add("FieldValueForbidden", field, `Forbidden: ${detail}`);
   }
   notFound(field: string, value: unknown, detail = ""): void {
-    this.#add("FieldValueNotFound", field, `Not found: ${shown(value)}${detail && `: ${detail}`}`);
+    this.#add("FieldValueNotFound", field, `Not found: ${formatValue(value)}${detail && `: ${detail}`}`);
   }
   tooLong(field: string, bytes: number): void {
     this.#add("FieldValueTooLong", field, `Too long: may not be more than ${bytes} ${bytes === 1 ? "byte" : "bytes"}`);

@@ -2,7 +2,7 @@
 // administrator is never locked out.
 import type * as flowcontrol from "../gen/flowcontrol/v1.ts";
 
-const anythingBy = (...groups: string[]): flowcontrol.PolicyRulesWithSubjects[] => [
+const allRequestsOf = (...groups: string[]): flowcontrol.PolicyRulesWithSubjects[] => [
   {
     subjects: groups.map((name) => ({ kind: "Group", group: { name } })),
     resourceRules: [{ verbs: ["*"], apiGroups: ["*"], resources: ["*"], clusterScope: true, namespaces: ["*"] }],
@@ -10,21 +10,21 @@ const anythingBy = (...groups: string[]): flowcontrol.PolicyRulesWithSubjects[] 
   },
 ];
 
-export const fixedSchemas = new Map<string, flowcontrol.FlowSchemaSpec>([
-  ["exempt", { priorityLevelConfiguration: { name: "exempt" }, matchingPrecedence: 1, rules: anythingBy("system:masters") }],
+export const mandatoryFlowSchemas = new Map<string, flowcontrol.FlowSchemaSpec>([
+  ["exempt", { priorityLevelConfiguration: { name: "exempt" }, matchingPrecedence: 1, rules: allRequestsOf("system:masters") }],
   [
     "catch-all",
     {
       priorityLevelConfiguration: { name: "catch-all" },
       matchingPrecedence: 10_000,
       distinguisherMethod: { type: "ByUser" },
-      rules: anythingBy("system:unauthenticated", "system:authenticated"),
+      rules: allRequestsOf("system:unauthenticated", "system:authenticated"),
     },
   ],
 ]);
 
 /** Administrators may still change `spec.exempt` of the exempt level. */
-export const fixedLevels = new Map<string, flowcontrol.PriorityLevelConfigurationSpec>([
+export const mandatoryPriorityLevels = new Map<string, flowcontrol.PriorityLevelConfigurationSpec>([
   ["exempt", { type: "Exempt", exempt: { nominalConcurrencyShares: 0, lendablePercent: 0 } }],
   ["catch-all", { type: "Limited", limited: { nominalConcurrencyShares: 5, limitResponse: { type: "Reject" }, lendablePercent: 0 } }],
 ]);

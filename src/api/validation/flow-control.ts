@@ -4,7 +4,7 @@ import { deepEqual, repeatedIndexes } from "../equal.ts";
 import type * as flowcontrol from "../gen/flowcontrol/v1.ts";
 import { dns1123Label, dns1123Subdomain } from "../names.ts";
 import type { Errors } from "./errors.ts";
-import { fixedLevels, fixedSchemas } from "./fixed-flow-control.ts";
+import { mandatoryFlowSchemas, mandatoryPriorityLevels } from "./fixed-flow-control.ts";
 
 const ALL = "*";
 const verbs = ["create", "delete", "deletecollection", "get", "list", "patch", "proxy", "update", "watch"];
@@ -12,15 +12,15 @@ const MAX_QUEUES = 10_000_000;
 /** The bits of a flow's 64-bit hash that shuffle sharding may use. */
 const HASH_BITS = 60;
 
-function subject(s: flowcontrol.Subject, field: string, errors: Errors): void {
+function validateSubject(s: flowcontrol.Subject, field: string, errors: Errors): void {
   const kinds = { Group: "group", ServiceAccount: "serviceAccount", User: "user" } as const;
   const own = kinds[s.kind as keyof typeof kinds];
   if (!own) return errors.notSupported(`${field}.kind`, s.kind ?? "", Object.keys(kinds));
-  const said = s[own];
+  const member = s[own];
   const at = `${field}.${own}`;
-  if (!said) errors.required(at, `${own} is required when subject kind is '${s.kind}'`);
-  else if (!said.name) errors.required(`${at}.name`);
-  else if (own === "serviceAccount" && said.name !== ALL) errors.names(`${at}.name`, said.name, dns1123Subdomain(said.name));
+  if (!member) errors.required(at, `${own} is required when subject kind is '${s.kind}'`);
+  else if (!member.name) errors.required(`${at}.name`);
+  else if (own === "serviceAccount" && member.name !== ALL) errors.names(`${at}.name`, member.name, dns1123Subdomain(member.name));
   if (own === "serviceAccount" && s.serviceAccount) {
     const { namespace } = s.serviceAccount;
     if (namespace) errors.names(`${at}.namespace`, namespace, dns1123Label(namespace));
@@ -31,13 +31,18 @@ function subject(s: flowcontrol.Subject, field: string, errors: Errors): void {
 }
 
 /** Validates that a list is not empty, and that a wildcard is its only entry. */
-function list(values: readonly string[] | undefined, field: string, [missing, others]: readonly [string, string], errors: Errors): void {
+function validateList(
+  values: readonly string[] | undefined,
+  field: string,
+  [missing, others]: readonly [string, string],
+  errors: Errors,
+): void {
   if (!values?.length) errors.required(field, missing);
   else if (values.length > 1 && values.includes(ALL)) errors.invalid(field, values, `if '*' is present, must not specify other ${others}`);
 }
 
-function verbList(values: readonly string[] | undefined, field: string, errors: Errors): void {
-  list(values, field, ["verbs must contain at least one value", "verbs"], errors);
+function validateVerbList(values: readonly string[] | undefined, field: string, errors: Errors): void {
+  validateList(values, field, ["verbs must contain at least one value", "verbs"], errors);
   if (!values?.includes(ALL) && values?.some((v) => !verbs.includes(v))) errors.notSupported(field, values, verbs);
 }
 
@@ -51,20 +56,20 @@ function pathProblem(path: string): string | undefined {
   return wildcards > 1 || (wildcards === 1 && !path.endsWith(`/${ALL}`)) ? "wildcard can only do suffix matching" : undefined;
 }
 
-function rule(r: flowcontrol.PolicyRulesWithSubjects, field: string, errors: Errors): void {
+function validateRule(r: flowcontrol.PolicyRulesWithSubjects, field: string, errors: Errors): void {
   if (!r.subjects?.length) errors.required(`${field}.subjects`, "subjects must contain at least one value");
-  (r.subjects ?? []).forEach((s, i) => subject(s, `${field}.subjects[${i}]`, errors));
+  (r.subjects ?? []).forEach((s, i) => validateSubject(s, `${field}.subjects[${i}]`, errors));
   if (!r.resourceRules?.length && !r.nonResourceRules?.length)
     errors.required(field, "at least one of resourceRules and nonResourceRules has to be non-empty");
   (r.resourceRules ?? []).forEach((each, i) => {
     const at = `${field}.resourceRules[${i}]`;
-    verbList(each.verbs, `${at}.verbs`, errors);
-    list(each.apiGroups, `${at}.apiGroups`, ["resource rules must supply at least one api group", "api groups"], errors);
-    list(each.resources, `${at}.resources`, ["resource rules must supply at least one resource", "resources"], errors);
+    validateVerbList(each.verbs, `${at}.verbs`, errors);
+    validateList(each.apiGroups, `${at}.apiGroups`, ["resource rules must supply at least one api group", "api groups"], errors);
+    validateList(each.resources, `${at}.resources`, ["resource rules must supply at least one resource", "resources"], errors);
     const namespaces = each.namespaces ?? [];
     if (namespaces.length === 0 && !each.clusterScope)
       errors.required(`${at}.namespaces`, "resource rules that are not cluster scoped must supply at least one namespace");
-    else if (namespaces.includes(ALL)) list(namespaces, `${at}.namespaces`, ["", "namespaces"], errors);
+    else if (namespaces.includes(ALL)) validateList(namespaces, `${at}.namespaces`, ["", "namespaces"], errors);
     else
       namespaces.forEach((n, j) => {
         for (const problem of dns1123Label(n))
@@ -73,8 +78,13 @@ function rule(r: flowcontrol.PolicyRulesWithSubjects, field: string, errors: Err
   });
   (r.nonResourceRules ?? []).forEach((each, i) => {
     const at = `${field}.nonResourceRules[${i}]`;
-    verbList(each.verbs, `${at}.verbs`, errors);
-    list(each.nonResourceURLs, `${at}.nonResourceURLs`, ["nonResourceURLs must contain at least one value", "non-resource URLs"], errors);
+    validateVerbList(each.verbs, `${at}.verbs`, errors);
+    validateList(
+      each.nonResourceURLs,
+      `${at}.nonResourceURLs`,
+      ["nonResourceURLs must contain at least one value", "non-resource URLs"],
+      errors,
+    );
     if (each.nonResourceURLs?.includes(ALL)) return;
     (each.nonResourceURLs ?? []).forEach((path, j) => {
       const problem = pathProblem(path);
@@ -83,7 +93,7 @@ function rule(r: flowcontrol.PolicyRulesWithSubjects, field: string, errors: Err
   });
 }
 
-export function flowSchemaRules({ metadata, spec }: flowcontrol.FlowSchema, errors: Errors): void {
+export function validateFlowSchema({ metadata, spec }: flowcontrol.FlowSchema, errors: Errors): void {
   const { matchingPrecedence: order = 0, distinguisherMethod: method, priorityLevelConfiguration: level, rules } = spec ?? {};
   const at = "spec.matchingPrecedence";
   if (order <= 0) errors.invalid(at, order, "must be a positive value");
@@ -93,16 +103,16 @@ export function flowSchemaRules({ metadata, spec }: flowcontrol.FlowSchema, erro
     errors.notSupported("spec.distinguisherMethod.type", method, ["ByNamespace", "ByUser"]);
   if (level?.name) errors.names("spec.priorityLevelConfiguration.name", level.name, dns1123Subdomain(level.name));
   else errors.required("spec.priorityLevelConfiguration.name", "must reference a priority level");
-  (rules ?? []).forEach((r, i) => rule(r, `spec.rules[${i}]`, errors));
-  const fixed = fixedSchemas.get(metadata.name ?? "");
+  (rules ?? []).forEach((r, i) => validateRule(r, `spec.rules[${i}]`, errors));
+  const fixed = mandatoryFlowSchemas.get(metadata.name ?? "");
   if (fixed && !deepEqual(spec, fixed)) errors.invalid("spec", spec, `spec of '${metadata.name}' must equal the fixed value`);
 }
 
 /** The bits of entropy that shuffle sharding needs for this hand size and number of queues. */
-export const entropyBits = (deck: number, hand: number): number => Math.ceil(Math.log2(deck) * hand);
+export const entropyBits = (deckSize: number, handSize: number): number => Math.ceil(Math.log2(deckSize) * handSize);
 
-function queuing(
-  { queues = 0, handSize: hand = 0, queueLengthLimit: limit = 0 }: flowcontrol.QueuingConfiguration,
+function validateQueuing(
+  { queues = 0, handSize = 0, queueLengthLimit: limit = 0 }: flowcontrol.QueuingConfiguration,
   field: string,
   errors: Errors,
 ): void {
@@ -110,17 +120,21 @@ function queuing(
   if (queues <= 0) errors.invalid(`${field}.queues`, queues, "must be positive");
   else if (queues > MAX_QUEUES) errors.invalid(`${field}.queues`, queues, `must not be greater than ${MAX_QUEUES}`);
   const at = `${field}.handSize`;
-  if (hand <= 0) errors.invalid(at, hand, "must be positive");
-  else if (hand > queues) errors.invalid(at, hand, `should not be greater than queues (${queues})`);
-  else if (entropyBits(queues, hand) > HASH_BITS)
-    errors.invalid(at, hand, `required entropy bits of deckSize ${queues} and handSize ${hand} should not be greater than ${HASH_BITS}`);
+  if (handSize <= 0) errors.invalid(at, handSize, "must be positive");
+  else if (handSize > queues) errors.invalid(at, handSize, `should not be greater than queues (${queues})`);
+  else if (entropyBits(queues, handSize) > HASH_BITS)
+    errors.invalid(
+      at,
+      handSize,
+      `required entropy bits of deckSize ${queues} and handSize ${handSize} should not be greater than ${HASH_BITS}`,
+    );
 }
 
-function part(percent: number | undefined, field: string, errors: Errors): void {
+function validateLendablePercent(percent: number | undefined, field: string, errors: Errors): void {
   if (percent !== undefined && !(percent >= 0 && percent <= 100)) errors.invalid(field, percent, "must be between 0 and 100, inclusive");
 }
 
-function limited(l: flowcontrol.LimitedPriorityLevelConfiguration, errors: Errors): void {
+function validateLimited(l: flowcontrol.LimitedPriorityLevelConfiguration, errors: Errors): void {
   const at = "spec.limited";
   const { nominalConcurrencyShares: shares = 0, limitResponse: response, borrowingLimitPercent: borrowing = 0 } = l;
   if (shares < 0) errors.invalid(`${at}.nominalConcurrencyShares`, shares, "must be a non-negative integer");
@@ -128,15 +142,15 @@ function limited(l: flowcontrol.LimitedPriorityLevelConfiguration, errors: Error
   if (response?.type === "Reject") {
     if (response.queuing) errors.forbidden(queues, "must be nil if limited.limitResponse.type is not Limited");
   } else if (response?.type !== "Queue") {
-    unknownType(response?.type, `${at}.limitResponse.type`, ["Queue", "Reject"], errors);
-    unselected(response?.queuing, queues, errors);
-  } else if (response.queuing) queuing(response.queuing, queues, errors);
+    validateUnknownType(response?.type, `${at}.limitResponse.type`, ["Queue", "Reject"], errors);
+    validateUnselectedMember(response?.queuing, queues, errors);
+  } else if (response.queuing) validateQueuing(response.queuing, queues, errors);
   else errors.required(queues, "must not be empty if limited.limitResponse.type is Limited");
-  part(l.lendablePercent, `${at}.lendablePercent`, errors);
+  validateLendablePercent(l.lendablePercent, `${at}.lendablePercent`, errors);
   if (borrowing < 0) errors.invalid(`${at}.borrowingLimitPercent`, borrowing, "if specified, must be a non-negative integer");
 }
 
-export function priorityLevelRules({ metadata, spec }: flowcontrol.PriorityLevelConfiguration, errors: Errors): void {
+export function validatePriorityLevel({ metadata, spec }: flowcontrol.PriorityLevelConfiguration, errors: Errors): void {
   const { type = "", exempt } = spec ?? {};
   if ((metadata.name === "exempt") !== (type === "Exempt"))
     errors.invalid("spec.type", type, "must be 'Exempt' if and only if `name` is 'exempt'");
@@ -144,16 +158,16 @@ export function priorityLevelRules({ metadata, spec }: flowcontrol.PriorityLevel
     if (spec.limited) errors.forbidden("spec.limited", "must be nil if the type is not Limited");
     const shares = exempt?.nominalConcurrencyShares ?? 0;
     if (shares < 0) errors.invalid("spec.exempt.nominalConcurrencyShares", shares, "must be a non-negative integer");
-    part(exempt?.lendablePercent, "spec.exempt.lendablePercent", errors);
+    validateLendablePercent(exempt?.lendablePercent, "spec.exempt.lendablePercent", errors);
   } else if (type === "Limited") {
     if (exempt) errors.forbidden("spec.exempt", "must be nil if the type is Limited");
-    if (spec.limited) limited(spec.limited, errors);
+    if (spec.limited) validateLimited(spec.limited, errors);
     else errors.required("spec.limited", "must not be empty when type is Limited");
   } else {
-    unknownType(type, "spec.type", ["Exempt", "Limited"], errors);
-    for (const key of ["exempt", "limited"] as const) unselected(spec?.[key], `spec.${key}`, errors);
+    validateUnknownType(type, "spec.type", ["Exempt", "Limited"], errors);
+    for (const key of ["exempt", "limited"] as const) validateUnselectedMember(spec?.[key], `spec.${key}`, errors);
   }
-  const fixed = fixedLevels.get(metadata.name ?? "");
+  const fixed = mandatoryPriorityLevels.get(metadata.name ?? "");
   if (fixed && !deepEqual(fixed.exempt ? { ...spec, exempt: fixed.exempt } : spec, fixed))
     errors.invalid(
       "spec",
@@ -162,18 +176,18 @@ export function priorityLevelRules({ metadata, spec }: flowcontrol.PriorityLevel
     );
 }
 
-function unknownType(type: string | undefined, field: string, supported: readonly string[], errors: Errors): void {
+function validateUnknownType(type: string | undefined, field: string, supported: readonly string[], errors: Errors): void {
   if (!type && errors.gates.has("FlowControlTypeRequired")) errors.required(field);
   else errors.notSupported(field, type ?? "", supported);
 }
 
 /** Validates a member of a union whose type is unknown. */
-function unselected(member: object | undefined, field: string, errors: Errors): void {
+function validateUnselectedMember(member: object | undefined, field: string, errors: Errors): void {
   if (member && errors.gates.has("FlowControlUnselectedMember")) errors.forbidden(field, "must be nil unless the type selects it");
 }
 
 /** Validates the status of a FlowSchema or a PriorityLevelConfiguration. */
-export function flowControlStatus(conditions: readonly { type?: string }[] = [], errors: Errors): void {
+export function validateFlowControlStatus(conditions: readonly { type?: string }[] = [], errors: Errors): void {
   const repeated = repeatedIndexes(conditions.map(({ type = "" }) => type));
   conditions.forEach(({ type }, i) => {
     if (repeated.has(i)) errors.duplicate(`status.conditions[${i}].type`, type);

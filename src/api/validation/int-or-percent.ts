@@ -16,13 +16,13 @@ export const numberOf = (value: IntOrPercent = 0): number =>
   typeof value === "number" ? value : (percentOf(value) ?? (/^[+-]?\d+$/.test(value) ? Number(value) : 0));
 
 /** Validates a non-negative count or percentage (upstream's ValidatePositiveIntOrPercent). */
-export function positiveIntOrPercent(value: IntOrPercent | undefined, field: string, errors: Errors): void {
+export function validatePositiveIntOrPercent(value: IntOrPercent | undefined, field: string, errors: Errors): void {
   if (typeof value === "number") errors.nonNegative(field, value);
   else if (value !== undefined && percentOf(value) === undefined) errors.invalid(field, value, PERCENT);
 }
 
-/** Like `positiveIntOrPercent`, but a percentage may not exceed 100 (upstream's IsNotMoreThan100Percent). */
-export function intOrPercentUpTo100(value: IntOrPercent | undefined, field: string, errors: Errors): void {
-  positiveIntOrPercent(value, field, errors);
+/** Like `validatePositiveIntOrPercent`, but a percentage may not exceed 100 (upstream's IsNotMoreThan100Percent). */
+export function validateIntOrPercentUpTo100(value: IntOrPercent | undefined, field: string, errors: Errors): void {
+  validatePositiveIntOrPercent(value, field, errors);
   if (value !== undefined && (percentOf(value) ?? 0) > 100) errors.invalid(field, value, "must not be greater than 100%");
 }

@@ -11,7 +11,7 @@ const hasTrueCondition = (job: batch.Job, type: string): boolean =>
 const badConditions = (errors: Errors, why: string) =>
   errors.list.push({ reason: "FieldValueInvalid", field: "status.conditions", message: `Invalid value: ${why}` });
 
-const contradicting = [
+const exclusiveConditions = [
   ["Complete", "Failed"],
   ["Complete", "FailureTarget"],
   ["SuccessCriteriaMet", "Failed"],
@@ -19,25 +19,25 @@ const contradicting = [
 ] as const;
 
 /** Each terminal condition, and the interim condition that it requires. */
-const announced = [
+const interimConditions = [
   ["Failed", "FailureTarget"],
   ["Complete", "SuccessCriteriaMet"],
 ] as const;
 
-function conditions(job: batch.Job, old: batch.Job, errors: Errors): void {
-  for (const [one, other] of contradicting)
+function validateConditions(job: batch.Job, old: batch.Job, errors: Errors): void {
+  for (const [one, other] of exclusiveConditions)
     if (hasTrueCondition(job, one) && hasTrueCondition(job, other))
       badConditions(errors, `cannot set ${one}=True and ${other}=true conditions`);
-  for (const [end, before] of announced)
+  for (const [end, before] of interimConditions)
     if (hasTrueCondition(job, end) && !hasTrueCondition(job, before))
       badConditions(errors, `cannot set ${end}=True condition without the ${before}=true condition`);
-  const isTakenBack = (type: string) => hasTrueCondition(old, type) && !hasTrueCondition(job, type);
-  for (const type of ["Failed", "Complete", "FailureTarget"].filter(isTakenBack))
+  const isRevoked = (type: string) => hasTrueCondition(old, type) && !hasTrueCondition(job, type);
+  for (const type of ["Failed", "Complete", "FailureTarget"].filter(isRevoked))
     badConditions(errors, `cannot disable the terminal ${type}=True condition`);
-  if (isTakenBack("SuccessCriteriaMet")) badConditions(errors, "cannot disable the SuccessCriteriaMet=True condition");
+  if (isRevoked("SuccessCriteriaMet")) badConditions(errors, "cannot disable the SuccessCriteriaMet=True condition");
 }
 
-function times(job: batch.Job, old: batch.Job, errors: Errors): void {
+function validateTimes(job: batch.Job, old: batch.Job, errors: Errors): void {
   const [{ startTime, completionTime }, before] = [job.status ?? {}, old.status ?? {}];
   const at = "status.completionTime";
   if (hasTrueCondition(job, "Complete")) {
@@ -53,7 +53,7 @@ function times(job: batch.Job, old: batch.Job, errors: Errors): void {
     else errors.required("status.startTime", "startTime cannot be removed for unsuspended job");
 }
 
-function uncountedPods({ uncountedTerminatedPods: uncounted }: batch.JobStatus, errors: Errors): void {
+function validateUncountedPods({ uncountedTerminatedPods: uncounted }: batch.JobStatus, errors: Errors): void {
   const seen = new Set<string>();
   for (const list of ["succeeded", "failed"] as const)
     uncounted?.[list]?.forEach((uid, i) => {
@@ -64,11 +64,11 @@ function uncountedPods({ uncountedTerminatedPods: uncounted }: batch.JobStatus, 
     });
 }
 
-function counters({ spec, status = {} }: batch.Job, { status: before = {} }: batch.Job, errors: Errors): void {
+function validateCounters({ spec, status = {} }: batch.Job, { status: before = {} }: batch.Job, errors: Errors): void {
   for (const name of ["active", "succeeded", "failed", "ready", "terminating"] as const) errors.nonNegative(`status.${name}`, status[name]);
   if (status.ready !== undefined && status.ready > (status.active ?? 0))
     errors.invalid("status.ready", status.ready, "cannot set more ready pods than active");
-  uncountedPods(status, errors);
+  validateUncountedPods(status, errors);
   // An elastic indexed Job that is scaled down stops counting the removed indexes.
   const isElastic = spec.completionMode === "Indexed" && spec.completions === spec.parallelism;
   for (const name of isElastic ? (["failed"] as const) : (["failed", "succeeded"] as const))
@@ -76,7 +76,7 @@ function counters({ spec, status = {} }: batch.Job, { status: before = {} }: bat
       errors.invalid(`status.${name}`, status[name] ?? 0, `cannot decrease the ${name} counter`);
 }
 
-function finished({ spec, status = {} }: batch.Job, errors: Errors): void {
+function validateFinishedJob({ spec, status = {} }: batch.Job, errors: Errors): void {
   for (const name of ["active", "terminating"] as const)
     if ((status[name] ?? 0) > 0) errors.invalid(`status.${name}`, status[name], `${name}>0 is invalid for finished job`);
   if (!status.startTime && !(spec.suspend && spec.completions === 0))
@@ -86,7 +86,7 @@ function finished({ spec, status = {} }: batch.Job, errors: Errors): void {
     errors.invalid("status.uncountedTerminatedPods", uncounted, "must be empty for finished job");
 }
 
-function indexes({ spec, status = {} }: batch.Job, errors: Errors): void {
+function validateIndexes({ spec, status = {} }: batch.Job, errors: Errors): void {
   const { completedIndexes, failedIndexes } = status;
   if (completedIndexes && spec.completionMode !== "Indexed")
     errors.invalid("status.completedIndexes", completedIndexes, "cannot set non-empty completedIndexes when non-indexed completion mode");
@@ -114,10 +114,10 @@ function firstCommonIndex(one: string, other: string): number | undefined {
   return spans.find(([first], i) => i > 0 && first! <= spans[i - 1]!.at(-1)!)?.[0];
 }
 
-export function statusUpdate(job: batch.Job, old: batch.Job, errors: Errors): void {
-  conditions(job, old, errors);
-  times(job, old, errors);
-  counters(job, old, errors);
-  if (hasTrueCondition(job, "Complete") || hasTrueCondition(job, "Failed")) finished(job, errors);
-  indexes(job, errors);
+export function validateJobStatusUpdate(job: batch.Job, old: batch.Job, errors: Errors): void {
+  validateConditions(job, old, errors);
+  validateTimes(job, old, errors);
+  validateCounters(job, old, errors);
+  if (hasTrueCondition(job, "Complete") || hasTrueCondition(job, "Failed")) validateFinishedJob(job, errors);
+  validateIndexes(job, errors);
 }

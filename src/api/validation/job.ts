@@ -5,8 +5,8 @@ import type * as batch from "../gen/batch/v1.ts";
 import { qualifiedName } from "../names.ts";
 import { conditionStatuses } from "./conditions.ts";
 import type { Errors } from "./errors.ts";
-import { domainPrefixedPath } from "./paths.ts";
-import { podTemplate } from "./pod.ts";
+import { validateDomainPrefixedPath } from "./paths.ts";
+import { validatePodTemplate } from "./pod.ts";
 
 type Spec = batch.JobSpec;
 
@@ -16,7 +16,7 @@ const COMPLETIONS_SOFT_LIMIT = 100_000;
 const HIGH_COMPLETIONS_LIMIT = 10_000;
 const MAX_INDEXES_TEXT = 64 * 1024;
 
-export function jobSpec(spec: Spec, field: string, errors: Errors): void {
+export function validateJobSpec(spec: Spec, field: string, errors: Errors): void {
   for (const key of [
     "parallelism",
     "completions",
@@ -29,17 +29,17 @@ export function jobSpec(spec: Spec, field: string, errors: Errors): void {
     errors.nonNegative(`${field}.${key}`, spec[key]);
   if (spec.maxFailedIndexes !== undefined && spec.backoffLimitPerIndex === undefined)
     errors.required(`${field}.backoffLimitPerIndex`, "when maxFailedIndexes is specified");
-  if (spec.managedBy !== undefined) managedBy(spec.managedBy, `${field}.managedBy`, errors);
-  if (spec.completionMode === "Indexed") indexed(spec, field, errors);
+  if (spec.managedBy !== undefined) validateManagedBy(spec.managedBy, `${field}.managedBy`, errors);
+  if (spec.completionMode === "Indexed") validateIndexedJob(spec, field, errors);
   else {
     const isKnown = (spec.completionMode ?? "NonIndexed") === "NonIndexed";
     for (const key of isKnown ? (["backoffLimitPerIndex", "maxFailedIndexes", "successPolicy"] as const) : (["successPolicy"] as const))
       if (spec[key] !== undefined) errors.invalid(`${field}.${key}`, spec[key], "requires indexed completion mode");
   }
-  if (spec.podFailurePolicy) podFailurePolicy(spec, spec.podFailurePolicy, `${field}.podFailurePolicy.rules`, errors);
+  if (spec.podFailurePolicy) validatePodFailurePolicy(spec, spec.podFailurePolicy, `${field}.podFailurePolicy.rules`, errors);
   if (spec.podFailurePolicy && spec.podReplacementPolicy === "TerminatingOrFailed")
     errors.notSupported(`${field}.podReplacementPolicy`, spec.podReplacementPolicy, ["Failed"]);
-  podTemplate(spec.template, `${field}.template`, errors);
+  validatePodTemplate(spec.template, `${field}.template`, errors);
   const at = `${field}.template.spec.restartPolicy`;
   const policy = spec.template?.spec?.restartPolicy || "Always";
   if (policy === "Always") errors.required(at, 'valid values: "OnFailure", "Never"');
@@ -55,12 +55,12 @@ export const jobSpecWarnings = ({ completionMode, completions = 0, parallelism =
       ]
     : [];
 
-function managedBy(name: string, field: string, errors: Errors): void {
-  domainPrefixedPath(name, field, errors);
+function validateManagedBy(name: string, field: string, errors: Errors): void {
+  validateDomainPrefixedPath(name, field, errors);
   if (name.length > 63) errors.tooLong(field, 63);
 }
 
-function indexed(spec: Spec, field: string, errors: Errors): void {
+function validateIndexedJob(spec: Spec, field: string, errors: Errors): void {
   const { completions, parallelism = 0, maxFailedIndexes, backoffLimitPerIndex } = spec;
   const atMost = (key: "parallelism" | "maxFailedIndexes", max: number, when = "") => {
     if ((spec[key] ?? 0) > max) errors.invalid(`${field}.${key}`, spec[key], `must be less than or equal to ${max}${when}`);
@@ -77,13 +77,13 @@ function indexed(spec: Spec, field: string, errors: Errors): void {
     if (parallelism <= COMPLETIONS_SOFT_LIMIT) atMost("parallelism", HIGH_COMPLETIONS_LIMIT, when);
     atMost("maxFailedIndexes", HIGH_COMPLETIONS_LIMIT, when);
   }
-  if (spec.successPolicy) successPolicy(spec.successPolicy, completions ?? 0, `${field}.successPolicy.rules`, errors);
+  if (spec.successPolicy) validateSuccessPolicy(spec.successPolicy, completions ?? 0, `${field}.successPolicy.rules`, errors);
 }
 
 /** A required list is null if it was omitted. */
 const rulesOf = <T>({ rules }: { readonly rules?: readonly T[] | null }): readonly T[] => rules ?? [];
 
-function successPolicy(policy: batch.SuccessPolicy, completions: number, field: string, errors: Errors): void {
+function validateSuccessPolicy(policy: batch.SuccessPolicy, completions: number, field: string, errors: Errors): void {
   const rules = rulesOf(policy);
   if (rules.length === 0) errors.required(field, "at least one rules must be specified when the successPolicy is specified");
   if (rules.length > 20) errors.tooMany(field, rules.length, 20);
@@ -132,7 +132,7 @@ export function countIndexes(text: string, completions: number): number {
   return total;
 }
 
-function podFailurePolicy(spec: Spec, policy: batch.PodFailurePolicy, field: string, errors: Errors): void {
+function validatePodFailurePolicy(spec: Spec, policy: batch.PodFailurePolicy, field: string, errors: Errors): void {
   const rules = rulesOf(policy);
   if (rules.length > 20) errors.tooMany(field, rules.length, 20);
   const pod = spec.template?.spec;
@@ -143,7 +143,7 @@ function podFailurePolicy(spec: Spec, policy: batch.PodFailurePolicy, field: str
     if (!rule.action) errors.required(`${at}.action`, 'valid values: ["Count" "FailIndex" "FailJob" "Ignore"]');
     if (rule.action === "FailIndex" && spec.backoffLimitPerIndex === undefined)
       errors.invalid(`${at}.action`, rule.action, "requires the backoffLimitPerIndex to be set");
-    if (codes) exitCodes(codes, names, `${at}.onExitCodes`, errors);
+    if (codes) validateExitCodes(codes, names, `${at}.onExitCodes`, errors);
     if (conditions.length > 20) errors.tooMany(`${at}.onPodConditions`, conditions.length, 20);
     for (const [j, c] of conditions.entries()) {
       errors.names(`${at}.onPodConditions[${j}].type`, c.type, qualifiedName(c.type));
@@ -155,7 +155,12 @@ function podFailurePolicy(spec: Spec, policy: batch.PodFailurePolicy, field: str
   }
 }
 
-function exitCodes(codes: batch.PodFailurePolicyOnExitCodesRequirement, names: readonly string[], field: string, errors: Errors): void {
+function validateExitCodes(
+  codes: batch.PodFailurePolicyOnExitCodesRequirement,
+  names: readonly string[],
+  field: string,
+  errors: Errors,
+): void {
   const { operator, containerName } = codes;
   const values = codes.values ?? [];
   if (!operator) errors.required(`${field}.operator`, 'valid values: ["In" "NotIn"]');

@@ -1,6 +1,6 @@
 // Validates the load balancer status of a Service or an Ingress.
 import { dns1123Subdomain } from "../names.ts";
-import { address, isAddress } from "./addresses.ts";
+import { isAddress, validateIP } from "./addresses.ts";
 import type { Errors } from "./errors.ts";
 
 export const INGRESS_FIELD = "status.loadBalancer.ingress";
@@ -9,10 +9,10 @@ interface Status {
   loadBalancer?: { ingress?: readonly { ip?: string; hostname?: string; ipMode?: string }[] };
 }
 
-export function loadBalancerStatus(status: Status | undefined, errors: Errors): void {
+export function validateLoadBalancerStatus(status: Status | undefined, errors: Errors): void {
   status?.loadBalancer?.ingress?.forEach(({ ip, hostname, ipMode }, i) => {
     const at = `${INGRESS_FIELD}[${i}]`;
-    if (ip) address(ip, `${at}.ip`, errors);
+    if (ip) validateIP(ip, `${at}.ip`, errors);
     if (ipMode !== undefined) {
       if (!ip) errors.forbidden(`${at}.ipMode`, "may not be specified when `ip` is not set");
       else if (ipMode !== "VIP" && ipMode !== "Proxy") errors.notSupported(`${at}.ipMode`, ipMode, ["Proxy", "VIP"]);

@@ -6,14 +6,14 @@ import type { Errors } from "./errors.ts";
 
 export const ANNOTATION_BYTES = 256 * 1024;
 
-export function labels(map: Record<string, string> | undefined, field: string, errors: Errors): void {
+export function validateLabels(map: Record<string, string> | undefined, field: string, errors: Errors): void {
   for (const key in map) {
     errors.names(field, key, qualifiedName(key));
     errors.names(field, map[key]!, labelValue(map[key]!));
   }
 }
 
-export function annotations(map: Record<string, string> | undefined, field: string, errors: Errors): void {
+export function validateAnnotations(map: Record<string, string> | undefined, field: string, errors: Errors): void {
   let size = 0;
   for (const key in map) {
     errors.names(field, key, qualifiedName(key.toLowerCase()));
@@ -25,7 +25,7 @@ export function annotations(map: Record<string, string> | undefined, field: stri
 /** "v1" or "GROUP/v1". */
 const hasVersion = (apiVersion = ""): boolean => /^([^/]*\/)?[^/]+$/.test(apiVersion);
 
-function ownerReferences(refs: readonly metaV1.OwnerReference[] | undefined, errors: Errors): void {
+function validateOwnerReferences(refs: readonly metaV1.OwnerReference[] | undefined, errors: Errors): void {
   const controllers = (refs ?? []).filter((r) => r.controller);
   const at = "metadata.ownerReferences";
   // Before 1.37, upstream names the list and not the element.
@@ -55,9 +55,9 @@ function ownerReferences(refs: readonly metaV1.OwnerReference[] | undefined, err
 }
 
 /** A template's metadata may have only labels and annotations. */
-export function templateMeta(meta: metaV1.ObjectMeta | undefined, field: string, errors: Errors): void {
-  annotations(meta?.annotations, `${field}.annotations`, errors);
-  labels(meta?.labels, `${field}.labels`, errors);
+export function validateTemplateMeta(meta: metaV1.ObjectMeta | undefined, field: string, errors: Errors): void {
+  validateAnnotations(meta?.annotations, `${field}.annotations`, errors);
+  validateLabels(meta?.labels, `${field}.labels`, errors);
   for (const [key, value] of Object.entries(meta ?? {})) {
     if (key === "labels" || key === "annotations" || value === undefined || value === null || value === "" || value === 0) continue;
     errors.forbidden(`${field}.${key === "uid" ? "uID" : key}`, "cannot be set");
@@ -68,7 +68,7 @@ export function templateMeta(meta: metaV1.ObjectMeta | undefined, field: string,
 export const isQualified = (finalizer: string): boolean =>
   finalizer.includes("/") || ["orphan", "foregroundDeletion", "kubernetes"].includes(finalizer);
 
-export function qualifiedFinalizers(finalizers: readonly string[] | undefined, errors: Errors): void {
+export function validateQualifiedFinalizers(finalizers: readonly string[] | undefined, errors: Errors): void {
   finalizers?.forEach((name, i) => {
     if (!isQualified(name))
       errors.invalid(`metadata.finalizers[${i}]`, name, "name is neither a standard finalizer name nor is it fully qualified");
@@ -83,7 +83,7 @@ export interface NamingRules {
 }
 
 /** Checks the metadata of an object about to be stored. */
-export function objectMeta(kind: NamingRules, meta: metaV1.ObjectMeta, errors: Errors): void {
+export function validateObjectMeta(kind: NamingRules, meta: metaV1.ObjectMeta, errors: Errors): void {
   if (meta.generateName) {
     const prefix = meta.generateName.endsWith("-") ? meta.generateName.replace(/-+$/, "a") : meta.generateName;
     errors.names("metadata.generateName", meta.generateName, kind.nameErrors(prefix, errors.gates));
@@ -97,17 +97,17 @@ export function objectMeta(kind: NamingRules, meta: metaV1.ObjectMeta, errors: E
     errors.forbidden("metadata.namespace", "not allowed on this type");
   }
   errors.nonNegative("metadata.generation", meta.generation);
-  labels(meta.labels, "metadata.labels", errors);
-  annotations(meta.annotations, "metadata.annotations", errors);
-  ownerReferences(meta.ownerReferences, errors);
+  validateLabels(meta.labels, "metadata.labels", errors);
+  validateAnnotations(meta.annotations, "metadata.annotations", errors);
+  validateOwnerReferences(meta.ownerReferences, errors);
   if (meta.finalizers?.includes("orphan") && meta.finalizers.includes("foregroundDeletion"))
     errors.invalid("metadata.finalizers", meta.finalizers, "finalizer orphan and foregroundDeletion cannot be both set");
   for (const name of meta.finalizers ?? []) errors.names("metadata.finalizers", name, qualifiedName(name));
-  if (!kind.anyFinalizer) qualifiedFinalizers(meta.finalizers, errors);
+  if (!kind.anyFinalizer) validateQualifiedFinalizers(meta.finalizers, errors);
 }
 
 /** Checks what an update may not change. */
-export function objectMetaUpdate(meta: metaV1.ObjectMeta, old: metaV1.ObjectMeta, errors: Errors): void {
+export function validateObjectMetaUpdate(meta: metaV1.ObjectMeta, old: metaV1.ObjectMeta, errors: Errors): void {
   for (const key of ["name", "namespace", "uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds"] as const) {
     if (meta[key] !== old[key] && !(key.startsWith("deletion") && old[key] === undefined)) {
       errors.invalid(`metadata.${key}`, meta[key], "field is immutable");
@@ -125,7 +125,7 @@ export function objectMetaUpdate(meta: metaV1.ObjectMeta, old: metaV1.ObjectMeta
   }
 }
 
-export function labelSelector(selector: metaV1.LabelSelector | undefined, field: string, errors: Errors): void {
+export function validateLabelSelector(selector: metaV1.LabelSelector | undefined, field: string, errors: Errors): void {
   if (!selector) return;
   for (const [key, value] of Object.entries(selector.matchLabels ?? {})) {
     errors.names(`${field}.matchLabels`, key, qualifiedName(key));

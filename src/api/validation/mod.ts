@@ -6,9 +6,9 @@ import type { FeatureGates } from "../features/gates.ts";
 import { fieldAt, type KubeObject } from "../object.ts";
 import type { MessageSchema } from "../schema.ts";
 import type { FieldError } from "../status.ts";
-import { enums } from "./enums.ts";
+import { validateEnums } from "./enums.ts";
 import { Errors, IMMUTABLE, type Validator } from "./errors.ts";
-import { type NamingRules, objectMeta, objectMetaUpdate } from "./meta.ts";
+import { type NamingRules, validateObjectMeta, validateObjectMetaUpdate } from "./meta.ts";
 
 /** The parts of a Kind that validation uses. */
 interface Checked extends NamingRules {
@@ -18,7 +18,7 @@ interface Checked extends NamingRules {
   validate?(...args: Parameters<Validator<KubeObject>>): void;
 }
 
-function immutable(kind: Checked, object: KubeObject, old: KubeObject, errors: Errors): void {
+function validateImmutable(kind: Checked, object: KubeObject, old: KubeObject, errors: Errors): void {
   for (const field of kind.immutable) {
     const value = fieldAt(object, field);
     if (deepEqual(value, fieldAt(old, field))) continue;
@@ -38,13 +38,13 @@ const isWithin = (field: string, parts: ReadonlySet<string>): boolean =>
 function check(kind: Checked, object: KubeObject, old: KubeObject | undefined, subresource: string, gates?: FeatureGates): FieldError[] {
   const errors = new Errors(gates);
   if (old) {
-    objectMetaUpdate(object.metadata, old.metadata, errors);
-    immutable(kind, object, old, errors);
+    validateObjectMetaUpdate(object.metadata, old.metadata, errors);
+    validateImmutable(kind, object, old, errors);
   }
-  objectMeta(kind, object.metadata, errors);
+  validateObjectMeta(kind, object.metadata, errors);
   const first = errors.list.length;
   // When the stored object itself is validated, no field is skipped as unchanged.
-  enums(kind.schema, object, errors, old === object ? undefined : old);
+  validateEnums(kind.schema, object, errors, old === object ? undefined : old);
   const end = errors.list.length;
   kind.validate?.(object, errors, old, subresource);
   if (first === end) return errors.list;

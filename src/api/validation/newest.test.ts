@@ -11,14 +11,18 @@ const [older, newer] = [new FeatureGates({}, "1.37"), new FeatureGates({}, "1.38
 const infoOf = (kind: string) => resourceKinds.findLast((k) => k.kind === kind)!;
 
 /** The causes, as "field reason". */
-function causes(kind: string, body: object, { old, door, gates = newer }: { old?: object; door?: string; gates?: FeatureGates } = {}) {
+function causes(
+  kind: string,
+  body: object,
+  { old, subresource, gates = newer }: { old?: object; subresource?: string; gates?: FeatureGates } = {},
+) {
   const info = infoOf(kind);
-  const made = (fields: object): KubeObject => {
+  const build = (fields: object): KubeObject => {
     const object = copy({ metadata: { name: "a", ...(info.namespaced && { namespace: "default" }) }, ...fields });
     info.defaults?.(object, gates);
     return object;
   };
-  const errors = validate(info, made(body), old && made(old), door, gates);
+  const errors = validate(info, build(body), old && build(old), subresource, gates);
   return errors.map(({ field, reason }) => `${field} ${reason.replace("FieldValue", "")}`);
 }
 
@@ -35,7 +39,7 @@ test("capacity has valid names, and requests for it are not negative", () => {
   expect(causes("ResourceClaim", withRequests, { gates: older })).toEqual([]);
   const results = [{ request: "r", driver: "d", pool: "p", device: "a", consumedCapacity: { "a-b": "1", size: "-1" } }];
   expect(
-    causes("ResourceClaim", { ...claim(), status: { allocation: { devices: { results } } } }, { old: claim(), door: "status" }),
+    causes("ResourceClaim", { ...claim(), status: { allocation: { devices: { results } } } }, { old: claim(), subresource: "status" }),
   ).toEqual([
     "status.allocation.devices.results[0].consumedCapacity Invalid",
     "status.allocation.devices.results[0].consumedCapacity[size] Invalid",
@@ -45,11 +49,11 @@ test("capacity has valid names, and requests for it are not negative", () => {
 test("the numbers of a version have at most 18 digits", () => {
   const isValid = (version: string, gates = newer) =>
     causes("ResourceSlice", slice({ attributes: { v: { version: version.replace("N", "1".repeat(19)) } } }), { gates }).length === 0;
-  const [long, fine] = [
+  const [long, valid] = [
     ["N.0.0", "0.N.0", "0.0.N", "0.0.N-a", "0.0.0-N", "0.0.0-a.N+b"],
     [`${"1".repeat(18)}.0.0`, "0.0.0+N", "0.0.0+a.N", "0.0.0-a-N", "0.0.0-Na", "0.0.0-N-a"],
   ];
-  expect([...long, ...fine].filter((version) => isValid(version))).toEqual(fine);
+  expect([...long, ...valid].filter((version) => isValid(version))).toEqual(valid);
   expect(long.filter((version) => isValid(version, older))).toEqual(long);
 });
 
@@ -92,7 +96,7 @@ test("a pod that asks for isolation or an OCI profile is refused while their gat
 test("an ephemeral container cannot take a name that still has a status", () => {
   const old = { ...pod(), status: { containerStatuses: [{ name: "e" }] } };
   const adding = (name: string) =>
-    causes("Pod", pod({ ephemeralContainers: [{ name, image: "i" }] }), { old, door: "ephemeralcontainers" });
+    causes("Pod", pod({ ephemeralContainers: [{ name, image: "i" }] }), { old, subresource: "ephemeralcontainers" });
   expect([adding("e"), adding("f")]).toEqual([["spec.ephemeralContainers[0].name Forbidden"], []]);
 });
 
@@ -155,7 +159,7 @@ test("a counter is not negative", () => {
 test("from 1.37, a container's status can have any 32-bit user ID", () => {
   const asUser = (uid: number, gates: FeatureGates) => {
     const status = { containerStatuses: [{ name: "c", user: { linux: { uid, gid: 0 } } }] };
-    return causes("Pod", { ...pod(), status }, { old: pod(), door: "status", gates });
+    return causes("Pod", { ...pod(), status }, { old: pod(), subresource: "status", gates });
   };
   const invalid = ["status.containerStatuses[0].user.linux.uid Invalid"];
   expect(asUser(2 ** 32 - 1, older)).toEqual([]);
@@ -171,7 +175,7 @@ test.each([
   const gates = new FeatureGates({}, version);
   const old = pod({ resourceClaims: [{ name: "a", resourceClaimTemplateName: "t" }] });
   const status = { resourceClaimStatuses: [{ name: "a", resourceClaimName: "a/b" }] };
-  expect(causes("Pod", { ...old, status }, { old, door: "status", gates })).toEqual([
+  expect(causes("Pod", { ...old, status }, { old, subresource: "status", gates })).toEqual([
     `status.resourceClaimStatuses[0].${claimField} Invalid`,
   ]);
   expect(causes("Pod", pod({ hostPID: true, shareProcessNamespace: true }), { gates })).toEqual([
@@ -182,7 +186,7 @@ test.each([
 test("the generation in an autoscaler's condition is not negative", () => {
   const old = { spec: { scaleTargetRef: { apiVersion: "apps/v1", kind: "Deployment", name: "a" }, maxReplicas: 1 } };
   const status = { desiredReplicas: 1, conditions: [{ type: "AbleToScale", status: "True", observedGeneration: -1 }] };
-  expect(causes("HorizontalPodAutoscaler", { ...old, status }, { old, door: "status" })).toEqual([
+  expect(causes("HorizontalPodAutoscaler", { ...old, status }, { old, subresource: "status" })).toEqual([
     "status.conditions[0].observedGeneration Invalid",
   ]);
 });

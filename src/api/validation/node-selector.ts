@@ -5,7 +5,7 @@ import type { Errors } from "./errors.ts";
 
 const NO_OPERATOR = "not a valid selector operator";
 
-function requirement(r: core.NodeSelectorRequirement, at: string, errors: Errors, checksValues: boolean): void {
+function validateRequirement(r: core.NodeSelectorRequirement, at: string, errors: Errors, checksValues: boolean): void {
   const count = r.values?.length ?? 0;
   if (r.operator === "In" || r.operator === "NotIn") {
     if (count === 0) errors.required(`${at}.values`, "must be specified when `operator` is 'In' or 'NotIn'");
@@ -18,7 +18,7 @@ function requirement(r: core.NodeSelectorRequirement, at: string, errors: Errors
   if (checksValues) (r.values ?? []).forEach((v, i) => errors.names(`${at}.values[${i}]`, v, labelValue(v)));
 }
 
-function fieldRequirement(r: core.NodeSelectorRequirement, at: string, errors: Errors): void {
+function validateFieldRequirement(r: core.NodeSelectorRequirement, at: string, errors: Errors): void {
   if (r.operator !== "In" && r.operator !== "NotIn") errors.invalid(`${at}.operator`, r.operator ?? "", NO_OPERATOR);
   else if (r.values?.length !== 1)
     errors.required(`${at}.values`, "must be only one value when `operator` is 'In' or 'NotIn' for node field selector");
@@ -27,13 +27,13 @@ function fieldRequirement(r: core.NodeSelectorRequirement, at: string, errors: E
 }
 
 /** @param checksValues whether to reject invalid label values; preferred terms only get a warning */
-export function nodeSelectorTerm(term: core.NodeSelectorTerm | undefined, at: string, errors: Errors, checksValues = true): void {
-  (term?.matchExpressions ?? []).forEach((r, i) => requirement(r, `${at}.matchExpressions[${i}]`, errors, checksValues));
-  (term?.matchFields ?? []).forEach((r, i) => fieldRequirement(r, `${at}.matchFields[${i}]`, errors));
+export function validateNodeSelectorTerm(term: core.NodeSelectorTerm | undefined, at: string, errors: Errors, checksValues = true): void {
+  (term?.matchExpressions ?? []).forEach((r, i) => validateRequirement(r, `${at}.matchExpressions[${i}]`, errors, checksValues));
+  (term?.matchFields ?? []).forEach((r, i) => validateFieldRequirement(r, `${at}.matchFields[${i}]`, errors));
 }
 
-export function nodeSelector(selector: core.NodeSelector, field: string, errors: Errors): void {
+export function validateNodeSelector(selector: core.NodeSelector, field: string, errors: Errors): void {
   const at = `${field}.nodeSelectorTerms`;
   if (!selector.nodeSelectorTerms?.length) errors.required(at, "must have at least one node selector term");
-  (selector.nodeSelectorTerms ?? []).forEach((term, i) => nodeSelectorTerm(term, `${at}[${i}]`, errors));
+  (selector.nodeSelectorTerms ?? []).forEach((term, i) => validateNodeSelectorTerm(term, `${at}[${i}]`, errors));
 }

@@ -3,7 +3,7 @@ import { dns1123Subdomain } from "../names.ts";
 import type { Errors } from "./errors.ts";
 
 /** Validates a relative path, which must stay inside its volume. */
-export function relativePath(path: string, field: string, errors: Errors): void {
+export function validateRelativePath(path: string, field: string, errors: Errors): void {
   if (path.startsWith("/")) errors.invalid(field, path, "must be a relative path");
   if (path.includes("..") && path.split("/").includes("..")) errors.invalid(field, path, "must not contain '..'");
 }
@@ -18,7 +18,7 @@ const HTTP_PATH = "[A-Za-z0-9/\\-._~%!$&'()*+,;=:]+";
 const httpPath = new RegExp(`^${HTTP_PATH}$`);
 
 /** Validates a domain-prefixed path, such as the controller name "acme.io/foo". */
-export function domainPrefixedPath(name: string | undefined, field: string, errors: Errors): void {
+export function validateDomainPrefixedPath(name: string | undefined, field: string, errors: Errors): void {
   if (!name) return errors.required(field);
   const [host, path] = name.split(/\/(.*)/s);
   if (!host || !path) return errors.invalid(field, name, 'must be a domain-prefixed path (such as "acme.io/foo")');

@@ -1,18 +1,23 @@
 // Validates the spec of a PersistentVolume (pkg/apis/core/validation, ValidatePersistentVolumeSpec).
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Subdomain } from "../names.ts";
-import { accessModes, positiveQuantity } from "./claim.ts";
+import { validateAccessModes, validatePositiveQuantity } from "./claim.ts";
 import type { Errors } from "./errors.ts";
-import { nodeSelector } from "./node-selector.ts";
-import { persistentVolumeSource, persistentVolumeType } from "./volume-sources.ts";
+import { validateNodeSelector } from "./node-selector.ts";
+import { persistentVolumeType, validatePersistentVolumeSource } from "./volume-sources.ts";
 
 /** @param name of the PersistentVolume; undefined for a spec inline in a VolumeAttachment */
-export function volumeSpec(spec: core.PersistentVolumeSpec, name: string | undefined, field: string, errors: Errors): void {
+export function validatePersistentVolumeSpec(
+  spec: core.PersistentVolumeSpec,
+  name: string | undefined,
+  field: string,
+  errors: Errors,
+): void {
   if (!spec.accessModes?.length) errors.required(`${field}.accessModes`);
-  accessModes(spec.accessModes, `${field}.accessModes`, errors);
-  if (name === undefined) inline(spec, field, errors);
-  else own(spec, field, errors);
-  persistentVolumeSource(name ?? "", spec, field, errors);
+  validateAccessModes(spec.accessModes, `${field}.accessModes`, errors);
+  if (name === undefined) validateInlineSpec(spec, field, errors);
+  else validateStandaloneSpec(spec, field, errors);
+  validatePersistentVolumeSource(name ?? "", spec, field, errors);
   if (persistentVolumeType(spec) === "local" && (!spec.nodeAffinity || name === undefined))
     errors.required(`${field}.nodeAffinity`, "Local volume requires node affinity");
   if (/^(\/\.{0,2})+$/.test(spec.hostPath?.path ?? "") && spec.persistentVolumeReclaimPolicy === "Recycle")
@@ -24,7 +29,7 @@ export function volumeSpec(spec: core.PersistentVolumeSpec, name: string | undef
   if (!spec.csi) errors.required(`${field}.csi`, "has to be specified when using volumeAttributesClassName");
 }
 
-function inline(spec: core.PersistentVolumeSpec, field: string, errors: Errors): void {
+function validateInlineSpec(spec: core.PersistentVolumeSpec, field: string, errors: Errors): void {
   const forbid = (key: string, what: string): void => errors.forbidden(`${field}.${key}`, `${what} in the context of inline volumes`);
   for (const key of ["claimRef", "capacity", "nodeAffinity", "storageClassName"] as const)
     if (spec[key]) forbid(key, "may not be specified");
@@ -35,16 +40,16 @@ function inline(spec: core.PersistentVolumeSpec, field: string, errors: Errors):
   if (!spec.csi) errors.required(`${field}.csi`, "has to be specified in the context of inline volumes");
 }
 
-function own(spec: core.PersistentVolumeSpec, field: string, errors: Errors): void {
+function validateStandaloneSpec(spec: core.PersistentVolumeSpec, field: string, errors: Errors): void {
   const capacity = Object.entries(spec.capacity ?? {});
   if (capacity.length === 0) errors.required(`${field}.capacity`);
   if (capacity.length !== 1 || capacity[0]![0] !== "storage") errors.notSupported(`${field}.capacity`, spec.capacity ?? null, ["storage"]);
   for (const [name, quantity] of capacity) {
     const at = `${field}.capacity[${name}]`;
     if (quantity.startsWith("-")) errors.invalid(at, quantity, "must be a valid resource quantity");
-    positiveQuantity(quantity, at, errors);
+    validatePositiveQuantity(quantity, at, errors);
   }
-  if (spec.nodeAffinity?.required) nodeSelector(spec.nodeAffinity.required, `${field}.nodeAffinity.required`, errors);
+  if (spec.nodeAffinity?.required) validateNodeSelector(spec.nodeAffinity.required, `${field}.nodeAffinity.required`, errors);
   else if (spec.nodeAffinity) errors.required(`${field}.nodeAffinity.required`, "must specify required node constraints");
   if (spec.storageClassName) errors.names(`${field}.storageClassName`, spec.storageClassName, dns1123Subdomain(spec.storageClassName));
 }

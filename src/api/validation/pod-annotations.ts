@@ -3,7 +3,7 @@ import type * as core from "../gen/core/v1.ts";
 import { APP_ARMOR_ANNOTATION } from "../rules/apparmor.ts";
 import { MIRROR_ANNOTATION } from "../rules/well-known.ts";
 import type { Errors } from "./errors.ts";
-import { containersWithPaths, relativePath } from "./paths.ts";
+import { containersWithPaths, validateRelativePath } from "./paths.ts";
 
 type Annotations = Readonly<Record<string, string>> | undefined;
 
@@ -22,7 +22,7 @@ type Module = keyof typeof profileValues;
 const isProfile = (module: Module, value: string): boolean =>
   value.startsWith(LOCALHOST) || Object.values(profileValues[module]).some((values) => values.includes(value));
 
-export function podAnnotations(annotations: Annotations, spec: core.PodSpec, field: string, errors: Errors): void {
+export function validatePodAnnotations(annotations: Annotations, spec: core.PodSpec, field: string, errors: Errors): void {
   for (const key in annotations) {
     const value = annotations[key]!;
     const at = `${field}[${key}]`;
@@ -31,7 +31,7 @@ export function podAnnotations(annotations: Annotations, spec: core.PodSpec, fie
       errors.invalid(at, value, "must be a 32bit integer");
     if (key === POD_SECCOMP || key.startsWith(CONTAINER_SECCOMP)) {
       if (!isProfile("seccomp", value)) errors.invalid(`${field}.${key}`, value, "must be a valid seccomp profile");
-      else if (value.startsWith(LOCALHOST)) relativePath(value.slice(LOCALHOST.length), `${field}.${key}`, errors);
+      else if (value.startsWith(LOCALHOST)) validateRelativePath(value.slice(LOCALHOST.length), `${field}.${key}`, errors);
     }
     if (!key.startsWith(APP_ARMOR_ANNOTATION)) continue;
     const name = key.slice(APP_ARMOR_ANNOTATION.length);
@@ -40,7 +40,7 @@ export function podAnnotations(annotations: Annotations, spec: core.PodSpec, fie
   }
 }
 
-function sameProfile(
+function validateSameProfile(
   module: Module,
   annotation: string | undefined,
   profile: core.SeccompProfile | undefined,
@@ -57,19 +57,25 @@ function sameProfile(
 }
 
 /** In a new pod or a template, a profile's annotation and field must agree. */
-export function annotationsMatchFields(annotations: Annotations, spec: core.PodSpec, field: string, errors: Errors): void {
+export function validateAnnotationsMatchFields(annotations: Annotations, spec: core.PodSpec, field: string, errors: Errors): void {
   if (!annotations) return;
   const ofPod = spec.securityContext;
-  sameProfile("seccomp", annotations[POD_SECCOMP], ofPod?.seccompProfile, `${field}.securityContext.seccompProfile`, errors);
+  validateSameProfile("seccomp", annotations[POD_SECCOMP], ofPod?.seccompProfile, `${field}.securityContext.seccompProfile`, errors);
   for (const [{ name, securityContext: own }, at] of containersWithPaths(spec, field)) {
-    sameProfile("seccomp", annotations[CONTAINER_SECCOMP + name], own?.seccompProfile, `${at}.securityContext.seccompProfile`, errors);
+    validateSameProfile(
+      "seccomp",
+      annotations[CONTAINER_SECCOMP + name],
+      own?.seccompProfile,
+      `${at}.securityContext.seccompProfile`,
+      errors,
+    );
     const appArmor = spec.os?.name === "windows" ? undefined : (own?.appArmorProfile ?? ofPod?.appArmorProfile);
-    sameProfile("apparmor", annotations[APP_ARMOR_ANNOTATION + name], appArmor, `${at}.securityContext.appArmorProfile`, errors);
+    validateSameProfile("apparmor", annotations[APP_ARMOR_ANNOTATION + name], appArmor, `${at}.securityContext.appArmorProfile`, errors);
   }
 }
 
-/** The annotations that the kubelet has acted on stay as they are. */
-export function podAnnotationsUpdate(annotations: Annotations, old: Annotations, errors: Errors): void {
+/** The annotations that the kubelet has acted on are immutable. */
+export function validatePodAnnotationsUpdate(annotations: Annotations, old: Annotations, errors: Errors): void {
   if (annotations === old) return;
   for (const key in { ...old, ...annotations }) {
     const what =

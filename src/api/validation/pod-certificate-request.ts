@@ -8,9 +8,9 @@ import { deepEqual } from "../equal.ts";
 import type * as certificates from "../gen/certificates/v1.ts";
 import type * as metaV1 from "../gen/meta/v1.ts";
 import { dns1123Subdomain } from "../names.ts";
-import { conditions } from "./conditions.ts";
+import { validateConditions } from "./conditions.ts";
 import type { Errors } from "./errors.ts";
-import { expirationRange, signerName, userAnnotations } from "./signers.ts";
+import { expirationRange, validateSignerName, validateUserAnnotations } from "./signers.ts";
 
 type Spec = certificates.PodCertificateRequestSpec;
 type Status = certificates.PodCertificateRequestStatus;
@@ -44,7 +44,7 @@ function isSupportedKey({ asymmetricKeyType: type, asymmetricKeyDetails: details
   return errors.list.length === before;
 }
 
-function stub(der: Buffer, errors: Errors): void {
+function validateStubRequest(der: Buffer, errors: Errors): void {
   if (der.length > MAX_REQUEST_BYTES) return errors.tooLong(STUB, MAX_REQUEST_BYTES);
   let request: ReturnType<typeof keyOfRequest>;
   try {
@@ -55,9 +55,9 @@ function stub(der: Buffer, errors: Errors): void {
   if (isSupportedKey(request.key, errors) && !request.isSelfSigned()) errors.invalidOmitted(STUB, "invalid signature");
 }
 
-export function requestSpec(spec: Partial<Spec>, errors: Errors): void {
-  signerName(spec.signerName, "spec.signerName", errors);
-  userAnnotations(spec.unverifiedUserAnnotations, "spec.unverifiedUserAnnotations", errors);
+export function validateRequestSpec(spec: Partial<Spec>, errors: Errors): void {
+  validateSignerName(spec.signerName, "spec.signerName", errors);
+  validateUserAnnotations(spec.unverifiedUserAnnotations, "spec.unverifiedUserAnnotations", errors);
   for (const subject of ["pod", "serviceAccount", "node"] as const) {
     const [name, uid] = [spec[`${subject}Name`] ?? "", spec[`${subject}UID`] ?? ""];
     errors.names(`spec.${subject}Name`, name, dns1123Subdomain(name));
@@ -68,7 +68,7 @@ export function requestSpec(spec: Partial<Spec>, errors: Errors): void {
   const { min, max } = expirationRange(spec.signerName);
   if (seconds !== undefined && (seconds < min || seconds > max))
     errors.invalid("spec.maxExpirationSeconds", seconds, `must be in the range [${min}, ${max}]`);
-  if (stubPKCS10Request) stub(Buffer.from(stubPKCS10Request, "base64"), errors);
+  if (stubPKCS10Request) validateStubRequest(Buffer.from(stubPKCS10Request, "base64"), errors);
   else errors.invalidOmitted("spec", "exactly one of (stubPKCS10Request) or (pkixPublicKey, proofOfPossession) must be set");
 }
 
@@ -80,7 +80,7 @@ function parsed({ bytes }: PemBlock): CertificateFields | undefined {
   }
 }
 
-function leafNames({ names }: CertificateFields, errors: Errors): void {
+function validateLeafNames({ names }: CertificateFields, errors: Errors): void {
   for (const name of names?.dnsNames ?? []) {
     if (!name) errors.invalid(CHAIN, name, "leaf certificate should not contain empty DNSName");
     if (name.includes("..")) errors.invalid(CHAIN, name, "leaf certificate's DNSName should not contain '..'");
@@ -91,7 +91,7 @@ function leafNames({ names }: CertificateFields, errors: Errors): void {
 }
 
 /** Reports the first time in the status that does not fit the certificate. */
-function times(status: Status, { notBefore, notAfter }: CertificateFields, maxSeconds: number, now: number, errors: Errors): void {
+function validateTimes(status: Status, { notBefore, notAfter }: CertificateFields, maxSeconds: number, now: number, errors: Errors): void {
   const invalid = (field: "notBefore" | "notAfter" | "beginRefreshAt", why: string) =>
     errors.invalid(`status.${field}`, status[field], why);
   const [lifetime, refresh] = [notAfter - notBefore, Date.parse(status.beginRefreshAt!)];
@@ -108,7 +108,7 @@ function times(status: Status, { notBefore, notAfter }: CertificateFields, maxSe
   else if (refresh > notAfter - 10 * MINUTE) invalid("beginRefreshAt", "must be at least 10 minutes before status.notAfter");
 }
 
-function issued(status: Status, spec: Spec, now: number, errors: Errors): void {
+function validateIssuedCertificate(status: Status, spec: Spec, now: number, errors: Errors): void {
   const { certificateChain: chain = "" } = status;
   const before = errors.list.length;
   const invalid = (why: string) => errors.invalid(CHAIN, chain, why);
@@ -119,19 +119,19 @@ function issued(status: Status, spec: Spec, now: number, errors: Errors): void {
     return invalid("issued certificate chain must consist entirely of CERTIFICATE PEM blocks");
   const [leaf, ...intermediates] = blocks.map(parsed);
   if (!leaf) return invalid("leaf certificate does not parse as valid X.509");
-  leafNames(leaf, errors);
+  validateLeafNames(leaf, errors);
   if (!spkiOf(keyOfRequest(Buffer.from(spec.stubPKCS10Request!, "base64")).key).equals(leaf.publicKey))
     return invalid("leaf certificate was not issued to the requested public key");
   for (const field of ["notBefore", "notAfter"] as const)
     if (!status[field]) errors.required(`status.${field}`, "must be present and consistent with the issued certificate");
   if (!status.beginRefreshAt)
     errors.required("status.beginRefreshAt", "must be present and in the range [notbefore+10min, notafter-10min]");
-  if (errors.list.length === before) times(status, leaf, spec.maxExpirationSeconds!, now, errors);
+  if (errors.list.length === before) validateTimes(status, leaf, spec.maxExpirationSeconds!, now, errors);
   if (errors.list.length === before && intermediates.includes(undefined)) invalid("intermediate certificate does not parse as valid X.509");
 }
 
 /** A signer sets the status once. `now` is in milliseconds since the epoch. */
-export function requestStatus(status: Status, old: certificates.PodCertificateRequest, now: number, errors: Errors): void {
+export function validateRequestStatus(status: Status, old: certificates.PodCertificateRequest, now: number, errors: Errors): void {
   const before = errors.list.length;
   let known = 0;
   status.conditions?.forEach(({ type, status: value }, i) => {
@@ -140,14 +140,14 @@ export function requestStatus(status: Status, old: certificates.PodCertificateRe
     if (++known > 1) errors.invalid(`${at}.type`, type, 'There may be at most one condition with type "Issued", "Denied", or "Failed"');
     if (value !== "True") errors.notSupported(`${at}.status`, value, ["True"]);
   });
-  conditions(status.conditions, "status.conditions", errors);
+  validateConditions(status.conditions, "status.conditions", errors);
   if (errors.list.length > before) return;
   const mustEqual = (wanted: Status | undefined, why: string) => {
     if (!deepEqual(status, wanted ?? {})) errors.invalidOmitted("status", why);
   };
   const outcome = outcomeOf(status)?.type;
   if (outcomeOf(old.status)) mustEqual(old.status, "immutable after PodCertificateRequest is issued, denied, or failed");
-  else if (outcome === "Issued") issued(status, old.spec, now, errors);
+  else if (outcome === "Issued") validateIssuedCertificate(status, old.spec, now, errors);
   else if (outcome)
     mustEqual(
       { conditions: status.conditions },

@@ -23,7 +23,7 @@ const changesOtherResources = (now: Resources, before: Resources): boolean =>
   );
 
 /** @param what "resource", or "pod-level resource" */
-function nothingRemoved(now: Resources, before: Resources, what: string, field: string, errors: Errors): void {
+function validateNothingRemoved(now: Resources, before: Resources, what: string, field: string, errors: Errors): void {
   for (const part of parts)
     if (Object.keys(before?.[part] ?? {}).some((name) => now?.[part]?.[name] === undefined))
       errors.forbidden(`${field}.${part}`, `${what} ${part} cannot be removed`);
@@ -55,18 +55,18 @@ function keepsOrder(
   return moved.length === 0;
 }
 
-function podLevel(now: Resources, before: Resources, errors: Errors): void {
+function validatePodLevelResize(now: Resources, before: Resources, errors: Errors): void {
   if (before && !now) return errors.forbidden("spec.resources", "pod-level resources cannot be removed");
-  nothingRemoved(now, before, "pod-level resource", "spec.resources", errors);
+  validateNothingRemoved(now, before, "pod-level resource", "spec.resources", errors);
   if (changesOtherResources(now, before)) errors.forbidden("spec", `${ONLY_CPU_AND_MEMORY} are mutable at pod-level`);
 }
 
-function initContainer(now: core.Container, before: core.Container, field: string, errors: Errors): void {
+function validateInitContainer(now: core.Container, before: core.Container, field: string, errors: Errors): void {
   if (!isSidecar(before) && !errors.gates.enabled("InPlacePodVerticalScalingInitContainers")) {
     if (!deepEqual(now, before)) errors.forbidden("spec", "resources for non-sidecar init containers are immutable");
     return;
   }
-  nothingRemoved(now.resources, before.resources, "resource", `${field}.resources`, errors);
+  validateNothingRemoved(now.resources, before.resources, "resource", `${field}.resources`, errors);
   if (!isResizeOf(now, before, errors)) {
     if (errors.gates.has("InitContainerResize"))
       errors.forbidden(field, `${ONLY_CPU_AND_MEMORY} for init or sidecar containers are mutable`);
@@ -76,7 +76,7 @@ function initContainer(now: core.Container, before: core.Container, field: strin
     errors.forbidden(field, "non-sidecar init containers with a resize policy of RestartContainer cannot be resized");
 }
 
-function sizeLimit(now: core.EmptyDirVolumeSource, before: core.EmptyDirVolumeSource, field: string, errors: Errors): void {
+function validateSizeLimit(now: core.EmptyDirVolumeSource, before: core.EmptyDirVolumeSource, field: string, errors: Errors): void {
   if (!errors.gates.has("ResizeAddsSizeLimit") && !sizeLimitBytes(now) !== !sizeLimitBytes(before))
     return errors.forbidden(field, "adding or removing sizeLimit on an existing volume is not allowed");
   const isSame =
@@ -86,18 +86,18 @@ function sizeLimit(now: core.EmptyDirVolumeSource, before: core.EmptyDirVolumeSo
 
 const withoutSizeLimit = (v: core.Volume): core.Volume => (v.emptyDir ? { ...v, emptyDir: { ...v.emptyDir, sizeLimit: undefined } } : v);
 
-function volumes(list: readonly core.Volume[], old: readonly core.Volume[], errors: Errors): void {
+function validateVolumes(list: readonly core.Volume[], old: readonly core.Volume[], errors: Errors): void {
   if (list.length !== old.length) return errors.forbidden("spec.volumes", "volumes may not be added or removed on resize");
   old.forEach((before, i) => {
     const [now, field] = [list[i]!, `spec.volumes[${i}]`];
     if (now.name !== before.name) errors.forbidden(`${field}.name`, "volumes may not be renamed or reordered on resize");
     else if (!deepEqual(withoutSizeLimit(now), withoutSizeLimit(before)))
       errors.forbidden(field, "only sizeLimit of memory-backed emptyDir volumes is mutable on resize");
-    else if (now.emptyDir) sizeLimit(now.emptyDir, before.emptyDir!, `${field}.emptyDir.sizeLimit`, errors);
+    else if (now.emptyDir) validateSizeLimit(now.emptyDir, before.emptyDir!, `${field}.emptyDir.sizeLimit`, errors);
   });
 }
 
-export function resizeUpdate({ spec }: core.Pod, oldPod: core.Pod, errors: Errors): void {
+export function validatePodResize({ spec }: core.Pod, oldPod: core.Pod, errors: Errors): void {
   const { spec: old } = oldPod;
   // The stored pod is validated against itself to find its existing errors, which are tolerated. Resize errors never are.
   if (spec === old) return;
@@ -114,15 +114,15 @@ export function resizeUpdate({ spec }: core.Pod, oldPod: core.Pod, errors: Error
         "[]",
         "resize of pods with pod-level resources is forbidden when InPlacePodLevelResourcesVerticalScalingEnabled feature gate is disabled",
       );
-    podLevel(spec.resources, old.resources, errors);
+    validatePodLevelResize(spec.resources, old.resources, errors);
   }
   if ((["containers", "initContainers"] as const).filter((list) => !keepsOrder(list, spec[list] ?? [], old[list] ?? [], errors)).length)
     return;
-  old.initContainers?.forEach((before, i) => initContainer(spec.initContainers![i]!, before, `spec.initContainers[${i}]`, errors));
+  old.initContainers?.forEach((before, i) => validateInitContainer(spec.initContainers![i]!, before, `spec.initContainers[${i}]`, errors));
   old.containers.forEach((before, i) => {
     const now = spec.containers[i]!;
-    nothingRemoved(now.resources, before.resources, "resource", `spec.containers[${i}].resources`, errors);
+    validateNothingRemoved(now.resources, before.resources, "resource", `spec.containers[${i}].resources`, errors);
     if (!isResizeOf(now, before, errors)) errors.forbidden("spec", `${ONLY_CPU_AND_MEMORY} are mutable`);
   });
-  if (errors.gates.enabled("InPlacePodVerticalScalingMemoryBackedVolumes")) volumes(spec.volumes ?? [], old.volumes ?? [], errors);
+  if (errors.gates.enabled("InPlacePodVerticalScalingMemoryBackedVolumes")) validateVolumes(spec.volumes ?? [], old.volumes ?? [], errors);
 }

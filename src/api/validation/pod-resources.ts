@@ -3,45 +3,51 @@ import type * as core from "../gen/core/v1.ts";
 import { compareQuantity, formatQuantity, type Quantity } from "../quantity.ts";
 import { containerLimits, containerRequests, isPodLevel, type Quantities } from "../rules/resources.ts";
 import type { Errors } from "./errors.ts";
-import { requirements } from "./quantities.ts";
-import { isHugePages, resourceName } from "./resource-names.ts";
+import { validateResourceRequirements } from "./quantities.ts";
+import { isHugePages, validateResourceName } from "./resource-names.ts";
 
-function podLevelName(name: string, field: string, errors: Errors): void {
+function validatePodResourceName(name: string, field: string, errors: Errors): void {
   const before = errors.list.length;
-  resourceName(name, field, errors);
+  validateResourceName(name, field, errors);
   if (errors.list.length === before && !isPodLevel(name)) errors.notSupported(field, name, ["cpu", "hugepages-", "memory"]);
 }
 
 /** Each pod-level amount must cover the containers' total. */
-function enough(whole: Record<string, string> | undefined, containers: Quantities, what: string, field: string, errors: Errors): void {
+function validateCoversContainers(
+  podLevel: Record<string, string> | undefined,
+  containers: Quantities,
+  what: string,
+  field: string,
+  errors: Errors,
+): void {
   for (const [name, sum] of containers) {
-    const own = whole?.[name];
+    const own = podLevel?.[name];
     if (own !== undefined && compareQuantity(own, formatQuantity(sum)) < 0)
       errors.invalid(`${field}[${name}]`, own, `must be greater than or equal to aggregate container ${what} of ${formatQuantity(sum)}`);
   }
 }
 
-const only = (of: Quantities, wanted: (name: string) => boolean): Map<string, Quantity> =>
+const filterByName = (of: Quantities, wanted: (name: string) => boolean): Map<string, Quantity> =>
   new Map([...of].filter(([name]) => wanted(name)));
 
-export function podResources(spec: core.PodSpec, specField: string, errors: Errors): void {
+export function validatePodResources(spec: core.PodSpec, specField: string, errors: Errors): void {
   const field = `${specField}.resources`;
   const { resources } = spec;
   if (!resources) return;
   if (spec.os?.name === "windows") return errors.forbidden(field, "may not be set for a windows pod");
   if (resources.claims) errors.forbidden(`${field}.claims`, "claims may not be set for Resources at pod-level");
-  requirements(resources, field, errors, podLevelName);
-  enough(resources.requests, containerRequests(spec), "requests", `${field}.requests`, errors);
-  enough(resources.limits, only(containerLimits(spec), isHugePages), "limits", `${field}.limits`, errors);
-  const within = (containers: readonly core.Container[] | undefined, at: (i: number, name: string) => string): void =>
+  validateResourceRequirements(resources, field, errors, validatePodResourceName);
+  validateCoversContainers(resources.requests, containerRequests(spec), "requests", `${field}.requests`, errors);
+  validateCoversContainers(resources.limits, filterByName(containerLimits(spec), isHugePages), "limits", `${field}.limits`, errors);
+  const validateContainerLimits = (containers: readonly core.Container[] | undefined, at: (i: number, name: string) => string): void =>
     containers?.forEach((c, i) => {
       for (const [name, limit] of Object.entries(c.resources?.limits ?? {})) {
-        const whole = resources.limits?.[name];
-        if (whole !== undefined && compareQuantity(limit, whole) > 0)
-          errors.invalid(at(i, name), limit, `must be less than or equal to pod limits of ${whole}`);
+        const podLevel = resources.limits?.[name];
+        if (podLevel !== undefined && compareQuantity(limit, podLevel) > 0)
+          errors.invalid(at(i, name), limit, `must be less than or equal to pod limits of ${podLevel}`);
       }
     });
-  within(spec.containers, (i, name) => `${field}.containers[${i}][${name}].limits`);
+  validateContainerLimits(spec.containers, (i, name) => `${field}.containers[${i}][${name}].limits`);
   if (errors.gates.enabled("PodLevelResourcesFixInitContainerLimits"))
-    within(spec.initContainers, (i, name) => `${specField}.initContainers[${i}].resources.limits[${name}]`);
+    validateContainerLimits(spec.initContainers, (i, name) => `${specField}.initContainers[${i}].resources.limits[${name}]`);
 }

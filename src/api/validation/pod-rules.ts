@@ -1,16 +1,16 @@
 // Validates pod-wide settings and cross-field rules (pkg/apis/core/validation, ValidatePodSpec).
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain, qualifiedName } from "../names.ts";
-import { address } from "./addresses.ts";
+import { validateIP } from "./addresses.ts";
 import type { Errors } from "./errors.ts";
 import { containersWithPaths } from "./paths.ts";
-import { podSecurityContext } from "./security-context.ts";
+import { validatePodSecurityContext } from "./security-context.ts";
 
 /** The total length of all DNS search paths. */
 const MAX_SEARCHES = 2048;
 
 /** @param containers run at the same time */
-function uniqueHostPorts(containers: readonly core.Container[], field: string, errors: Errors): void {
+function validateUniqueHostPorts(containers: readonly core.Container[], field: string, errors: Errors): void {
   const taken = new Set<string>();
   containers.forEach((c, i) =>
     c.ports?.forEach((p, j) => {
@@ -22,9 +22,9 @@ function uniqueHostPorts(containers: readonly core.Container[], field: string, e
   );
 }
 
-function hostPorts(spec: core.PodSpec, field: string, errors: Errors): void {
-  uniqueHostPorts(spec.containers ?? [], `${field}.containers`, errors);
-  for (const c of spec.initContainers ?? []) uniqueHostPorts([c], `${field}.initContainers`, errors);
+function validateHostPorts(spec: core.PodSpec, field: string, errors: Errors): void {
+  validateUniqueHostPorts(spec.containers ?? [], `${field}.containers`, errors);
+  for (const c of spec.initContainers ?? []) validateUniqueHostPorts([c], `${field}.initContainers`, errors);
   if (!spec.hostNetwork) return;
   spec.containers?.forEach((c, i) =>
     c.ports?.forEach(({ hostPort, containerPort }, j) => {
@@ -34,7 +34,7 @@ function hostPorts(spec: core.PodSpec, field: string, errors: Errors): void {
   );
 }
 
-function claims(spec: core.PodSpec, field: string, errors: Errors): void {
+function validateClaims(spec: core.PodSpec, field: string, errors: Errors): void {
   const declared = new Set<string>();
   (spec.resourceClaims ?? []).forEach((c, i) => {
     const at = `${field}.resourceClaims[${i}]`;
@@ -49,13 +49,19 @@ function claims(spec: core.PodSpec, field: string, errors: Errors): void {
     if (c.resourceClaimName !== undefined && c.resourceClaimTemplateName !== undefined)
       errors.invalid(at, c, "at most one of `resourceClaimName` or `resourceClaimTemplateName` may be specified");
   });
-  for (const [c, at] of containersWithPaths(spec, field)) usedClaims(c.resources?.claims, declared, `${at}.resources.claims`, errors);
+  for (const [c, at] of containersWithPaths(spec, field))
+    validateUsedClaims(c.resources?.claims, declared, `${at}.resources.claims`, errors);
   // A Windows pod's resources are forbidden as a whole.
-  if (spec.os?.name !== "windows") usedClaims(spec.resources?.claims, declared, `${field}.resources.claims`, errors);
+  if (spec.os?.name !== "windows") validateUsedClaims(spec.resources?.claims, declared, `${field}.resources.claims`, errors);
 }
 
 /** A claim is referenced either as a whole or by request, without duplicates. */
-function usedClaims(list: readonly core.ResourceClaim[] | undefined, declared: ReadonlySet<string>, field: string, errors: Errors): void {
+function validateUsedClaims(
+  list: readonly core.ResourceClaim[] | undefined,
+  declared: ReadonlySet<string>,
+  field: string,
+  errors: Errors,
+): void {
   const used = new Set<string>();
   (list ?? []).forEach(({ name, request }, i) => {
     const at = `${field}[${i}]`;
@@ -80,13 +86,13 @@ const searchDomain = (name: string): string[] =>
     text.replace("'-' or '.'", "'_', '-' or '.'").replaceAll("[a-z0-9]([-a-z0-9]", "_?[a-z0-9]([-_a-z0-9]"),
   );
 
-function dns({ dnsPolicy, dnsConfig }: core.PodSpec, field: string, errors: Errors): void {
+function validateDns({ dnsPolicy, dnsConfig }: core.PodSpec, field: string, errors: Errors): void {
   const { nameservers = [], searches = [], options = [] } = dnsConfig ?? {};
   if (dnsPolicy === "None" && !dnsConfig) return errors.required(field, "must provide `dnsConfig` when `dnsPolicy` is None");
   if (dnsPolicy === "None" && nameservers.length === 0)
     return errors.required(`${field}.nameservers`, "must provide at least one DNS nameserver when `dnsPolicy` is None");
   if (nameservers.length > 3) errors.invalid(`${field}.nameservers`, nameservers, "must not have more than 3 nameservers");
-  nameservers.forEach((server, i) => address(server, `${field}.nameservers[${i}]`, errors));
+  nameservers.forEach((server, i) => validateIP(server, `${field}.nameservers[${i}]`, errors));
   if (searches.length > 32) errors.invalid(`${field}.searches`, searches, "must not have more than 32 search paths");
   if (searches.join(" ").length > MAX_SEARCHES)
     errors.invalid(
@@ -104,7 +110,7 @@ function dns({ dnsPolicy, dnsConfig }: core.PodSpec, field: string, errors: Erro
   });
 }
 
-function scheduling(spec: core.PodSpec, field: string, errors: Errors): void {
+function validateScheduling(spec: core.PodSpec, field: string, errors: Errors): void {
   const gates = new Set<string>();
   (spec.schedulingGates ?? []).forEach((g, i) => {
     const at = `${field}.schedulingGates[${i}]`;
@@ -127,7 +133,7 @@ function scheduling(spec: core.PodSpec, field: string, errors: Errors): void {
 }
 
 /** Validates which host namespaces a pod shares. */
-function namespaces(spec: core.PodSpec, field: string, errors: Errors): void {
+function validateHostNamespaces(spec: core.PodSpec, field: string, errors: Errors): void {
   if (spec.shareProcessNamespace && spec.hostPID)
     errors.invalid(
       `${field}${errors.gates.has("ShareProcessNamespaceErrorPath") ? "" : ".securityContext"}.shareProcessNamespace`,
@@ -137,23 +143,23 @@ function namespaces(spec: core.PodSpec, field: string, errors: Errors): void {
   if (spec.hostUsers !== false) return;
   const forbid = (at: string): void => errors.forbidden(at, "when `hostUsers` is false");
   if (spec.hostNetwork && !errors.gates.enabled("UserNamespacesHostNetworkSupport")) forbid(`${field}.hostNetwork`);
-  // Upstream spells these two as in Go.
+  // Upstream's errors use the Go names of these two fields.
   if (spec.hostPID) forbid(`${field}.HostPID`);
   if (spec.hostIPC) forbid(`${field}.HostIPC`);
   for (const [c, at] of containersWithPaths(spec, field)) if (c.volumeDevices?.length) forbid(`${at}.volumeDevices`);
 }
 
-export function podRules(spec: core.PodSpec, field: string, errors: Errors): void {
-  hostPorts(spec, field, errors);
-  claims(spec, field, errors);
-  dns(spec, `${field}.dnsConfig`, errors);
-  scheduling(spec, field, errors);
-  podSecurityContext(spec, `${field}.securityContext`, errors);
-  namespaces(spec, field, errors);
+export function validatePodRules(spec: core.PodSpec, field: string, errors: Errors): void {
+  validateHostPorts(spec, field, errors);
+  validateClaims(spec, field, errors);
+  validateDns(spec, `${field}.dnsConfig`, errors);
+  validateScheduling(spec, field, errors);
+  validatePodSecurityContext(spec, `${field}.securityContext`, errors);
+  validateHostNamespaces(spec, field, errors);
   if (spec.os && !spec.os.name) errors.required(`${field}.os.name`);
   else if (spec.os && !["linux", "windows"].includes(spec.os.name)) errors.notSupported(`${field}.os`, spec.os.name, ["linux", "windows"]);
   (spec.hostAliases ?? []).forEach((a, i) => {
-    address(a.ip, `${field}.hostAliases[${i}].ip`, errors);
+    validateIP(a.ip, `${field}.hostAliases[${i}].ip`, errors);
     (a.hostnames ?? []).forEach((name, j) => errors.names(`${field}.hostAliases[${i}].hostnames[${j}]`, name, dns1123Subdomain(name)));
   });
   (spec.readinessGates ?? []).forEach((g, i) =>

@@ -1,24 +1,24 @@
 // Validates a pod's status and its transitions.
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain, qualifiedName } from "../names.ts";
-import { revived, statusLists } from "../rules/restarts.ts";
-import { address, isDualStack } from "./addresses.ts";
+import { illegallyRestarted, statusLists } from "../rules/restarts.ts";
+import { isDualStack, validateIP } from "./addresses.ts";
 import { type Errors, IMMUTABLE } from "./errors.ts";
-import { unixId } from "./security-context.ts";
+import { validateUnixId } from "./security-context.ts";
 
-function generation(value: number | undefined, field: string, errors: Errors): void {
+function validateGeneration(value: number | undefined, field: string, errors: Errors): void {
   if (value !== undefined && value < 0) errors.invalid(`${field}.observedGeneration`, value, "must be a non-negative integer");
 }
 
-function addresses(list: readonly { ip?: string }[] | undefined, field: string, errors: Errors): void {
+function validateAddresses(list: readonly { ip?: string }[] | undefined, field: string, errors: Errors): void {
   if (!list) return;
-  list.forEach(({ ip = "" }, i) => address(ip, `${field}[${i}]`, errors));
+  list.forEach(({ ip = "" }, i) => validateIP(ip, `${field}[${i}]`, errors));
   if (list.length < 2 || isDualStack(list.map(({ ip = "" }) => ip))) return;
   const shown = list.map(({ ip = "" }) => ({ IP: ip }));
   errors.invalid(field, shown, "may specify no more than one IP for each IP family");
 }
 
-function nomination({ status }: core.Pod, old: core.Pod, errors: Errors): void {
+function validateNominatedNodeName({ status }: core.Pod, old: core.Pod, errors: Errors): void {
   const name = status?.nominatedNodeName;
   if (!name || name === old.status?.nominatedNodeName) return;
   errors.names("status.nominatedNodeName", name, dns1123Subdomain(name));
@@ -26,7 +26,7 @@ function nomination({ status }: core.Pod, old: core.Pod, errors: Errors): void {
     errors.forbidden("status.nominatedNodeName", "may not be set on pods that are already bound to a node");
 }
 
-function claims({ spec, status }: core.Pod, errors: Errors): void {
+function validateClaims({ spec, status }: core.Pod, errors: Errors): void {
   status?.resourceClaimStatuses?.forEach(({ name, resourceClaimName: claim }, i, all) => {
     const at = `status.resourceClaimStatuses[${i}].name`;
     if (!spec.resourceClaims?.some((c) => c.name === name))
@@ -37,7 +37,7 @@ function claims({ spec, status }: core.Pod, errors: Errors): void {
   });
 }
 
-function extendedResourceClaim({ spec, status }: core.Pod, errors: Errors): void {
+function validateExtendedResourceClaim({ spec, status }: core.Pod, errors: Errors): void {
   if (!status?.extendedResourceClaimStatus) return;
   const field = "status.extendedResourceClaimStatus";
   const { requestMappings, resourceClaimName: claim } = status.extendedResourceClaimStatus;
@@ -72,7 +72,7 @@ function extendedResourceClaim({ spec, status }: core.Pod, errors: Errors): void
 const healths: readonly string[] = ["Healthy", "Unhealthy", "Unknown"];
 const MAX_HEALTH_MESSAGE = 1024;
 
-function deviceHealth(devices: readonly core.ResourceHealth[] | undefined, field: string, errors: Errors): void {
+function validateDeviceHealth(devices: readonly core.ResourceHealth[] | undefined, field: string, errors: Errors): void {
   const seen = new Set<string>();
   devices?.forEach(({ resourceID, health = "", message }, i) => {
     if (!healths.includes(health)) errors.notSupported(`${field}[${i}].health`, health, healths);
@@ -93,7 +93,7 @@ function deviceResources({ name, resources }: core.Container, { extendedResource
   ];
 }
 
-function allocatedResources({ spec, status = {} }: core.Pod, errors: Errors): void {
+function validateAllocatedResources({ spec, status = {} }: core.Pod, errors: Errors): void {
   for (const [list, containers] of [
     ["containerStatuses", spec.containers],
     ["initContainerStatuses", spec.initContainers],
@@ -105,7 +105,7 @@ function allocatedResources({ spec, status = {} }: core.Pod, errors: Errors): vo
         const kinds = resource.startsWith("claim:") ? "claims" : "requests";
         if (container && !deviceResources(container, status).includes(resource))
           errors.invalid(`${at}.name`, resource, `must match one of the container's resource ${kinds}`);
-        deviceHealth(resources, `${at}.resources`, errors);
+        validateDeviceHealth(resources, `${at}.resources`, errors);
       });
     });
   status.ephemeralContainerStatuses?.forEach(({ allocatedResourcesStatus }, i) => {
@@ -117,36 +117,36 @@ function allocatedResources({ spec, status = {} }: core.Pod, errors: Errors): vo
 /** The user of an image can have a higher ID than `runAsUser` allows. */
 const MAX_REPORTED_UID = 2 ** 32 - 1;
 
-function users({ spec, status = {} }: core.Pod, errors: Errors): void {
+function validateUsers({ spec, status = {} }: core.Pod, errors: Errors): void {
   for (const list of statusLists)
     status[list]?.forEach(({ user }, i) => {
       const at = `status.${list}[${i}].user.linux`;
       if (!user?.linux) return;
       if (spec.os?.name === "windows") return errors.forbidden(at, "cannot be set for a windows pod");
-      unixId(user.linux.uid, `${at}.uid`, errors, errors.gates.has("LargeReportedUID") ? MAX_REPORTED_UID : undefined);
-      unixId(user.linux.gid, `${at}.gid`, errors);
-      user.linux.supplementalGroups?.forEach((group, j) => unixId(group, `${at}.supplementalGroups[${j}]`, errors));
+      validateUnixId(user.linux.uid, `${at}.uid`, errors, errors.gates.has("LargeReportedUID") ? MAX_REPORTED_UID : undefined);
+      validateUnixId(user.linux.gid, `${at}.gid`, errors);
+      user.linux.supplementalGroups?.forEach((group, j) => validateUnixId(group, `${at}.supplementalGroups[${j}]`, errors));
     });
 }
 
-export function podStatusUpdate(pod: core.Pod, old: core.Pod, errors: Errors): void {
+export function validatePodStatusUpdate(pod: core.Pod, old: core.Pod, errors: Errors): void {
   const [status, before] = [pod.status ?? {}, old.status ?? {}];
   status.conditions?.forEach(({ type, observedGeneration }, i) => {
-    generation(observedGeneration, `status.conditions[${i}]`, errors);
+    validateGeneration(observedGeneration, `status.conditions[${i}]`, errors);
     errors.names(`status.conditions[${i}].Type`, type, qualifiedName(type));
   });
-  nomination(pod, old, errors);
-  generation(status.observedGeneration, "status", errors);
+  validateNominatedNodeName(pod, old, errors);
+  validateGeneration(status.observedGeneration, "status", errors);
   if (before.qosClass && status.qosClass !== before.qosClass) errors.invalid("status.qosClass", status.qosClass, IMMUTABLE);
   for (const list of statusLists)
-    for (const ended of before[list] ? revived(old.spec, list, before, status) : [])
+    for (const ended of before[list] ? illegallyRestarted(old.spec, list, before, status) : [])
       errors.forbidden(`status.${list}[${before[list]!.indexOf(ended)}].state`, "may not be transitioned to non-terminated state");
-  claims(pod, errors);
-  extendedResourceClaim(pod, errors);
-  users(pod, errors);
-  allocatedResources(pod, errors);
-  addresses(status.podIPs ?? (status.podIP ? [{ ip: status.podIP }] : undefined), "status.podIPs", errors);
+  validateClaims(pod, errors);
+  validateExtendedResourceClaim(pod, errors);
+  validateUsers(pod, errors);
+  validateAllocatedResources(pod, errors);
+  validateAddresses(status.podIPs ?? (status.podIP ? [{ ip: status.podIP }] : undefined), "status.podIPs", errors);
   const [first] = status.hostIPs ?? [];
   if (first && (first.ip ?? "") !== (status.hostIP ?? "")) errors.invalid("status.hostIPs[0].ip", first.ip, "must be equal to `hostIP`");
-  addresses(status.hostIPs, "status.hostIPs", errors);
+  validateAddresses(status.hostIPs, "status.hostIPs", errors);
 }

@@ -10,14 +10,14 @@ const MUTABLE =
 const ONLY_ADDITIONS = "only additions are allowed (no mutations or deletions)";
 
 /** A spec with the fields taken out that an update may change. */
-function fixedPart(spec: core.PodSpec): unknown {
+function immutablePart(spec: core.PodSpec): unknown {
   const { activeDeadlineSeconds: _, tolerations: __, terminationGracePeriodSeconds: ___, schedulingGates: ____, ...rest } = spec;
   const images = (list: readonly core.Container[] | undefined) => list?.map(({ image: _image, ...c }) => c);
   return { ...rest, containers: images(spec.containers), initContainers: images(spec.initContainers) };
 }
 
 /** Returns whether validation should continue. */
-function deadline(next: number | undefined, old: number | undefined, errors: Errors): boolean {
+function validateActiveDeadlineUpdate(next: number | undefined, old: number | undefined, errors: Errors): boolean {
   const field = "spec.activeDeadlineSeconds";
   if (next === undefined) {
     if (old !== undefined) errors.invalid(field, next, "must not update from a positive integer to nil value");
@@ -31,7 +31,7 @@ function deadline(next: number | undefined, old: number | undefined, errors: Err
 
 type Term = core.NodeSelectorTerm;
 
-/** Whether a term asks for all that another one does, in the same order, and maybe more. */
+/** Whether a term has all requirements of another term, in the same order. It may have more. */
 const narrows = (term: Term, old: Term): boolean =>
   // An empty term matches no node, so any addition widens it.
   Object.keys(old).length === 0
@@ -39,7 +39,7 @@ const narrows = (term: Term, old: Term): boolean =>
     : (["matchExpressions", "matchFields"] as const).every((key) => (old[key] ?? []).every((e, i) => deepEqual(e, term[key]?.[i])));
 
 /** The node constraints of a pod with scheduling gates can only be narrowed. */
-function narrower(pod: core.PodSpec, old: core.PodSpec, errors: Errors): void {
+function validateNodeConstraintsUpdate(pod: core.PodSpec, old: core.PodSpec, errors: Errors): void {
   const { nodeSelector = {} } = pod;
   if (Object.entries(old.nodeSelector ?? {}).some(([key, value]) => nodeSelector[key] !== value))
     errors.invalid("spec.nodeSelector", nodeSelector, "only additions to spec.nodeSelector are allowed (no mutations or deletions)");
@@ -53,24 +53,24 @@ function narrower(pod: core.PodSpec, old: core.PodSpec, errors: Errors): void {
   else for (const [i, term] of terms.entries()) if (!narrows(term, before[i]!)) errors.invalid(`${field}[${i}]`, term, ONLY_ADDITIONS);
 }
 
-export const withoutPlace = (s: core.PodSpec): core.PodSpec => ({
+export const withoutNodeConstraints = (s: core.PodSpec): core.PodSpec => ({
   ...s,
   nodeSelector: undefined,
   affinity: { ...s.affinity, nodeAffinity: undefined },
 });
 
-/** An ordinary update. */
-export function podUpdate({ spec }: core.Pod, { spec: old }: core.Pod, errors: Errors): void {
+/** Validates an update of the main resource. */
+export function validatePodUpdate({ spec }: core.Pod, { spec: old }: core.Pod, errors: Errors): void {
   for (const list of ["containers", "initContainers"] as const)
     if ((spec[list]?.length ?? 0) !== (old[list]?.length ?? 0))
       return errors.forbidden(`spec.${list}`, "pod updates may not add or remove containers");
-  if (!deadline(spec.activeDeadlineSeconds, old.activeDeadlineSeconds, errors)) return;
+  if (!validateActiveDeadlineUpdate(spec.activeDeadlineSeconds, old.activeDeadlineSeconds, errors)) return;
   const gated = (old.schedulingGates?.length ?? 0) > 0;
-  if (gated) narrower(spec, old, errors);
-  const relaxed = gated ? withoutPlace : (s: core.PodSpec) => s;
+  if (gated) validateNodeConstraintsUpdate(spec, old, errors);
+  const relaxed = gated ? withoutNodeConstraints : (s: core.PodSpec) => s;
   const [period, before] = [spec.terminationGracePeriodSeconds, old.terminationGracePeriodSeconds];
   const grace = period !== before && !(before! < 0 && period === 1);
-  if (grace || !deepEqual(fixedPart(relaxed(spec)), fixedPart(relaxed(old)))) errors.forbidden("spec", MUTABLE);
+  if (grace || !deepEqual(immutablePart(relaxed(spec)), immutablePart(relaxed(old)))) errors.forbidden("spec", MUTABLE);
   for (const t of old.tolerations ?? []) {
     const { tolerationSeconds: _, ...key } = t;
     if (!(spec.tolerations ?? []).some(({ tolerationSeconds: __, ...k }) => deepEqual(k, key))) {
@@ -86,7 +86,7 @@ export function podUpdate({ spec }: core.Pod, { spec: old }: core.Pod, errors: E
 }
 
 /** An update through /ephemeralcontainers cannot change or remove existing containers. */
-export function ephemeralUpdate({ spec }: core.Pod, { spec: old, metadata, status }: core.Pod, errors: Errors): void {
+export function validateEphemeralContainersUpdate({ spec }: core.Pod, { spec: old, metadata, status }: core.Pod, errors: Errors): void {
   if (isMirrorPod({ metadata })) errors.forbidden("[]", "static pods do not support ephemeral containers");
   for (const before of old.ephemeralContainers ?? []) {
     const now = spec.ephemeralContainers?.findLast((c) => c.name === before.name);

@@ -2,24 +2,24 @@
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain } from "../names.ts";
 import type { ContainerContext } from "./container.ts";
-import { container, probesAndHooks } from "./container.ts";
-import { ephemeralContainers } from "./ephemeral.ts";
+import { validateContainer, validateProbesAndHooks } from "./container.ts";
+import { validateEphemeralContainers } from "./ephemeral.ts";
 import type { Errors } from "./errors.ts";
-import { annotations, labels } from "./meta.ts";
-import { annotationsMatchFields, podAnnotations } from "./pod-annotations.ts";
-import { podResources } from "./pod-resources.ts";
-import { podRules } from "./pod-rules.ts";
+import { validateAnnotations, validateLabels } from "./meta.ts";
+import { validateAnnotationsMatchFields, validatePodAnnotations } from "./pod-annotations.ts";
+import { validatePodResources } from "./pod-resources.ts";
+import { validatePodRules } from "./pod-rules.ts";
 import { overhead } from "./quantities.ts";
-import { restarts } from "./restarts.ts";
-import { tolerations } from "./tolerations.ts";
-import { affinity, spread } from "./topology.ts";
-import { volumes } from "./volume.ts";
-import { windows } from "./windows.ts";
+import { validateRestarts } from "./restarts.ts";
+import { validateTolerations } from "./tolerations.ts";
+import { validateAffinity, validateTopologySpreadConstraints } from "./topology.ts";
+import { validateVolumes } from "./volume.ts";
+import { validateWindows } from "./windows.ts";
 
 /** @param added ephemeral containers, which only existing pods can have */
-export function podSpec(spec: core.PodSpec, field: string, errors: Errors, added?: readonly core.EphemeralContainer[]): void {
+export function validatePodSpec(spec: core.PodSpec, field: string, errors: Errors, added?: readonly core.EphemeralContainer[]): void {
   const context: ContainerContext = {
-    volumes: volumes(spec.volumes, `${field}.volumes`, errors),
+    volumes: validateVolumes(spec.volumes, `${field}.volumes`, errors),
     allVolumes: new Map(spec.volumes?.map((volume) => [volume.name, volume])),
     names: new Set(),
     ownUsers: spec.hostUsers === false,
@@ -28,13 +28,13 @@ export function podSpec(spec: core.PodSpec, field: string, errors: Errors, added
   };
   if (!spec.containers?.length) errors.required(`${field}.containers`);
   (spec.containers ?? []).forEach((c, i) => {
-    container(c, `${field}.containers[${i}]`, context, errors);
-    probesAndHooks(c, `${field}.containers[${i}]`, context, errors);
+    validateContainer(c, `${field}.containers[${i}]`, context, errors);
+    validateProbesAndHooks(c, `${field}.containers[${i}]`, context, errors);
   });
   (spec.initContainers ?? []).forEach((c, i) => {
     const at = `${field}.initContainers[${i}]`;
-    container(c, at, context, errors);
-    if (c.restartPolicy === "Always") return probesAndHooks(c, at, context, errors);
+    validateContainer(c, at, context, errors);
+    if (c.restartPolicy === "Always") return validateProbesAndHooks(c, at, context, errors);
     // Among init containers, only sidecars can have probes and hooks.
     for (const key of ["lifecycle", "livenessProbe", "readinessProbe", "startupProbe"] as const) {
       if (!c[key]) continue;
@@ -42,14 +42,14 @@ export function podSpec(spec: core.PodSpec, field: string, errors: Errors, added
       errors.skip(`${at}.${key}`);
     }
   });
-  ephemeralContainers(added, `${field}.ephemeralContainers`, context, errors);
-  if (spec.nodeSelector) labels(spec.nodeSelector, `${field}.nodeSelector`, errors);
+  validateEphemeralContainers(added, `${field}.ephemeralContainers`, context, errors);
+  if (spec.nodeSelector) validateLabels(spec.nodeSelector, `${field}.nodeSelector`, errors);
   if (spec.serviceAccountName)
     errors.names(`${field}.serviceAccountName`, spec.serviceAccountName, dns1123Subdomain(spec.serviceAccountName));
   if (spec.nodeName) errors.names(`${field}.nodeName`, spec.nodeName, dns1123Subdomain(spec.nodeName));
   if (spec.hostname) errors.names(`${field}.hostname`, spec.hostname, dns1123Label(spec.hostname));
   if (spec.subdomain) errors.names(`${field}.subdomain`, spec.subdomain, dns1123Label(spec.subdomain));
-  hostnameOverride(spec, `${field}.hostnameOverride`, errors);
+  validateHostnameOverride(spec, `${field}.hostnameOverride`, errors);
   if (spec.podNetwork !== undefined && !errors.gates.allEnabled("NetworkIsolatedPods"))
     errors.forbidden(`${field}.podNetwork`, "the NetworkIsolatedPods feature gate is disabled");
   if (spec.runtimeClassName !== undefined)
@@ -59,19 +59,23 @@ export function podSpec(spec: core.PodSpec, field: string, errors: Errors, added
     errors.invalid(`${field}.activeDeadlineSeconds`, spec.activeDeadlineSeconds, "must be between 1 and 2147483647, inclusive");
   }
   if (spec.overhead) overhead(spec.overhead, `${field}.overhead`, errors);
-  podResources(spec, field, errors);
-  podRules(spec, field, errors);
-  windows(spec, field, errors);
-  restarts(spec, field, errors);
-  tolerations(spec.tolerations, `${field}.tolerations`, errors);
-  affinity(spec.affinity, `${field}.affinity`, errors);
-  spread(spec.topologySpreadConstraints, `${field}.topologySpreadConstraints`, errors);
+  validatePodResources(spec, field, errors);
+  validatePodRules(spec, field, errors);
+  validateWindows(spec, field, errors);
+  validateRestarts(spec, field, errors);
+  validateTolerations(spec.tolerations, `${field}.tolerations`, errors);
+  validateAffinity(spec.affinity, `${field}.affinity`, errors);
+  validateTopologySpreadConstraints(spec.topologySpreadConstraints, `${field}.topologySpreadConstraints`, errors);
 }
 
 /** The kernel's limit on the length of a hostname. */
 const MAX_HOSTNAME = 64;
 
-function hostnameOverride({ hostnameOverride: name, setHostnameAsFQDN, hostNetwork }: core.PodSpec, field: string, errors: Errors): void {
+function validateHostnameOverride(
+  { hostnameOverride: name, setHostnameAsFQDN, hostNetwork }: core.PodSpec,
+  field: string,
+  errors: Errors,
+): void {
   if (name === undefined) return;
   if (setHostnameAsFQDN) errors.forbidden(field, "may not be specified when setHostnameAsFQDN is true");
   if (hostNetwork) errors.forbidden(field, "may not be specified when hostNetwork is true");
@@ -79,14 +83,14 @@ function hostnameOverride({ hostnameOverride: name, setHostnameAsFQDN, hostNetwo
   errors.names(field, name, dns1123Subdomain(name));
 }
 
-export function podTemplate(t: core.PodTemplateSpec | undefined, field: string, errors: Errors): void {
+export function validatePodTemplate(t: core.PodTemplateSpec | undefined, field: string, errors: Errors): void {
   if (!t) return;
-  labels(t.metadata?.labels, `${field}.labels`, errors);
-  annotations(t.metadata?.annotations, `${field}.annotations`, errors);
+  validateLabels(t.metadata?.labels, `${field}.labels`, errors);
+  validateAnnotations(t.metadata?.annotations, `${field}.annotations`, errors);
   if (t.spec?.ephemeralContainers?.length)
     errors.forbidden(`${field}.spec.ephemeralContainers`, "ephemeral containers not allowed in pod template");
   if (!t.spec) return errors.required(`${field}.spec.containers`);
-  podAnnotations(t.metadata?.annotations, t.spec, `${field}.annotations`, errors);
-  podSpec(t.spec, `${field}.spec`, errors, t.spec.ephemeralContainers);
-  annotationsMatchFields(t.metadata?.annotations, t.spec, `${field}.spec`, errors);
+  validatePodAnnotations(t.metadata?.annotations, t.spec, `${field}.annotations`, errors);
+  validatePodSpec(t.spec, `${field}.spec`, errors, t.spec.ephemeralContainers);
+  validateAnnotationsMatchFields(t.metadata?.annotations, t.spec, `${field}.spec`, errors);
 }

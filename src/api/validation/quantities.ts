@@ -2,28 +2,28 @@
 import type * as core from "../gen/core/v1.ts";
 import { compareQuantity, toMilli, toValue } from "../quantity.ts";
 import type { Errors } from "./errors.ts";
-import { containerResourceName, isHugePages, isWhole, mayOvercommit } from "./resource-names.ts";
+import { isHugePages, isIntegerResource, mayOvercommit, validateContainerResourceName } from "./resource-names.ts";
 
 /** @param name of the resource, which decides whether fractions are allowed */
-export function resourceQuantity(name: string, quantity: string, field: string, errors: Errors): void {
+export function validateResourceQuantity(name: string, quantity: string, field: string, errors: Errors): void {
   if (compareQuantity(quantity, "0") < 0) errors.invalid(field, quantity, "must be greater than or equal to 0");
-  if (isWhole(name) && toMilli(quantity) % 1000 !== 0) errors.invalid(field, quantity, "must be an integer");
+  if (isIntegerResource(name) && toMilli(quantity) % 1000 !== 0) errors.invalid(field, quantity, "must be an integer");
 }
 
-export function resourceList(
+export function validateResourceList(
   list: Record<string, string> | undefined,
   field: string,
   errors: Errors,
-  checkName: (name: string, field: string, errors: Errors) => void = containerResourceName,
+  checkName: (name: string, field: string, errors: Errors) => void = validateContainerResourceName,
 ): void {
   for (const name in list) {
     checkName(name, `${field}[${name}]`, errors);
-    resourceQuantity(name, list[name]!, `${field}[${name}]`, errors);
+    validateResourceQuantity(name, list[name]!, `${field}[${name}]`, errors);
   }
 }
 
 /** Huge pages must be a multiple of the page size, and require CPU or memory too. */
-function hugePages(r: core.ResourceRequirements, field: string, errors: Errors): void {
+function validateHugePages(r: core.ResourceRequirements, field: string, errors: Errors): void {
   let any = false;
   for (const key of ["limits", "requests"] as const)
     for (const name in r[key]) {
@@ -50,19 +50,19 @@ function sizeOfPage(name: string): number | undefined {
 
 /** Pod overhead follows the rules for a container's limits. */
 export const overhead = (list: Record<string, string> | undefined, field: string, errors: Errors): void =>
-  requirements({ limits: list }, field, errors);
+  validateResourceRequirements({ limits: list }, field, errors);
 
 /** @param checkName which resources can be asked for here */
-export function requirements(
+export function validateResourceRequirements(
   r: core.ResourceRequirements | undefined,
   field: string,
   errors: Errors,
-  checkName: (name: string, field: string, errors: Errors) => void = containerResourceName,
+  checkName: (name: string, field: string, errors: Errors) => void = validateContainerResourceName,
 ): void {
   if (!r) return;
-  resourceList(r.limits, `${field}.limits`, errors, checkName);
-  resourceList(r.requests, `${field}.requests`, errors, checkName);
-  hugePages(r, field, errors);
+  validateResourceList(r.limits, `${field}.limits`, errors, checkName);
+  validateResourceList(r.requests, `${field}.requests`, errors, checkName);
+  validateHugePages(r, field, errors);
   for (const name in r.requests) {
     const request = r.requests[name]!;
     const limit = r.limits?.[name];

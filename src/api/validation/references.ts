@@ -2,12 +2,12 @@
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Subdomain, qualifiedName } from "../names.ts";
 import { canonicalQuantity, compareQuantity } from "../quantity.ts";
-import { dataKey } from "./data.ts";
+import { validateDataKey } from "./data.ts";
 import type { Errors } from "./errors.ts";
 
 const names = ["metadata.name", "metadata.namespace", "metadata.uid"];
 /** The fields that an environment variable can reference. */
-const forVariables = [
+const envFieldPaths = [
   ...names,
   "spec.nodeName",
   "spec.serviceAccountName",
@@ -17,13 +17,13 @@ const forVariables = [
   "status.podIPs",
 ];
 /** The fields that a downwardAPI volume can reference. */
-const forFiles = [...names, "metadata.annotations", "metadata.labels"];
+const volumeFieldPaths = [...names, "metadata.annotations", "metadata.labels"];
 const ONE_OF_MAP = /^metadata\.(annotations|labels)\['(.*)'\]$/s;
 /** Other fields of a pod that upstream's conversion knows. */
 const unsupported = ["spec.restartPolicy", "spec.schedulerName", "status.phase"];
 const amounts = ["cpu", "memory", "ephemeral-storage"].flatMap((name) => [`limits.${name}`, `requests.${name}`]);
 
-export function fieldRef(ref: core.ObjectFieldSelector, field: string, errors: Errors, file = false): void {
+export function validateFieldRef(ref: core.ObjectFieldSelector, field: string, errors: Errors, file = false): void {
   const { apiVersion = "v1", fieldPath: given = "" } = ref;
   if (!given) return errors.required(`${field}.fieldPath`);
   if (apiVersion !== "v1")
@@ -31,22 +31,22 @@ export function fieldRef(ref: core.ObjectFieldSelector, field: string, errors: E
   const [, map, key] = ONE_OF_MAP.exec(given) ?? [];
   if (key !== undefined) return errors.names(field, key, qualifiedName(map === "annotations" ? key.toLowerCase() : key));
   const path = given === "spec.host" ? "spec.nodeName" : given;
-  if ((file ? forFiles : forVariables).includes(path)) return;
-  if ([...forFiles, ...forVariables, ...unsupported].includes(path))
-    errors.notSupported(`${field}.fieldPath`, path, file ? forFiles : forVariables);
+  if ((file ? volumeFieldPaths : envFieldPaths).includes(path)) return;
+  if ([...volumeFieldPaths, ...envFieldPaths, ...unsupported].includes(path))
+    errors.notSupported(`${field}.fieldPath`, path, file ? volumeFieldPaths : envFieldPaths);
   else errors.invalid(`${field}.fieldPath`, path, `error converting fieldPath: field label not supported: ${path}`);
 }
 
 /** Validates a reference to a key of a ConfigMap or a Secret. */
-export function keyRef(ref: core.ConfigMapKeySelector | core.SecretKeySelector, field: string, errors: Errors): void {
+export function validateKeyRef(ref: core.ConfigMapKeySelector | core.SecretKeySelector, field: string, errors: Errors): void {
   const { name = "", key } = ref;
   errors.names(`${field}.name`, name, dns1123Subdomain(name));
-  if (key) dataKey(key, `${field}.key`, errors);
+  if (key) validateDataKey(key, `${field}.key`, errors);
   else errors.required(`${field}.key`);
 }
 
 /** Validates envFrom, which turns all keys of ConfigMaps and Secrets into variables. */
-export function envFrom(list: readonly core.EnvFromSource[] | undefined, field: string, errors: Errors): void {
+export function validateEnvFrom(list: readonly core.EnvFromSource[] | undefined, field: string, errors: Errors): void {
   (list ?? []).forEach((e, i) => {
     if (e.prefix && !isVariable(e.prefix)) errors.invalid(`${field}[${i}].prefix`, e.prefix, VARIABLE);
     const sources = (["configMapRef", "secretRef"] as const).filter((key) => e[key]);
@@ -68,7 +68,7 @@ export const VARIABLE = "a valid environment variable name must consist only of 
 const BYTES = "1, 1k, 1M, 1G, 1T, 1P, 1E, 1Ki, 1Mi, 1Gi, 1Ti, 1Pi, 1Ei";
 
 /** Validates the divisor for the resource. */
-function divisor({ resource, divisor: unit = "0" }: core.ResourceFieldSelector, field: string, errors: Errors): void {
+function validateDivisor({ resource, divisor: unit = "0" }: core.ResourceFieldSelector, field: string, errors: Errors): void {
   if (compareQuantity(unit, "0") === 0) return;
   const name = resource.replace(/^(limits|requests)\./, "");
   const units = name === "cpu" ? "1m and 1" : BYTES;
@@ -78,10 +78,10 @@ function divisor({ resource, divisor: unit = "0" }: core.ResourceFieldSelector, 
 }
 
 /** @param file the reference is in a volume, so it requires containerName */
-export function resourceFieldRef(ref: core.ResourceFieldSelector, field: string, errors: Errors, file = false): void {
+export function validateResourceFieldRef(ref: core.ResourceFieldSelector, field: string, errors: Errors, file = false): void {
   const isAmount = amounts.includes(ref.resource) || /^(limits|requests)\.hugepages-/.test(ref.resource);
   if (file && !ref.containerName) errors.required(`${field}.containerName`);
   else if (!ref.resource) errors.required(`${field}.resource`);
   else if (!isAmount) errors.notSupported(`${field}.resource`, ref.resource, amounts);
-  if (isAmount) divisor(ref, field, errors);
+  if (isAmount) validateDivisor(ref, field, errors);
 }

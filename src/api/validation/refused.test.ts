@@ -9,12 +9,12 @@ import { validate } from "./mod.ts";
 type Loose = Record<string, unknown>;
 
 /** The fields that are wrong with a new object. */
-function wrong(kind: string, object: Loose, group?: string): string[] {
+function invalidFields(kind: string, object: Loose, group?: string): string[] {
   const info = kinds.findLast((k) => k.kind === kind && (group === undefined || k.group === group))!;
   const metadata = { name: "a", ...(info.namespaced ? { namespace: "default" } : {}), ...(object.metadata as object) };
-  const made = copy({ ...object, metadata }) as Loose & { metadata: object };
-  info.defaults?.(made, defaultGates);
-  return [...new Set(validate(info, made).map((e) => e.field))];
+  const candidate = copy({ ...object, metadata }) as Loose & { metadata: object };
+  info.defaults?.(candidate, defaultGates);
+  return [...new Set(validate(info, candidate).map((e) => e.field))];
 }
 
 const c = (more: object = {}) => ({ name: "c", image: "i", ...more });
@@ -98,8 +98,8 @@ test("invalid pods and containers", () => {
     [volume({ emptyDir: {} }, { mountPropagation: "Bidirectional" }), `${IN_CONTAINER}.volumeMounts.mountPropagation`],
     [volume({ emptyDir: {} }, { recursiveReadOnly: "Enabled" }), `${IN_CONTAINER}.volumeMounts.recursiveReadOnly`],
   ];
-  // A volume that is wrong can't be mounted either.
-  const causes = (object: Loose) => wrong("Pod", object).filter((field) => field !== `${IN_CONTAINER}.volumeMounts[0].name`);
+  // An invalid volume also makes its mount invalid.
+  const causes = (object: Loose) => invalidFields("Pod", object).filter((field) => field !== `${IN_CONTAINER}.volumeMounts[0].name`);
   for (const [object, field] of rows) expect([field, causes(object)]).toEqual([field, [field]]);
   const valid = [
     of({ env: [{ name: "A", valueFrom: { fieldRef: { fieldPath: "metadata.labels['app.kubernetes.io/name']" } } }] }),
@@ -109,7 +109,7 @@ test("invalid pods and containers", () => {
     of({ lifecycle: { preStop: { sleep: { seconds: 0 } } } }),
     volume({ emptyDir: { sizeLimit: "1Gi" } }, { recursiveReadOnly: "Enabled", readOnly: true }),
   ];
-  for (const object of valid) expect(wrong("Pod", object)).toEqual([]);
+  for (const object of valid) expect(invalidFields("Pod", object)).toEqual([]);
 });
 
 test("networking kinds", () => {
@@ -139,12 +139,12 @@ test("networking kinds", () => {
     ["ServiceCIDR", { spec: { cidrs: ["zz"] } }, "spec.cidrs[0]"],
     ["ServiceCIDR", { spec: { cidrs: ["10.0.0.0/8/8"] } }, "spec.cidrs[0]"],
   ];
-  for (const [kind, object, field] of rows) expect([kind, field, wrong(kind, object)]).toEqual([kind, field, [field]]);
+  for (const [kind, object, field] of rows) expect([kind, field, invalidFields(kind, object)]).toEqual([kind, field, [field]]);
   const backend = { service: { name: "s", port: { number: 80 } } };
   const ingress = (path: object, host = "*.example.com") => ({ spec: { rules: [{ host, http: { paths: [{ backend, ...path }] } }] } });
-  expect(wrong("Ingress", ingress({ path: "/", pathType: "Prefix" }))).toEqual([]);
-  expect(wrong("Ingress", ingress({ path: "/" }))).toEqual(["spec.rules[0].http.paths[0].pathType"]);
-  expect(wrong("Ingress", ingress({ path: "x", pathType: "Exact" }, "A_B"))).toEqual([
+  expect(invalidFields("Ingress", ingress({ path: "/", pathType: "Prefix" }))).toEqual([]);
+  expect(invalidFields("Ingress", ingress({ path: "/" }))).toEqual(["spec.rules[0].http.paths[0].pathType"]);
+  expect(invalidFields("Ingress", ingress({ path: "x", pathType: "Exact" }, "A_B"))).toEqual([
     "spec.rules[0].host",
     "spec.rules[0].http.paths[0].path",
   ]);
@@ -203,18 +203,18 @@ test("namespace limits, data and events", () => {
       "metadata.taints[1]",
     ],
   ];
-  for (const [kind, object, field] of rows) expect([kind, field, wrong(kind, object)]).toEqual([kind, field, [field]]);
-  const limits = (more: object) => wrong("LimitRange", { spec: { limits: [{ type: "Container", ...more }] } });
+  for (const [kind, object, field] of rows) expect([kind, field, invalidFields(kind, object)]).toEqual([kind, field, [field]]);
+  const limits = (more: object) => invalidFields("LimitRange", { spec: { limits: [{ type: "Container", ...more }] } });
   expect(limits({ min: { cpu: "2" }, max: { cpu: "1" } })).toContain("spec.limits[0].min[cpu]");
   expect(limits({ min: { cpu: "1" }, max: { cpu: "2" } })).toEqual([]);
-  expect(wrong("ResourceQuota", { spec: { hard: { pods: "5", "requests.cpu": "1500m", "count/jobs.batch": "3" } } })).toEqual([]);
-  expect(wrong("Event", { involvedObject: { namespace: "other" } }, "")).toEqual(["involvedObject.namespace"]);
-  expect(wrong("Event", { involvedObject: {} }, "")).toEqual([]);
+  expect(invalidFields("ResourceQuota", { spec: { hard: { pods: "5", "requests.cpu": "1500m", "count/jobs.batch": "3" } } })).toEqual([]);
+  expect(invalidFields("Event", { involvedObject: { namespace: "other" } }, "")).toEqual(["involvedObject.namespace"]);
+  expect(invalidFields("Event", { involvedObject: {} }, "")).toEqual([]);
 });
 
 test("an autoscaler's target needs a group, unless it is a ReplicationController", () => {
   const scaling = (kind: string) =>
-    wrong("HorizontalPodAutoscaler", { spec: { maxReplicas: 2, scaleTargetRef: { apiVersion: "v1", kind, name: "a" } } });
+    invalidFields("HorizontalPodAutoscaler", { spec: { maxReplicas: 2, scaleTargetRef: { apiVersion: "v1", kind, name: "a" } } });
   expect(scaling("ReplicationController")).toEqual([]);
   expect(scaling("Deployment")).toEqual(["spec.scaleTargetRef.apiVersion"]);
 });
@@ -226,14 +226,14 @@ test("an empty field differs from an absent one", () => {
     [pod({ topologySpreadConstraints: [{ maxSkew: 1, topologyKey: "zone" }] }), "spec.topologySpreadConstraints[0].whenUnsatisfiable"],
     [pod({ resourceClaims: [{ name: "gpu", resourceClaimName: "" }] }), "spec.resourceClaims[0].resourceClaimName"],
   ];
-  for (const [object, field] of rows) expect(wrong("Pod", object)).toEqual([field]);
-  expect(wrong("StorageClass", { provisioner: "p", volumeBindingMode: "", reclaimPolicy: "" })).toEqual(["volumeBindingMode"]);
+  for (const [object, field] of rows) expect(invalidFields("Pod", object)).toEqual([field]);
+  expect(invalidFields("StorageClass", { provisioner: "p", volumeBindingMode: "", reclaimPolicy: "" })).toEqual(["volumeBindingMode"]);
 });
 
 test("a volume's modes and Secrets", () => {
-  expect(wrong("Pod", volume({ downwardAPI: { defaultMode: 644 } }))).toContain("spec.volumes[0].downwardAPI.defaultMode");
+  expect(invalidFields("Pod", volume({ downwardAPI: { defaultMode: 644 } }))).toContain("spec.volumes[0].downwardAPI.defaultMode");
   const csi = { driver: "d", volumeHandle: "h", controllerPublishSecretRef: { name: "s" } };
-  expect(wrong("PersistentVolume", { spec: { accessModes: ["ReadWriteOnce"], capacity: { storage: "1" }, csi } })).toEqual([
+  expect(invalidFields("PersistentVolume", { spec: { accessModes: ["ReadWriteOnce"], capacity: { storage: "1" }, csi } })).toEqual([
     "spec.csi.controllerPublishSecretRef.namespace",
   ]);
 });

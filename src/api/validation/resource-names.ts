@@ -3,13 +3,17 @@ import { qualifiedName } from "../names.ts";
 import { isNative } from "../rules/resources.ts";
 import type { Errors } from "./errors.ts";
 
-const ofContainers = ["cpu", "memory", "ephemeral-storage"];
+const standardContainerResources = ["cpu", "memory", "ephemeral-storage"];
 /** Quota resources whose values must be integers. */
-const counted =
+const integerResources =
   "pods services services.nodeports services.loadbalancers replicationcontrollers resourcequotas secrets configmaps persistentvolumeclaims".split(
     " ",
   );
-const ofQuotas = new Set([...counted, ...ofContainers.flatMap((name) => [name, `requests.${name}`, `limits.${name}`]), "requests.storage"]);
+const standardQuotaResources = new Set([
+  ...integerResources,
+  ...standardContainerResources.flatMap((name) => [name, `requests.${name}`, `limits.${name}`]),
+  "requests.storage",
+]);
 
 export const isHugePages = (name: string): boolean => name.startsWith("hugepages-");
 /** Extended resources and huge pages cannot be overcommitted. */
@@ -18,24 +22,25 @@ export const mayOvercommit = (name: string): boolean => isNative(name) && !isHug
 export const isExtended = (name: string) =>
   !isNative(name) && !name.startsWith("requests.") && qualifiedName(`requests.${name}`).length === 0;
 
-export const isStandardForQuota = (name: string): boolean => ofQuotas.has(name) || /^(requests\.)?hugepages-/.test(name);
-export const isWhole = (name: string): boolean => counted.includes(name) || isExtended(name);
+export const isStandardForQuota = (name: string): boolean => standardQuotaResources.has(name) || /^(requests\.)?hugepages-/.test(name);
+export const isIntegerResource = (name: string): boolean => integerResources.includes(name) || isExtended(name);
 
-export function resourceName(name: string, field: string, errors: Errors): void {
+export function validateResourceName(name: string, field: string, errors: Errors): void {
   const wrong = qualifiedName(name);
   errors.names(field, name, wrong);
   if (wrong.length === 0 && !name.includes("/") && !isStandardForQuota(name) && name !== "storage")
     errors.invalid(field, name, "must be a standard resource type or fully qualified");
 }
 
-export function containerResourceName(name: string, field: string, errors: Errors): void {
-  resourceName(name, field, errors);
+export function validateContainerResourceName(name: string, field: string, errors: Errors): void {
+  validateResourceName(name, field, errors);
   if (!name.includes("/")) {
-    if (!ofContainers.includes(name) && !isHugePages(name)) errors.invalid(field, name, "must be a standard resource for containers");
+    if (!standardContainerResources.includes(name) && !isHugePages(name))
+      errors.invalid(field, name, "must be a standard resource for containers");
   } else if (!isNative(name) && !isExtended(name)) errors.invalid(field, name, "doesn't follow extended resource name standard");
 }
 
-export function quotaResourceName(name: string, field: string, errors: Errors): void {
-  resourceName(name, field, errors);
+export function validateQuotaResourceName(name: string, field: string, errors: Errors): void {
+  validateResourceName(name, field, errors);
   if (!name.includes("/") && !isStandardForQuota(name)) errors.invalid(field, name, "must be a standard resource for quota");
 }

@@ -6,14 +6,14 @@ const policies = ["Always", "Never", "OnFailure"];
 const operators = ["In", "NotIn"];
 const windowsSignals = ["SIGKILL", "SIGTERM"];
 
-function stopSignal(signal: core.Signal | undefined, os: string | undefined, field: string, errors: Errors): void {
+function validateStopSignal(signal: core.Signal | undefined, os: string | undefined, field: string, errors: Errors): void {
   if (!signal) return;
   if (os !== "linux") errors.skip(field);
   if (!os) errors.forbidden(field, "may not be set for containers with empty `spec.os.name`");
   else if (os === "windows" && !windowsSignals.includes(signal)) errors.notSupported(field, signal, windowsSignals);
 }
 
-function restartRules({ restartPolicy, restartPolicyRules: rules = [] }: core.Container, field: string, errors: Errors): void {
+function validateRestartRules({ restartPolicy, restartPolicyRules: rules = [] }: core.Container, field: string, errors: Errors): void {
   if (rules.length > 0 && restartPolicy === undefined) {
     errors.required(`${field}.restartPolicy`, "must specify restartPolicy when restart rules are used");
     if (field.includes(".initContainers[")) return;
@@ -40,7 +40,7 @@ function restartRules({ restartPolicy, restartPolicyRules: rules = [] }: core.Co
   });
 }
 
-function initResizePolicy({ resizePolicy }: core.Container, field: string, errors: Errors): void {
+function validateInitResizePolicy({ resizePolicy }: core.Container, field: string, errors: Errors): void {
   resizePolicy?.forEach(({ restartPolicy }, i) => {
     if (restartPolicy === "RestartContainer")
       errors.invalid(
@@ -51,14 +51,15 @@ function initResizePolicy({ resizePolicy }: core.Container, field: string, error
   });
 }
 
-export function restarts(spec: core.PodSpec, field: string, errors: Errors): void {
+export function validateRestarts(spec: core.PodSpec, field: string, errors: Errors): void {
   for (const list of ["initContainers", "containers"] as const)
     (spec[list] ?? []).forEach((c, i) => {
       const at = `${field}.${list}[${i}]`;
       const isSidecar = list === "initContainers" && c.restartPolicy === "Always";
-      if (list === "containers" || isSidecar) stopSignal(c.lifecycle?.stopSignal, spec.os?.name, `${at}.lifecycle.stopSignal`, errors);
-      if (list === "initContainers" && !isSidecar && errors.gates.has("InitContainerResize")) initResizePolicy(c, at, errors);
-      if (!isSidecar || errors.gates.enabled("RestartAllContainersOnContainerExits")) restartRules(c, at, errors);
+      if (list === "containers" || isSidecar)
+        validateStopSignal(c.lifecycle?.stopSignal, spec.os?.name, `${at}.lifecycle.stopSignal`, errors);
+      if (list === "initContainers" && !isSidecar && errors.gates.has("InitContainerResize")) validateInitResizePolicy(c, at, errors);
+      if (!isSidecar || errors.gates.enabled("RestartAllContainersOnContainerExits")) validateRestartRules(c, at, errors);
       else if (c.restartPolicyRules?.length)
         errors.forbidden(`${at}.restartPolicyRules`, "restartPolicyRules are not allowed for init containers with restart policy Always");
     });

@@ -4,13 +4,18 @@ import type * as autoscaling from "../gen/autoscaling/v2.ts";
 import { dns1123Label, pathSegment } from "../names.ts";
 import { toNumber } from "../quantity.ts";
 import type { Errors } from "./errors.ts";
-import { containerResourceName } from "./resource-names.ts";
+import { validateContainerResourceName } from "./resource-names.ts";
 
 const MAX_STABILIZATION_SECONDS = 3600;
 const MAX_PERIOD_SECONDS = 1800;
 
 /** @param hasGroup whether apiVersion must include a group */
-function reference(to: autoscaling.CrossVersionObjectReference | undefined, field: string, hasGroup: boolean, errors: Errors): void {
+function validateReference(
+  to: autoscaling.CrossVersionObjectReference | undefined,
+  field: string,
+  hasGroup: boolean,
+  errors: Errors,
+): void {
   for (const key of ["kind", "name"] as const)
     if (to?.[key]) errors.names(`${field}.${key}`, to[key], pathSegment(to[key]));
     else errors.required(`${field}.${key}`);
@@ -19,12 +24,12 @@ function reference(to: autoscaling.CrossVersionObjectReference | undefined, fiel
   else if (hasGroup && !/^[^/]+\//.test(version)) errors.invalid(`${field}.apiVersion`, version, "apiVersion must specify API group");
 }
 
-function metric(id: autoscaling.MetricIdentifier | undefined, field: string, errors: Errors): void {
+function validateMetric(id: autoscaling.MetricIdentifier | undefined, field: string, errors: Errors): void {
   if (id?.name) errors.names(`${field}.name`, id.name, pathSegment(id.name));
   else errors.required(`${field}.name`, "must specify a metric name");
 }
 
-function metricTarget(target: autoscaling.MetricTarget | undefined, field: string, errors: Errors): void {
+function validateMetricTarget(target: autoscaling.MetricTarget | undefined, field: string, errors: Errors): void {
   const { type, averageUtilization: utilization } = target ?? {};
   if (!type) errors.required(`${field}.type`, "must specify a metric target type");
   if (!["Utilization", "Value", "AverageValue"].includes(type ?? ""))
@@ -37,55 +42,57 @@ function metricTarget(target: autoscaling.MetricTarget | undefined, field: strin
 }
 
 /** A resource target is either an average value or a utilization. */
-function resourceTarget(target: autoscaling.MetricTarget | undefined, field: string, errors: Errors): void {
-  metricTarget(target, field, errors);
-  const isRaw = target?.averageValue !== undefined;
-  const isPart = target?.averageUtilization !== undefined;
-  if (!isRaw && !isPart) errors.required(`${field}.averageUtilization`, "must set either a target raw value or a target utilization");
-  if (isRaw && isPart) errors.forbidden(`${field}.averageValue`, "may not set both a target raw value and a target utilization");
+function validateResourceTarget(target: autoscaling.MetricTarget | undefined, field: string, errors: Errors): void {
+  validateMetricTarget(target, field, errors);
+  const hasAverageValue = target?.averageValue !== undefined;
+  const hasUtilization = target?.averageUtilization !== undefined;
+  if (!hasAverageValue && !hasUtilization)
+    errors.required(`${field}.averageUtilization`, "must set either a target raw value or a target utilization");
+  if (hasAverageValue && hasUtilization)
+    errors.forbidden(`${field}.averageValue`, "may not set both a target raw value and a target utilization");
 }
 
 const sources = {
   object(m: autoscaling.MetricSpec, field: string, errors: Errors) {
-    reference(m.object?.describedObject, `${field}.describedObject`, false, errors);
-    metric(m.object?.metric, `${field}.metric`, errors);
-    metricTarget(m.object?.target, `${field}.target`, errors);
+    validateReference(m.object?.describedObject, `${field}.describedObject`, false, errors);
+    validateMetric(m.object?.metric, `${field}.metric`, errors);
+    validateMetricTarget(m.object?.target, `${field}.target`, errors);
     if (m.object?.target?.value === undefined && m.object?.target?.averageValue === undefined)
       errors.required(`${field}.target.averageValue`, "must set either a target value or averageValue");
   },
   external(m: autoscaling.MetricSpec, field: string, errors: Errors) {
     const target = m.external?.target;
-    metric(m.external?.metric, `${field}.metric`, errors);
-    metricTarget(target, `${field}.target`, errors);
+    validateMetric(m.external?.metric, `${field}.metric`, errors);
+    validateMetricTarget(target, `${field}.target`, errors);
     if (target?.value === undefined && target?.averageValue === undefined)
       errors.required(`${field}.target.averageValue`, "must set either a target value for metric or a per-pod target");
     if (target?.value !== undefined && target.averageValue !== undefined)
       errors.forbidden(`${field}.target.value`, "may not set both a target value for metric and a per-pod target");
   },
   pods(m: autoscaling.MetricSpec, field: string, errors: Errors) {
-    metric(m.pods?.metric, `${field}.metric`, errors);
-    metricTarget(m.pods?.target, `${field}.target`, errors);
+    validateMetric(m.pods?.metric, `${field}.metric`, errors);
+    validateMetricTarget(m.pods?.target, `${field}.target`, errors);
     if (m.pods?.target?.averageValue === undefined)
       errors.required(`${field}.target.averageValue`, "must specify a positive target averageValue");
   },
   resource(m: autoscaling.MetricSpec, field: string, errors: Errors) {
     if (!m.resource?.name) errors.required(`${field}.name`, "must specify a resource name");
-    resourceTarget(m.resource?.target, `${field}.target`, errors);
+    validateResourceTarget(m.resource?.target, `${field}.target`, errors);
   },
   containerResource(m: autoscaling.MetricSpec, field: string, errors: Errors) {
     const { name, container, target } = m.containerResource ?? {};
-    if (name) containerResourceName(name, `${field}.name`, errors);
+    if (name) validateContainerResourceName(name, `${field}.name`, errors);
     else errors.required(`${field}.name`, "must specify a resource name");
     if (!container) errors.required(`${field}.container`, "must specify a container");
     else errors.names(`${field}.container`, container, dns1123Label(container));
-    resourceTarget(target, `${field}.target`, errors);
+    validateResourceTarget(target, `${field}.target`, errors);
   },
 };
 
 type Source = keyof typeof sources;
 const kinds = ["ContainerResource", "External", "Object", "Pods", "Resource"];
 
-function metricSpec(m: autoscaling.MetricSpec, field: string, errors: Errors): void {
+function validateMetricSpec(m: autoscaling.MetricSpec, field: string, errors: Errors): void {
   if (!m.type) errors.required(`${field}.type`, "must specify a metric source type");
   if (!kinds.includes(m.type)) errors.notSupported(`${field}.type`, m.type ?? "", kinds);
   const given = (Object.keys(sources) as Source[]).filter((s) => m[s] !== undefined);
@@ -98,7 +105,7 @@ function metricSpec(m: autoscaling.MetricSpec, field: string, errors: Errors): v
       if (other !== sourceField) errors.forbidden(`${field}.${other}`, "must populate the given metric source only");
 }
 
-function scalingRules(rules: autoscaling.HPAScalingRules | undefined, field: string, errors: Errors): void {
+function validateScalingRules(rules: autoscaling.HPAScalingRules | undefined, field: string, errors: Errors): void {
   if (!rules) return;
   const { stabilizationWindowSeconds: window = 0, selectPolicy, policies, tolerance } = rules;
   const at = `${field}.stabilizationWindowSeconds`;
@@ -119,7 +126,11 @@ function scalingRules(rules: autoscaling.HPAScalingRules | undefined, field: str
     errors.invalid(`${field}.tolerance`, tolerance, "must be greater than or equal to 0");
 }
 
-export function scaler(h: autoscaling.HorizontalPodAutoscaler, errors: Errors, old: autoscaling.HorizontalPodAutoscaler | undefined): void {
+export function validateAutoscalerSpec(
+  h: autoscaling.HorizontalPodAutoscaler,
+  errors: Errors,
+  old: autoscaling.HorizontalPodAutoscaler | undefined,
+): void {
   const { minReplicas: min, maxReplicas: max = 0, metrics = [], behavior, scaleTargetRef } = h.spec ?? {};
   const minimum = errors.gates.enabled("HPAScaleToZero") || old?.spec.minReplicas === 0 ? 0 : 1;
   if (min !== undefined && min < minimum) errors.invalid("spec.minReplicas", min, `must be greater than or equal to ${minimum}`);
@@ -130,11 +141,11 @@ export function scaler(h: autoscaling.HorizontalPodAutoscaler, errors: Errors, o
   // An unchanged reference is exempt, so that the rest can still be updated.
   const before = old?.spec.scaleTargetRef;
   const isKept = before !== undefined && before.apiVersion === scaleTargetRef?.apiVersion && before.kind === scaleTargetRef?.kind;
-  // The one kind of the core group that can be scaled.
-  reference(scaleTargetRef, "spec.scaleTargetRef", !isKept && scaleTargetRef?.kind !== "ReplicationController", errors);
-  metrics.forEach((m, i) => metricSpec(m, `spec.metrics[${i}]`, errors));
+  // ReplicationController is the only scalable kind of the core group.
+  validateReference(scaleTargetRef, "spec.scaleTargetRef", !isKept && scaleTargetRef?.kind !== "ReplicationController", errors);
+  metrics.forEach((m, i) => validateMetricSpec(m, `spec.metrics[${i}]`, errors));
   if (min === 0 && !metrics.some((m) => m.type === "Object" || m.type === "External"))
     errors.forbidden("spec.metrics", "must specify at least one Object or External metric to support scaling to zero replicas");
-  scalingRules(behavior?.scaleUp, "spec.behavior.scaleUp", errors);
-  scalingRules(behavior?.scaleDown, "spec.behavior.scaleDown", errors);
+  validateScalingRules(behavior?.scaleUp, "spec.behavior.scaleUp", errors);
+  validateScalingRules(behavior?.scaleDown, "spec.behavior.scaleDown", errors);
 }

@@ -3,8 +3,8 @@
 import type * as core from "../gen/core/v1.ts";
 import { sysctlNamespace } from "../rules/sysctls.ts";
 import type { Errors } from "./errors.ts";
-import { relativePath } from "./paths.ts";
-import { windowsOptions } from "./windows.ts";
+import { validateRelativePath } from "./paths.ts";
+import { validateWindowsOptions } from "./windows.ts";
 
 const MAX_ID = 2 ** 31 - 1;
 /** PATH_MAX without the terminating zero. */
@@ -12,13 +12,13 @@ const MAX_APP_ARMOR_PROFILE = 4095;
 const SYSCTL = /^([a-z0-9]([-_a-z0-9]*[a-z0-9])?[./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?$/;
 
 /** A UID or a GID. */
-export function unixId(value: number | undefined, field: string, errors: Errors, max = MAX_ID): void {
+export function validateUnixId(value: number | undefined, field: string, errors: Errors, max = MAX_ID): void {
   if (value !== undefined && !(Number(value) >= 0 && Number(value) <= max))
     errors.invalid(field, value, `must be between 0 and ${max}, inclusive`);
 }
 
 /** Seccomp and AppArmor name a profile on the node if their type is Localhost, and only then. */
-function profile(
+function validateProfile(
   key: "seccompProfile" | "appArmorProfile",
   given: core.SeccompProfile | core.AppArmorProfile,
   field: string,
@@ -33,12 +33,12 @@ function profile(
     if (name !== undefined && (isSeccomp || type === "RuntimeDefault" || type === "Unconfined"))
       errors.invalid(at, name, `can only be set ${when}`);
   } else if (name === undefined || (name === "" && !isSeccomp)) errors.required(at, `must be set ${when}`);
-  else if (isSeccomp) relativePath(name, at, errors);
+  else if (isSeccomp) validateRelativePath(name, at, errors);
   else if (name !== name.trim()) errors.invalid(at, name, "must not be padded with whitespace");
   else if (Buffer.byteLength(name) > MAX_APP_ARMOR_PROFILE) errors.tooLong(at, MAX_APP_ARMOR_PROFILE);
 }
 
-function ociProfile({ type, oci }: core.SeccompProfile, field: string, errors: Errors): void {
+function validateOciProfile({ type, oci }: core.SeccompProfile, field: string, errors: Errors): void {
   if (type === "OCI" && !errors.gates.allEnabled("SecurityProfileOCI"))
     errors.notSupported(`${field}.type`, type, ["Localhost", "RuntimeDefault", "Unconfined"]);
   if (type === "OCI" && !oci) errors.invalid(`${field}.oci`, "", 'must be specified when `type` is "OCI"');
@@ -46,15 +46,15 @@ function ociProfile({ type, oci }: core.SeccompProfile, field: string, errors: E
 }
 
 /** Validates the fields that pod and container security contexts share. */
-function common(context: core.SecurityContext | core.PodSecurityContext, field: string, errors: Errors): void {
-  for (const key of ["runAsUser", "runAsGroup"] as const) unixId(context[key], `${field}.${key}`, errors);
-  for (const key of ["seccompProfile", "appArmorProfile"] as const) if (context[key]) profile(key, context[key], field, errors);
+function validateCommonFields(context: core.SecurityContext | core.PodSecurityContext, field: string, errors: Errors): void {
+  for (const key of ["runAsUser", "runAsGroup"] as const) validateUnixId(context[key], `${field}.${key}`, errors);
+  for (const key of ["seccompProfile", "appArmorProfile"] as const) if (context[key]) validateProfile(key, context[key], field, errors);
   if (context.seccompProfile && errors.gates.has("SeccompOCIProfile"))
-    ociProfile(context.seccompProfile, `${field}.seccompProfile`, errors);
-  if (context.windowsOptions) windowsOptions(context.windowsOptions, `${field}.windowsOptions`, errors);
+    validateOciProfile(context.seccompProfile, `${field}.seccompProfile`, errors);
+  if (context.windowsOptions) validateWindowsOptions(context.windowsOptions, `${field}.windowsOptions`, errors);
 }
 
-function sysctls(spec: core.PodSpec, field: string, errors: Errors): void {
+function validateSysctls(spec: core.PodSpec, field: string, errors: Errors): void {
   const names = new Set<string>();
   spec.securityContext?.sysctls?.forEach(({ name = "" }, i) => {
     const at = `${field}[${i}].name`;
@@ -69,21 +69,21 @@ function sysctls(spec: core.PodSpec, field: string, errors: Errors): void {
   });
 }
 
-export function podSecurityContext(spec: core.PodSpec, field: string, errors: Errors): void {
+export function validatePodSecurityContext(spec: core.PodSpec, field: string, errors: Errors): void {
   const context = spec.securityContext;
   if (!context) return;
-  common(context, field, errors);
-  unixId(context.fsGroup, `${field}.fsGroup`, errors);
-  context.supplementalGroups?.forEach((group, i) => unixId(group, `${field}.supplementalGroups[${i}]`, errors));
-  sysctls(spec, `${field}.sysctls`, errors);
+  validateCommonFields(context, field, errors);
+  validateUnixId(context.fsGroup, `${field}.fsGroup`, errors);
+  context.supplementalGroups?.forEach((group, i) => validateUnixId(group, `${field}.supplementalGroups[${i}]`, errors));
+  validateSysctls(spec, `${field}.sysctls`, errors);
   const policy = context.seLinuxChangePolicy;
   const policies = errors.gates.enabled("SELinuxMount") ? ["MountOption", "Recursive"] : ["Recursive"];
   if (policy !== undefined && !policies.includes(policy)) errors.notSupported(`${field}.seLinuxChangePolicy`, policy, policies);
 }
 
 /** @param ownUsers whether the pod has a user namespace of its own */
-export function containerSecurityContext(context: core.SecurityContext, ownUsers: boolean, field: string, errors: Errors): void {
-  common(context, field, errors);
+export function validateContainerSecurityContext(context: core.SecurityContext, ownUsers: boolean, field: string, errors: Errors): void {
+  validateCommonFields(context, field, errors);
   if (context.procMount === "Unmasked" && !ownUsers)
     errors.invalid(`${field}.procMount`, "Unmasked", "`hostUsers` must be false to use `Unmasked`");
   if (context.allowPrivilegeEscalation !== false) return;

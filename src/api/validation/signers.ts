@@ -7,7 +7,7 @@ const MAX_DOMAIN = 253;
 /** A domain, a slash, and a path that can hold a namespace and a name. */
 const MAX_SIGNER_NAME = 571;
 
-export function signerName(name: string | undefined, field: string, errors: Errors): void {
+export function validateSignerName(name: string | undefined, field: string, errors: Errors): void {
   if (!name) return errors.required(field);
   const [domain = "", path, extra] = name.split("/");
   if (path === undefined || extra !== undefined)
@@ -42,8 +42,8 @@ export const expirationRange = (signer = ""): { min: number; max: number } => ({
   max: /^([^/]*\.)?kubernetes\.io(\/|$)/.test(signer) ? 86_400 : 91 * 86_400,
 });
 
-/** What a pod passes to the signer of its certificate. */
-export function userAnnotations(map: Readonly<Record<string, string>> | undefined, field: string, errors: Errors): void {
+/** Validates the annotations that a pod passes to the signer of its certificate. */
+export function validateUserAnnotations(map: Readonly<Record<string, string>> | undefined, field: string, errors: Errors): void {
   let bytes = 0;
   for (const [given, value] of Object.entries(map ?? {})) {
     const key = given.toLowerCase();

@@ -2,7 +2,7 @@ import type * as core from "../gen/core/v1.ts";
 import { labelValue, qualifiedName } from "../names.ts";
 import type { Errors } from "./errors.ts";
 
-export function tolerations(list: readonly core.Toleration[] | undefined, field: string, errors: Errors): void {
+export function validateTolerations(list: readonly core.Toleration[] | undefined, field: string, errors: Errors): void {
   (list ?? []).forEach(({ key = "", operator = "", value = "", effect = "", tolerationSeconds }, i) => {
     const at = `${field}[${i}]`;
     if (key) errors.names(`${at}.key`, key, qualifiedName(key));

@@ -3,11 +3,11 @@ import type * as core from "../gen/core/v1.ts";
 import type * as meta from "../gen/meta/v1.ts";
 import { dns1123Label, qualifiedName } from "../names.ts";
 import type { Errors } from "./errors.ts";
-import { labelSelector } from "./meta.ts";
-import { nodeSelector, nodeSelectorTerm } from "./node-selector.ts";
+import { validateLabelSelector } from "./meta.ts";
+import { validateNodeSelector, validateNodeSelectorTerm } from "./node-selector.ts";
 
 /** Except in a template, matchLabelKeys have already been merged into the selector. */
-function labelKeys(
+function validateLabelKeys(
   { matchLabelKeys = [], mismatchLabelKeys = [] }: Pick<core.PodAffinityTerm, "matchLabelKeys" | "mismatchLabelKeys">,
   selector: meta.LabelSelector | undefined,
   field: string,
@@ -29,21 +29,21 @@ function labelKeys(
   });
 }
 
-function podAffinityTerm(term: core.PodAffinityTerm | undefined, field: string, errors: Errors): void {
-  labelSelector(term?.labelSelector, `${field}.labelSelector`, errors);
-  labelSelector(term?.namespaceSelector, `${field}.namespaceSelector`, errors);
+function validatePodAffinityTerm(term: core.PodAffinityTerm | undefined, field: string, errors: Errors): void {
+  validateLabelSelector(term?.labelSelector, `${field}.labelSelector`, errors);
+  validateLabelSelector(term?.namespaceSelector, `${field}.namespaceSelector`, errors);
   for (const name of term?.namespaces ?? []) errors.names(`${field}.namespace`, name, dns1123Label(name));
-  labelKeys(term ?? {}, term?.labelSelector, field, errors);
+  validateLabelKeys(term ?? {}, term?.labelSelector, field, errors);
   if (!term?.topologyKey) errors.required(`${field}.topologyKey`, "can not be empty");
   errors.names(`${field}.topologyKey`, term?.topologyKey ?? "", qualifiedName(term?.topologyKey ?? ""));
 }
 
-export function affinity(a: core.Affinity | undefined, field: string, errors: Errors): void {
+export function validateAffinity(a: core.Affinity | undefined, field: string, errors: Errors): void {
   const { requiredDuringSchedulingIgnoredDuringExecution: required, preferredDuringSchedulingIgnoredDuringExecution: preferred = [] } =
     a?.nodeAffinity ?? {};
-  if (required) nodeSelector(required, `${field}.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution`, errors);
+  if (required) validateNodeSelector(required, `${field}.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution`, errors);
   preferred.forEach((term, i) =>
-    nodeSelectorTerm(
+    validateNodeSelectorTerm(
       term.preference,
       `${field}.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution[${i}].preference`,
       errors,
@@ -52,10 +52,10 @@ export function affinity(a: core.Affinity | undefined, field: string, errors: Er
   );
   for (const kind of ["podAffinity", "podAntiAffinity"] as const) {
     (a?.[kind]?.requiredDuringSchedulingIgnoredDuringExecution ?? []).forEach((term, i) =>
-      podAffinityTerm(term, `${field}.${kind}.requiredDuringSchedulingIgnoredDuringExecution[${i}]`, errors),
+      validatePodAffinityTerm(term, `${field}.${kind}.requiredDuringSchedulingIgnoredDuringExecution[${i}]`, errors),
     );
     (a?.[kind]?.preferredDuringSchedulingIgnoredDuringExecution ?? []).forEach((weighted, i) =>
-      podAffinityTerm(
+      validatePodAffinityTerm(
         weighted.podAffinityTerm,
         `${field}.${kind}.preferredDuringSchedulingIgnoredDuringExecution[${i}].podAffinityTerm`,
         errors,
@@ -64,7 +64,11 @@ export function affinity(a: core.Affinity | undefined, field: string, errors: Er
   }
 }
 
-export function spread(list: readonly core.TopologySpreadConstraint[] | undefined, field: string, errors: Errors): void {
+export function validateTopologySpreadConstraints(
+  list: readonly core.TopologySpreadConstraint[] | undefined,
+  field: string,
+  errors: Errors,
+): void {
   (list ?? []).forEach((c, i) => {
     const at = `${field}[${i}]`;
     if (c.maxSkew <= 0) errors.invalid(`${at}.maxSkew`, c.maxSkew, "must be greater than zero");
@@ -79,7 +83,7 @@ export function spread(list: readonly core.TopologySpreadConstraint[] | undefine
           `can only use minDomains if whenUnsatisfiable=DoNotSchedule, not ${c.whenUnsatisfiable}`,
         );
     }
-    labelKeys(c, c.labelSelector, at, errors);
-    labelSelector(c.labelSelector, `${at}.labelSelector`, errors);
+    validateLabelKeys(c, c.labelSelector, at, errors);
+    validateLabelSelector(c.labelSelector, `${at}.labelSelector`, errors);
   });
 }

@@ -9,16 +9,16 @@ import { validate } from "./mod.ts";
 type Loose = Record<string, unknown>;
 const metadata = { name: "a", namespace: "default" };
 
-/** What is wrong with a change of one object to another. */
+/** The errors for an update from one object to another. */
 function change(kind: string, before: Loose, after: Loose, subresource = ""): string[] {
   const info = kinds.findLast((k) => k.kind === kind)!;
   const { namespace: _, ...clusterWide } = metadata;
-  const made = (o: Loose) => {
+  const build = (o: Loose) => {
     const object = copy({ metadata: info.namespaced ? metadata : clusterWide, ...o }) as Loose & { metadata: object };
     info.defaults?.(object, defaultGates);
     return object;
   };
-  return validate(info, made(after), made(before), subresource).map((e) => `${e.field}: ${e.message}`);
+  return validate(info, build(after), build(before), subresource).map((e) => `${e.field}: ${e.message}`);
 }
 
 const container = (more: object = {}) => ({ name: "c", image: "i", ...more });

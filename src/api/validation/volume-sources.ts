@@ -1,10 +1,10 @@
 // Validates the source of a volume in a pod or of a PersistentVolume (pkg/apis/core/validation, validateVolumeSource).
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain } from "../names.ts";
-import { claimSpec } from "./claim.ts";
+import { validatePersistentVolumeClaimSpec } from "./claim.ts";
 import type { Errors } from "./errors.ts";
-import { templateMeta } from "./meta.ts";
-import { relativePath } from "./paths.ts";
+import { validateTemplateMeta } from "./meta.ts";
+import { validateRelativePath } from "./paths.ts";
 
 /** @param isPersistent whether it is the source of a PersistentVolume, which has no namespace and must name that of each Secret */
 type Rule<T> = (source: T, field: string, errors: Errors, isPersistent: boolean) => void;
@@ -57,7 +57,7 @@ const scsiNames: Readonly<Record<string, RegExp>> = {
   naa: /^naa.[A-Za-z0-9]{32}$/,
 };
 
-function scsiName(name: string, field: string, errors: Errors, isPersistent?: boolean): void {
+function validateScsiName(name: string, field: string, errors: Errors, isPersistent?: boolean): void {
   const format = scsiNames[name.slice(0, 3)];
   if (!format && !isPersistent) errors.invalid(field, name, "must be valid format starting with iqn, eui, or naa");
   else if (!format?.test(name)) errors.invalid(field, name, "must be valid format");
@@ -68,7 +68,7 @@ const unit = (number: number | undefined, field: string, errors: Errors, first =
   if (number !== undefined && (number < 0 || number > 255)) errors.invalid(field, number, `must be between ${first} and 255, inclusive`);
 };
 
-export function csiDriverName(name: string, field: string, errors: Errors): void {
+export function validateCsiDriverName(name: string, field: string, errors: Errors): void {
   if (name.length > 63) errors.tooLong(field, 63);
   errors.names(field, name, dns1123Subdomain(name.toLowerCase()));
 }
@@ -85,7 +85,7 @@ const secretRef: Rule<{ secretRef?: core.SecretReference }> = ({ secretRef: ref 
 };
 
 /** Upstream leaves the Secret for staging unchecked. */
-function persistentCsi(csi: core.CSIPersistentVolumeSource, field: string, errors: Errors): void {
+function validatePersistentCsi(csi: core.CSIPersistentVolumeSource, field: string, errors: Errors): void {
   if (!csi.volumeHandle) errors.required(`${field}.volumeHandle`);
   for (const key of ["controllerPublishSecretRef", "controllerExpandSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef"] as const) {
     if (!csi[key]) continue;
@@ -111,8 +111,8 @@ const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
   },
   cinder: secretRef,
   csi(s, field, errors, isPersistent) {
-    if (s.driver) csiDriverName(s.driver, `${field}.driver`, errors);
-    if (isPersistent) return persistentCsi(s as core.CSIPersistentVolumeSource, field, errors);
+    if (s.driver) validateCsiDriverName(s.driver, `${field}.driver`, errors);
+    if (isPersistent) return validatePersistentCsi(s as core.CSIPersistentVolumeSource, field, errors);
     const name = s.nodePublishSecretRef?.name;
     if (name) errors.names(`${field}.name`, name, dns1123Subdomain(name));
     else if (s.nodePublishSecretRef) errors.required(`${field}.nodePublishSecretRef.name`);
@@ -121,8 +121,8 @@ const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
     const at = `${field}.volumeClaimTemplate`;
     if (!s.volumeClaimTemplate) errors.required(at);
     else {
-      templateMeta(s.volumeClaimTemplate.metadata, `${at}.metadata`, errors);
-      claimSpec(s.volumeClaimTemplate.spec ?? {}, `${at}.spec`, errors);
+      validateTemplateMeta(s.volumeClaimTemplate.metadata, `${at}.metadata`, errors);
+      validatePersistentVolumeClaimSpec(s.volumeClaimTemplate.spec ?? {}, `${at}.spec`, errors);
     }
   },
   fc(s, field, errors) {
@@ -144,7 +144,7 @@ const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
     if (s.datasetName?.includes("/")) errors.invalid(`${field}.datasetName`, s.datasetName, "must not contain '/'");
   },
   gcePersistentDisk: partition,
-  gitRepo: (s, field, errors) => relativePath(s.directory ?? "", `${field}.directory`, errors),
+  gitRepo: (s, field, errors) => validateRelativePath(s.directory ?? "", `${field}.directory`, errors),
   glusterfs({ endpointsNamespace: name }: core.GlusterfsPersistentVolumeSource, field, errors) {
     if (name !== undefined) errors.names(`${field}.endpointsNamespace`, name, dns1123Label(name));
   },
@@ -158,10 +158,10 @@ const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
   },
   iscsi(s, field, errors, isPersistent) {
     if (isPersistent) secretRef(s, field, errors, false);
-    if (s.iqn) scsiName(s.iqn, `${field}.iqn`, errors, isPersistent);
+    if (s.iqn) validateScsiName(s.iqn, `${field}.iqn`, errors, isPersistent);
     unit(s.lun, `${field}.lun`, errors);
     if ((s.chapAuthDiscovery || s.chapAuthSession) && !s.secretRef) errors.required(`${field}.secretRef`);
-    if (s.initiatorName !== undefined) scsiName(s.initiatorName, `${field}.initiatorname`, errors, isPersistent);
+    if (s.initiatorName !== undefined) validateScsiName(s.initiatorName, `${field}.initiatorname`, errors, isPersistent);
   },
   local: noBacksteps,
   nfs(s, field, errors) {
@@ -189,20 +189,20 @@ export const volumeType = (volume: core.Volume): string | undefined => typesOf(v
 export const persistentVolumeType = (spec: core.PersistentVolumeSpec): string | undefined => typesOf(spec, persistentTypes)[0];
 
 /** Exactly one type is set, and its fields are valid. */
-function source(volume: object, types: readonly string[], field: string, errors: Errors): void {
+function validateSource(volume: object, types: readonly string[], field: string, errors: Errors): void {
   const [type, ...others] = typesOf(volume, types);
   if (!type) return errors.required(field, "must specify a volume type");
-  typeFields(volume, type, types, field, errors);
+  validateTypeFields(volume, type, types, field, errors);
   // Upstream lacks this one check.
   for (const other of others)
-    if (other === "flexVolume" && types === persistentTypes) typeFields(volume, other, types, field, errors);
+    if (other === "flexVolume" && types === persistentTypes) validateTypeFields(volume, other, types, field, errors);
     else {
       errors.forbidden(`${field}.${namesAsSecond[other] ?? other}`, "may not specify more than 1 volume type");
       errors.skip(`${field}.${other}`);
     }
 }
 
-function typeFields(volume: object, type: string, types: readonly string[], field: string, errors: Errors): void {
+function validateTypeFields(volume: object, type: string, types: readonly string[], field: string, errors: Errors): void {
   const given = (volume as Record<string, Record<string, unknown>>)[type]!;
   const at = `${field}.${namesAsFirst[type] ?? type}`;
   for (const key of requiredFields[type] ?? [])
@@ -218,13 +218,13 @@ const LONG_INTERFACE =
 const isInterfaceTooLong = (name: string, iscsi: core.ISCSIVolumeSource | undefined): boolean =>
   iscsi?.initiatorName !== undefined && Buffer.byteLength(`${name}:${iscsi.targetPortal}`) > MAX_ISCSI_INTERFACE;
 
-export function inlineVolumeSource(volume: core.Volume, field: string, errors: Errors): void {
-  source(volume, inlineTypes, field, errors);
+export function validateInlineVolumeSource(volume: core.Volume, field: string, errors: Errors): void {
+  validateSource(volume, inlineTypes, field, errors);
   if (isInterfaceTooLong(volume.name, volume.iscsi)) errors.invalid(`${field}.name`, volume.name, LONG_INTERFACE);
 }
 
-export function persistentVolumeSource(name: string, spec: core.PersistentVolumeSpec, field: string, errors: Errors): void {
-  source(spec, persistentTypes, field, errors);
+export function validatePersistentVolumeSource(name: string, spec: core.PersistentVolumeSpec, field: string, errors: Errors): void {
+  validateSource(spec, persistentTypes, field, errors);
   if (isInterfaceTooLong(name, spec.iscsi) && persistentVolumeType(spec) === "iscsi")
     errors.invalid(`${field}.iscsi.targetportal`, spec.iscsi!.targetPortal, LONG_INTERFACE);
 }

@@ -3,60 +3,60 @@
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Label } from "../names.ts";
 import { compareQuantity } from "../quantity.ts";
-import { podCertificateProjection, trustBundleProjection } from "./certificate-projections.ts";
+import { validatePodCertificateProjection, validateTrustBundleProjection } from "./certificate-projections.ts";
 import type { Errors } from "./errors.ts";
-import { relativePath } from "./paths.ts";
-import { fieldRef, resourceFieldRef } from "./references.ts";
-import { unixId } from "./security-context.ts";
-import { inlineVolumeSource, volumeType } from "./volume-sources.ts";
+import { validateRelativePath } from "./paths.ts";
+import { validateFieldRef, validateResourceFieldRef } from "./references.ts";
+import { validateUnixId } from "./security-context.ts";
+import { validateInlineVolumeSource, volumeType } from "./volume-sources.ts";
 
 /** Validates the path of a projected file. Names that start with ".." are reserved for atomic updates. */
-function ownPath(path: string, field: string, errors: Errors): void {
-  relativePath(path, field, errors);
+function validateLocalNonReservedPath(path: string, field: string, errors: Errors): void {
+  validateRelativePath(path, field, errors);
   if (path.startsWith("..") && path !== ".." && !path.startsWith("../")) errors.invalid(field, path, "must not start with '..'");
 }
 
-function downwardFiles(list: readonly core.DownwardAPIVolumeFile[] | undefined, field: string, errors: Errors): void {
+function validateDownwardFiles(list: readonly core.DownwardAPIVolumeFile[] | undefined, field: string, errors: Errors): void {
   // Upstream names the volume source, not the item.
   const at = field.replace(/\.items$/, "");
   list?.forEach((item) => {
     if (!item.path) errors.required(`${at}.path`);
-    else ownPath(item.path, `${at}.path`, errors);
-    mode(item.mode, `${at}.mode`, errors);
-    unixId(item.user, `${at}.user`, errors);
+    else validateLocalNonReservedPath(item.path, `${at}.path`, errors);
+    validateMode(item.mode, `${at}.mode`, errors);
+    validateUnixId(item.user, `${at}.user`, errors);
     if (item.fieldRef && item.resourceFieldRef)
       errors.invalid(at, "resource", "fieldRef and resourceFieldRef can not be specified simultaneously");
-    if (item.fieldRef) fieldRef(item.fieldRef, `${at}.fieldRef`, errors, true);
-    else if (item.resourceFieldRef) resourceFieldRef(item.resourceFieldRef, `${at}.resourceFieldRef`, errors, true);
+    if (item.fieldRef) validateFieldRef(item.fieldRef, `${at}.fieldRef`, errors, true);
+    else if (item.resourceFieldRef) validateResourceFieldRef(item.resourceFieldRef, `${at}.resourceFieldRef`, errors, true);
     else errors.required(at, "one of fieldRef and resourceFieldRef is required");
   });
 }
 
-function mode(value: number | undefined, field: string, errors: Errors): void {
+function validateMode(value: number | undefined, field: string, errors: Errors): void {
   if (value !== undefined && (value < 0 || value > 0o777))
     errors.invalid(field, value, "must be a number between 0 and 0777 (octal), both inclusive");
 }
 
-function items(list: readonly core.KeyToPath[] | undefined, field: string, errors: Errors): void {
+function validateItems(list: readonly core.KeyToPath[] | undefined, field: string, errors: Errors): void {
   (list ?? []).forEach((item, i) => {
     if (!item.key) errors.required(`${field}[${i}].key`);
     if (!item.path) errors.required(`${field}[${i}].path`);
-    else ownPath(item.path, `${field}[${i}].path`, errors);
-    mode(item.mode, `${field}[${i}].mode`, errors);
-    unixId(item.user, `${field}[${i}].user`, errors);
+    else validateLocalNonReservedPath(item.path, `${field}[${i}].path`, errors);
+    validateMode(item.mode, `${field}[${i}].mode`, errors);
+    validateUnixId(item.user, `${field}[${i}].user`, errors);
   });
 }
 
-function projected(source: core.ProjectedVolumeSource, field: string, errors: Errors): void {
-  mode(source.defaultMode, `${field}.defaultMode`, errors);
-  unixId(source.defaultUser, `${field}.defaultUser`, errors);
+function validateProjected(source: core.ProjectedVolumeSource, field: string, errors: Errors): void {
+  validateMode(source.defaultMode, `${field}.defaultMode`, errors);
+  validateUnixId(source.defaultUser, `${field}.defaultUser`, errors);
   const paths = new Set<string>();
   const claim = (path: string | undefined, shown = path) => {
     if (path && paths.has(path)) errors.invalid(field, shown, "conflicting duplicate paths");
     if (path) paths.add(path);
   };
   const addPath = (path: string, at: string) => {
-    ownPath(path, at, errors);
+    validateLocalNonReservedPath(path, at, errors);
     claim(path);
   };
   (source.sources ?? []).forEach((s, i) => {
@@ -64,10 +64,10 @@ function projected(source: core.ProjectedVolumeSource, field: string, errors: Er
     for (const type of ["secret", "configMap"] as const) {
       const keyed = s[type];
       if (keyed && !keyed.name) errors.required(`${at}.${type}.name`);
-      items(keyed?.items, `${at}.${type}.items`, errors);
+      validateItems(keyed?.items, `${at}.${type}.items`, errors);
       for (const { path } of keyed?.items ?? []) claim(path, keyed?.name ?? "");
     }
-    downwardFiles(s.downwardAPI?.items, `${at}.downwardAPI.items`, errors);
+    validateDownwardFiles(s.downwardAPI?.items, `${at}.downwardAPI.items`, errors);
     for (const { path } of s.downwardAPI?.items ?? []) claim(path);
     if (s.serviceAccountToken) {
       const { expirationSeconds: seconds, path } = s.serviceAccountToken;
@@ -76,18 +76,18 @@ function projected(source: core.ProjectedVolumeSource, field: string, errors: Er
       if (seconds !== undefined && seconds < 600) invalid("less than 10 minutes");
       if (seconds !== undefined && seconds > 2 ** 32) invalid("larger than 2^32 seconds");
       if (!path) errors.required(`${field}.path`);
-      else ownPath(path, `${field}.path`, errors);
+      else validateLocalNonReservedPath(path, `${field}.path`, errors);
     }
     for (const type of ["serviceAccountToken", "clusterTrustBundle", "podCertificate"] as const)
-      unixId(s[type]?.user, `${at}.${type}.user`, errors);
-    if (s.clusterTrustBundle) trustBundleProjection(s.clusterTrustBundle, `${at}.clusterTrustBundle`, errors, addPath);
-    if (s.podCertificate) podCertificateProjection(s.podCertificate, `${at}.podCertificate`, errors, addPath);
+      validateUnixId(s[type]?.user, `${at}.${type}.user`, errors);
+    if (s.clusterTrustBundle) validateTrustBundleProjection(s.clusterTrustBundle, `${at}.clusterTrustBundle`, errors, addPath);
+    if (s.podCertificate) validatePodCertificateProjection(s.podCertificate, `${at}.podCertificate`, errors, addPath);
     if (Object.keys(s).length > 1) errors.forbidden(at, "may not specify more than 1 volume type per source");
   });
 }
 
 /** Validates emptyDir and the volume types whose files the kubelet writes. */
-function contents(v: core.Volume, at: string, errors: Errors): void {
+function validateContents(v: core.Volume, at: string, errors: Errors): void {
   const type = volumeType(v);
   if (type === "emptyDir") {
     const { sizeLimit, mode: bits } = v.emptyDir!;
@@ -96,18 +96,18 @@ function contents(v: core.Volume, at: string, errors: Errors): void {
     if (bits !== undefined && (bits < 0 || bits > 0o1777))
       errors.invalid(`${at}.emptyDir.mode`, bits, "must be a number between 0 and 01777 (octal), both inclusive");
   }
-  if (type === "projected") projected(v.projected!, `${at}.projected`, errors);
+  if (type === "projected") validateProjected(v.projected!, `${at}.projected`, errors);
   if (type !== "configMap" && type !== "secret" && type !== "downwardAPI") return;
   if (type === "configMap" && !v.configMap!.name) errors.required(`${at}.configMap.name`);
   if (type === "secret" && !v.secret!.secretName) errors.required(`${at}.secret.secretName`);
-  mode(v[type]!.defaultMode, `${at}.${type}.defaultMode`, errors);
-  unixId(v[type]!.defaultUser, `${at}.${type}.defaultUser`, errors);
-  if (type === "downwardAPI") downwardFiles(v[type]!.items, `${at}.${type}.items`, errors);
-  else items(v[type]!.items, `${at}.${type}.items`, errors);
+  validateMode(v[type]!.defaultMode, `${at}.${type}.defaultMode`, errors);
+  validateUnixId(v[type]!.defaultUser, `${at}.${type}.defaultUser`, errors);
+  if (type === "downwardAPI") validateDownwardFiles(v[type]!.items, `${at}.${type}.items`, errors);
+  else validateItems(v[type]!.items, `${at}.${type}.items`, errors);
 }
 
-/** Checks the volumes; returns those without faults by name. */
-export function volumes(list: readonly core.Volume[] | undefined, field: string, errors: Errors): Map<string, core.Volume> {
+/** Validates the volumes, and returns the valid ones by name. */
+export function validateVolumes(list: readonly core.Volume[] | undefined, field: string, errors: Errors): Map<string, core.Volume> {
   const names = new Map<string, core.Volume>();
   // Volumes that failed earlier checks.
   const faulty = new Set(errors.list.map((error) => error.field.slice(0, error.field.indexOf("]", field.length) + 1)));
@@ -119,8 +119,8 @@ export function volumes(list: readonly core.Volume[] | undefined, field: string,
       errors.names(`${at}.name`, v.name, dns1123Label(v.name));
       if (names.has(v.name)) errors.duplicate(`${at}.name`, v.name);
     }
-    inlineVolumeSource(v, at, errors);
-    contents(v, at, errors);
+    validateInlineVolumeSource(v, at, errors);
+    validateContents(v, at, errors);
     // An invalid volume cannot be mounted.
     if (errors.list.length === before && !faulty.has(at)) names.set(v.name, v);
   });
@@ -129,7 +129,7 @@ export function volumes(list: readonly core.Volume[] | undefined, field: string,
 
 const propagations = ["Bidirectional", "HostToContainer", "None"];
 
-export function volumeMounts(c: core.Container, known: ReadonlyMap<string, core.Volume>, field: string, errors: Errors): void {
+export function validateVolumeMounts(c: core.Container, known: ReadonlyMap<string, core.Volume>, field: string, errors: Errors): void {
   const paths = new Set<string>();
   const privileged = c.securityContext?.privileged;
   const devices = new Map(c.volumeDevices?.map(({ name, devicePath }) => [name, devicePath]));
@@ -157,12 +157,12 @@ export function volumeMounts(c: core.Container, known: ReadonlyMap<string, core.
       if (m.mountPropagation && m.mountPropagation !== "None")
         errors.forbidden(`${field}.recursiveReadOnly`, "may only be specified when mountPropagation is None or not specified");
     }
-    for (const key of ["subPath", "subPathExpr"] as const) if (m[key]) relativePath(m[key], `${field}.${key}`, errors);
+    for (const key of ["subPath", "subPathExpr"] as const) if (m[key]) validateRelativePath(m[key], `${field}.${key}`, errors);
   });
 }
 
 /** Validates raw block devices, which must be backed by PVCs. */
-export function volumeDevices(c: core.Container, known: ReadonlyMap<string, core.Volume>, field: string, errors: Errors): void {
+export function validateVolumeDevices(c: core.Container, known: ReadonlyMap<string, core.Volume>, field: string, errors: Errors): void {
   if (!c.volumeDevices) return;
   const mounts = new Map(c.volumeMounts?.map(({ name, mountPath }) => [name, mountPath]));
   const mountPaths = new Set(mounts.values());

@@ -38,7 +38,7 @@ function userNameProblems(name: string): string[] {
   return problems.flatMap(([isWrong, text]) => (isWrong ? [`runAsUserName's ${text}`] : []));
 }
 
-export function windowsOptions(options: core.WindowsSecurityContextOptions, field: string, errors: Errors): void {
+export function validateWindowsOptions(options: core.WindowsSecurityContextOptions, field: string, errors: Errors): void {
   const { gmsaCredentialSpecName: name, gmsaCredentialSpec: spec, runAsUserName: user } = options;
   if (name !== undefined) errors.names(`${field}.gmsaCredentialSpecName`, name, dns1123Subdomain(name));
   if (spec === "") errors.invalid(`${field}.gmsaCredentialSpec`, spec, "gmsaCredentialSpec cannot be an empty string");
@@ -50,7 +50,7 @@ export function windowsOptions(options: core.WindowsSecurityContextOptions, fiel
 type Containers = readonly (readonly [container: core.Container, field: string])[];
 
 /** Validates that either all of a pod's containers are HostProcess containers, or none is. */
-function hostProcesses(spec: core.PodSpec, containers: Containers, field: string, errors: Errors): void {
+function validateHostProcesses(spec: core.PodSpec, containers: Containers, field: string, errors: Errors): void {
   const ofPod = spec.securityContext?.windowsOptions?.hostProcess;
   let count = 0;
   for (const [{ securityContext }, at] of containers) {
@@ -70,9 +70,9 @@ function hostProcesses(spec: core.PodSpec, containers: Containers, field: string
     errors.invalid(`${field}.hostNetwork`, false, "hostNetwork must be true if pod contains any hostProcess containers");
 }
 
-export function windows(spec: core.PodSpec, field: string, errors: Errors): void {
+export function validateWindows(spec: core.PodSpec, field: string, errors: Errors): void {
   const containers = containersWithPaths(spec, field);
-  hostProcesses(spec, containers, field, errors);
+  validateHostProcesses(spec, containers, field, errors);
   const os = spec.os?.name;
   const at = `${field}.securityContext`;
   if (os === "linux") {

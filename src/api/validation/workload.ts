@@ -4,8 +4,8 @@ import type * as core from "../gen/core/v1.ts";
 import type * as metaV1 from "../gen/meta/v1.ts";
 import { labelSelectorAsSelector } from "../rules/selectors.ts";
 import { Errors, IMMUTABLE } from "./errors.ts";
-import { labelSelector } from "./meta.ts";
-import { podTemplate } from "./pod.ts";
+import { validateLabelSelector } from "./meta.ts";
+import { validatePodTemplate } from "./pod.ts";
 
 interface Workload {
   spec: {
@@ -20,7 +20,7 @@ interface Workload {
 /** Whether the selector is structurally invalid, apart from the syntax of its labels. */
 function selectorProblem(selector: metaV1.LabelSelector): boolean {
   const errors = new Errors();
-  labelSelector(selector, "", errors);
+  validateLabelSelector(selector, "", errors);
   return errors.list.length > 0;
 }
 
@@ -28,36 +28,40 @@ function selectorProblem(selector: metaV1.LabelSelector): boolean {
 type WorkloadKind = "Deployment" | "ReplicaSet" | "DaemonSet" | "StatefulSet";
 
 /** Validates the selector and the template, and that they match. */
-export function shared(kind: WorkloadKind, w: Workload, old: Workload | undefined, errors: Errors): void {
+export function validateSelectorAndTemplate(kind: WorkloadKind, w: Workload, old: Workload | undefined, errors: Errors): void {
   const { selector, template } = w.spec;
   errors.nonNegative("spec.replicas", w.spec.replicas);
   const empty = selector && !Object.keys(selector.matchLabels ?? {}).length && !selector.matchExpressions?.length;
   // A DaemonSet's missing selector is treated as selecting nothing.
   if (!selector && kind !== "DaemonSet") errors.required("spec.selector");
-  labelSelector(selector, "spec.selector", errors);
+  validateLabelSelector(selector, "spec.selector", errors);
   if (empty)
     errors.invalid("spec.selector", selector, `empty selector is invalid for ${kind === "ReplicaSet" ? "deployment" : kind.toLowerCase()}`);
   if (old && !deepEqual(selector, old.spec.selector)) errors.invalid("spec.selector", selector, IMMUTABLE);
   const problem = selector && selectorProblem(selector);
   if (problem && kind !== "DaemonSet") errors.invalid("spec.selector", selector, kind === "StatefulSet" ? "" : "invalid label selector");
-  if (!empty && !problem) fits(selector, template, errors);
+  if (!empty && !problem) validateTemplateMatchesSelector(selector, template, errors);
   // If the selector is invalid, the template is not validated.
-  if (!problem || kind === "DaemonSet") podTemplate(template, "spec.template", errors);
+  if (!problem || kind === "DaemonSet") validatePodTemplate(template, "spec.template", errors);
   else errors.skip("spec.template");
   if (!problem || kind === "DaemonSet" || kind === "StatefulSet")
-    longRunningTemplate(kind === "Deployment" ? "ReplicaSet" : kind, template, errors);
+    validateLongRunningTemplate(kind === "Deployment" ? "ReplicaSet" : kind, template, errors);
   errors.nonNegative("spec.minReadySeconds", w.spec.minReadySeconds);
   if (kind !== "StatefulSet") errors.nonNegative("spec.revisionHistoryLimit", w.spec.revisionHistoryLimit);
 }
 
-function fits(selector: metaV1.LabelSelector | undefined, template: core.PodTemplateSpec | undefined, errors: Errors): void {
+function validateTemplateMatchesSelector(
+  selector: metaV1.LabelSelector | undefined,
+  template: core.PodTemplateSpec | undefined,
+  errors: Errors,
+): void {
   if (!selector || !labelSelectorAsSelector(selector).matches(template?.metadata?.labels)) {
     errors.invalid("spec.template.metadata.labels", template?.metadata?.labels ?? null, "`selector` does not match template `labels`");
   }
 }
 
 /** A workload's pods must keep running, or they would be recreated forever. */
-export function longRunningTemplate(kind: string, template: core.PodTemplateSpec | undefined, errors: Errors): void {
+export function validateLongRunningTemplate(kind: string, template: core.PodTemplateSpec | undefined, errors: Errors): void {
   const policy = template?.spec?.restartPolicy;
   if (policy && policy !== "Always") errors.notSupported("spec.template.spec.restartPolicy", policy, ["Always"]);
   if (template?.spec?.activeDeadlineSeconds !== undefined)

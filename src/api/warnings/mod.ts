@@ -5,14 +5,14 @@ import type { KubeObject } from "../object.ts";
 import { podWarnings } from "./pod.ts";
 
 /** The paths at which kinds have a pod template. */
-const places = ["spec.template", "spec.jobTemplate.spec.template", "template"];
+const templatePaths = ["spec.template", "spec.jobTemplate.spec.template", "template"];
 
 function templateField(object: KubeObject): string {
   const has = (path: string) => path.split(".").reduce<unknown>((o, key) => (o as Record<string, unknown> | undefined)?.[key], object);
-  return places.find(has) ?? "";
+  return templatePaths.find(has) ?? "";
 }
 
-/** What to warn of when an object is created, updated or scaled. */
+/** The warnings for creating, updating or scaling an object. */
 export function warningsOf(kind: Kind, object: KubeObject, old: KubeObject | undefined, gates: FeatureGates = defaultGates): string[] {
   const own = kind.warnings?.(object, old, gates) ?? [];
   const generationOf = kind.templateGeneration ?? (({ metadata }: KubeObject) => metadata.generation);

@@ -1,13 +1,13 @@
 // Warnings for overlapping file paths in a volume.
 import type * as core from "../gen/core/v1.ts";
 
-interface Placed {
+interface VolumeFile {
   readonly path: string;
   /** The file's source in a projected volume. */
   readonly source: string;
 }
 
-const shown = ({ path, source }: Placed) => (source ? `${JSON.stringify(path)} (${source})` : JSON.stringify(path));
+const shown = ({ path, source }: VolumeFile) => (source ? `${JSON.stringify(path)} (${source})` : JSON.stringify(path));
 const below = (a: string, b: string) => a.startsWith(b) && (a.length === b.length || a[b.length] === "/");
 
 /** Pairs grow quadratically, and a warning need not be complete. */
@@ -15,8 +15,8 @@ const MAX_COMPARED = 500;
 const MAX_OVERLAPS = 100;
 
 /** Describes the pairs of files in which one path equals or contains the other. */
-function overlaps(all: readonly Placed[]): string[] {
-  const before: Placed[] = [];
+function overlaps(all: readonly VolumeFile[]): string[] {
+  const before: VolumeFile[] = [];
   const found: string[] = [];
   for (const given of all.slice(0, MAX_COMPARED)) {
     if (found.length > MAX_OVERLAPS) break;
@@ -30,27 +30,27 @@ function overlaps(all: readonly Placed[]): string[] {
 }
 
 type Item = { readonly path?: string };
-const placed = (items: readonly Item[] | undefined, source = ""): Placed[] => (items ?? []).map(({ path = "" }) => ({ path, source }));
+const toFiles = (items: readonly Item[] | undefined, source = ""): VolumeFile[] => (items ?? []).map(({ path = "" }) => ({ path, source }));
 
-function ofProjection(source: core.VolumeProjection): Placed[] {
+function ofProjection(source: core.VolumeProjection): VolumeFile[] {
   const { configMap, secret, downwardAPI, serviceAccountToken: token, clusterTrustBundle: bundle } = source;
-  if (configMap?.items) return placed(configMap.items, `ConfigMap ${JSON.stringify(configMap.name ?? "")}`);
-  if (secret?.items) return placed(secret.items, `Secret ${JSON.stringify(secret.name ?? "")}`);
-  if (downwardAPI?.items) return placed(downwardAPI.items, "DownwardAPI");
-  if (token) return placed([token], "ServiceAccountToken");
-  return bundle ? placed([bundle], `ClusterTrustBundle ${JSON.stringify(bundle.name ?? bundle.signerName ?? "")}`) : [];
+  if (configMap?.items) return toFiles(configMap.items, `ConfigMap ${JSON.stringify(configMap.name ?? "")}`);
+  if (secret?.items) return toFiles(secret.items, `Secret ${JSON.stringify(secret.name ?? "")}`);
+  if (downwardAPI?.items) return toFiles(downwardAPI.items, "DownwardAPI");
+  if (token) return toFiles([token], "ServiceAccountToken");
+  return bundle ? toFiles([bundle], `ClusterTrustBundle ${JSON.stringify(bundle.name ?? bundle.signerName ?? "")}`) : [];
 }
 
 /** A volume's files, and its description for the warning. */
-function filesOf({ configMap, secret, downwardAPI, projected }: core.Volume): [files: Placed[], what: () => string] | undefined {
+function filesOf({ configMap, secret, downwardAPI, projected }: core.Volume): [files: VolumeFile[], what: () => string] | undefined {
   if (projected?.sources) {
-    const files: Placed[] = [];
+    const files: VolumeFile[] = [];
     for (const source of projected.sources) for (const file of ofProjection(source)) files.push(file);
     return [files, () => "Projected"];
   }
-  if (configMap?.items) return [placed(configMap.items), () => `ConfigMap ${JSON.stringify(configMap.name ?? "")}`];
-  if (secret?.items) return [placed(secret.items), () => `Secret ${JSON.stringify(secret.secretName ?? "")}`];
-  return downwardAPI?.items && [placed(downwardAPI.items), () => "DownwardAPI"];
+  if (configMap?.items) return [toFiles(configMap.items), () => `ConfigMap ${JSON.stringify(configMap.name ?? "")}`];
+  if (secret?.items) return [toFiles(secret.items), () => `Secret ${JSON.stringify(secret.secretName ?? "")}`];
+  return downwardAPI?.items && [toFiles(downwardAPI.items), () => "DownwardAPI"];
 }
 
 export function overlappingPaths(volumes: readonly core.Volume[]): string[] {

@@ -11,7 +11,7 @@ import { overlappingPaths } from "./paths.ts";
 
 type AnyContainer = core.Container | core.EphemeralContainer;
 /** A container and its field path. */
-type Placed = readonly [container: AnyContainer, field: string];
+type ContainerWithPath = readonly [container: AnyContainer, field: string];
 
 const annotations: Readonly<Record<string, string>> = {
   "scheduler.alpha.kubernetes.io/critical-pod": 'non-functional in v1.16+; use the "priorityClassName" field instead',
@@ -56,8 +56,8 @@ const bytes = ["memory", "ephemeral-storage"];
 const repeated = (values: readonly string[], warnAbout: (i: number, value: string) => string): string[] =>
   [...repeatedIndexes(values)].map((i) => warnAbout(i, values[i]!));
 
-function placed(spec: core.PodSpec, field: string): Placed[] {
-  const all: Placed[] = [];
+function placed(spec: core.PodSpec, field: string): ContainerWithPath[] {
+  const all: ContainerWithPath[] = [];
   for (const key of ["initContainers", "containers", "ephemeralContainers"] as const)
     spec[key]?.forEach((c: AnyContainer, i) => all.push([c, `${field}.${key}[${i}]`]));
   return all;
@@ -77,7 +77,7 @@ function env(found: string[], list: readonly core.EnvVar[], field: string): void
 /** Pairs of ports grow quadratically. A response has room for fewer warnings than this anyway. */
 const MAX_PORT_WARNINGS = 100;
 
-function ports(found: string[], containers: readonly Placed[]): void {
+function ports(found: string[], containers: readonly ContainerWithPath[]): void {
   const all: { port: core.ContainerPort; field: string }[] = [];
   for (const [c, field] of containers) c.ports?.forEach((port, i) => all.push({ port, field: `${field}.ports[${i}]` }));
   const byNumber = new Map<string, typeof all>();
@@ -155,7 +155,7 @@ function annotationWarnings(
   found: string[],
   given: Record<string, string>,
   spec: core.PodSpec,
-  all: readonly Placed[],
+  all: readonly ContainerWithPath[],
   root: string,
 ): void {
   if (!Object.keys(given).some((key) => key.includes(".kubernetes.io/"))) return;

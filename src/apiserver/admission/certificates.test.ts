@@ -24,7 +24,7 @@ beforeAll(async () => {
       roleRef: { apiGroup, kind: "ClusterRole", name },
     });
   };
-  const subresources = ["", "/approval", "/status"].map((door) => `${requests.resource}${door}`);
+  const subresources = ["", "/approval", "/status"].map((subresource) => `${requests.resource}${subresource}`);
   await grant("doors", [{ apiGroups: [requests.group], resources: subresources, verbs: ["*"] }]);
   const signers = { apiGroups: [requests.group], resources: ["signers"] };
   await grant("signers", [

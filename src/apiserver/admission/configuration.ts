@@ -82,15 +82,15 @@ async function imagePolicy(text: string, baseDir: string): Promise<ImagePolicy> 
   const { kubeConfigFile, defaultAllow = false } = given;
   if (!kubeConfigFile) throw new Error("imagePolicy.kubeConfigFile: Required value");
   /** 0 selects the default, and -1 disables the setting. */
-  const milliseconds = (key: "allowTTL" | "denyTTL" | "retryBackoff", unit: number, most: number, fallback: number) => {
+  const milliseconds = (key: "allowTTL" | "denyTTL" | "retryBackoff", unit: number, max: number, fallback: number) => {
     const value = given[key] ?? 0;
     if (value === -1) return 0;
-    if (value < 0 || value * unit > most) throw new Error(`imagePolicy.${key}: valid value is between 1 and ${most / unit}, got ${value}`);
+    if (value < 0 || value * unit > max) throw new Error(`imagePolicy.${key}: valid value is between 1 and ${max / unit}, got ${value}`);
     return value === 0 ? fallback : value * unit;
   };
   const client = await ReviewClient.open(resolve(baseDir, kubeConfigFile), { backoff: milliseconds("retryBackoff", 1, 300_000, 500) });
   return {
-    review: (spec) => client.ask({ kind: "ImageReview", apiVersion: "imagepolicy.k8s.io/v1alpha1", metadata: {}, spec, status: {} }),
+    review: (spec) => client.review({ kind: "ImageReview", apiVersion: "imagepolicy.k8s.io/v1alpha1", metadata: {}, spec, status: {} }),
     allowTtl: milliseconds("allowTTL", 1000, 1_800_000, 300_000),
     denyTtl: milliseconds("denyTTL", 1000, 1_800_000, 30_000),
     defaultAllow,

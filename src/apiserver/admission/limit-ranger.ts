@@ -69,18 +69,18 @@ function* podViolations({ spec }: core.Pod, limits: readonly core.LimitRangeItem
   for (const item of limits) {
     if (item.type === "Container")
       for (const { resources } of [...spec.containers, ...(spec.initContainers ?? [])])
-        yield* faults(item, quantities(resources?.requests), quantities(resources?.limits));
+        yield* limitViolations(item, quantities(resources?.requests), quantities(resources?.limits));
     if (item.type === "Pod")
-      yield* faults(
+      yield* limitViolations(
         item,
-        asWhole(containerRequests(spec), spec.resources?.requests),
-        asWhole(containerLimits(spec), spec.resources?.limits),
+        withPodLevel(containerRequests(spec), spec.resources?.requests),
+        withPodLevel(containerLimits(spec), spec.resources?.limits),
       );
   }
 }
 
 /** A pod's own cpu and memory take the place of its containers' sum; its overhead does not count here. */
-function asWhole(sum: Quantities, own: Readonly<Record<string, string>> | undefined): Quantities {
+function withPodLevel(sum: Quantities, own: Readonly<Record<string, string>> | undefined): Quantities {
   for (const name of ["cpu", "memory"]) if (own?.[name] !== undefined) sum.set(name, parseQuantity(own[name]));
   return sum;
 }
@@ -91,41 +91,41 @@ function* claimViolations({ spec }: core.PersistentVolumeClaim, limits: readonly
   for (const { type, min, max } of limits) {
     if (type !== "PersistentVolumeClaim") continue;
     yield* minViolations({ type, min }, requests, new Map());
-    for (const [name, most] of byName(max)) {
-      const bound = `maximum ${name} usage per ${type} is ${most}`;
+    for (const [name, maximum] of byName(max)) {
+      const bound = `maximum ${name} usage per ${type} is ${maximum}`;
       const request = requests.get(name);
       if (!request) yield `${bound}.  No request is specified`;
-      else if (thousandths(request) > thousandths(parseQuantity(most))) yield `${bound}, but request is ${formatQuantity(request)}`;
+      else if (thousandths(request) > thousandths(parseQuantity(maximum))) yield `${bound}, but request is ${formatQuantity(request)}`;
     }
   }
 }
 
-function* faults(item: core.LimitRangeItem, requests: Quantities, limits: Quantities): Violations {
+function* limitViolations(item: core.LimitRangeItem, requests: Quantities, limits: Quantities): Violations {
   const { type, max, maxLimitRequestRatio } = item;
   yield* minViolations(item, requests, limits);
-  for (const [name, most] of byName(max)) {
-    const bound = `maximum ${name} usage per ${type} is ${most}`;
-    const [request, limit, enforced] = [requests.get(name), limits.get(name), thousandths(parseQuantity(most))];
+  for (const [name, maximum] of byName(max)) {
+    const bound = `maximum ${name} usage per ${type} is ${maximum}`;
+    const [request, limit, enforced] = [requests.get(name), limits.get(name), thousandths(parseQuantity(maximum))];
     if (!limit) yield `${bound}.  No limit is specified`;
     else if (thousandths(limit) > enforced) yield `${bound}, but limit is ${formatQuantity(limit)}`;
     else if (request && thousandths(request) > enforced) yield `${bound}, but request is ${formatQuantity(request)}`;
   }
-  for (const [name, most] of byName(maxLimitRequestRatio)) {
-    const bound = `${name} max limit to request ratio per ${type} is ${most}`;
+  for (const [name, maximum] of byName(maxLimitRequestRatio)) {
+    const bound = `${name} max limit to request ratio per ${type} is ${maximum}`;
     const [request, limit] = [requests.get(name), limits.get(name)];
     if (!request?.nano) yield `${bound}, but no request is specified or request is 0`;
     else if (!limit?.nano) yield `${bound}, but no limit is specified or limit is 0`;
     else {
       const ratio = Number(thousandths(limit)) / Number(thousandths(request));
-      if (ratio * 1000 > Number(thousandths(parseQuantity(most)))) yield `${bound}, but provided ratio is ${ratio.toFixed(6)}`;
+      if (ratio * 1000 > Number(thousandths(parseQuantity(maximum)))) yield `${bound}, but provided ratio is ${ratio.toFixed(6)}`;
     }
   }
 }
 
 function* minViolations({ type, min }: core.LimitRangeItem, requests: Quantities, limits: Quantities): Violations {
-  for (const [name, least] of byName(min)) {
-    const bound = `minimum ${name} usage per ${type} is ${least}`;
-    const [request, limit, enforced] = [requests.get(name), limits.get(name), thousandths(parseQuantity(least))];
+  for (const [name, minimum] of byName(min)) {
+    const bound = `minimum ${name} usage per ${type} is ${minimum}`;
+    const [request, limit, enforced] = [requests.get(name), limits.get(name), thousandths(parseQuantity(minimum))];
     if (!request) yield `${bound}.  No request is specified`;
     else if (thousandths(request) < enforced) yield `${bound}, but request is ${formatQuantity(request)}`;
     else if (limit && thousandths(limit) < enforced) yield `${bound}, but limit is ${formatQuantity(limit)}`;

@@ -3,18 +3,18 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { forbidden, notFound, StatusError } from "../../api/status.ts";
 import type { MakePlugin } from "./model/admission.ts";
 
-const immortal = new Set(["default", "kube-system", "kube-public"]);
+const immortalNamespaces = new Set(["default", "kube-system", "kube-public"]);
 
 export const namespaceLifecycle: MakePlugin = (source) => ({
   async admit({ operation, kind, object }) {
     const name = object.metadata.name ?? "";
     if (kind.group === "" && kind.kind === "Namespace") {
-      if (operation === "delete" && immortal.has(name))
+      if (operation === "delete" && immortalNamespaces.has(name))
         throw forbidden({ resource: "namespaces" }, name, "this namespace may not be deleted");
       return;
     }
     if (operation !== "create" || !kind.namespaced) return;
-    // Reviews answer a question and are never stored.
+    // Reviews are exempt, because they are never stored.
     if (kind.kind === "LocalSubjectAccessReview") return;
     const namespace = object.metadata.namespace ?? "";
     const found = (await source.get("", "namespaces", undefined, namespace)) as core.Namespace | undefined;

@@ -80,7 +80,7 @@ export const namespaceAutoProvision: MakePlugin = (source) => ({
   async admit({ kind, operation, object, context }) {
     const { namespace } = object.metadata;
     if (operation !== "create" || !kind.namespaced || !namespace || context.dryRun) return;
-    if (!(await source.get("", "namespaces", undefined, namespace))) await source.provide(namespace);
+    if (!(await source.get("", "namespaces", undefined, namespace))) await source.ensureNamespace(namespace);
   },
 });
 

@@ -36,7 +36,7 @@ export const ownerReferencesPermissionEnforcement: MakePlugin = (source) => ({
       source.allowed({ user, verb: "update", path: "", resource: { ...resource, subresource: "finalizers" } });
     if (blocking.length === 0 || (await mayFinalize({ group: "*", version: "*", resource: "*", name: "*" }))) return;
     for (const ref of blocking) {
-      const owner = source.ofKind(ref.apiVersion, ref.kind)?.info;
+      const owner = source.resourceForKind(ref.apiVersion, ref.kind)?.info;
       if (!owner)
         throw refuse(
           `cannot set blockOwnerDeletion in this case because cannot find RESTMapping for APIVersion ${ref.apiVersion} Kind ${ref.kind}`,

@@ -160,12 +160,12 @@ test("a redirect is not passed on", async () => {
 });
 
 test("a watch is streamed", async () => {
-  const ending = new AbortController();
+  const controller = new AbortController();
   const tls = { ca: s.ca, cert: s.admin.cert, key: s.admin.key };
-  const response = await fetch(`${s.server}${GROUP}/things?watch=1`, { tls, signal: ending.signal });
+  const response = await fetch(`${s.server}${GROUP}/things?watch=1`, { tls, signal: controller.signal });
   const { value } = await response.body!.getReader().read();
   expect(new TextDecoder().decode(value)).toBe('{"type":"ADDED"}\n');
-  ending.abort();
+  controller.abort();
 });
 
 test("an upgraded connection is joined to the server's", async () => {
@@ -252,10 +252,10 @@ test("controllers of this process reach the other server's resources", async () 
   const things = { group: "other.example.com", version: "v1", resource: "things", namespace: "default" };
   expect(await transport.create(things, { kind: "Thing" })).toMatchObject({ metadata: { name: "a" } });
   expect([seen.at(-1)!.body, ...headersOf("x-remote-user")]).toEqual(['{"kind":"Thing"}', "system:kube-controller-manager"]);
-  const ending = new AbortController();
-  for await (const { type } of transport.watch(things, {}, ending.signal)) {
+  const controller = new AbortController();
+  for await (const { type } of transport.watch(things, {}, controller.signal)) {
     expect(type).toBe("ADDED");
-    ending.abort();
+    controller.abort();
   }
 });
 

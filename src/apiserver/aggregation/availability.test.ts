@@ -18,7 +18,7 @@ function problem(spec: object | undefined, slice?: object) {
     services: of("services", {}, spec && { spec }),
     endpointslices: of("endpointslices", { "kubernetes.io/service-name": "other" }, slice),
   };
-  return serviceProblem({ need: (_: string, __: string, plural: string) => ({ watchCache: watchCaches[plural]! }) }, service);
+  return serviceProblem({ mustFind: (_: string, __: string, plural: string) => ({ watchCache: watchCaches[plural]! }) }, service);
 }
 
 const ports = [{ name: "https", port: 443 }];

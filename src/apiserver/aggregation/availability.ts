@@ -21,14 +21,14 @@ export const failedCheck = (why: string): Availability => no("FailedDiscoveryChe
 export function serviceProblem(collections: Collections, { spec }: RemoteService): Availability | undefined {
   const { namespace, name, port = 443 } = spec.service;
   const where = `service/${name} in ${JSON.stringify(namespace)}`;
-  const found = collections.need("", "v1", "services").watchCache.get(objectKey(namespace, name))?.object as core.Service | undefined;
+  const found = collections.mustFind("", "v1", "services").watchCache.get(objectKey(namespace, name))?.object as core.Service | undefined;
   if (!found) return no("ServiceNotFound", `${where} is not present`);
   if ((found.spec.type ?? "ClusterIP") !== "ClusterIP") return undefined;
   const wanted = found.spec.ports?.find((p) => p.port === port);
   if (!wanted) return no("ServicePortError", `${where} is not listening on port ${port}`);
   const slices = collections
-    .need("discovery.k8s.io", "v1", "endpointslices")
-    .watchCache.within(namespace)
+    .mustFind("discovery.k8s.io", "v1", "endpointslices")
+    .watchCache.inNamespace(namespace)
     .map(({ object }) => object as discovery.EndpointSlice)
     .filter((slice) => serviceOf(slice) === `${namespace}/${name}`);
   if (slices.length === 0) return no("EndpointsNotFound", `cannot find endpointslices for ${where}`);

@@ -10,12 +10,12 @@ import { isConflict, isNotFound } from "../../api/status.ts";
 import { ExponentialLimiter, type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { logger } from "../../platform/log.ts";
 import { loopback, type RequestContext } from "../model/request.ts";
-import { fresh } from "../registry/patch.ts";
+import { mutableCopy } from "../registry/patch.ts";
 import type { Registry, Resource } from "../registry/registry.ts";
 import { update } from "../registry/write.ts";
 import { type Availability, failedCheck, local, passed, serviceProblem, withAvailable } from "./availability.ts";
 import { identityHeaders } from "./headers.ts";
-import { ask } from "./relay.ts";
+import { sendRequest } from "./relay.ts";
 import { type Backend, backendOf, isRemote, type ProxyClient, type RemoteService } from "./service-resolver.ts";
 
 const log = logger("kube-apiserver");
@@ -38,7 +38,7 @@ export class AvailabilityController {
   readonly #lists = new Map<string, metaV1.APIResourceList>();
   /** OpenAPI document URLs by APIService. */
   readonly #openapi = new Map<string, string>();
-  readonly #ending = new AbortController();
+  readonly #stopping = new AbortController();
   readonly #undo: (() => void)[] = [];
 
   /** @param changed called when the served versions or resources change */
@@ -46,7 +46,7 @@ export class AvailabilityController {
     this.#registry = registry;
     this.#client = client;
     this.#changed = changed;
-    this.#resource = registry.resources.need("apiregistration.k8s.io", "v1", "apiservices");
+    this.#resource = registry.resources.mustFind("apiregistration.k8s.io", "v1", "apiservices");
     this.#queue = new WorkQueue("remote_available_controller", (name) => this.#reconcile(name), {
       workers: 5,
       log,
@@ -94,8 +94,8 @@ export class AvailabilityController {
     };
     const labelled = (labels: Readonly<Record<string, string>> = {}) => labels["kubernetes.io/service-name"];
     this.#undo.push(
-      resources.need("", "v1", "services").watchCache.listen(({ entry }) => behind(entry.key)),
-      resources.need("discovery.k8s.io", "v1", "endpointslices").watchCache.listen(({ entry: { object } }) => {
+      resources.mustFind("", "v1", "services").watchCache.listen(({ entry }) => behind(entry.key)),
+      resources.mustFind("discovery.k8s.io", "v1", "endpointslices").watchCache.listen(({ entry: { object } }) => {
         const name = labelled(object.metadata.labels);
         if (name) behind(`${object.metadata.namespace}/${name}`);
       }),
@@ -106,7 +106,7 @@ export class AvailabilityController {
 
   async stop(): Promise<void> {
     for (const undo of this.#undo.splice(0)) undo();
-    this.#ending.abort();
+    this.#stopping.abort();
     await this.#queue.stop();
   }
 
@@ -119,7 +119,7 @@ export class AvailabilityController {
       return;
     }
     const observed = serviceProblem(this.#registry.resources, service) ?? (await this.#check(name, service));
-    if (this.#ending.signal.aborted) return;
+    if (this.#stopping.signal.aborted) return;
     await this.#updateCondition(name, observed);
     if (observed.status !== "True") return { requeueAfter: this.#retries.when(name) };
     this.#retries.forget(name);
@@ -150,9 +150,9 @@ export class AvailabilityController {
   }
 
   async #get(backend: Backend, path: string): Promise<{ code: number; body: Buffer }> {
-    const signal = AbortSignal.any([this.#ending.signal, AbortSignal.timeout(CHECK_TIMEOUT)]);
+    const signal = AbortSignal.any([this.#stopping.signal, AbortSignal.timeout(CHECK_TIMEOUT)]);
     const headers = [["accept", "application/json"] as const, ...identityHeaders(aggregatorUser)];
-    const { status, body } = await ask({ ...backend, method: "GET", path, headers }, signal);
+    const { status, body } = await sendRequest({ ...backend, method: "GET", path, headers }, signal);
     return { code: status, body: Buffer.from(await new Response(body).arrayBuffer()) };
   }
 
@@ -190,7 +190,7 @@ export class AvailabilityController {
         undefined,
         name,
         (current) => {
-          const changed = fresh(current as apiregistration.APIService);
+          const changed = mutableCopy(current as apiregistration.APIService);
           changed.status = { ...changed.status, conditions: [...next(changed)] };
           return changed;
         },

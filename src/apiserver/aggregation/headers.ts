@@ -15,7 +15,7 @@ export const identityNames = { user: "X-Remote-User", uid: "X-Remote-Uid", group
 const notForwarded = new Set(["authorization", "connection", "te", "upgrade"]);
 
 /** The client's headers, without any that could spoof an identity. */
-export function passedOn({ fields, remote }: Incoming): Fields {
+export function forwardedHeaders({ fields, remote }: Incoming): Fields {
   const { headers } = readRequest(fields) ?? {};
   if (!headers) throw badRequest("the request cannot be passed on: its method, path or a header is malformed");
   const kept: [string, string][] = [];

@@ -5,7 +5,7 @@ import type { Task } from "../post-start/bootstrap-controller.ts";
 import type { Registry } from "../registry/registry.ts";
 import type { WatchCache } from "../storage/watch-cache.ts";
 
-/** Seconds that a lease lasts, and milliseconds between two renewals (upstream's). */
+/** The lease's TTL in seconds, and the renewal interval in milliseconds, as upstream. */
 const TTL = 15;
 const INTERVAL = 10_000;
 
@@ -27,7 +27,7 @@ export function originOf(lease: KubeObject): string | undefined {
 
 export class PeerLease implements Task {
   readonly name = "peer endpoint lease";
-  readonly every: number = INTERVAL;
+  readonly interval: number = INTERVAL;
   readonly #registry: Registry;
   readonly #identity: string;
   readonly #address: PeerAddress;

@@ -10,7 +10,7 @@ import type { Registry } from "../registry/registry.ts";
 import { objectKey } from "../storage/keys.ts";
 import { identityHeaders } from "./headers.ts";
 import { originOf, peerLeases } from "./peer-lease.ts";
-import { ask } from "./relay.ts";
+import { sendRequest } from "./relay.ts";
 import { type Backend, isRemote, type ProxyClient } from "./service-resolver.ts";
 
 const log = logger("kube-apiserver");
@@ -83,7 +83,7 @@ export class Peers {
 
   #sync(identity: string): void {
     const leases = peerLeases(this.#registry);
-    const identities = this.#registry.resources.need("coordination.k8s.io", "v1", "leases").watchCache;
+    const identities = this.#registry.resources.mustFind("coordination.k8s.io", "v1", "leases").watchCache;
     for (const name of this.#peers.keys()) if (!leases.get(name) && this.#peers.delete(name)) this.#options.changed();
     for (const { key: name, object } of leases.all()) {
       const origin = originOf(object);
@@ -102,7 +102,7 @@ export class Peers {
       // Every server follows CRDs and APIServices itself, and this copy would outlive their deletion.
       const before = this.#extensions();
       const groups = (await Promise.all(["/api", "/apis"].map((path) => this.#fetchGroups(origin, path)))).flat();
-      await this.#registry.storage.whole();
+      await this.#registry.storage.waitUntilFresh();
       const extensions = before.union(this.#extensions());
       peer.groups = groups.flatMap((group) => {
         const versions = group.versions?.filter(({ version }) => !extensions.has(`${version}.${groupNameOf(group)}`));
@@ -120,7 +120,7 @@ export class Peers {
   async #fetchGroups(origin: string, path: string): Promise<GroupDiscovery[]> {
     const headers = [["accept", OWN_DISCOVERY] as const, ...identityHeaders(apiServerUser)];
     const signal = AbortSignal.any([this.#stopping.signal, AbortSignal.timeout(TIMEOUT)]);
-    const { status, body } = await ask({ ...this.#backendAt(origin), method: "GET", path, headers }, signal);
+    const { status, body } = await sendRequest({ ...this.#backendAt(origin), method: "GET", path, headers }, signal);
     const text = await new Response(body).text();
     if (status !== 200) throw new Error(`GET ${path}: HTTP ${status}`);
     return (JSON.parse(text) as { items?: GroupDiscovery[] }).items ?? [];
@@ -130,7 +130,7 @@ export class Peers {
   #extensions(): Set<string> {
     const all = <T>(group: string, plural: string): T[] =>
       this.#registry.resources
-        .need(group, "v1", plural)
+        .mustFind(group, "v1", plural)
         .watchCache.all()
         .map(({ object }) => object as T);
     const definitions = all<CustomResourceDefinition>("apiextensions.k8s.io", "customresourcedefinitions");

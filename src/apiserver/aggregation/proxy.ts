@@ -11,9 +11,9 @@ import { Reply, text } from "../http/reply.ts";
 import { type RequestInfo, resourceVerb } from "../http/request-info.ts";
 import type { UserInfo } from "../model/request.ts";
 import type { Api } from "../verbs/api.ts";
-import { type Fields, identityHeaders, passedOn } from "./headers.ts";
+import { type Fields, forwardedHeaders, identityHeaders } from "./headers.ts";
 import type { Peers } from "./peers.ts";
-import { passOn, passUpgrade, replyOf } from "./relay.ts";
+import { forwardRequest, forwardUpgrade, replyOf } from "./relay.ts";
 import { type Backend, backendOf, type ProxyClient, type RemoteService, remoteServiceOf } from "./service-resolver.ts";
 
 const log = logger("kube-apiserver");
@@ -62,7 +62,7 @@ export class AggregationProxy {
 
   async handleAtPeer(peer: Backend, request: Forwarded): Promise<Response> {
     await this.#authorize(request);
-    const reply = await this.#pass(request, peer, [[PEER_PROXIED, "true"]], { peer: peer.origin });
+    const reply = await this.#forward(request, peer, [[PEER_PROXIED, "true"]], { peer: peer.origin });
     const { group, version, resource } = request.target!;
     this.#rerouted.inc(1, { code: String(reply.code), group, version, resource });
     return reply;
@@ -71,7 +71,7 @@ export class AggregationProxy {
   /** Forwards a WebSocket watch to a peer. */
   async upgradeAtPeer(peer: Backend, request: Forwarded): Promise<Reply> {
     await this.#authorize(request);
-    return passUpgrade(request.incoming, {
+    return forwardUpgrade(request.incoming, {
       ...peer,
       method: "GET",
       path: pathOf(request),
@@ -80,7 +80,7 @@ export class AggregationProxy {
   }
 
   /** Whether a request is long-running. As upstream, the subresource's name decides. */
-  takesLong({ path, target }: RequestInfo): boolean {
+  isLongRunning({ path, target }: RequestInfo): boolean {
     return longRunningSubresources.has(target?.subresource ?? "") && this.serverOf(path) !== undefined;
   }
 
@@ -88,7 +88,7 @@ export class AggregationProxy {
   metrics(): string {
     const set = new MetricSet();
     const unavailable = set.gauge("aggregator_unavailable_apiservice", "Whether an APIService is unavailable, by name.");
-    for (const { key, object } of this.#api.registry.resources.need("apiregistration.k8s.io", "v1", "apiservices").watchCache.all())
+    for (const { key, object } of this.#api.registry.resources.mustFind("apiregistration.k8s.io", "v1", "apiservices").watchCache.all())
       unavailable.set(condition(object as APIService, "Available")?.status === "True" ? 0 : 1, { name: key });
     return set.text() + (this.#api.registry.gates.enabled("UnknownVersionInteroperabilityProxy") ? this.#metrics.text() : "");
   }
@@ -97,16 +97,16 @@ export class AggregationProxy {
     await this.#authorize(request);
     const backend = await this.#backendOf(service);
     if (!backend) return text(503, "service unavailable\n");
-    return this.#pass(request, backend, [], { apiService: service.metadata.name });
+    return this.#forward(request, backend, [], { apiService: service.metadata.name });
   }
 
   /** @param about names the other server in the log */
-  async #pass(request: Forwarded, backend: Backend, more: Fields, about: Record<string, string | undefined>): Promise<Reply> {
+  async #forward(request: Forwarded, backend: Backend, more: Fields, about: Record<string, string | undefined>): Promise<Reply> {
     const { incoming, target, path } = request;
     const isDiscovery = !target && path.split("/").filter(Boolean).length === 3;
     const to = { ...backend, path: pathOf(request), headers: [...headersOf(request), ...more] };
     try {
-      const answer = await passOn(
+      const answer = await forwardRequest(
         incoming,
         to,
         isDiscovery ? AbortSignal.any([incoming.signal, AbortSignal.timeout(DISCOVERY_TIMEOUT)]) : incoming.signal,
@@ -134,7 +134,7 @@ export class AggregationProxy {
     const backend = await this.#backendOf(service);
     if (!backend) return text(503, "service unavailable\n");
     const method = incoming.method === "GET" ? "GET" : "POST";
-    return passUpgrade(incoming, { ...backend, method, path: pathOf(request), headers: headersOf(request) });
+    return forwardUpgrade(incoming, { ...backend, method, path: pathOf(request), headers: headersOf(request) });
   }
 
   async #backendOf(service: RemoteService): Promise<Backend | undefined> {
@@ -181,4 +181,8 @@ function pathOf({ incoming, path }: Forwarded): string {
   return path.split("/").map(encodeURIComponent).join("/") + (at < 0 ? "" : incoming.target.slice(at));
 }
 
-const headersOf = ({ incoming, user }: Forwarded): Fields => [...passedOn(incoming), ...identityHeaders(user), ...auditIdHeader(incoming)];
+const headersOf = ({ incoming, user }: Forwarded): Fields => [
+  ...forwardedHeaders(incoming),
+  ...identityHeaders(user),
+  ...auditIdHeader(incoming),
+];

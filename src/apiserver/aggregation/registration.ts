@@ -10,7 +10,7 @@ import { timestamp } from "../../api/rules/time.ts";
 import { isAlreadyExists, isConflict, isNotFound } from "../../api/status.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { logger } from "../../platform/log.ts";
-import type { Fresh } from "../model/object.ts";
+import type { MutableObject } from "../model/object.ts";
 import { loopback, type RequestContext } from "../model/request.ts";
 import { remove } from "../registry/delete.ts";
 import type { Registry, Resource } from "../registry/registry.ts";
@@ -49,8 +49,8 @@ export class Registration {
 
   constructor(registry: Registry) {
     this.#registry = registry;
-    this.#services = registry.resources.need("apiregistration.k8s.io", "v1", "apiservices");
-    this.#definitions = registry.resources.need("apiextensions.k8s.io", "v1", "customresourcedefinitions");
+    this.#services = registry.resources.mustFind("apiregistration.k8s.io", "v1", "apiservices");
+    this.#definitions = registry.resources.mustFind("apiextensions.k8s.io", "v1", "customresourcedefinitions");
     this.#queue = new WorkQueue("autoregister", (name) => this.#reconcile(name), {
       log: logger("kube-apiserver"),
       metrics: registry.metrics.queues,
@@ -103,7 +103,7 @@ export class Registration {
           this.#services,
           self,
           undefined,
-          localService(group, version, "true", customPriority) as unknown as Fresh,
+          localService(group, version, "true", customPriority) as unknown as MutableObject,
         );
       else if (!wanted && found && isManaged(found))
         await remove(this.#registry, this.#services, self, undefined, name, {

@@ -3,7 +3,7 @@
 import { serviceUnavailable } from "../../api/status.ts";
 import type { Relayed, RelayedResponse } from "../../rpc/proxy/relay.ts";
 import type { Incoming } from "../http/incoming.ts";
-import { pass, Reply, Switch } from "../http/reply.ts";
+import { pipeBody, Reply, UpgradeReply } from "../http/reply.ts";
 import { isRead } from "../http/request-info.ts";
 
 const proxy = () => import("../../rpc/proxy/relay.ts");
@@ -12,24 +12,24 @@ const proxy = () => import("../../rpc/proxy/relay.ts");
 const MAX_WHOLE_BODY = 4 * 1024 * 1024;
 
 /** Resolves with the head of the response. */
-export async function ask(request: Relayed, signal: AbortSignal, body?: AsyncIterable<Uint8Array>): Promise<RelayedResponse> {
+export async function sendRequest(request: Relayed, signal: AbortSignal, body?: AsyncIterable<Uint8Array>): Promise<RelayedResponse> {
   return (await proxy()).relay(request, body, signal);
 }
 
 /** Forwards the method and body of a client's request. */
-export async function passOn(incoming: Incoming, to: Omit<Relayed, "method">, signal = incoming.signal): Promise<RelayedResponse> {
+export async function forwardRequest(incoming: Incoming, to: Omit<Relayed, "method">, signal = incoming.signal): Promise<RelayedResponse> {
   const request = { ...to, method: incoming.method };
-  if (isRead(incoming.method) && !incoming.length) return ask(request, signal);
-  if (incoming.length !== undefined || !incoming.rest.complete) return ask(request, signal, incoming.bodyStream());
+  if (isRead(incoming.method) && !incoming.length) return sendRequest(request, signal);
+  if (incoming.length !== undefined || !incoming.rest.complete) return sendRequest(request, signal, incoming.bodyStream());
   // Many simple servers do not take a chunked body.
   const whole = new Blob([(await incoming.body(MAX_WHOLE_BODY)) as Uint8Array<ArrayBuffer>]);
-  return ask({ ...request, headers: [...to.headers, ["content-length", String(whole.size)]] }, signal, whole.stream());
+  return sendRequest({ ...request, headers: [...to.headers, ["content-length", String(whole.size)]] }, signal, whole.stream());
 }
 
 /** Joins an upgraded connection to one with another server, until either ends. */
-export function passUpgrade(incoming: Incoming, to: Relayed): Switch {
+export function forwardUpgrade(incoming: Incoming, to: Relayed): UpgradeReply {
   const headers = [...to.headers, ["upgrade", incoming.header("upgrade")!] as const];
-  return new Switch(async (upgrade) =>
+  return new UpgradeReply(async (upgrade) =>
     (await proxy()).relayUpgrade({ ...to, headers }, upgrade).catch((error: Error) => {
       throw serviceUnavailable(`error trying to reach service: ${error.message}`);
     }),
@@ -42,12 +42,12 @@ export function replyOf({ status, headers, body }: RelayedResponse): Reply {
   for (let i = 0; i < headers.length; i += 2)
     if (headers[i] !== "date") fields[headers[i]!] = [...(fields[headers[i]!] ?? []), headers[i + 1]!];
   return new Reply(status, fields, async (sink) => {
-    const ending = new AbortController();
-    const undo = sink.whenEnding(() => ending.abort());
+    const shutdown = new AbortController();
+    const undo = sink.onShutdown(() => shutdown.abort());
     try {
-      await pass(body, { ...sink, signal: AbortSignal.any([sink.signal, ending.signal]) });
+      await pipeBody(body, { ...sink, signal: AbortSignal.any([sink.signal, shutdown.signal]) });
       // The client must not take a truncated body for a complete one.
-      ending.signal.throwIfAborted();
+      shutdown.signal.throwIfAborted();
     } catch (error) {
       if (!sink.signal.aborted) throw error;
     } finally {

@@ -13,7 +13,7 @@ export const isRemote = (service: APIService | undefined): service is RemoteServ
 
 /** The APIService of a group version, if it is aggregated. */
 export function remoteServiceOf(collections: Collections, group: string, version: string): RemoteService | undefined {
-  const { watchCache } = collections.need("apiregistration.k8s.io", "v1", "apiservices");
+  const { watchCache } = collections.mustFind("apiregistration.k8s.io", "v1", "apiservices");
   const service = watchCache.get(`${version}.${group}`)?.object as APIService | undefined;
   return isRemote(service) ? service : undefined;
 }

@@ -45,16 +45,16 @@ export function authenticationConfig(
   stored: Data | undefined,
   now: number,
 ): KubeObject & Record<string, unknown> {
-  const authorities = (key: string, own: string | undefined) => {
+  const mergeCas = (key: string, own: string | undefined) => {
     const all = bundle([stored?.[key], own], now);
     return all ? { [key]: all } : undefined;
   };
   const names = (key: string, own: readonly string[] = []) => ({ [key]: JSON.stringify([...new Set([...listIn(stored?.[key]), ...own])]) });
-  const proxies = authorities("requestheader-client-ca-file", headers?.clientCa);
+  const proxies = mergeCas("requestheader-client-ca-file", headers?.clientCa);
   const own = headers?.clientCa ? headers : undefined;
   const uids = names("requestheader-uid-headers", own?.uidHeaders);
   const data = {
-    ...authorities("client-ca-file", clientCa),
+    ...mergeCas("client-ca-file", clientCa),
     ...(proxies && {
       ...proxies,
       ...names("requestheader-allowed-names", own?.allowedNames),

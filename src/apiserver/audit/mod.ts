@@ -24,7 +24,7 @@ export interface AuditOptions extends LogFileOptions {
   readonly path: string;
   readonly webhook?: AuditWebhookOptions | undefined;
   /** Per backend, the event size in bytes above which bodies are omitted. Unlimited by default. */
-  readonly largest?: { readonly log?: number | undefined; readonly webhook?: number | undefined };
+  readonly maxEventSize?: { readonly log?: number | undefined; readonly webhook?: number | undefined };
   readonly format: "json" | "legacy";
   /** Rejects requests that cannot be audited. */
   readonly strict: boolean;
@@ -65,14 +65,14 @@ export class Audit {
     if (kept.level === "None") return undefined;
     const record: AuditRecord = new AuditRecord(received, kept, (event) => this.#write(event, record));
     // Unauthenticated requests are rejected anyway.
-    if (received.isUnknown || record.reach("RequestReceived") || !this.#options.strict) return record;
+    if (received.isUnauthenticated || record.emitStage("RequestReceived") || !this.#options.strict) return record;
     throw this.#refusal();
   }
 
   /** In strict mode, resolves once the webhook has the RequestReceived event, and rejects if delivery fails. */
   confirmed(record: AuditRecord): Promise<void> | undefined {
-    return this.#deliveries.get(record)?.then((isTaken) => {
-      if (!isTaken) throw this.#refusal();
+    return this.#deliveries.get(record)?.then((isDelivered) => {
+      if (!isDelivered) throw this.#refusal();
     });
   }
 
@@ -87,8 +87,8 @@ export class Audit {
 
   #write(event: Event, record: AuditRecord): boolean {
     this.#events.inc();
-    const { webhook: most } = this.#options.largest ?? {};
-    const payload = this.#webhook && shortened(event, most);
+    const { webhook: maxSize } = this.#options.maxEventSize ?? {};
+    const payload = this.#webhook && truncated(event, maxSize);
     if (payload && this.#options.webhook?.strict && event.fields.stage === "RequestReceived")
       this.#deliveries.set(record, this.#webhook!.deliver(payload.trimEnd()));
     else if (payload) this.#webhook?.enqueue(payload.trimEnd());
@@ -97,7 +97,7 @@ export class Audit {
   }
 
   #writeLine(event: Event): boolean {
-    const json = shortened(event, this.#options.largest?.log);
+    const json = truncated(event, this.#options.maxEventSize?.log);
     if (json === undefined) {
       this.#errors.inc(1, logLabels);
       return false;
@@ -122,9 +122,9 @@ export class Audit {
 }
 
 /** Drops the bodies of an oversized event. Returns undefined if it is still too large. */
-function shortened({ json, fields }: Event, most = Number.POSITIVE_INFINITY): string | undefined {
-  if (json.length <= most) return json;
+function truncated({ json, fields }: Event, maxSize = Number.POSITIVE_INFINITY): string | undefined {
+  if (json.length <= maxSize) return json;
   const annotations = { ...(fields.annotations as object | undefined), "audit.k8s.io/truncated": "true" };
   const short = `${JSON.stringify({ ...fields, annotations })}\n`;
-  return short.length <= most ? short : undefined;
+  return short.length <= maxSize ? short : undefined;
 }

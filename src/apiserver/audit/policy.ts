@@ -59,12 +59,13 @@ export function evaluatePolicy({ rules, omitStages = [], omitManagedFields = fal
 }
 
 /** An empty list matches everything. */
-const among = (list: readonly string[] | undefined, ...values: readonly string[]) => !list?.length || values.some((v) => list.includes(v));
+const matchesAny = (list: readonly string[] | undefined, ...values: readonly string[]) =>
+  !list?.length || values.some((v) => list.includes(v));
 
 function ruleMatches(rule: Rule, { user, verb, resource, path }: Attributes): boolean {
-  if (!among(rule.users, user.name) || !among(rule.userGroups, ...user.groups) || !among(rule.verbs, verb)) return false;
+  if (!matchesAny(rule.users, user.name) || !matchesAny(rule.userGroups, ...user.groups) || !matchesAny(rule.verbs, verb)) return false;
   if (rule.namespaces?.length || rule.resources?.length) {
-    if (!resource || !among(rule.namespaces, resource.namespace ?? "")) return false;
+    if (!resource || !matchesAny(rule.namespaces, resource.namespace ?? "")) return false;
     return !rule.resources?.length || rule.resources.some((r) => names(r, resource));
   }
   if (!rule.nonResourceURLs?.length) return true;
@@ -79,7 +80,7 @@ function names(
   if (resources.length === 0) return true;
   const whole = subresource ? `${resource}/${subresource}` : resource;
   const forms = ["*", whole, `${resource}/*`, ...(subresource ? [`*/${subresource}`] : [])];
-  return among(resourceNames, name) && resources.some((r) => forms.includes(r));
+  return matchesAny(resourceNames, name) && resources.some((r) => forms.includes(r));
 }
 
 const strings: Shape = ["string"];

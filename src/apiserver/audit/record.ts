@@ -3,7 +3,7 @@ import { parseJsonStrict } from "../../api/codec/strict.ts";
 import { apiVersion, type GroupVersionKind, type KubeObject } from "../../api/object.ts";
 import { microTimestamp } from "../../api/rules/time.ts";
 import type { Status } from "../../api/status.ts";
-import { type Audited, type AuditLevel, auditLevels } from "../model/audit.ts";
+import { type AuditContext, type AuditLevel, auditLevels } from "../model/audit.ts";
 import type { Attributes, UserInfo } from "../model/request.ts";
 import type { AuditConfig, Stage } from "./policy.ts";
 
@@ -16,7 +16,7 @@ export interface Received {
   readonly userAgent: string;
   readonly sourceIPs: readonly string[];
   /** Authentication failed. */
-  readonly isUnknown?: boolean;
+  readonly isUnauthenticated?: boolean;
 }
 
 /** An audit event. `fields` is in output order, and excludes the bodies. */
@@ -44,7 +44,7 @@ function withoutManagedFields(json: string): string {
   return JSON.stringify(value);
 }
 
-export class AuditRecord implements Audited {
+export class AuditRecord implements AuditContext {
   readonly #received: Received;
   readonly #config: AuditConfig;
   readonly #write: (event: Event) => boolean;
@@ -57,7 +57,7 @@ export class AuditRecord implements Audited {
   #request: string | undefined;
   #response: string | undefined;
   #hasBegun = false;
-  #isOver = false;
+  #isComplete = false;
 
   /** @param write returns whether the event was recorded */
   constructor(received: Received, config: AuditConfig, write: (event: Event) => boolean) {
@@ -71,11 +71,11 @@ export class AuditRecord implements Audited {
   }
 
   /** An unauthenticated request is audited only at ResponseStarted. */
-  get isUnknown(): boolean {
-    return this.#received.isUnknown === true;
+  get isUnauthenticated(): boolean {
+    return this.#received.isUnauthenticated === true;
   }
 
-  keeps(level: AuditLevel): boolean {
+  hasLevel(level: AuditLevel): boolean {
     return auditLevels.indexOf(this.#config.level) >= auditLevels.indexOf(level);
   }
 
@@ -83,35 +83,36 @@ export class AuditRecord implements Audited {
     if (!this.#annotations.has(key)) this.#annotations.set(key, value);
   }
 
-  decided(allowed: boolean, reason: string): void {
+  logDecision(allowed: boolean, reason: string): void {
     const key = "authorization.k8s.io/decision";
     if (this.#annotations.get(key) === "allow") return;
     this.#annotations.set(key, allowed ? "allow" : "forbid");
     this.#annotations.set("authorization.k8s.io/reason", reason);
   }
 
-  impersonates(user: UserInfo, constraint?: string): void {
+  logImpersonatedUser(user: UserInfo, constraint?: string): void {
     this.#constraint = constraint;
     this.#impersonated = user;
   }
 
-  requested(info: GroupVersionKind, object: KubeObject): void {
+  logRequestObject(info: GroupVersionKind, object: KubeObject): void {
     const { namespace, name, uid, resourceVersion } = object.metadata ?? {};
     this.#object = { namespace, name, uid, resourceVersion };
     // Admission changes the object afterwards.
-    if (this.keeps("Request")) this.#request = this.#bodyOf(JSON.stringify({ ...object, kind: info.kind, apiVersion: apiVersion(info) }));
+    if (this.hasLevel("Request"))
+      this.#request = this.#bodyOf(JSON.stringify({ ...object, kind: info.kind, apiVersion: apiVersion(info) }));
   }
 
-  sent(body: unknown): void {
-    if (this.keeps("Request")) this.#request = JSON.stringify(body);
+  logRequestBody(body: unknown): void {
+    if (this.hasLevel("Request")) this.#request = JSON.stringify(body);
   }
 
-  answeredBy({ status, message, reason, details, code }: Status): void {
+  logResponseStatus({ status, message, reason, details, code }: Status): void {
     this.#status = { status, message, reason, details, code };
   }
 
-  answered(json: string): void {
-    if (this.keeps("RequestResponse")) this.#response = this.#bodyOf(json);
+  logResponseObject(json: string): void {
+    if (this.hasLevel("RequestResponse")) this.#response = this.#bodyOf(json);
   }
 
   #bodyOf(json: string): string {
@@ -119,25 +120,25 @@ export class AuditRecord implements Audited {
   }
 
   /** Records the response code. */
-  responded(code: number): void {
+  logResponseCode(code: number): void {
     this.#status = { ...this.#status, code };
   }
 
   /** Emits a stage's event, and returns whether that succeeded. Ignores a repeated ResponseStarted, and stages after the last. */
-  reach(stage: Stage): boolean {
-    if (this.#isOver || (stage === "ResponseStarted" && this.#hasBegun)) return true;
+  emitStage(stage: Stage): boolean {
+    if (this.#isComplete || (stage === "ResponseStarted" && this.#hasBegun)) return true;
     this.#hasBegun ||= stage === "ResponseStarted";
-    this.#isOver = stage === "ResponseComplete" || stage === "Panic" || this.isUnknown;
+    this.#isComplete = stage === "ResponseComplete" || stage === "Panic" || this.isUnauthenticated;
     return this.#config.omitStages.includes(stage) || this.#write(this.#event(stage));
   }
 
   #event(stage: Stage): Event {
-    const { id, attributes, uri, userAgent, sourceIPs, isUnknown } = this.#received;
+    const { id, attributes, uri, userAgent, sourceIPs, isUnauthenticated } = this.#received;
     const agent = userAgent.length > MAX_USER_AGENT_LENGTH ? `${userAgent.slice(0, MAX_USER_AGENT_LENGTH)}...TRUNCATED` : userAgent;
     const annotations = Object.fromEntries([...this.#annotations].sort(([a], [b]) => (a < b ? -1 : 1)));
     const before = {
       ...{ kind: "Event", apiVersion: "audit.k8s.io/v1", level: this.#config.level, auditID: id, stage },
-      ...{ requestURI: uri, verb: attributes.verb, user: isUnknown ? {} : userOf(attributes.user) },
+      ...{ requestURI: uri, verb: attributes.verb, user: isUnauthenticated ? {} : userOf(attributes.user) },
       ...(this.#impersonated && { impersonatedUser: userOf(this.#impersonated) }),
       ...(this.#constraint && { authenticationMetadata: { impersonationConstraint: this.#constraint } }),
       ...(sourceIPs.length > 0 && { sourceIPs }),

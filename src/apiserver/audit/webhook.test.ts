@@ -31,7 +31,7 @@ test("events are sent in batches, and large ones without their bodies", async ()
   );
   const file = { path: "", format: "json", maxSize: 0, maxAge: 0, maxBackups: 0, compress: false, strict: false } as const;
   const webhook = { client, bufferSize: 100, batchSize: 3, batchBytes: 1e6, wait: 60_000 };
-  const s = await startApiServer({ audit: { ...file, policy, webhook, largest: { webhook: 3000 } } });
+  const s = await startApiServer({ audit: { ...file, policy, webhook, maxEventSize: { webhook: 3000 } } });
   const maps = "/api/v1/namespaces/default/configmaps";
   for (const [name, length] of [
     ["small", 10],

@@ -6,11 +6,11 @@ const log = logger("kube-apiserver");
 
 export interface AuditWebhookOptions {
   readonly client: Pick<ReviewClient, "send">;
-  /** The most buffered events. Further ones are dropped. */
+  /** The maximum number of buffered events. Further ones are dropped. */
   readonly bufferSize: number;
-  /** The most events per batch. */
+  /** The maximum number of events per batch. */
   readonly batchSize: number;
-  /** The most bytes per batch. */
+  /** The maximum number of bytes per batch. */
   readonly batchBytes: number;
   /** Milliseconds after which a partial batch is sent. */
   readonly wait: number;
@@ -20,15 +20,15 @@ export interface AuditWebhookOptions {
 
 export class AuditWebhook {
   readonly #options: AuditWebhookOptions;
-  readonly #lost: (events: number) => void;
+  readonly #onDropped: (events: number) => void;
   #waiting: string[] = [];
   #timer: ReturnType<typeof setTimeout> | undefined;
   #sending: Promise<void> = Promise.resolve();
 
-  /** @param lost called with the number of dropped events */
-  constructor(options: AuditWebhookOptions, lost: (events: number) => void) {
+  /** @param onDropped called with the number of dropped events */
+  constructor(options: AuditWebhookOptions, onDropped: (events: number) => void) {
     this.#options = options;
-    this.#lost = lost;
+    this.#onDropped = onDropped;
   }
 
   /**
@@ -38,7 +38,7 @@ export class AuditWebhook {
   enqueue(event: string): boolean {
     const { bufferSize, batchSize, wait } = this.#options;
     if (this.#waiting.length >= bufferSize) {
-      this.#lost(1);
+      this.#onDropped(1);
       return false;
     }
     this.#waiting.push(event);
@@ -78,7 +78,7 @@ export class AuditWebhook {
       await this.#options.client.send(`{"kind":"EventList","apiVersion":"audit.k8s.io/v1","metadata":{},"items":[${batch.join(",")}]}`);
       return true;
     } catch (error) {
-      this.#lost(batch.length);
+      this.#onDropped(batch.length);
       log.error("Failed to send audit events to the webhook", error, { events: batch.length });
       return false;
     }

@@ -116,8 +116,8 @@ export class Authenticator {
         const matching = identity.audiences ?? own.filter((a) => audiences.includes(a));
         if (audiences.length && !matching.length) continue;
         const { user } = identity;
-        const isClassified = user.name === anonymous.name || user.groups.some((g) => g === AUTHENTICATED || anonymous.groups.includes(g));
-        return { user: isClassified ? user : { ...user, groups: [...user.groups, AUTHENTICATED] }, audiences: matching };
+        const hasAuthGroup = user.name === anonymous.name || user.groups.some((g) => g === AUTHENTICATED || anonymous.groups.includes(g));
+        return { user: hasAuthGroup ? user : { ...user, groups: [...user.groups, AUTHENTICATED] }, audiences: matching };
       } catch (error) {
         log.warn("Unable to authenticate the bearer token", { problem: (error as Error).message });
       }

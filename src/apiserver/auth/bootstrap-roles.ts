@@ -26,7 +26,7 @@ export const nodeRules = (gates: FeatureGates): readonly rbac.PolicyRule[] => [
 ];
 
 /** Load balancer addresses are allocated as IPAddress objects. */
-const holdsAddresses = [rule("get list watch create delete", "networking.k8s.io", "ipaddresses")];
+const ipAddressRule = [rule("get list watch create delete", "networking.k8s.io", "ipaddresses")];
 
 /** Upstream gives each controller an account of its own; ours share one identity. */
 const ourControllers: readonly rbac.PolicyRule[] = [
@@ -49,7 +49,7 @@ const ourControllers: readonly rbac.PolicyRule[] = [
   // The certificates of nodes that `kubun join` adds.
   rule("approve", "certificates.k8s.io", "signers", "kubernetes.io/kubelet-serving kubernetes.io/kube-apiserver-client"),
   ...controllers["horizontal-pod-autoscaler"]!,
-  ...holdsAddresses,
+  ...ipAddressRule,
   rule(ALL, "coordination.k8s.io", "leases"),
 ];
 
@@ -81,7 +81,7 @@ const nodeAgents: Rules = {
 /** kubun's own roles, and its additions to upstream's. */
 const own: Rules = {
   ...nodeAgents,
-  // NodeRestriction narrows its writes to its own Node and volumes.
+  // NodeRestriction limits the agent's writes to its own Node and volumes.
   "system:kubun-agent": [...components["system:node-proxier"]!, ...Object.values(nodeAgents).flat(), urls("/kubun/v1/tunnel")],
   "system:kubun-join": components["system:node-bootstrapper"]!,
   "system:coredns": [
@@ -114,7 +114,7 @@ const own: Rules = {
     rule("update", "gateway.networking.k8s.io", "gateways/status httproutes/status grpcroutes/status"),
   ],
   "system:kube-controller-manager": ourControllers,
-  [`${CONTROLLER}service-controller`]: holdsAddresses,
+  [`${CONTROLLER}service-controller`]: ipAddressRule,
   // metrics-server's manifest normally provides these rules.
   [METRICS_READER]: [rule(READ, "metrics.k8s.io", "nodes pods")],
 };
@@ -184,7 +184,7 @@ const ofControllers: Rules = Object.fromEntries(Object.entries(controllers).map(
 
 function clusterRoles(gates: FeatureGates): rbac.ClusterRole[] {
   const versioned = rulesByVersion(gates);
-  // The identity that our controllers share needs what a version or a gate gives to any one of them.
+  // kubun's controllers share one identity, which needs every rule that a version or a feature gate adds to any controller.
   const added = Object.entries(versioned).flatMap(([name, rules]) => (name.startsWith(CONTROLLER) ? rules : []));
   const shared: Rules = { "system:kube-controller-manager": added.filter((rule) => uncovered(ourControllers, [rule]).length > 0) };
   const tables = [components, userFacing, ofControllers, versioned, own, shared];
@@ -195,8 +195,8 @@ function clusterRoles(gates: FeatureGates): rbac.ClusterRole[] {
       tables.flatMap((table) => table[name] ?? []),
     ),
   );
-  for (const [name, partOf] of aggregated) {
-    const role = clusterRole(name, [], partOf ? labelFor(partOf) : {});
+  for (const [name, aggregatesTo] of aggregated) {
+    const role = clusterRole(name, [], aggregatesTo ? labelFor(aggregatesTo) : {});
     role.aggregationRule = { clusterRoleSelectors: [{ matchLabels: labelFor(name) }] };
     // Aggregate now, so that the roles work before the controller runs.
     role.rules = aggregatedRules(role, roles);
@@ -214,7 +214,7 @@ const binding = (role: string, subjects: readonly rbac.Subject[]): KubeObject =>
     ...(subjects.length ? { subjects } : {}),
   }) as KubeObject;
 
-const ofNamespaces = (): KubeObject[] =>
+const namespacedRbac = (): KubeObject[] =>
   namespaced.flatMap(({ namespace, name, rules, binding: bound = name, users = [], groups = [], accounts = [] }) => [
     { apiVersion: `${GROUP}/v1`, kind: "Role", metadata: { ...meta(name), namespace }, rules } as KubeObject,
     {
@@ -234,6 +234,6 @@ export function bootstrapRbac(gates: FeatureGates = defaultGates): KubeObject[] 
     ...roles,
     ...bindings.filter(([role]) => names.includes(role)).map(([role, ...subjects]) => binding(role, subjects)),
     ...names.filter((name) => name.startsWith(CONTROLLER)).map((name) => binding(name, [account(name.slice(CONTROLLER.length))])),
-    ...ofNamespaces(),
+    ...namespacedRbac(),
   ];
 }

@@ -31,26 +31,26 @@ const includes = (held: readonly string[] | undefined, wanted: string | undefine
 const orAll = (held: readonly string[] | undefined, wanted: string | undefined) => includes(held, "*") || includes(held, wanted);
 
 /** A rule for a subresource of all resources also matches. */
-function resourceHeld(held: readonly string[] | undefined, wanted: string): boolean {
+function resourceCovers(held: readonly string[] | undefined, wanted: string): boolean {
   if (orAll(held, wanted)) return true;
   const slash = wanted.indexOf("/");
   return slash >= 0 && includes(held, `*${wanted.slice(slash)}`);
 }
 
-function urlHeld(held: readonly string[] | undefined, wanted: string): boolean {
+function nonResourceURLCovers(held: readonly string[] | undefined, wanted: string): boolean {
   return (held ?? none).some((h) => h === wanted || (h.endsWith("*") && wanted.startsWith(h.replace(/\*+$/, ""))));
 }
 
 /** Whether a rule covers an atomic rule. */
-function holds(held: Rule, part: Rule): boolean {
+function ruleCovers(held: Rule, part: Rule): boolean {
   if (!orAll(held.verbs, part.verbs[0])) return false;
   // A rule with resourceNames cannot cover one without.
   if (held.resourceNames?.length && !(part.resourceNames && includes(held.resourceNames, part.resourceNames[0]))) return false;
-  if (part.nonResourceURLs) return urlHeld(held.nonResourceURLs, part.nonResourceURLs[0]!);
-  return orAll(held.apiGroups, part.apiGroups![0]) && resourceHeld(held.resources, part.resources![0]!);
+  if (part.nonResourceURLs) return nonResourceURLCovers(held.nonResourceURLs, part.nonResourceURLs[0]!);
+  return orAll(held.apiGroups, part.apiGroups![0]) && resourceCovers(held.resources, part.resources![0]!);
 }
 
 /** The atomic rules of `wanted` that `held` does not cover. */
 export function uncovered(held: readonly Rule[], wanted: readonly Rule[]): Rule[] {
-  return wanted.flatMap(breakdown).filter((part) => !held.some((h) => holds(h, part)));
+  return wanted.flatMap(breakdown).filter((part) => !held.some((h) => ruleCovers(h, part)));
 }

@@ -11,7 +11,7 @@ type Check = (attributes: Attributes) => Promise<void> | void;
 
 export interface Impersonated {
   readonly user: UserInfo;
-  /** The verb that allowed it, such as "impersonate:user-info". Absent for the unconstrained verb. */
+  /** The verb that allowed the impersonation, such as "impersonate:user-info". Absent for the unconstrained verb. */
   readonly constraint?: string;
 }
 
@@ -97,7 +97,7 @@ function groupsOf({ name, groups }: UserInfo, mode: Mode): string[] {
 
 async function authorizeIn(mode: Mode, request: Attributes, wanted: UserInfo, check: Check): Promise<void> {
   const isLegacy = mode === "legacy";
-  // This permission holds on every node alike, so authorizers do not see which one it is.
+  // This permission applies to all nodes, so authorizers do not get the node's name.
   const isAssociated = mode === "associated-node";
   const keys = () => ({ "authentication.kubernetes.io/associated-node-keys": Object.keys(request.user.extra ?? {}).sort() });
   const user = isAssociated ? { ...request.user, extra: keys() } : request.user;

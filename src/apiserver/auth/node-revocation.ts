@@ -54,7 +54,7 @@ export class NodeRevocation {
     return forbidden({ resource: "nodes" }, node, "the node has left the cluster, and needs a token to join again");
   }
 
-  /** A control plane machine dates its certificates as the CA's own. It has the CA key, so only a rotation revokes those. */
+  /** A control plane machine's certificates have the CA's start date. That machine has the CA key, so only a CA rotation revokes them. */
   #isOlder(certificate: Uint8Array, cutoff: number): boolean {
     const time = notBefore(certificate);
     return time < cutoff && !certificatesIn(this.#clientCa).some((ca) => notBefore(ca) === time);

@@ -29,7 +29,7 @@ export interface NodeSource {
 type ResourceAttributes = NonNullable<Attributes["resource"]>;
 
 /** True if the request is allowed, or else the reason for the denial. */
-type Answer = true | string;
+type Verdict = true | string;
 
 interface NodeRequest extends Omit<ResourceAttributes, "version" | "fieldSelector"> {
   readonly node: string;
@@ -50,7 +50,7 @@ export class NodeAuthorizer {
   readonly #source: NodeSource;
   readonly #rules: readonly rbac.PolicyRule[];
   readonly #readsAccounts: boolean;
-  readonly #resources: ReadonlyMap<string, (q: NodeRequest) => Answer>;
+  readonly #resources: ReadonlyMap<string, (q: NodeRequest) => Verdict>;
 
   /**
    * @param rules permissions of all nodes, for resources that are not tied to a node
@@ -61,15 +61,21 @@ export class NodeAuthorizer {
     this.#rules = rules;
     this.#readsAccounts = readsAccounts;
     const used = (names: (pod: core.Pod) => ReadonlySet<string>) => (q: NodeRequest) => this.#isUsed(q, names);
-    this.#resources = new Map<string, (q: NodeRequest) => Answer>([
-      ["/secrets", (q) => readsOne(q) ?? this.#related(q, used(secretsOf)(q) || this.#isSecretOfVolume(q))],
-      ["/configmaps", (q) => readsOne(q) ?? this.#related(q, used(configMapsOf)(q))],
-      ["/persistentvolumeclaims", (q) => (q.subresource === "status" ? updates(q) : gets(q)) ?? this.#related(q, used(claimsOf)(q))],
-      ["/persistentvolumes", (q) => gets(q) ?? this.#related(q, !q.namespace && this.#isClaimed(this.#source.volume(q.name), q.node))],
-      ["resource.k8s.io/resourceclaims", (q) => gets(q) ?? this.#related(q, used(resourceClaimsOf)(q))],
+    this.#resources = new Map<string, (q: NodeRequest) => Verdict>([
+      ["/secrets", (q) => requireSingleRead(q) ?? this.#related(q, used(secretsOf)(q) || this.#isSecretOfVolume(q))],
+      ["/configmaps", (q) => requireSingleRead(q) ?? this.#related(q, used(configMapsOf)(q))],
+      [
+        "/persistentvolumeclaims",
+        (q) => (q.subresource === "status" ? requireUpdate(q) : requireGet(q)) ?? this.#related(q, used(claimsOf)(q)),
+      ],
+      [
+        "/persistentvolumes",
+        (q) => requireGet(q) ?? this.#related(q, !q.namespace && this.#isClaimed(this.#source.volume(q.name), q.node)),
+      ],
+      ["resource.k8s.io/resourceclaims", (q) => requireGet(q) ?? this.#related(q, used(resourceClaimsOf)(q))],
       [
         "storage.k8s.io/volumeattachments",
-        (q) => gets(q) ?? this.#related(q, !q.namespace && this.#source.attachment(q.name)?.spec.nodeName === q.node),
+        (q) => requireGet(q) ?? this.#related(q, !q.namespace && this.#source.attachment(q.name)?.spec.nodeName === q.node),
       ],
       ["/serviceaccounts", (q) => this.#account(q)],
       ["coordination.k8s.io/leases", lease],
@@ -94,7 +100,7 @@ export class NodeAuthorizer {
     return answer === true ? { allowed: true, reason: "" } : { allowed: false, reason: answer };
   }
 
-  #related({ node, name }: NodeRequest, found: boolean): Answer {
+  #related({ node, name }: NodeRequest, found: boolean): Verdict {
     if (!name) return "No Object name found";
     return found || `no relationship found between node '${node}' and this object`;
   }
@@ -120,18 +126,18 @@ export class NodeAuthorizer {
     return false;
   }
 
-  #account(q: NodeRequest): Answer {
+  #account(q: NodeRequest): Verdict {
     const found = () => this.#isUsed(q, ({ spec }) => new Set([spec.serviceAccountName ?? ""]));
     if (q.verb === "get" && q.subresource === "") {
       if (!this.#readsAccounts) return "not allowed to get service accounts";
-      return readsOne(q) ?? this.#related(q, found());
+      return requireSingleRead(q) ?? this.#related(q, found());
     }
     if (q.verb !== "create" || !q.name) return "can only create tokens for individual service accounts";
     if (q.subresource !== "token") return "can only create token subresource of serviceaccount";
     return this.#related(q, found());
   }
 
-  #slice(q: NodeRequest): Answer {
+  #slice(q: NodeRequest): Verdict {
     if (q.subresource) return "cannot authorize ResourceSlice subresources";
     switch (q.verb) {
       case "create":
@@ -150,7 +156,7 @@ export class NodeAuthorizer {
     }
   }
 
-  #certificateRequest(q: NodeRequest): Answer {
+  #certificateRequest(q: NodeRequest): Verdict {
     if (q.subresource) return "nodes may not access the status subresource of PodCertificateRequests";
     if (q.verb === "create") return true;
     if (q.verb === "get") return this.#related(q, this.#source.certificateRequest(q.namespace, q.name)?.spec.nodeName === q.node);
@@ -158,7 +164,7 @@ export class NodeAuthorizer {
     return q.narrowedBy("spec.nodeName") || "can only list/watch podcertificaterequests with nodeName field selector";
   }
 
-  #pod(q: NodeRequest): Answer {
+  #pod(q: NodeRequest): Verdict {
     const { verb, subresource, name } = q;
     const isOwn = () => this.#related(q, this.#source.pod(q.namespace, name)?.spec.nodeName === q.node);
     if (subresource === "status") return verb === "update" || verb === "patch" || "";
@@ -175,35 +181,35 @@ export class NodeAuthorizer {
 }
 
 /** The denial reason, unless the request is a get of one object. */
-function gets({ verb, subresource }: NodeRequest): string | undefined {
+function requireGet({ verb, subresource }: NodeRequest): string | undefined {
   if (verb !== "get") return "can only get individual resources of this type";
   return subresource ? "cannot get subresource" : undefined;
 }
 
 /** The denial reason, unless the request reads a single namespaced object. */
-function readsOne({ verb, subresource, namespace }: NodeRequest): string | undefined {
+function requireSingleRead({ verb, subresource, namespace }: NodeRequest): string | undefined {
   if (!readVerbs.includes(verb)) return "can only read resources of this type";
   if (subresource) return "cannot read subresource";
   return namespace ? undefined : "can only read namespaced object of this type";
 }
 
-const updates = ({ verb }: NodeRequest): string | undefined =>
+const requireUpdate = ({ verb }: NodeRequest): string | undefined =>
   verb === "update" || verb === "patch" ? undefined : "can only get/update/patch this type";
 
-function lease({ node, verb, namespace, name }: NodeRequest): Answer {
+function lease({ node, verb, namespace, name }: NodeRequest): Verdict {
   if (!ownVerbs.includes(verb)) return "can only get, create, update, patch, or delete a node lease";
   if (namespace !== LEASES) return `can only access leases in the ${JSON.stringify(LEASES)} system namespace`;
   // NodeRestriction checks the name on create.
   return verb === "create" || name === node || "can only access node lease with the same name as the requesting node";
 }
 
-function csiNode({ node, verb, subresource, name }: NodeRequest): Answer {
+function csiNode({ node, verb, subresource, name }: NodeRequest): Verdict {
   if (!ownVerbs.includes(verb)) return "can only get, create, update, patch, or delete a CSINode";
   if (subresource) return "cannot authorize CSINode subresources";
   return verb === "create" || name === node || "can only access CSINode with the same name as the requesting node";
 }
 
-function ownNode({ node, verb, subresource, name }: NodeRequest): Answer {
+function ownNode({ node, verb, subresource, name }: NodeRequest): Verdict {
   if (subresource === "status") return verb === "update" || verb === "patch" || "";
   if (subresource) return "";
   if (verb === "create" || verb === "update" || verb === "patch") return true;

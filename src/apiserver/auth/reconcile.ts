@@ -13,14 +13,14 @@ type RbacObject = KubeObject & Partial<Pick<rbac.ClusterRole, "rules" | "aggrega
 
 const missing = <T>(live: readonly T[] = [], wanted: readonly T[] = []) => wanted.filter((w) => !live.some((l) => deepEqual(l, w)));
 
-const isOurs = ({ metadata }: KubeObject) => metadata.annotations?.[AUTOUPDATE] === "true";
+const allowsAutoUpdate = ({ metadata }: KubeObject) => metadata.annotations?.[AUTOUPDATE] === "true";
 
 /**
  * The updated object, or undefined if `live` is current or opts out.
  * @param withdrawn rules to remove
  */
 export function reconciled(live: RbacObject, wanted: RbacObject, withdrawn: readonly rbac.PolicyRule[] = []): RbacObject | undefined {
-  if (!isOurs(live)) return undefined;
+  if (!allowsAutoUpdate(live)) return undefined;
   const { aggregationRule } = live;
   const kept = missing(withdrawn, live.rules ?? []);
   // An aggregated role gets its rules from other roles.
@@ -54,7 +54,7 @@ export function keepAdditions(
     const live = stored(name);
     const part = wanted.find((r) => r.metadata.name === `system:aggregate-to-${name}`);
     role.rules = aggregatedRules(role, wanted);
-    if (!live || live.aggregationRule || !isOurs(live) || !part) continue;
+    if (!live || live.aggregationRule || !allowsAutoUpdate(live) || !part) continue;
     part.rules = [...(part.rules ?? []), ...uncovered(role.rules ?? [], missing(withdrawn[name], live.rules ?? []))];
     role.rules = aggregatedRules(role, wanted);
   }

@@ -4,10 +4,15 @@ import type { RequestContext } from "../model/request.ts";
 import { removeCollection } from "../registry/delete.ts";
 import type { Registry, Resource } from "../registry/registry.ts";
 
-/** Resolves when no objects remain, or `isOver` returns true. */
-export async function deleteObjects(registry: Registry, resource: Resource, context: RequestContext, isOver: () => boolean): Promise<void> {
+/** Resolves when no objects remain, or `shouldStop` returns true. */
+export async function deleteObjects(
+  registry: Registry,
+  resource: Resource,
+  context: RequestContext,
+  shouldStop: () => boolean,
+): Promise<void> {
   const { watchCache, storage } = resource;
-  while (!isOver()) {
+  while (!shouldStop()) {
     await removeCollection(registry, resource, context, undefined, {}, {});
     if (watchCache.size === 0) return;
     const { promise, resolve } = Promise.withResolvers<void>();

@@ -8,7 +8,7 @@ import { isConflict, isNotFound } from "../../api/status.ts";
 import { logger } from "../../platform/log.ts";
 import { backoffDelay } from "../../platform/time/backoff.ts";
 import { loopback, type RequestContext } from "../model/request.ts";
-import { fresh } from "../registry/patch.ts";
+import { mutableCopy } from "../registry/patch.ts";
 import type { Registry, Resource } from "../registry/registry.ts";
 import { view } from "../registry/view.ts";
 import { update } from "../registry/write.ts";
@@ -58,8 +58,8 @@ export class Definitions {
 
   constructor(registry: Registry) {
     this.#registry = registry;
-    this.#resource = registry.resources.need("apiextensions.k8s.io", "v1", "customresourcedefinitions");
-    this.#cleanup = this.#resource.strategy.cleanup!;
+    this.#resource = registry.resources.mustFind("apiextensions.k8s.io", "v1", "customresourcedefinitions");
+    this.#cleanup = this.#resource.strategy.cleanupFinalizer!;
   }
 
   /** Resolves when the kinds of all CRDs are served. The cache must be loaded. */
@@ -117,9 +117,9 @@ export class Definitions {
       const implied = source && impliedTwin(source);
       if (implied) return this.#serve(implied);
       const wasServed = this.#served.has(name);
-      this.#withdraw(name);
+      this.#stopServing(name);
       if (twin && wasServed) void this.#reconcile(twin);
-      this.#offerNames(name.slice(name.indexOf(".") + 1));
+      this.#resyncNameConflicts(name.slice(name.indexOf(".") + 1));
       return;
     }
     // Names that the CRD has already accepted cannot conflict.
@@ -132,7 +132,7 @@ export class Definitions {
     if (status !== definition.status) {
       await this.#updateStatus(name, (current) => statusOf(current, this.#groupOf(current.spec.group), timestamp(this.#registry.now())));
       if (definition.status?.acceptedNames?.plural && !deepEqual(status.acceptedNames, definition.status.acceptedNames))
-        this.#offerNames(definition.spec.group);
+        this.#resyncNameConflicts(definition.spec.group);
     }
     const { deletionTimestamp, finalizers } = definition.metadata;
     if (!deletionTimestamp || !finalizers?.includes(this.#cleanup) || this.#cleaning.has(name)) return;
@@ -142,7 +142,7 @@ export class Definitions {
   }
 
   /** Resyncs the group's CRDs with name conflicts, since names may have been freed. */
-  #offerNames(group: string): void {
+  #resyncNameConflicts(group: string): void {
     for (const other of this.#groupOf(group)) if (!isTrue(other, "NamesAccepted")) void this.#reconcile(other.metadata.name!);
   }
 
@@ -164,7 +164,7 @@ export class Definitions {
       undefined,
       name,
       (current) => {
-        const next = fresh(current as CustomResourceDefinition);
+        const next = mutableCopy(current as CustomResourceDefinition);
         next.status = make(current as CustomResourceDefinition);
         if (finalizers) next.metadata.finalizers = finalizers(next.metadata.finalizers ?? []);
         return next;
@@ -183,18 +183,18 @@ export class Definitions {
       const now = this.#find(name) ?? this.#find(twinOf(name) ?? name);
       return now !== undefined && isTrue(now, "Terminating");
     };
-    const ask: SendReview = ({ clientConfig }, review) => callWebhook(resources, clientConfig!, review, CONVERSION_SECONDS);
-    const kinds = kindsOf(definition, { isTerminating, ask, gates: this.#registry.gates }).filter(({ info }) => {
-      const there = resources.find(info.group, info.version, info.plural);
+    const sendReview: SendReview = ({ clientConfig }, review) => callWebhook(resources, clientConfig!, review, CONVERSION_SECONDS);
+    const kinds = kindsOf(definition, { isTerminating, sendReview, gates: this.#registry.gates }).filter(({ info }) => {
+      const existing = resources.find(info.group, info.version, info.plural);
       // A CRD must not replace a built-in kind.
-      return !there || (before?.kinds.some((k) => k.info === there.info) ?? false);
+      return !existing || (before?.kinds.some((k) => k.info === existing.info) ?? false);
     });
     await Promise.all(kinds.map(({ info, strategy }) => resources.add(info, strategy)));
     this.#served.set(name, { definition, kinds });
     for (const { info } of before?.kinds ?? []) if (!kinds.some((k) => k.info.version === info.version)) resources.remove(info);
   }
 
-  #withdraw(name: string): void {
+  #stopServing(name: string): void {
     for (const { info } of this.#served.get(name)?.kinds ?? []) this.#registry.resources.remove(info);
     this.#served.delete(name);
   }
@@ -230,7 +230,7 @@ export class Definitions {
     const before = condition({ status: { conditions: definition?.status?.conditions ?? [] } }, "Terminating");
     if (before?.reason !== "InstanceDeletionInProgress")
       await setTerminating("True", "InstanceDeletionInProgress", "CustomResource deletion is in progress");
-    const resource = this.#registry.resources.need(info.group, info.version, info.plural);
+    const resource = this.#registry.resources.mustFind(info.group, info.version, info.plural);
     await deleteObjects(this.#registry, resource, self, () => this.#stopped);
     if (this.#stopped) return;
     await setTerminating("False", "InstanceDeletionCompleted", "removed all instances", release);

@@ -14,7 +14,7 @@ export class CustomResources {
 
   constructor(registry: Registry) {
     this.#registry = registry;
-    this.#watchCache = registry.resources.need("apiextensions.k8s.io", "v1", "customresourcedefinitions").watchCache;
+    this.#watchCache = registry.resources.mustFind("apiextensions.k8s.io", "v1", "customresourcedefinitions").watchCache;
   }
 
   /** Resolves when the kinds of all stored CRDs are served. The cache must be loaded. */
@@ -29,7 +29,7 @@ export class CustomResources {
   }
 
   /** Resolves when a cached CRD's resource is served. Returns undefined if the cache has no such CRD. */
-  arrival({ group, resource }: GroupVersionResource): Promise<void> | undefined {
+  whenServed({ group, resource }: GroupVersionResource): Promise<void> | undefined {
     const name = `${resource}.${group}`;
     if (this.#watchCache.get(name)) return this.#definitions?.then((d) => d.settled(name));
     const twin = twinOf(name);

@@ -33,7 +33,7 @@ export interface Provider {
 export interface ResourceRule {
   /** "secrets", "widgets.example.com", "*.apps", "*." for the core group, "*.*". */
   readonly resources: readonly string[];
-  /** The first writes; all of them read. */
+  /** The first provider encrypts. All providers can decrypt. */
   readonly providers: readonly Provider[];
 }
 

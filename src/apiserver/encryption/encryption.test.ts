@@ -155,9 +155,9 @@ test("keys of the same name are tried in turn, and a malformed KMS envelope fail
   f.write([{ resources: ["secrets"], providers: [{ aesgcm: keys("one") }] }]);
   await (await serve(store, f.path)).call("POST", SECRETS, { metadata: { name: "a" } });
   await store.txn([], [{ type: "put", key: Buffer.from("/registry/secrets/other/a"), value: Buffer.from("k8s:enc:kms:v2:a:zz") }]);
-  const namesake = { keys: [{ name: "one", secret: secret.toString("base64") }] };
+  const sameName = { keys: [{ name: "one", secret: secret.toString("base64") }] };
   const kms = { apiVersion: "v2", name: "a", endpoint: `unix://${f.path}.sock` };
-  f.write([{ resources: ["secrets"], providers: [{ aesgcm: namesake }, { aesgcm: keys("one") }, { kms }] }]);
+  f.write([{ resources: ["secrets"], providers: [{ aesgcm: sameName }, { aesgcm: keys("one") }, { kms }] }]);
   const s = await serve(store, f.path);
   expect((await s.call("GET", SECRETS)).body.items).toHaveLength(1);
   expect((await s.call("GET", "/api/v1/secrets")).code).toBe(500);

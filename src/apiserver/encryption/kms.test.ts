@@ -10,7 +10,7 @@ import { startApiServer } from "../../testing/api-server.ts";
 import { Encryption } from "./mod.ts";
 
 /** A toy cipher, which is enough to show that the plugin was called. */
-const turned = (bytes: Uint8Array, keyId: string) => bytes.map((b) => b ^ Number(keyId));
+const toyCipher = (bytes: Uint8Array, keyId: string) => bytes.map((b) => b ^ Number(keyId));
 
 test("one server decrypts another's KMS-encrypted values in lists and watches", async () => {
   const dir = mkdtempSync(join(tmpdir(), "kubun-kms-"));
@@ -20,10 +20,10 @@ test("one server decrypts another's KMS-encrypted values in lists and watches", 
     services: [
       service(KeyManagementService, {
         status: () => ({ version: "v2", healthz: "ok", keyId: "7" }),
-        encrypt: ({ plaintext }) => ({ ciphertext: turned(plaintext, "7"), keyId: "7" }),
+        encrypt: ({ plaintext }) => ({ ciphertext: toyCipher(plaintext, "7"), keyId: "7" }),
         decrypt({ ciphertext, keyId }) {
           seen.push(keyId);
-          return { plaintext: turned(ciphertext, keyId) };
+          return { plaintext: toyCipher(ciphertext, keyId) };
         },
       }),
     ],

@@ -14,7 +14,7 @@ import type { Cipher } from "./ciphers.ts";
 import type { KmsConfig } from "./config.ts";
 import { cacheKeyOf, checkEnvelope, checkKeyId, cipherOf, type Envelope, SEED_LENGTH } from "./envelope.ts";
 import { type EncryptionMetrics, keyIdHash } from "./metrics.ts";
-import type { Sealing } from "./providers.ts";
+import type { PrefixTransformer } from "./providers.ts";
 
 const log = logger("kube-apiserver");
 type Bytes = Uint8Array;
@@ -156,11 +156,11 @@ export class KmsPlugin {
     }
   }
 
-  get sealing(): Sealing {
+  get transformer(): PrefixTransformer {
     return {
       prefix: `k8s:enc:kms:v2:${this.name}:`,
       cipher: { seal: (key, plain) => this.#seal(key, plain), open: (key, sealed) => this.#open(key, decode(sealed)) },
-      unlock: (sealed) => this.#decryptSeed(decode(sealed)),
+      fetchKey: (sealed) => this.#decryptSeed(decode(sealed)),
       isCurrent: (sealed) => {
         const { keyID, encryptedDEKSourceType } = decode(sealed);
         return keyID === this.#current?.envelope.keyID && encryptedDEKSourceType === SEED_TYPE;

@@ -8,7 +8,7 @@ import { resourceAt } from "../storage/paths.ts";
 import { parseEncryptionConfig } from "./config.ts";
 import { KmsPlugin } from "./kms.ts";
 import { EncryptionMetrics } from "./metrics.ts";
-import { isEncrypted, type Rules, rulesOf, sealingsFor } from "./providers.ts";
+import { isEncrypted, type Rules, rulesOf, transformersFor } from "./providers.ts";
 import { EncryptedStore } from "./store.ts";
 
 const log = logger("kube-apiserver");
@@ -65,7 +65,7 @@ export class Encryption {
       const plugin = new KmsPlugin(kms, this.#clock, this.#metrics);
       plugins.push(plugin);
       await plugin.start();
-      return plugin.sealing;
+      return plugin.transformer;
     });
     return { rules, plugins };
   }
@@ -111,14 +111,14 @@ export class Encryption {
    */
   seal(prefix: string, path: string, value: Uint8Array): Uint8Array {
     if (value.length === 0 || isEncrypted(value)) return value;
-    return sealingsFor(this.#loaded.rules, resourceAt(path)).seal(Buffer.from(prefix + path), value);
+    return transformersFor(this.#loaded.rules, resourceAt(path)).seal(Buffer.from(prefix + path), value);
   }
 
   /** Decrypts a value. Rejects if no key fits. */
   async unseal(prefix: string, path: string, value: Uint8Array): Promise<Uint8Array> {
     if (!isEncrypted(value)) return value;
-    const sealings = sealingsFor(this.#loaded.rules, resourceAt(path));
-    await sealings.unlock(value);
+    const sealings = transformersFor(this.#loaded.rules, resourceAt(path));
+    await sealings.fetchKey(value);
     return sealings.open(Buffer.from(prefix + path), value);
   }
 

@@ -5,12 +5,12 @@ import { type EncryptionConfig, type GroupResource, type Key, type KmsConfig, ty
 type Bytes = Uint8Array;
 
 /** A cipher, and the prefix that identifies its values (upstream's PrefixTransformer). */
-export interface Sealing {
+export interface PrefixTransformer {
   /** "k8s:enc:aesgcm:v1:KEY:"; "" for values that are kept as they are. */
   readonly prefix: string;
   readonly cipher: Cipher;
   /** Fetches the key for a value. Returns undefined if it is available already. Never rejects. */
-  unlock?(sealed: Bytes): Promise<void> | undefined;
+  fetchKey?(sealed: Bytes): Promise<void> | undefined;
   /** Whether a value uses the current key. */
   isCurrent?(sealed: Bytes): boolean;
 }
@@ -20,7 +20,7 @@ const text = (bytes: Bytes, end: number) => Buffer.from(bytes.buffer, bytes.byte
 const ENCRYPTED = "k8s:enc:";
 export const isEncrypted = (value: Bytes): boolean => text(value, ENCRYPTED.length) === ENCRYPTED;
 
-const identity: Sealing = {
+const identity: PrefixTransformer = {
   prefix: "",
   cipher: {
     seal: (_, plain) => plain,
@@ -29,15 +29,15 @@ const identity: Sealing = {
 };
 
 /** A resource's providers. The first encrypts, and each decrypts the values with its prefix. */
-export class Sealings {
-  readonly #list: readonly Sealing[];
+export class PrefixTransformers {
+  readonly #list: readonly PrefixTransformer[];
 
-  constructor(list: readonly Sealing[]) {
+  constructor(list: readonly PrefixTransformer[]) {
     this.#list = list;
   }
 
-  #matching(value: Bytes): Sealing[] {
-    // Identity comes first while values are being decrypted, and must not take those of the providers after it.
+  #matching(value: Bytes): PrefixTransformer[] {
+    // During a migration to plaintext, the identity provider comes first. It must not match values that later providers encrypted.
     return this.#list.filter(({ prefix }) => (prefix ? text(value, prefix.length) === prefix : !isEncrypted(value)));
   }
 
@@ -51,7 +51,7 @@ export class Sealings {
   }
 
   get usesKms(): boolean {
-    return this.#list.some(({ unlock }) => unlock !== undefined);
+    return this.#list.some(({ fetchKey }) => fetchKey !== undefined);
   }
 
   open(key: Bytes, value: Bytes): Bytes {
@@ -59,11 +59,11 @@ export class Sealings {
   }
 
   /** Several keys can have the same name, so each is tried. */
-  #open(key: Bytes, value: Bytes): { sealing: Sealing; plain: Bytes } {
+  #open(key: Bytes, value: Bytes): { transformer: PrefixTransformer; plain: Bytes } {
     let failure: unknown;
-    for (const sealing of this.#matching(value)) {
+    for (const transformer of this.#matching(value)) {
       try {
-        return { sealing, plain: sealing.cipher.open(key, value.subarray(sealing.prefix.length)) };
+        return { transformer, plain: transformer.cipher.open(key, value.subarray(transformer.prefix.length)) };
       } catch (error) {
         failure = error;
       }
@@ -72,10 +72,10 @@ export class Sealings {
     throw failure ?? new Error(`no matching prefix found: the encryption configuration lacks ${missing}`);
   }
 
-  unlock(value: Bytes): Promise<void> | undefined {
+  fetchKey(value: Bytes): Promise<void> | undefined {
     const [found] = this.#matching(value);
     try {
-      return found?.unlock?.(value.subarray(found.prefix.length));
+      return found?.fetchKey?.(value.subarray(found.prefix.length));
     } catch {
       // The value is malformed, which `open` reports.
       return undefined;
@@ -84,18 +84,18 @@ export class Sealings {
 
   isCurrent(key: Bytes, value: Bytes): boolean {
     const matching = this.#matching(value);
-    const found = matching.length > 1 ? this.#open(key, value).sealing : matching[0];
+    const found = matching.length > 1 ? this.#open(key, value).transformer : matching[0];
     return found === this.#list[0] && found?.isCurrent?.(value.subarray(found.prefix.length)) !== false;
   }
 }
 
-const byKey = (name: string, { keys }: { readonly keys: readonly Key[] }, make: (secret: Bytes) => Cipher): Sealing[] =>
+const byKey = (name: string, { keys }: { readonly keys: readonly Key[] }, make: (secret: Bytes) => Cipher): PrefixTransformer[] =>
   keys.map((key) => ({ prefix: `${ENCRYPTED}${name}:v1:${key.name}:`, cipher: make(Buffer.from(key.secret, "base64")) }));
 
 /** Creates a KMS provider. */
-export type Plugin = (kms: KmsConfig) => Promise<Sealing>;
+export type Plugin = (kms: KmsConfig) => Promise<PrefixTransformer>;
 
-async function sealingsOf(provider: Provider, plugin: Plugin): Promise<Sealing[]> {
+async function transformersOf(provider: Provider, plugin: Plugin): Promise<PrefixTransformer[]> {
   if (provider.aesgcm) return byKey("aesgcm", provider.aesgcm, aesGcm);
   if (provider.aescbc) return byKey("aescbc", provider.aescbc, aesCbc);
   if (provider.secretbox) return byKey("secretbox", provider.secretbox, await secretbox());
@@ -105,24 +105,24 @@ async function sealingsOf(provider: Provider, plugin: Plugin): Promise<Sealing[]
 const nameOf = ({ group, resource }: GroupResource) => `${resource}.${group}`;
 
 /** Providers by resource: "secrets.", "deployments.apps", "*.apps" or "*.*". */
-export type Rules = ReadonlyMap<string, Sealings>;
+export type Rules = ReadonlyMap<string, PrefixTransformers>;
 
 export async function rulesOf({ resources }: EncryptionConfig, plugin: Plugin): Promise<Rules> {
-  const lists = new Map<string, Sealing[]>();
+  const lists = new Map<string, PrefixTransformer[]>();
   for (const rule of resources) {
-    const sealings = (await Promise.all(rule.providers.map((p) => sealingsOf(p, plugin)))).flat();
+    const transformers = (await Promise.all(rule.providers.map((p) => transformersOf(p, plugin)))).flat();
     for (const resource of rule.resources) {
       const name = nameOf(parseGroupResource(resource));
-      lists.set(name, [...(lists.get(name) ?? []), ...sealings]);
+      lists.set(name, [...(lists.get(name) ?? []), ...transformers]);
     }
   }
-  return new Map([...lists].map(([name, list]) => [name, new Sealings(list)]));
+  return new Map([...lists].map(([name, list]) => [name, new PrefixTransformers(list)]));
 }
 
-const plain = new Sealings([identity]);
+const plain = new PrefixTransformers([identity]);
 
 /** The most specific rule for a resource. */
-export function sealingsFor(rules: Rules, resource: GroupResource | undefined): Sealings {
+export function transformersFor(rules: Rules, resource: GroupResource | undefined): PrefixTransformers {
   if (!resource) return plain;
   return rules.get(nameOf(resource)) ?? rules.get(`*.${resource.group}`) ?? rules.get("*.*") ?? plain;
 }

@@ -18,7 +18,7 @@ import {
 } from "../../client/etcd.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { resourceAt } from "../storage/paths.ts";
-import { type Rules, type Sealings, sealingsFor } from "./providers.ts";
+import { type PrefixTransformers, type Rules, transformersFor } from "./providers.ts";
 
 type Bytes = Uint8Array;
 
@@ -31,9 +31,9 @@ export class EncryptedStore implements RenewingStore {
   readonly #store: StoreClient;
   readonly #prefix: string;
   #rules: Rules;
-  #byCollection = new Map<string, Sealings>();
+  #byCollection = new Map<string, PrefixTransformers>();
   /** Caches decrypted values, because an in-process store returns the same buffers repeatedly. */
-  readonly #opened = new WeakMap<Bytes, Bytes>();
+  readonly #decrypted = new WeakMap<Bytes, Bytes>();
   /** The plaintext and ciphertext of each key's last write. */
   readonly #written = new Map<string, { plain: Bytes; sealed: Bytes }>();
   #writtenBytes = 0;
@@ -51,12 +51,12 @@ export class EncryptedStore implements RenewingStore {
     this.#byCollection.clear();
   }
 
-  #sealings(key: Bytes): Sealings {
+  #transformers(key: Bytes): PrefixTransformers {
     const path = Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString("utf8", this.#prefix.length);
     const collection = path.split("/", 2).join("/");
     let found = this.#byCollection.get(collection);
     if (!found) {
-      found = sealingsFor(this.#rules, resourceAt(path));
+      found = transformersFor(this.#rules, resourceAt(path));
       // The second path segment is usually a namespace or name, so the cache needs a bound.
       if (this.#byCollection.size >= 10_000) this.#byCollection.clear();
       this.#byCollection.set(collection, found);
@@ -65,9 +65,9 @@ export class EncryptedStore implements RenewingStore {
   }
 
   #seal(key: Bytes, plain: Bytes): Bytes {
-    const sealed = this.#sealings(key).seal(key, plain);
+    const sealed = this.#transformers(key).seal(key, plain);
     if (sealed === plain) return plain;
-    this.#opened.set(sealed, plain);
+    this.#decrypted.set(sealed, plain);
     this.#remember(Buffer.from(key).toString("latin1"), { plain, sealed });
     return sealed;
   }
@@ -90,26 +90,26 @@ export class EncryptedStore implements RenewingStore {
   /** Decrypts a value. On failure it stays encrypted, and the codec rejects it. */
   #open(kv: KeyValue): KeyValue {
     if (kv.value.length === 0) return kv;
-    let plain = this.#opened.get(kv.value);
+    let plain = this.#decrypted.get(kv.value);
     if (!plain) {
       try {
-        plain = this.#sealings(kv.key).open(kv.key, kv.value);
+        plain = this.#transformers(kv.key).open(kv.key, kv.value);
       } catch (error) {
         return { ...withValue(kv, kv.value), decryptionError: (error as Error).message };
       }
-      this.#opened.set(kv.value, plain);
+      this.#decrypted.set(kv.value, plain);
     }
     return plain === kv.value && !kv.decryptionError ? kv : withValue(kv, plain);
   }
 
   /** Fetches the keys for these values. Returns undefined if all are available. */
-  #unlock(kvs: Iterable<KeyValue>): Promise<unknown> | undefined {
-    const waits = [...kvs].flatMap(({ key, value }) => (value.length > 0 && this.#sealings(key).unlock(value)) || []);
+  #fetchKeys(kvs: Iterable<KeyValue>): Promise<unknown> | undefined {
+    const waits = [...kvs].flatMap(({ key, value }) => (value.length > 0 && this.#transformers(key).fetchKey(value)) || []);
     return waits.length > 0 ? Promise.all(new Set(waits)) : undefined;
   }
 
   async decrypt(kvs: readonly KeyValue[]): Promise<KeyValue[]> {
-    await this.#unlock(kvs);
+    await this.#fetchKeys(kvs);
     return kvs.map((kv) => this.#open(kv));
   }
 
@@ -124,7 +124,7 @@ export class EncryptedStore implements RenewingStore {
   /** Whether a value needs to be rewritten with the current provider and key. */
   async isOutdated(key: Bytes): Promise<boolean> {
     const [kv] = (await this.#store.range(key)).kvs;
-    return kv !== undefined && !this.#sealings(key).isCurrent(key, kv.value);
+    return kv !== undefined && !this.#transformers(key).isCurrent(key, kv.value);
   }
 
   async txn(compare: Compare[], success: Op[], failure: Op[] = []): Promise<TxnResult> {
@@ -154,7 +154,7 @@ export class EncryptedStore implements RenewingStore {
   }
 
   watch(key: Bytes, options: WatchOptions, handler: WatchHandler): Watch {
-    // Events wait for a key that has to be fetched, and all that comes after them does too.
+    // While an event waits for its key to be fetched, all later events wait too.
     let before: Promise<unknown> | undefined;
     const inOrder = (wait: Promise<unknown> | undefined, deliver: () => void) => {
       if (!before && !wait) return deliver();
@@ -172,7 +172,7 @@ export class EncryptedStore implements RenewingStore {
     return this.#store.watch(key, options, {
       created: (revision) => inOrder(undefined, () => handler.created?.(revision)),
       events: (events, revision) =>
-        inOrder(this.#unlock(events.flatMap(({ kv, prevKv }) => (prevKv ? [kv, prevKv] : [kv]))), () =>
+        inOrder(this.#fetchKeys(events.flatMap(({ kv, prevKv }) => (prevKv ? [kv, prevKv] : [kv]))), () =>
           handler.events(events.map(open), revision),
         ),
       progress: (revision) => inOrder(undefined, () => handler.progress?.(revision)),

@@ -4,7 +4,7 @@
 import { deepEqual } from "../../api/equal.ts";
 import type * as flowcontrol from "../../api/gen/flowcontrol/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
-import { fixedLevels, fixedSchemas } from "../../api/validation/fixed-flow-control.ts";
+import { mandatoryFlowSchemas, mandatoryPriorityLevels } from "../../api/validation/fixed-flow-control.ts";
 
 /** If this annotation is "true", the server keeps the object's spec up to date. */
 export const AUTOUPDATE = "apf.kubernetes.io/autoupdate-spec";
@@ -22,7 +22,7 @@ function limited(name: string, shares: number, lendablePercent: number, [queues,
 }
 
 export const levels: readonly flowcontrol.PriorityLevelConfiguration[] = [
-  ...[...fixedLevels].map(([name, spec]) => ({ ...header("PriorityLevelConfiguration", name), spec })),
+  ...[...mandatoryPriorityLevels].map(([name, spec]) => ({ ...header("PriorityLevelConfiguration", name), spec })),
 
   limited("system", 30, 33, [64, 6]),
   limited("node-high", 40, 25, [64, 6]),
@@ -68,7 +68,7 @@ function schema(
   };
 }
 
-const fixed = (name: string): flowcontrol.FlowSchema => ({ ...header("FlowSchema", name), spec: fixedSchemas.get(name)! });
+const fixed = (name: string): flowcontrol.FlowSchema => ({ ...header("FlowSchema", name), spec: mandatoryFlowSchemas.get(name)! });
 
 const leases = (...verbs: string[]) => resources(verbs, ["coordination.k8s.io"], ["leases"], false);
 
@@ -96,11 +96,11 @@ export const schemas: readonly flowcontrol.FlowSchema[] = [
 ];
 
 /** A FlowSchema's Dangling condition. */
-export const found = (level: string, isThere: boolean): flowcontrol.FlowSchemaCondition => ({
+export const danglingCondition = (level: string, exists: boolean): flowcontrol.FlowSchemaCondition => ({
   type: "Dangling",
-  status: isThere ? "False" : "True",
-  reason: isThere ? "Found" : "NotFound",
-  message: `This FlowSchema references the PriorityLevelConfiguration object named ${JSON.stringify(level)} ${isThere ? "and it exists" : "but there is no such object"}`,
+  status: exists ? "False" : "True",
+  reason: exists ? "Found" : "NotFound",
+  message: `This FlowSchema references the PriorityLevelConfiguration object named ${JSON.stringify(level)} ${exists ? "and it exists" : "but there is no such object"}`,
 });
 
 /** The bootstrap flow control objects. */
@@ -108,7 +108,7 @@ export const fairnessObjects = (lastTransitionTime: string): KubeObject[] => [
   ...levels,
   ...schemas.map((s) => ({
     ...s,
-    status: { conditions: [{ ...found(s.spec.priorityLevelConfiguration.name, true), lastTransitionTime }] },
+    status: { conditions: [{ ...danglingCondition(s.spec.priorityLevelConfiguration.name, true), lastTransitionTime }] },
   })),
 ];
 
@@ -117,7 +117,7 @@ type Configured = flowcontrol.FlowSchema | flowcontrol.PriorityLevelConfiguratio
 /** The object with this version's spec, or undefined if it is current or opts out of updates. */
 export function upToDate(live: Configured, wanted: Configured): Configured | undefined {
   const { name, annotations } = live.metadata;
-  if (!fixedSchemas.has(name!) && annotations?.[AUTOUPDATE] !== "true") return undefined;
+  if (!mandatoryFlowSchemas.has(name!) && annotations?.[AUTOUPDATE] !== "true") return undefined;
   // Administrators may configure the exempt level's shares.
   const own = "exempt" in live.spec && live.spec.exempt ? { exempt: live.spec.exempt } : {};
   const spec = { ...wanted.spec, ...own };

@@ -27,7 +27,7 @@ export class Demand {
   }
 
   /** Ends a period. Smoothed demand rises immediately and decays slowly. */
-  turn(now: number): DemandStats {
+  endPeriod(now: number): DemandStats {
     this.#accumulate(now);
     const average = this.#seconds ? this.#sum / this.#seconds : this.#value;
     const deviation = this.#seconds ? Math.sqrt(Math.max(0, this.#squares / this.#seconds - average ** 2)) : 0;

@@ -7,7 +7,7 @@ import { levels, schemas } from "./defaults.ts";
 import { Fairness } from "./fairness.ts";
 import { QueueSet, type Ticket } from "./queues.ts";
 import { deal, flowHash } from "./shuffle-sharding.ts";
-import { workOf } from "./work.ts";
+import { estimateWork } from "./work.ts";
 
 const masters = { name: "root", groups: ["system:masters", "system:authenticated"] };
 const node = { name: "system:node:a", groups: ["system:nodes", "system:authenticated"] };
@@ -54,7 +54,7 @@ test("requests match the same FlowSchemas as upstream", () => {
 test("the levels share the seats as upstream computes it", () => {
   const fairness = new Fairness(source(), { seats: 600, maxQueueWait: 1000 });
   fairness.classify(on(jane, "get", "pods"));
-  const found = Object.fromEntries([...fairness.levels].map((l) => [l.name, [l.nominal, l.least]]));
+  const found = Object.fromEntries([...fairness.levels].map((l) => [l.name, [l.nominal, l.lowerBound]]));
   expect(found).toEqual({
     ...{ exempt: [0, 0], "catch-all": [13, 13], system: [74, 50], "node-high": [98, 73], "leader-election": [25, 25] },
     ...{ "workload-high": [98, 49], "workload-low": [245, 24], "global-default": [49, 24] },
@@ -71,7 +71,7 @@ test("a flow always gets the same few distinct queues", () => {
 });
 
 test("seats are allocated by demand, within the bounds", () => {
-  const rows: [sum: number, wants: [least: number, target: number, most: number][], seats: number[]][] = [
+  const rows: [sum: number, wants: [lowerBound: number, target: number, upperBound: number][], seats: number[]][] = [
     [
       100,
       [
@@ -108,7 +108,7 @@ test("seats are allocated by demand, within the bounds", () => {
   for (const [sum, wants, seats] of rows) {
     const found = allocate(
       sum,
-      wants.map(([least, target, most]) => ({ least, target, most })),
+      wants.map(([lowerBound, target, upperBound]) => ({ lowerBound, target, upperBound })),
     );
     expect(found.seats.map(Math.round)).toEqual(seats);
   }
@@ -120,7 +120,7 @@ test("a flood of one flow does not keep the others waiting", () => {
   const done = new Map<string, number[]>();
   const ends: { at: number; ticket: Ticket }[] = [];
   let refused = 0;
-  let most = 0;
+  let peak = 0;
   const arrive = (flow: string, now: number) => {
     const ticket: Ticket = { seats: 1 };
     const begin = (at: number) => {
@@ -128,7 +128,7 @@ test("a flood of one flow does not keep the others waiting", () => {
       ends.push({ at: at + LASTS, ticket });
     };
     ticket.start = () => begin(clock);
-    const outcome = queues.offer(ticket, deal(flowHash("schema", flow), 64, 6), now);
+    const outcome = queues.startRequest(ticket, deal(flowHash("schema", flow), 64, 6), now);
     if (outcome === "execute" && !ends.some((e) => e.ticket === ticket)) begin(now);
     else if (outcome !== "wait" && outcome !== "execute") refused++;
   };
@@ -139,12 +139,12 @@ test("a flood of one flow does not keep the others waiting", () => {
     // One flow offers ten times the server's capacity, and four others very little.
     for (let i = 0; i < 10; i++) arrive("elephant", clock);
     if (clock % 50 === 0) for (const mouse of ["a", "b", "c", "d"]) arrive(mouse, clock);
-    most = Math.max(most, queues.seatsInUse);
+    peak = Math.max(peak, queues.seatsInUse);
   }
   const waits = ["a", "b", "c", "d"].flatMap((mouse) => done.get(mouse)!);
   expect(waits.length).toBe(400);
   expect(Math.max(...waits)).toBeLessThan(100);
-  expect(most).toBe(10);
+  expect(peak).toBe(10);
   expect(refused).toBeGreaterThan(40_000);
   // The heavy flow gets the remaining capacity.
   expect(done.get("elephant")!.length).toBeGreaterThan(4500);
@@ -153,10 +153,10 @@ test("a flood of one flow does not keep the others waiting", () => {
 test("a level without seats executes one request at a time if it has no queues, and none if it has queues", () => {
   const alone = new QueueSet(0);
   const [first, second] = [{ seats: 1 }, { seats: 1 }];
-  expect([alone.offer(first, [], 0), alone.offer(second, [], 0)]).toEqual(["execute", "concurrency-limit"]);
+  expect([alone.startRequest(first, [], 0), alone.startRequest(second, [], 0)]).toEqual(["execute", "concurrency-limit"]);
   alone.finish(first, 1);
-  expect(alone.offer(second, [], 1)).toBe("execute");
-  expect(new QueueSet(0, { queues: 1, lengthLimit: 5 }).offer(first, [0], 0)).toBe("wait");
+  expect(alone.startRequest(second, [], 1)).toBe("execute");
+  expect(new QueueSet(0, { queues: 1, lengthLimit: 5 }).startRequest(first, [0], 0)).toBe("wait");
 });
 
 test("a level borrows unused seats, and gives them back", async () => {
@@ -165,15 +165,15 @@ test("a level borrows unused seats, and gives them back", async () => {
   const flow = fairness.classify(on(jane, "get", "pods"));
   const limit = () => flow.level.queues.limit;
   const before = limit();
-  const leaves = Array.from({ length: 300 }, () => fairness.enter(flow, on(jane, "get", "pods")));
+  const leaves = Array.from({ length: 300 }, () => fairness.acquire(flow, on(jane, "get", "pods")));
   now += 10_000;
-  void fairness.enter(flow, on(jane, "get", "pods"));
+  void fairness.acquire(flow, on(jane, "get", "pods"));
   expect(limit()).toBeGreaterThan(before * 2);
   for (const leave of leaves) (await leave)();
   for (let i = 0; i < 400; i++) {
     now += 10_000;
     const other = on(node, "get", "secrets", "", "default");
-    (await fairness.enter(fairness.classify(other), other))();
+    (await fairness.acquire(fairness.classify(other), other))();
   }
   expect(limit()).toBeLessThan(before * 2);
 });
@@ -218,8 +218,8 @@ test("responses name their FlowSchema, and a full level rejects requests", async
 
 test("lists take seats by object count, and writes by watcher count", () => {
   const work = (verb: string, query: string, objects: number, watches: number) => {
-    const { seats, after } = workOf(verb, new URLSearchParams(query), objects, watches);
-    return [seats, after];
+    const { seats, additionalLatency } = estimateWork(verb, new URLSearchParams(query), objects, watches);
+    return [seats, additionalLatency];
   };
   expect(work("list", "", 950, 0)).toEqual([10, 0]);
   expect(work("list", "limit=150", 950, 0)).toEqual([2, 0]);

@@ -4,7 +4,7 @@ import { tooManyRequests } from "../../api/status.ts";
 import { labelText } from "../../platform/metrics.ts";
 import type { Attributes } from "../model/request.ts";
 import { allocate } from "./allocation.ts";
-import { levels as defaultLevels, schemas as defaultSchemas, found } from "./defaults.ts";
+import { danglingCondition, levels as defaultLevels, schemas as defaultSchemas } from "./defaults.ts";
 import { Demand } from "./demand.ts";
 import type { Level } from "./level.ts";
 import { matches } from "./match.ts";
@@ -40,7 +40,7 @@ export interface FairnessOptions {
 export interface Flow {
   readonly schema: flowcontrol.FlowSchema;
   readonly level: Level;
-  /** The response headers that identify both, as names and values. */
+  /** The response headers that identify the FlowSchema and the priority level, as names and values. */
   readonly headers: readonly string[];
   /** Metric labels. */
   readonly labels: string;
@@ -60,7 +60,7 @@ export class Fairness {
   readonly #levels = new Map<string, Level>();
   #flows: readonly Flow[] = [];
   #generation: number | undefined;
-  #lent = 0;
+  #lastAdjustment = 0;
 
   constructor(source: FairnessSource, options: FairnessOptions) {
     this.#source = source;
@@ -81,30 +81,30 @@ export class Fairness {
   /**
    * Acquires seats, synchronously if they are free. Throws or rejects with 429.
    * @param seats the work estimate
-   * @param after milliseconds for which the seats stay occupied after the request
+   * @param additionalLatency milliseconds for which the seats stay occupied after the request
    */
-  enter(flow: Flow, attributes: Attributes, seats = 1, after = 0): ReleaseSeats | Promise<ReleaseSeats> {
+  acquire(flow: Flow, attributes: Attributes, seats = 1, additionalLatency = 0): ReleaseSeats | Promise<ReleaseSeats> {
     const { level, labels } = flow;
     const now = this.#now();
-    if (now - this.#lent >= BORROWING_PERIOD) this.#lend(now);
+    if (now - this.#lastAdjustment >= BORROWING_PERIOD) this.#adjustBorrowing(now);
     const { limited } = level.config.spec;
-    const most = Math.max(
+    const maxSeats = Math.max(
       1,
       Math.min(Math.ceil(level.nominal * MAX_SEAT_FRACTION), Math.floor(level.nominal / (limited?.limitResponse?.queuing?.handSize ?? 1))),
     );
-    const ticket: Ticket = { seats: Math.min(seats, most) };
-    const outcome = level.queues.offer(ticket, this.#hand(flow, attributes), now);
+    const ticket: Ticket = { seats: Math.min(seats, maxSeats) };
+    const outcome = level.queues.startRequest(ticket, this.#hand(flow, attributes), now);
     this.#recordDemand(level, now);
     this.metrics.queued(labels, ticket.seats, outcome === "wait" ? 1 : 0);
     const isWatch = attributes.verb === "watch";
     if (outcome === "execute") {
       this.metrics.waited(labels, 0, true);
-      return this.#occupySeats(level, ticket, labels, now, after, isWatch);
+      return this.#occupySeats(level, ticket, labels, now, additionalLatency, isWatch);
     }
     if (outcome !== "wait") throw this.#refusal(labels, outcome);
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
-        if (!level.queues.leave(ticket)) return;
+        if (!level.queues.cancel(ticket)) return;
         this.#recordDemand(level, this.#now());
         this.metrics.queued(labels, ticket.seats, -1);
         this.metrics.waited(labels, (this.#now() - now) / 1000, false);
@@ -115,7 +115,7 @@ export class Fairness {
         const started = this.#now();
         this.metrics.queued(labels, ticket.seats, -1);
         this.metrics.waited(labels, (started - now) / 1000, true);
-        resolve(this.#occupySeats(level, ticket, labels, started, after, isWatch));
+        resolve(this.#occupySeats(level, ticket, labels, started, additionalLatency, isWatch));
       };
     });
   }
@@ -125,9 +125,9 @@ export class Fairness {
     return tooManyRequests("Too many requests, please try again later.", 1);
   }
 
-  #occupySeats(level: Level, ticket: Ticket, labels: string, since: number, after: number, isWatch: boolean): ReleaseSeats {
+  #occupySeats(level: Level, ticket: Ticket, labels: string, since: number, additionalLatency: number, isWatch: boolean): ReleaseSeats {
     this.metrics.executing(labels, ticket.seats, 1);
-    let isLeft = false;
+    let isReleased = false;
     const free = () => {
       const now = this.#now();
       this.metrics.executing(labels, ticket.seats, -1);
@@ -135,9 +135,9 @@ export class Fairness {
       this.#recordDemand(level, now);
     };
     return () => {
-      if (isLeft) return;
-      isLeft = true;
-      if (after > 0) setTimeout(free, after);
+      if (isReleased) return;
+      isReleased = true;
+      if (additionalLatency > 0) setTimeout(free, additionalLatency);
       else free();
       this.metrics.ended(labels, (this.#now() - since) / 1000, isWatch);
     };
@@ -185,11 +185,11 @@ export class Fairness {
         hands: new Map(),
       };
     });
-    this.#lend(this.#now());
+    this.#adjustBorrowing(this.#now());
   }
 
   #updateCondition(schema: flowcontrol.FlowSchema, hasLevel: boolean): void {
-    const wanted = found(schema.spec.priorityLevelConfiguration.name, hasLevel);
+    const wanted = danglingCondition(schema.spec.priorityLevelConfiguration.name, hasLevel);
     const existing = schema.status?.conditions?.find((c) => c.type === wanted.type);
     if (existing?.status !== wanted.status || existing?.message !== wanted.message) this.#source.setCondition(schema, wanted);
   }
@@ -199,48 +199,48 @@ export class Fairness {
     const nominal = shares ? Math.ceil((this.#options.seats * nominalConcurrencyShares) / shares) : 0;
     const lendable = Math.round((nominal * lendablePercent) / 100);
     const borrowing = config.spec.limited?.borrowingLimitPercent;
-    const most = nominal + (borrowing === undefined ? this.#options.seats : Math.round((nominal * borrowing) / 100));
+    const upperBound = nominal + (borrowing === undefined ? this.#options.seats : Math.round((nominal * borrowing) / 100));
     const { queues, queueLengthLimit = 0 } = config.spec.limited?.limitResponse?.queuing ?? {};
     const queuing = queues ? { queues, lengthLimit: queueLengthLimit } : undefined;
     const known = this.#levels.get(name);
     if (known) {
       known.queues.configure(queuing);
-      Object.assign(known, { config, nominal, least: nominal - lendable, most });
+      Object.assign(known, { config, nominal, lowerBound: nominal - lendable, upperBound });
       return;
     }
-    const made = new QueueSet(config.spec.type === "Exempt" ? Number.POSITIVE_INFINITY : nominal - Math.trunc(lendable / 2), queuing);
-    this.#levels.set(name, { name, config, queues: made, demand: new Demand(), nominal, least: nominal - lendable, most });
+    const queueSet = new QueueSet(config.spec.type === "Exempt" ? Number.POSITIVE_INFINITY : nominal - Math.trunc(lendable / 2), queuing);
+    this.#levels.set(name, { name, config, queues: queueSet, demand: new Demand(), nominal, lowerBound: nominal - lendable, upperBound });
   }
 
   /** Lends unused seats to levels with higher demand. */
-  #lend(now: number): void {
-    this.#lent = now;
+  #adjustBorrowing(now: number): void {
+    this.#lastAdjustment = now;
     const all = [...this.#levels.values()];
     const nominal = all.reduce((sum, l) => sum + l.nominal, 0);
     let left = nominal;
-    const limited: { level: Level; least: number; target: number }[] = [];
+    const limited: { level: Level; lowerBound: number; target: number }[] = [];
     for (const level of all) {
-      const { highest, smoothed } = level.demand.turn(now);
-      if (level.config.spec.type === "Exempt") left -= Math.max(level.least, highest);
+      const { highest, smoothed } = level.demand.endPeriod(now);
+      if (level.config.spec.type === "Exempt") left -= Math.max(level.lowerBound, highest);
       else {
-        const least = Math.max(level.least, Math.min(level.nominal, highest));
-        limited.push({ level, least, target: Math.max(least, smoothed) });
+        const lowerBound = Math.max(level.lowerBound, Math.min(level.nominal, highest));
+        limited.push({ level, lowerBound, target: Math.max(lowerBound, smoothed) });
       }
     }
     const sum = (of: (l: (typeof limited)[number]) => number) => limited.reduce((total, l) => total + of(l), 0);
-    const [kept, wanted] = [sum((l) => l.level.least), sum((l) => l.least)];
+    const [kept, wanted] = [sum((l) => l.level.lowerBound), sum((l) => l.lowerBound)];
     // Exempt levels are served first, and may leave less than the other levels' minimums.
     const part = left <= kept ? 0 : left <= wanted ? (left - kept) / (wanted - kept) : undefined;
     const fair =
       part === undefined
         ? allocate(
             nominal,
-            limited.map(({ least, target, level }) => ({ least, target, most: level.most })),
+            limited.map(({ lowerBound, target, level }) => ({ lowerBound, target, upperBound: level.upperBound })),
           )
         : undefined;
-    this.metrics.fairPart = fair?.fairPart ?? 0;
-    limited.forEach(({ level, least }, i) => {
-      level.queues.limit = Math.round(fair ? fair.seats[i]! : level.least + (least - level.least) * part!);
+    this.metrics.fairFraction = fair?.fairFraction ?? 0;
+    limited.forEach(({ level, lowerBound }, i) => {
+      level.queues.limit = Math.round(fair ? fair.seats[i]! : level.lowerBound + (lowerBound - level.lowerBound) * part!);
       level.queues.dispatch(now);
     });
   }

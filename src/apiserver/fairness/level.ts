@@ -10,6 +10,6 @@ export interface Level {
   readonly demand: Demand;
   /** The nominal seats, and their lower and upper bounds with borrowing. */
   nominal: number;
-  least: number;
-  most: number;
+  lowerBound: number;
+  upperBound: number;
 }

@@ -7,7 +7,7 @@ const waits = [0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 30];
 /** Flow control metrics, with upstream's names (k8s.io/apiserver/pkg/util/flowcontrol/metrics). */
 export class FairnessMetrics {
   /** The fraction of its target that an unconstrained level gets. */
-  fairPart = 0;
+  fairFraction = 0;
   readonly #set = new MetricSet();
   readonly histograms = this.#set.histograms;
   readonly #dispatched = this.#set.counter(`${PREFIX}_dispatched_requests_total`, "Number of requests that began executing.");
@@ -32,8 +32,8 @@ export class FairnessMetrics {
   readonly #gauges = (
     [
       ["nominal_limit_seats", "Nominal number of seats of the priority level, from its share.", (l) => l.nominal],
-      ["lower_limit_seats", "Lower bound on the number of seats of the priority level.", (l) => l.least],
-      ["upper_limit_seats", "Upper bound on the number of seats of the priority level, including borrowed ones.", (l) => l.most],
+      ["lower_limit_seats", "Lower bound on the number of seats of the priority level.", (l) => l.lowerBound],
+      ["upper_limit_seats", "Upper bound on the number of seats of the priority level, including borrowed ones.", (l) => l.upperBound],
       [
         "current_limit_seats",
         "Current number of seats that the priority level may use.",
@@ -72,7 +72,7 @@ export class FairnessMetrics {
   }
 
   text(levels: Iterable<Level>): string {
-    this.#fair.set(this.fairPart);
+    this.#fair.set(this.fairFraction);
     for (const level of levels) for (const { gauge, value } of this.#gauges) gauge.set(value(level), { priority_level: level.name });
     return this.#set.text();
   }

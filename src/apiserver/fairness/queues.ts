@@ -10,7 +10,7 @@ export interface Queuing {
 }
 
 export interface Ticket {
-  /** How many seats it takes. */
+  /** The number of seats that the request occupies. */
   readonly seats: number;
   /** Called when a queued request is dispatched. */
   start?: () => void;
@@ -19,7 +19,7 @@ export interface Ticket {
 interface Queue {
   readonly waiting: Ticket[];
   executing: number;
-  /** Seats that its requests take or wait for. */
+  /** The seats of the queue's executing and waiting requests. */
   load: number;
   /** The virtual start time of the next request. It is lower for queues that have had less service. */
   next: number;
@@ -33,7 +33,7 @@ interface Running {
 export type Outcome = "execute" | "wait" | "queue-full" | "concurrency-limit";
 
 export class QueueSet {
-  /** Seats that requests may take together. */
+  /** The concurrency limit, in seats. */
   limit: number;
   seatsInUse = 0;
   executing = 0;
@@ -60,7 +60,7 @@ export class QueueSet {
   }
 
   /** @param hand the queues that its flow may use */
-  offer(ticket: Ticket, hand: readonly number[], now: number): Outcome {
+  startRequest(ticket: Ticket, hand: readonly number[], now: number): Outcome {
     this.#advanceTime(now);
     if (!this.#queuing) {
       // As upstream, a level without seats or queues executes one request at a time.
@@ -101,7 +101,7 @@ export class QueueSet {
   }
 
   /** Cancels a waiting request. Returns false if it was already dispatched. */
-  leave(ticket: Ticket): boolean {
+  cancel(ticket: Ticket): boolean {
     for (const queue of this.#active) {
       const at = queue.waiting.indexOf(ticket);
       if (at < 0) continue;
@@ -160,7 +160,7 @@ export class QueueSet {
     return best!;
   }
 
-  /** Virtual time goes as fast as each active queue gets service. */
+  /** Virtual time advances at the rate at which each active queue is served. */
   #advanceTime(now: number): void {
     const active = this.#active.size;
     if (active) this.#virtual += ((now - this.#at) * Math.min(this.seatsInUse + this.waitingSeats, this.limit)) / active;

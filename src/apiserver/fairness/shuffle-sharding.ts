@@ -6,13 +6,13 @@ import { createHash } from "node:crypto";
 export const flowHash = (schema: string, distinguisher: string): bigint =>
   createHash("sha256").update(schema).update("\0").update(distinguisher).digest().readBigUInt64LE();
 
-/** Deterministically picks `hand` distinct numbers below `deck`. */
-export function deal(hash: bigint, deck: number, hand: number): readonly number[] {
+/** Deterministically picks `handSize` distinct numbers below `deckSize`. */
+export function deal(hash: bigint, deckSize: number, handSize: number): readonly number[] {
   const left: number[] = [];
   const cards: number[] = [];
   let rest = hash;
-  for (let i = 0; i < hand; i++) {
-    const size = BigInt(deck - i);
+  for (let i = 0; i < handSize; i++) {
+    const size = BigInt(deckSize - i);
     left.push(Number(rest % size));
     rest /= size;
     let card = left[i]!;

@@ -8,13 +8,13 @@ const MAX_WRITE_SEATS = 10;
 /** Milliseconds that a seat spends on notifying its watchers. */
 const EVENT_DURATION = 5;
 
-export interface Work {
+export interface WorkEstimate {
   readonly seats: number;
   /** Milliseconds of additional work after the response. */
-  readonly after: number;
+  readonly additionalLatency: number;
 }
 
-export const oneSeat: Work = { seats: 1, after: 0 };
+export const oneSeat: WorkEstimate = { seats: 1, additionalLatency: 0 };
 
 const writes = new Set(["create", "update", "patch", "delete"]);
 
@@ -22,15 +22,15 @@ const writes = new Set(["create", "update", "patch", "delete"]);
  * @param objects the resource's object count
  * @param watches the number of watchers that a change notifies
  */
-export function workOf(verb: string, query: URLSearchParams, objects: number, watches: number): Work {
+export function estimateWork(verb: string, query: URLSearchParams, objects: number, watches: number): WorkEstimate {
   if (verb === "list" || (verb === "watch" && decodeParameters(query, ["sendInitialEvents"]).sendInitialEvents)) {
     // An invalid limit is rejected later, after authorization.
     const limit = Number(query.get("limit") ?? 0);
-    return { seats: Math.max(1, Math.ceil((limit > 0 ? Math.min(limit, objects) : objects) / OBJECTS_PER_SEAT)), after: 0 };
+    return { seats: Math.max(1, Math.ceil((limit > 0 ? Math.min(limit, objects) : objects) / OBJECTS_PER_SEAT)), additionalLatency: 0 };
   }
   if (watches < WATCHES_PER_SEAT || !writes.has(verb)) return oneSeat;
   const wanted = Math.ceil(watches / WATCHES_PER_SEAT);
   const seats = Math.min(MAX_WRITE_SEATS, wanted);
   // With fewer seats, the same work takes longer.
-  return { seats, after: (EVENT_DURATION * wanted) / seats };
+  return { seats, additionalLatency: (EVENT_DURATION * wanted) / seats };
 }

@@ -3,7 +3,7 @@
 import type { StatusError } from "../../api/status.ts";
 import { checkFaultRule, type FaultRule, type InjectedFault } from "../../client/fault-rule.ts";
 import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
-import { Paced } from "./paced.ts";
+import { DelayedReader } from "./paced.ts";
 import { errorOf, type FaultTarget, matches } from "./rules.ts";
 
 interface Active {
@@ -11,7 +11,7 @@ interface Active {
   readonly rule: FaultRule;
   matched: number;
   hits: number;
-  /** What is waiting out the rule's delay. Each runs early when the rule is removed. */
+  /** Callbacks that wait for the rule's delay. They run early if the rule is removed. */
   readonly waiting: Set<() => void>;
 }
 
@@ -19,15 +19,15 @@ interface OpenWatch {
   readonly request: FaultTarget;
   /** The faults that delay its events. */
   readonly delayedBy: Set<Active>;
-  readonly events: Paced<unknown>;
+  readonly events: DelayedReader<unknown>;
   end(error: StatusError | undefined): void;
 }
 
 /** A watch that rules can end and delay. */
 export interface FollowedWatch<T> {
-  /** Takes the place of the watch's own function. */
+  /** Replaces the watch's own `next`. */
   next(): Promise<T | undefined>;
-  /** Call it when the watch is over. */
+  /** Must be called when the watch ends. */
   forget(): void;
 }
 
@@ -106,7 +106,7 @@ export class FaultInjector {
   }
 
   /** Applies the rules to a write that has succeeded, and rejects if its answer is lost. */
-  async answer(request: FaultTarget): Promise<void> {
+  async afterWrite(request: FaultTarget): Promise<void> {
     const fault = [...this.#faults.values()].find((each) => each.rule.type === "lost" && hits(each, request));
     if (fault?.rule.delayMs) await new Promise<void>((resolve) => this.#delay(fault, resolve));
     if (fault) throw errorOf(fault.rule, request);
@@ -119,7 +119,7 @@ export class FaultInjector {
    */
   follow<T>(request: FaultTarget, next: () => Promise<T | undefined>, end: OpenWatch["end"]): FollowedWatch<T> {
     const delayedBy = new Set<Active>();
-    const events = new Paced(next, () => Math.max(0, ...Array.from(delayedBy, lagOf)), this.#clock);
+    const events = new DelayedReader(next, () => Math.max(0, ...Array.from(delayedBy, lagOf)), this.#clock);
     const watch = { request, delayedBy, events, end };
     this.#watches.add(watch);
     for (const fault of this.#faults.values()) {

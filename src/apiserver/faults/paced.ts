@@ -4,7 +4,7 @@ import type { Clock } from "../../platform/time/clock.ts";
 /** With this many undelivered items the watch ends, as that of a slow client does. */
 const MAX_PENDING = 10_000;
 
-export class Paced<T> {
+export class DelayedReader<T> {
   readonly #read: () => Promise<T | undefined>;
   readonly #lag: () => number;
   readonly #clock: Clock;
@@ -23,7 +23,10 @@ export class Paced<T> {
     this.#clock = clock;
   }
 
-  /** The next item that is due. The end does not wait: the client gets what it has missed when it resumes the watch. */
+  /**
+   * Resolves with the next item once its delay has passed. The end of the watch is not delayed: the client gets the missed events when it
+   * resumes.
+   */
   async next(): Promise<T | undefined> {
     for (;;) {
       const [first] = this.#pending;
@@ -37,7 +40,7 @@ export class Paced<T> {
     }
   }
 
-  /** Call it when the lag has changed. */
+  /** Must be called when the lag changes. */
   wake(): void {
     this.#wake?.();
   }

@@ -8,7 +8,10 @@ export interface FaultTarget extends Target {
   readonly user: string;
   /** As in RBAC. */
   readonly verb: string;
-  /** It continues from an earlier resource version, which can have expired: an open or resumed watch, or a later page of a list. */
+  /**
+   * Whether the request continues from an earlier resource version, which can have expired: an open or resumed watch, or a later page of
+   * a list.
+   */
   readonly resumes: boolean;
 }
 
@@ -21,7 +24,7 @@ interface Position {
 /** Whether a list or a watch with these options needs the history of its resource. */
 export function resumes(verb: string, { resourceVersion, resourceVersionMatch, continue: token }: Position): boolean {
   if (verb === "list") return Boolean(token) || resourceVersionMatch === "Exact";
-  // With a match, the watch asks for initial events.
+  // With resourceVersionMatch, the watch requests initial events.
   return verb === "watch" && Number(resourceVersion) > 0 && !resourceVersionMatch;
 }
 
@@ -35,7 +38,7 @@ function isResource(pattern: string, { group, resource, subresource = "" }: Targ
   return (name === resource || name === `${resource}.${group}`) && (sub === "*" || sub === subresource);
 }
 
-function suitsType({ type, verbs }: FaultRule, request: FaultTarget): boolean {
+function typeApplies({ type, verbs }: FaultRule, request: FaultTarget): boolean {
   if (type === "expire") return request.resumes;
   if (verbsOf[type]) return verbsOf[type].includes(request.verb as FaultVerb);
   return type !== "conflict" || Boolean(verbs?.length) || request.verb === "update" || request.verb === "patch";
@@ -43,7 +46,7 @@ function suitsType({ type, verbs }: FaultRule, request: FaultTarget): boolean {
 
 export function matches(rule: FaultRule, request: FaultTarget): boolean {
   return (
-    suitsType(rule, request) &&
+    typeApplies(rule, request) &&
     (rule.users?.length ? rule.users.includes(request.user) : !isComponent(request.user)) &&
     allows(rule.verbs, request.verb) &&
     allows(rule.namespaces, request.namespace) &&
@@ -83,7 +86,7 @@ function defaultError({ type, code, retryAfterSeconds }: FaultRule, request: Fau
   return new StatusError({ ...failure, reason: reasons[status], code: status } as StatusError["status"]);
 }
 
-/** Undefined for the types that end no request with an error. */
+/** The error that a rule injects, or undefined if its type injects none. */
 export function errorOf(rule: FaultRule, request: FaultTarget): StatusError | undefined {
   const error = defaultError(rule, request);
   return error && rule.message ? new StatusError({ ...error.status, message: rule.message }) : error;

@@ -11,7 +11,7 @@ import { type Service, service } from "../../rpc/model/service.ts";
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
 import type { Explainers } from "../model/explainers.ts";
 import { type Recorder, readLatency } from "../usage/recorder.ts";
-import { invalid, refusal } from "./refusal.ts";
+import { invalid, rpcErrorFromStatus } from "./refusal.ts";
 import type { Rest } from "./rest.ts";
 import { type NodeStatus, type Pool, topologyOf } from "./topology.ts";
 
@@ -51,21 +51,21 @@ function connectionOf({ from, to, protocol, port }: ExplainReachabilityRequest):
   };
 }
 
-export interface Inside {
+export interface ClusterDependencies {
   explainers: Explainers | undefined;
   store: StoreClient;
   recorder: Pick<Recorder, "samples">;
 }
 
-export function cluster(rest: Rest, { explainers, store, recorder }: Inside): Service {
+export function cluster(rest: Rest, { explainers, store, recorder }: ClusterDependencies): Service {
   /** Server statistics require permission to read /metrics. */
-  const checkMetrics = (context: HandlerContext) => rest.whole(context, { path: "/metrics", accept: "text/plain" });
+  const checkMetrics = (context: HandlerContext) => rest.request(context, { path: "/metrics", accept: "text/plain" });
   /** Runs with the caller's permissions, and converts API errors to gRPC errors. */
-  const ask = async <T>(context: HandlerContext, answer: (api: ApiTransport) => Promise<T>): Promise<T> => {
+  const asCaller = async <T>(context: HandlerContext, answer: (api: ApiTransport) => Promise<T>): Promise<T> => {
     try {
       return await answer(rest.transport(context));
     } catch (error) {
-      throw error instanceof StatusError ? refusal(error.status) : error;
+      throw error instanceof StatusError ? rpcErrorFromStatus(error.status) : error;
     }
   };
   const explain = (): Explainers => {
@@ -75,7 +75,7 @@ export function cluster(rest: Rest, { explainers, store, recorder }: Inside): Se
 
   return service(Cluster, {
     topology: (_, context) =>
-      ask(context, async (api) => {
+      asCaller(context, async (api) => {
         const [found, running, statuses, ranges] = await Promise.all([
           all(api, nodes),
           all(api, pods),
@@ -86,12 +86,12 @@ export function cluster(rest: Rest, { explainers, store, recorder }: Inside): Se
       }),
 
     explainScheduling: ({ namespace, pod }, context) =>
-      ask(context, async (api) => {
+      asCaller(context, async (api) => {
         const { scheduling } = explain();
         return scheduling(api, await api.get<core.Pod>({ ...pods, ...named({ namespace, name: pod }, "") }));
       }),
 
-    explainReachability: (request, context) => ask(context, (api) => explain().reachability(api, connectionOf(request))),
+    explainReachability: (request, context) => asCaller(context, (api) => explain().reachability(api, connectionOf(request))),
 
     async store(_, context) {
       await checkMetrics(context);

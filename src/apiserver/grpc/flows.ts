@@ -47,7 +47,7 @@ async function askNode(
 /** The time of the oldest flow that the caller may see, in milliseconds since the epoch. A recreated namespace hides older flows. */
 async function visibleSince(grant: Grant, resources: Resources, namespace: string): Promise<number> {
   if (!namespace || (await grant.covers(pods))) return 0;
-  const { object } = await get(resources.need("", "v1", "namespaces"), undefined, namespace);
+  const { object } = await get(resources.mustFind("", "v1", "namespaces"), undefined, namespace);
   return Date.parse(object.metadata.creationTimestamp!);
 }
 
@@ -59,7 +59,7 @@ export function flows(rest: Rest, resources: Resources, tls: TlsClientOptions): 
         const earliest = await visibleSince(await rest.authorize(context, "GET", pathOf({ ...pods, namespace })), resources, namespace);
         const request = since < earliest ? { ...original, since: BigInt(earliest) } : original;
         // Nodes are listed with the server's own permissions, so the caller needs none for them.
-        const { entries } = await list(resources.need("", "v1", "nodes"), undefined, { resourceVersion: "0" });
+        const { entries } = await list(resources.mustFind("", "v1", "nodes"), undefined, { resourceVersion: "0" });
         const waiting = entries.map((entry) => entry.object as core.Node).values();
         const kubelets = new KubeletClient({ tls, tunnels: resources.tunnels });
         const answers: ListFlowsResponse[] = [];

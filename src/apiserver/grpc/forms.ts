@@ -4,7 +4,7 @@ import { Reader } from "../../api/codec/wire.ts";
 import type { Status } from "../../api/status.ts";
 import { Encoding, WatchEvent_Type as Type } from "../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
 import { elementsOf, membersOf } from "./json-parts.ts";
-import { invalid, refusal, refusalOf } from "./refusal.ts";
+import { invalid, rpcErrorFromBody, rpcErrorFromStatus } from "./refusal.ts";
 
 export interface KindName {
   apiVersion: string;
@@ -68,7 +68,7 @@ const json: Form = {
         rest = rest.subarray(end + 1);
         const type = types[JSON.parse(String(parts.get("type"))) as string];
         const object = parts.get("object")!;
-        if (type === undefined) throw refusal(JSON.parse(String(object)) as Status);
+        if (type === undefined) throw rpcErrorFromStatus(JSON.parse(String(object)) as Status);
         yield { type, object: asJson(of, object) };
       }
     }
@@ -119,7 +119,7 @@ const protobuf: Form = {
         rest = rest.subarray(end);
         const type = types[textOf(event.get(1)?.[0])];
         const raw = fieldsOf(event.get(2)![0]!).get(1)![0]!;
-        if (type === undefined) throw refusalOf(500, raw);
+        if (type === undefined) throw rpcErrorFromBody(500, raw);
         yield { type, object: asProtobuf(of, unwrapMessage(raw).raw) };
       }
     }
@@ -128,7 +128,7 @@ const protobuf: Form = {
 
 const forms: Readonly<Record<number, Form>> = { [Encoding.UNSPECIFIED]: json, [Encoding.JSON]: json, [Encoding.PROTOBUF]: protobuf };
 
-export function formOf(encoding: Encoding): Form {
+export function encodingOf(encoding: Encoding): Form {
   const form = forms[encoding];
   if (!form) throw invalid(`unknown encoding ${encoding}`);
   return form;

@@ -62,12 +62,12 @@ const messageOf = ({ object, type, time, revision, ...change }: FoundChange) => 
 });
 
 export function history(rest: Rest, resources: Resources, recorder: HistoryRecorder | undefined): Service {
-  const needRecorder = (): HistoryRecorder => {
+  const requireRecorder = (): HistoryRecorder => {
     if (recorder) return recorder;
     throw new RpcError(Code.Unimplemented, "this API server keeps no history; 'kubun up' does, unless --history-size is 0");
   };
   const list = async (request: ListChangesRequest, context: HandlerContext, signal: AbortSignal): Promise<Page> => {
-    const source = needRecorder();
+    const source = requireRecorder();
     const { withObjects, showSecrets, limit } = request;
     if (limit < 0) throw invalid("the limit is negative");
     if (!/^\d{0,15}$/.test(request.continue)) throw invalid("the continue token is not valid");
@@ -87,7 +87,7 @@ export function history(rest: Rest, resources: Resources, recorder: HistoryRecor
     if (!name) throw invalid("the name is missing");
     const target = targetOf(resources, request);
     // Without its CRD, a resource is not known to be cluster-scoped.
-    return needRecorder().forget(kindOf(resources, target) ? [target] : [target, { ...target, namespace: "" }], { user });
+    return requireRecorder().forget(kindOf(resources, target) ? [target] : [target, { ...target, namespace: "" }], { user });
   };
   return service(ObjectHistory, {
     forget: async (request, context) => ({ changes: await rest.guarded(context, () => forget(request, context)) }),

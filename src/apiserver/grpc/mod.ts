@@ -49,5 +49,5 @@ export function createCalls({ rest: handler, api, documents, timeout, port, test
     ...testControls(rest, testing),
   ];
   // Like discovery, reflection describes the API, so it needs the same permission.
-  return createRpcHandler({ services, reflection: (call) => rest.whole(call, { path: "/api" }), compressFrom: GZIP_FROM });
+  return createRpcHandler({ services, reflection: (call) => rest.request(call, { path: "/api" }), compressFrom: GZIP_FROM });
 }

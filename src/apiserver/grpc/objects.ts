@@ -9,7 +9,7 @@ import {
 } from "../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
 import { type Service, service } from "../../rpc/model/service.ts";
 import type { HandlerContext } from "../../rpc/model/types.ts";
-import { formOf, type KindName } from "./forms.ts";
+import { encodingOf, type KindName } from "./forms.ts";
 import { type ObjectLocation, type Paths, segment } from "./paths.ts";
 import { invalid } from "./refusal.ts";
 import type { Rest } from "./rest.ts";
@@ -24,7 +24,7 @@ function queryOf(parameters: Readonly<Record<string, string | boolean | bigint>>
 function manifestOf(given: GivenObject): { text: string; object: KubeObject } {
   const { apiVersion, kind, content } = given;
   if (content.case === undefined) throw invalid("the object has neither json nor protobuf");
-  if (content.case === "json") return completed(given, content.value);
+  if (content.case === "json") return withTypeMeta(given, content.value);
   const schema = builtinSchema({ apiVersion, kind });
   if (!schema) throw invalid(`${apiVersion} ${kind} has no protobuf message: send JSON`);
   const object = { apiVersion, kind, ...decodeMessage(schema, content.value) } as unknown as KubeObject;
@@ -32,7 +32,7 @@ function manifestOf(given: GivenObject): { text: string; object: KubeObject } {
 }
 
 /** Adds a missing apiVersion and kind without re-encoding, which would round large integers. */
-function completed(given: KindName, text: string): { text: string; object: KubeObject } {
+function withTypeMeta(given: KindName, text: string): { text: string; object: KubeObject } {
   const object = parsed(text);
   const missing: Partial<KindName> = {};
   for (const name of ["apiVersion", "kind"] as const) {
@@ -74,27 +74,27 @@ export function objects(rest: Rest, paths: Paths): Service {
   const pathFor = (context: HandlerContext, place: ObjectLocation): Promise<string> =>
     paths.of(place).catch(async (error: unknown) => {
       // The error says which kinds are served, so it is only for those who may read discovery.
-      await rest.whole(context, { path: "/api" });
+      await rest.request(context, { path: "/api" });
       throw error;
     });
 
   return service(Objects, {
     async get(request, context) {
-      const form = formOf(request.encoding);
-      return form.object(nameOf(request), await rest.whole(context, { path: await pathFor(context, request), accept: form.accept }));
+      const form = encodingOf(request.encoding);
+      return form.object(nameOf(request), await rest.request(context, { path: await pathFor(context, request), accept: form.accept }));
     },
 
     async list(request, context) {
       const { apiVersion, kind, namespace, limit, continue: from, labelSelector, fieldSelector } = request;
-      const form = formOf(request.encoding);
+      const form = encodingOf(request.encoding);
       const query = queryOf({ limit, continue: from, labelSelector, fieldSelector });
       const path = (await pathFor(context, { apiVersion, kind, namespace })) + query;
-      return form.list(nameOf(request), await rest.whole(context, { path, accept: form.accept }));
+      return form.list(nameOf(request), await rest.request(context, { path, accept: form.accept }));
     },
 
     async *watch(request, context) {
       const { apiVersion, kind, namespace, resourceVersion, labelSelector, fieldSelector } = request;
-      const form = formOf(request.encoding);
+      const form = encodingOf(request.encoding);
       const query = queryOf({ watch: true, allowWatchBookmarks: true, resourceVersion, labelSelector, fieldSelector });
       const path = (await pathFor(context, { apiVersion, kind, namespace })) + query;
       yield* form.events(nameOf(request), rest.chunks(context, { path, accept: form.accept }));
@@ -105,10 +105,10 @@ export function objects(rest: Rest, paths: Paths): Service {
       if (!given) throw invalid("the object is missing");
       const { text, object } = manifestOf(given);
       const { apiVersion = "", kind = "", metadata } = object;
-      const form = formOf(request.encoding);
+      const form = encodingOf(request.encoding);
       const query = queryOf({ fieldManager, force, dryRun: dryRun && "All" });
       const path = await pathFor(context, { apiVersion, kind, namespace: metadata?.namespace ?? "", name: metadata?.name ?? "" });
-      const answer = await rest.whole(context, {
+      const answer = await rest.request(context, {
         method: "PATCH",
         path: `${path}${subresource ? `/${segment(subresource)}` : ""}${query}`,
         accept: form.accept,
@@ -128,7 +128,7 @@ export function objects(rest: Rest, paths: Paths): Service {
         ...(uid ? { preconditions: { uid } } : {}),
       };
       const body = JSON.stringify(options);
-      const answer = await rest.whole(context, {
+      const answer = await rest.request(context, {
         method: "DELETE",
         path: await pathFor(context, request),
         contentType: "application/json",

@@ -50,12 +50,12 @@ export class Paths {
     if (found) return found;
     // The CRD may have just been created.
     const resource = this.#definedPlural(kind);
-    if (resource) await this.#api.arrival({ group: kind.group, version: kind.version, resource });
+    if (resource) await this.#api.whenServed({ group: kind.group, version: kind.version, resource });
     return resource ? this.#documents.collectionOf(kind) : undefined;
   }
 
   #definedPlural({ group, kind }: GroupVersionKind): string | undefined {
-    const { watchCache } = this.#api.registry.resources.need("apiextensions.k8s.io", "v1", "customresourcedefinitions");
+    const { watchCache } = this.#api.registry.resources.mustFind("apiextensions.k8s.io", "v1", "customresourcedefinitions");
     const specs = watchCache.all().map(({ object }) => (object as CustomResourceDefinition).spec);
     return specs.find((spec) => spec.group === group && spec.names.kind === kind)?.names.plural;
   }

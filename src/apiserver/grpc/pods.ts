@@ -5,7 +5,7 @@ import { type Service, service } from "../../rpc/model/service.ts";
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
 import { exitCode, type RemoteCommand } from "../../rpc/remotecommand/mod.ts";
 import { segment } from "./paths.ts";
-import { invalid, refusal } from "./refusal.ts";
+import { invalid, rpcErrorFromStatus } from "./refusal.ts";
 import type { Rest } from "./rest.ts";
 
 /** The bytes of output that are buffered for the reader. */
@@ -53,7 +53,7 @@ function outputOf(command: RemoteCommand, fed?: Promise<void>): AsyncIterable<Ou
     await Promise.all([pass("stdout", command.stdout), pass("stderr", command.stderr)]);
     const status = await command.status;
     const value = exitCode(status);
-    if (value === undefined) throw refusal(status);
+    if (value === undefined) throw rpcErrorFromStatus(status);
     queue.push({ response: { case: "exitCode", value } }, 0);
   };
   const close = (error?: unknown) => {
@@ -71,7 +71,7 @@ const isProxied = ({ requestFields }: HandlerContext): boolean =>
 
 export function pods(rest: Rest, execThroughProxy: boolean): Service {
   const start = async (context: HandlerContext, given: Command): Promise<RemoteCommand> => {
-    // A proxy that lends its credentials refuses exec by the REST path, which these methods do not have.
+    // A proxy that adds its own credentials blocks exec by matching the REST path, which these gRPC methods do not have.
     if (!execThroughProxy && isProxied(context))
       throw new RpcError(
         Code.PermissionDenied,

@@ -24,23 +24,28 @@ const codes: Readonly<Record<number, Code>> = {
 };
 
 /** Converts a Status to a gRPC error that carries the Status in its details. */
-export function refusal(status: Status): RpcError {
+export function rpcErrorFromStatus(status: Status): RpcError {
   const { code: http = 500, reason, message = reason ?? `HTTP ${http}` } = status;
   const code = reason === "AlreadyExists" ? Code.AlreadyExists : (codes[http] ?? Code.Internal);
   return new RpcError(code, message, { details: [{ type: STATUS, value: encodeMessage(messageSchema(STATUS), status) }] });
 }
 
 /** Converts a response body: a Status in JSON or protobuf, or plain text. */
-export function refusalOf(http: number, body: Uint8Array): RpcError {
+export function rpcErrorFromBody(http: number, body: Uint8Array): RpcError {
   const text = Buffer.from(body).toString();
-  if (isProtobuf(body)) return refusal(decodeProtobuf(body, builtinSchema) as unknown as Status);
+  if (isProtobuf(body)) return rpcErrorFromStatus(decodeProtobuf(body, builtinSchema) as unknown as Status);
   try {
     const status = JSON.parse(text) as Status;
-    if (status.status === "Failure") return refusal({ code: http, ...status });
+    if (status.status === "Failure") return rpcErrorFromStatus({ code: http, ...status });
   } catch {
     // Aggregated API servers may respond with plain text.
   }
-  return refusal({ metadata: {}, code: http, ...(http === 404 && { reason: "NotFound" }), message: text.trim() || `HTTP ${http}` });
+  return rpcErrorFromStatus({
+    metadata: {},
+    code: http,
+    ...(http === 404 && { reason: "NotFound" }),
+    message: text.trim() || `HTTP ${http}`,
+  });
 }
 
 export const invalid = (message: string): RpcError => new RpcError(Code.InvalidArgument, message);

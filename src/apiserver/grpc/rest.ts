@@ -9,14 +9,14 @@ import { Incoming } from "../http/incoming.ts";
 import type { Port } from "../http/listener.ts";
 import { responseOf } from "../http/response.ts";
 import type { Grant } from "../model/request.ts";
-import { refusal, refusalOf } from "./refusal.ts";
+import { rpcErrorFromBody, rpcErrorFromStatus } from "./refusal.ts";
 
 /** The REST handler chain. Only `authorize` rejects. */
 export interface RestHandler {
   fetch(incoming: Incoming): Promise<Response>;
   authorize(incoming: Incoming): Promise<Grant>;
   /** The response to a request that timed out. */
-  late(incoming: Incoming): Response;
+  timeoutResponse(incoming: Incoming): Response;
   upgrade(incoming: Incoming, socket: Duplex, head: Uint8Array): Promise<void>;
 }
 
@@ -68,7 +68,7 @@ export class Rest {
   }
 
   /** Makes a request and returns the response body. Throws an RpcError if the request fails. */
-  async whole(context: HandlerContext, request: RestRequest): Promise<Uint8Array> {
+  async request(context: HandlerContext, request: RestRequest): Promise<Uint8Array> {
     const { response, done } = await this.#request(context, { ...request, path: plain(request.path) });
     let sent = 0;
     try {
@@ -100,8 +100,8 @@ export class Rest {
   }
 
   /**
-   * Runs work that has no REST request under the guards of one: for a caller who may read discovery, on a seat of
-   * flow control, and with a signal for the request timeout. The work must make no request, which could wait for that seat.
+   * Runs work that has no REST equivalent under a request's protections: the caller must be allowed to read discovery, the work occupies
+   * a flow control seat, and its signal aborts at the request timeout. The work must not make requests, which could wait for that seat.
    */
   async guarded<T>(context: HandlerContext, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const { done } = await this.#request(context, { path: "/api" });
@@ -110,7 +110,7 @@ export class Rest {
     try {
       return await work(AbortSignal.any([context.signal, late.signal]));
     } catch (error) {
-      throw error instanceof StatusError ? refusal(error.status) : error;
+      throw error instanceof StatusError ? rpcErrorFromStatus(error.status) : error;
     } finally {
       clearTimeout(timer);
       done(0);
@@ -143,7 +143,7 @@ export class Rest {
     if (response.ok) return answer;
     const refused = await response.bytes();
     done(refused.length);
-    throw refusalOf(response.status, refused);
+    throw rpcErrorFromBody(response.status, refused);
   }
 
   async #send(context: HandlerContext, request: RestRequest, signal = context.signal): Promise<Answer> {
@@ -160,16 +160,16 @@ export class Rest {
       signal.removeEventListener("abort", left);
       finish(incoming, sent);
     };
-    return { response: responseOf(await this.#answer(incoming), incoming, this.#port.whenEnding), done, incoming };
+    return { response: responseOf(await this.#respond(incoming), incoming, this.#port.onShutdown), done, incoming };
   }
 
-  async #answer(incoming: Incoming): Promise<Response> {
+  async #respond(incoming: Incoming): Promise<Response> {
     const answer = this.#handler.fetch(incoming);
     if (incoming.longRunning) return answer;
     const leave = this.#port.enter();
     const late = Promise.withResolvers<Response>();
     const timer = setTimeout(() => {
-      late.resolve(this.#handler.late(incoming));
+      late.resolve(this.#handler.timeoutResponse(incoming));
       // Release the flow control seats when the handler ends.
       void answer.then(() => finish(incoming, 0));
       // The running handler sees this as a client disconnect.
@@ -196,7 +196,7 @@ export class Rest {
     try {
       return await dialExec({ url: `https://apiserver${path}`, request, signal: context.signal, timeout: this.#timeout }, streams);
     } catch (error) {
-      throw error instanceof UpgradeRefused ? refusalOf(error.status, error.body) : error;
+      throw error instanceof UpgradeRefused ? rpcErrorFromBody(error.status, error.body) : error;
     }
   }
 }

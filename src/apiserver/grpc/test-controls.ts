@@ -14,7 +14,7 @@ const messageOf = ({ id, rule, hits }: InjectedFault) => ({ id, rule: messageOfR
 
 export function testControls(rest: Rest, controls: TestControls | undefined): Service[] {
   const authorize = async (context: HandlerContext, method: "GET" | "POST", what: "clock" | "faults"): Promise<TestControls> => {
-    await rest.whole(context, { method, path: `/testing/${what}` });
+    await rest.request(context, { method, path: `/testing/${what}` });
     if (controls) return controls;
     throw new RpcError(Code.FailedPrecondition, "this cluster was not started for testing: use 'kubun run' or 'kubun up --testing'");
   };

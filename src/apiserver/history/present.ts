@@ -4,7 +4,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { redactSecret } from "../../api/rules/redact.ts";
 
-export type Sides<T = KubeObject> = [before: T | undefined, after: T | undefined];
+export type ObjectPair<T = KubeObject> = [before: T | undefined, after: T | undefined];
 
 const FIELD_DEPTH = 3;
 
@@ -28,8 +28,8 @@ export function changedFields(before: unknown, after: unknown, path: readonly st
 }
 
 /** Whether a Node update changed only the heartbeat times of its conditions. */
-export function isHeartbeat(sides: Sides): boolean {
-  const [before, after] = (sides as Sides<core.Node>).map((node) => ({
+export function isHeartbeat(sides: ObjectPair): boolean {
+  const [before, after] = (sides as ObjectPair<core.Node>).map((node) => ({
     ...node,
     status: { ...node?.status, conditions: node?.status?.conditions?.map(({ lastHeartbeatTime, ...condition }) => condition) },
   }));
@@ -37,8 +37,8 @@ export function isHeartbeat(sides: Sides): boolean {
 }
 
 /** Replaces a Secret's values with the placeholders of `kubectl diff`, which show whether a value changed. */
-export function hideSecretValues(sides: Sides): Sides {
-  const [before, after] = sides as Sides<core.Secret>;
+export function hideSecretValues(sides: ObjectPair): ObjectPair {
+  const [before, after] = sides as ObjectPair<core.Secret>;
   const hide = (own: core.Secret | undefined, other: core.Secret | undefined, side: string): core.Secret | undefined =>
     own && redactSecret(own, (valueIn) => ((valueIn(other ?? own) ?? valueIn(own)) === valueIn(own) ? "***" : `*** (${side})`));
   return [hide(before, after, "before"), hide(after, before, "after")];

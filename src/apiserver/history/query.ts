@@ -5,7 +5,7 @@ import type { KubeObject } from "../../api/object.ts";
 import type { GroupResource } from "../encryption/config.ts";
 import { locate } from "../storage/paths.ts";
 import { type Block, type ChangeHead, isErased, type Values } from "./format.ts";
-import { changedFields, hideSecretValues, isHeartbeat, type Sides, withoutBookkeeping } from "./present.ts";
+import { changedFields, hideSecretValues, isHeartbeat, type ObjectPair, withoutBookkeeping } from "./present.ts";
 
 const MAX_CHANGES = 1000;
 /** Many gRPC clients accept no more than 4 MiB. */
@@ -72,7 +72,7 @@ async function describe(
   if (type !== "updated" && !withObjects) return change;
   const decode = async (value: Uint8Array) =>
     value.length === 0 || isErased(value) ? undefined : withoutBookkeeping(await source.decode(path, value));
-  let sides: Sides;
+  let sides: ObjectPair;
   try {
     sides = [await decode(before), await decode(after)];
   } catch (error) {

@@ -16,7 +16,7 @@ import { Tombstones, tombstonePath, tombstonesOf } from "./tombstones.ts";
 
 const log = logger("kube-apiserver");
 
-/** A block is written after so many milliseconds, or at so many bytes of values. */
+/** A block is written after this many milliseconds, or when its values reach this many bytes. */
 const BLOCK_DELAY = 1000;
 const BLOCK_BYTES = 256 * 1024;
 /** Milliseconds between empty blocks. They keep the last recorded revision within the five minutes that etcd keeps. */
@@ -266,7 +266,7 @@ export class HistoryRecorder {
     const until = this.#pending.reduce((latest, { time }) => Math.max(latest, time), since);
     const next = { through: this.#seen, until, encrypted: encryption?.scope ?? "" };
     try {
-      // Older blocks may have in plain text what is now to be encrypted, and so may the value before a change.
+      // Older blocks, and the previous value of a change, may hold plaintext of resources that are now encrypted.
       if (next.encrypted !== "" && next.encrypted !== this.#written.encrypted) this.#writer.clear();
       const seal = (path: string, value: Uint8Array) => (isErased(value) ? value : (encryption?.seal(prefix, path, value) ?? value));
       const changes = this.#pending

@@ -212,8 +212,8 @@ test("the client's HTTP transport gets what the direct one gets", async () => {
 test("requests beyond the in-flight limit get 429 with Retry-After", async () => {
   const { InFlight } = await import("./inflight.ts");
   const gate = new InFlight(1, 1);
-  const leave = gate.enter(false);
-  expect(() => gate.enter(false)).toThrow("Too many requests, please try again later.");
+  const leave = gate.acquire(false);
+  expect(() => gate.acquire(false)).toThrow("Too many requests, please try again later.");
   leave();
-  gate.enter(false)();
+  gate.acquire(false)();
 });

@@ -6,10 +6,10 @@ import type { StreamListener } from "../../rpc/model/stream.ts";
 export class BodyError extends Error {
   override name = "BodyError";
   /** Whether the cause is a timeout. */
-  readonly late: boolean;
+  readonly isTimeout: boolean;
   constructor(message: string, late = false) {
     super(message);
-    this.late = late;
+    this.isTimeout = late;
   }
 }
 
@@ -23,7 +23,7 @@ interface Waiting {
 const nothing = new Uint8Array(0);
 /** Bytes of an oversized body that are read and discarded: few clients read the response before they finish sending. */
 const MAX_DRAIN_BYTES = 16 * 1024 * 1024;
-/** The most bytes that a body stream buffers, apart from the last chunk. */
+/** The maximum number of bytes that a body stream buffers, apart from the last chunk. */
 const STREAM_BUFFER_BYTES = 256 * 1024;
 
 interface BodyConsumer {
@@ -42,7 +42,7 @@ export class BodyReader implements StreamListener {
   #closed = false;
   #waiting: Waiting | undefined;
   #flow: BodyConsumer | undefined;
-  #gone = false;
+  #disconnected = false;
   #abort: AbortController | undefined;
   #wake: (() => void) | undefined;
   #arrived: (() => void) | undefined;
@@ -59,25 +59,25 @@ export class BodyReader implements StreamListener {
   }
 
   /** Whether the client disconnected before the response was complete. */
-  get gone(): boolean {
-    return this.#gone;
+  get disconnected(): boolean {
+    return this.#disconnected;
   }
 
   /** Aborts when the client disconnects. */
   get signal(): AbortSignal {
     this.#abort ??= new AbortController();
-    if (this.#gone) this.#abort.abort();
+    if (this.#disconnected) this.#abort.abort();
     return this.#abort.signal;
   }
 
   /** Resolves when the send buffer has drained or the client has disconnected. */
   drained(): Promise<void> {
-    return this.#gone ? Promise.resolve() : new Promise((resolve) => (this.#wake = resolve));
+    return this.#disconnected ? Promise.resolve() : new Promise((resolve) => (this.#wake = resolve));
   }
 
   /** Resolves when the body has arrived, the client has disconnected, or `timeout` milliseconds have passed. */
   arrived(timeout: number): Promise<void> {
-    if (this.#complete || this.#gone) return Promise.resolve();
+    if (this.#complete || this.#disconnected) return Promise.resolve();
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, timeout);
       this.#arrived = () => {
@@ -89,13 +89,13 @@ export class BodyReader implements StreamListener {
 
   /**
    * Reads the whole body, once. Resolves with undefined if it exceeds `limit` bytes.
-   * @param announced the Content-Length, if any
+   * @param contentLength the Content-Length, if any
    * @param timeout milliseconds for the whole body
    * @throws {BodyError}
    */
-  read(limit: number, announced: number, timeout: number): Promise<Uint8Array | undefined> {
-    if (this.#gone) return Promise.reject(new BodyError("the client closed the request"));
-    if (announced > limit && (this.#exchange?.withheld || announced > limit + MAX_DRAIN_BYTES)) {
+  read(limit: number, contentLength: number, timeout: number): Promise<Uint8Array | undefined> {
+    if (this.#disconnected) return Promise.reject(new BodyError("the client closed the request"));
+    if (contentLength > limit && (this.#exchange?.withheld || contentLength > limit + MAX_DRAIN_BYTES)) {
       this.#close();
       return Promise.resolve(undefined);
     }
@@ -120,7 +120,7 @@ export class BodyReader implements StreamListener {
       };
       const before = this.#close();
       if (before.length > 0) take(before);
-      if (this.#gone) return to.error(new BodyError("the client closed the request"));
+      if (this.#disconnected) return to.error(new BodyError("the client closed the request"));
       if (this.#complete) return to.close();
       this.#flow = { take, end: () => to.close(), fail: (error) => to.error(error) };
     };
@@ -192,8 +192,8 @@ export class BodyReader implements StreamListener {
   }
 
   failed(): void {
-    if (this.#gone) return;
-    this.#gone = true;
+    if (this.#disconnected) return;
+    this.#disconnected = true;
     const error = new BodyError("the client closed the request");
     if (!this.#complete) this.#flow?.fail(error);
     this.#flow = undefined;

@@ -20,7 +20,7 @@ async function bytesOf(request: Incoming): Promise<Uint8Array> {
   try {
     bytes = await request.body(MAX_BODY_BYTES);
   } catch (error) {
-    throw error instanceof BodyError && error.late ? timeout(error.message) : error;
+    throw error instanceof BodyError && error.isTimeout ? timeout(error.message) : error;
   }
   request.resumed?.();
   if (bytes) return bytes;

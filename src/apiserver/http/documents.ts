@@ -65,9 +65,9 @@ export class Documents {
 
   /** The resource of a local or aggregated kind, or undefined if the kind is not served. */
   collectionOf({ group, version, kind }: GroupVersionKind): { resource: string; namespaced: boolean } | undefined {
-    const isIts = (r: { name: string; kind: string }) => r.kind === kind && !r.name.includes("/");
+    const matchesKind = (r: { name: string; kind: string }) => r.kind === kind && !r.name.includes("/");
     const remote = [...(this.#options.remote?.() ?? [])].find((served) => served.group === group && served.version === version);
-    const found = (remote?.resources ?? this.discovery.resources({ group, version })?.resources)?.find(isIts);
+    const found = (remote?.resources ?? this.discovery.resources({ group, version })?.resources)?.find(matchesKind);
     return found && { resource: found.name, namespaced: found.namespaced };
   }
 

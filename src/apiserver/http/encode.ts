@@ -107,7 +107,7 @@ export function terminated({ format, pretty }: Pick<Negotiated, "format" | "pret
 
 export type IncludeObject = "None" | "Metadata" | "Object";
 
-export interface Form {
+export interface ResponseFormat {
   readonly negotiated: Negotiated;
   readonly include: IncludeObject;
   readonly encoder: Encoder;
@@ -115,11 +115,11 @@ export interface Form {
   readonly version: KubernetesVersion;
 }
 
-const metaVersion = ({ negotiated }: Form): string => `meta.k8s.io/${negotiated.as!.version}`;
+const metaVersion = ({ negotiated }: ResponseFormat): string => `meta.k8s.io/${negotiated.as!.version}`;
 
 const objectMeta = messageSchema("k8s.io.apimachinery.pkg.apis.meta.v1.ObjectMeta");
 
-const partial = (form: Form, object: KubeObject): KubeObject => ({
+const partial = (form: ResponseFormat, object: KubeObject): KubeObject => ({
   kind: "PartialObjectMetadata",
   apiVersion: metaVersion(form),
   metadata: withGoKeyOrder(objectMeta, object.metadata),
@@ -132,11 +132,11 @@ interface Row {
 }
 
 /** All versions of a kind have the columns of the stored one. */
-const printerOf = (info: Kind, { version }: Form) => printerIn(version, (info.storedAs ?? info).table);
+const printerOf = (info: Kind, { version }: ResponseFormat) => printerIn(version, (info.storedAs ?? info).table);
 
 const printed = (entry: Entry): KubeObject => (entry.stored ?? entry).object;
 
-function row(printer: Printer<KubeObject>, entry: Entry, form: Form, listed?: readonly KubeObject[]): Row {
+function row(printer: Printer<KubeObject>, entry: Entry, form: ResponseFormat, listed?: readonly KubeObject[]): Row {
   const { include } = form;
   const object = printed(entry);
   const conditions = printer.conditions?.(object);
@@ -147,7 +147,7 @@ function row(printer: Printer<KubeObject>, entry: Entry, form: Form, listed?: re
   };
 }
 
-function table(info: Kind, form: Form, metadata: object, shown: Entry | readonly Entry[], withColumns = true) {
+function table(info: Kind, form: ResponseFormat, metadata: object, shown: Entry | readonly Entry[], withColumns = true) {
   const printer = printerOf(info, form);
   const listed = Array.isArray(shown) ? shown.map(printed) : undefined;
   const rows = [shown].flat().map((entry) => row(printer, entry, form, listed));
@@ -158,15 +158,17 @@ const isTable = (n: Negotiated) => n.as?.kind === "Table";
 const isPartial = (n: Negotiated) => n.as?.kind === "PartialObjectMetadata" || n.as?.kind === "PartialObjectMetadataList";
 
 /** Kinds that embed a raw object, such as ControllerRevision. Controllers compare its bytes. */
-const compared = new Set(kinds.filter(({ schema }) => schema.jsonFields.some((f) => f.message?.json === "RAW_OBJECT")));
+const kindsWithRawObjects = new Set(kinds.filter(({ schema }) => schema.jsonFields.some((f) => f.message?.json === "RAW_OBJECT")));
 
-function itemOf(info: Kind, entry: Entry, { negotiated: n, encoder }: Form): Uint8Array {
+function itemOf(info: Kind, entry: Entry, { negotiated: n, encoder }: ResponseFormat): Uint8Array {
   if (n.format !== "json") return entry.encoded(n.format, (o) => encoder.item(info, o));
-  return compared.has(info) ? entry.encoded("go-json", (o) => utf8(goJson(withGoKeyOrder(info.schema, o)))) : entry.json(info.schema);
+  return kindsWithRawObjects.has(info)
+    ? entry.encoded("go-json", (o) => utf8(goJson(withGoKeyOrder(info.schema, o))))
+    : entry.json(info.schema);
 }
 
 /** Encodes a single object in the negotiated form. */
-export function encodeEntry(info: Kind, entry: Entry, form: Form): Uint8Array {
+export function encodeEntry(info: Kind, entry: Entry, form: ResponseFormat): Uint8Array {
   const { negotiated: n, encoder } = form;
   if (isTable(n)) {
     const { resourceVersion } = entry.object.metadata ?? {};
@@ -188,7 +190,7 @@ const MIN_SLICE_MS = 1;
 const MAX_SLICE_MS = 50;
 
 /** Fills the entries' encoding caches in time slices, so that `encodeList` only concatenates. */
-export async function encodeItems(info: Kind, { entries }: ListResult, form: Form, resumed?: () => void): Promise<void> {
+export async function encodeItems(info: Kind, { entries }: ListResult, form: ResponseFormat, resumed?: () => void): Promise<void> {
   if (form.negotiated.as || !form.encoder.list) return;
   let end = performance.now() + MIN_SLICE_MS;
   for (const entry of entries) {
@@ -203,7 +205,7 @@ export async function encodeItems(info: Kind, { entries }: ListResult, form: For
 }
 
 /** Encodes a list from its entries' cached encodings. */
-export function encodeList(info: Kind, list: ListResult, form: Form): Uint8Array[] {
+export function encodeList(info: Kind, list: ListResult, form: ResponseFormat): Uint8Array[] {
   const { negotiated: n, encoder } = form;
   if (n.as?.kind === "PartialObjectMetadata")
     throw notAcceptableAs("you requested PartialObjectMetadata, but the requested object is a list");
@@ -252,7 +254,7 @@ const MAX_CACHED_FRAMES = 100;
 const recent = new Map<Entry, Framed>();
 
 /** The frame of a full-object event, shared by all watchers that use this encoding. */
-function framed(type: string, info: Kind, entry: Entry, form: Form): Uint8Array {
+function framed(type: string, info: Kind, entry: Entry, form: ResponseFormat): Uint8Array {
   const { encoder } = form;
   const known = recent.get(entry);
   if (known && known.type === type && known.info === info && known.encoder === encoder) return known.bytes;
@@ -266,10 +268,10 @@ function framed(type: string, info: Kind, entry: Entry, form: Form): Uint8Array 
 /** Turns the events of one watch into frames. */
 export class EventEncoder {
   readonly #info: Kind;
-  readonly #form: Form;
+  readonly #form: ResponseFormat;
   #first = true;
 
-  constructor(info: Kind, form: Form) {
+  constructor(info: Kind, form: ResponseFormat) {
     this.#info = info;
     this.#form = form;
   }

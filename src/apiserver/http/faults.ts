@@ -20,5 +20,5 @@ export async function injectFaults(
   const request = { ...target, user: user.name, verb, resumes: resumes(verb, Object.fromEntries(query)) };
   if (watch) incoming.followFaults = (next, end) => faults.follow(request, next, end);
   await faults.admit(request);
-  return incoming.longRunning ? undefined : () => faults.answer(request);
+  return incoming.longRunning ? undefined : () => faults.afterWrite(request);
 }

@@ -7,8 +7,8 @@ import { Incoming } from "./incoming.ts";
 
 const HOUR = 3_600_000;
 const times = { notBefore: new Date(Date.now() - 2 * HOUR), notAfter: new Date(Date.now() + HOUR) };
-const authority = () => issue({ commonName: "proxies", authority: true, ...times });
-const ca = authority();
+const newCa = () => issue({ commonName: "proxies", authority: true, ...times });
+const ca = newCa();
 const signed = (spec: Partial<CertificateSpec> = {}, by = ca) =>
   issue({ commonName: "proxy", usages: ["clientAuth"], ...times, ...spec }, by);
 const requestHeaders = {
@@ -59,7 +59,7 @@ test("a front proxy's certificate authenticates the user in its headers", async 
 
 test.each<[string, () => KeyPair]>([
   ["of another name", () => signed({ commonName: "other" })],
-  ["of another authority that has the same name", () => signed({}, authority())],
+  ["of another authority that has the same name", () => signed({}, newCa())],
   ["that one of its certificates has signed", () => signed({}, signed())],
   ["that has ended", () => signed({ notAfter: new Date(Date.now() - HOUR) })],
   ["of a server", () => signed({ usages: ["serverAuth"] })],
@@ -83,7 +83,7 @@ test("the headers are not forwarded, and a connection is trusted only until its 
   const kept = [":method", "GET", "accept", "x-user"];
   const ask = () => {
     const incoming = new Incoming([...kept, "x-user", bytes("zoë"), "x-remote-extra-a", "1"], true, peer);
-    return [proxy.take(incoming)?.name, incoming.fields];
+    return [proxy.authenticate(incoming)?.name, incoming.fields];
   };
   expect(ask()).toEqual(["zoë", kept]);
   now += 2 * HOUR;

@@ -26,7 +26,7 @@ export class FrontProxy {
   readonly #names: Readonly<Record<"user" | "uid" | "group" | "extra", readonly string[]>>;
   readonly #exact: ReadonlySet<string>;
   /** Caches the verification of each connection's certificate until the CAs change. */
-  readonly #spans = new WeakMap<Uint8Array, { cas: string; span: Validity }>();
+  readonly #validities = new WeakMap<Uint8Array, { cas: string; span: Validity }>();
 
   /** @param cas returns the current front proxy CAs */
   constructor(given: RequestHeaders, now: () => number, cas = () => given.clientCa) {
@@ -39,10 +39,10 @@ export class FrontProxy {
   }
 
   /** The user that a trusted proxy names. Always removes the identity headers, since an aggregated API server would trust them. */
-  take(incoming: Incoming): UserInfo | undefined {
+  authenticate(incoming: Incoming): UserInfo | undefined {
     const { fields } = incoming;
     if (!fields.some((name, i) => i % 2 === 0 && this.#isIdentityHeader(name))) return undefined;
-    const user = this.#isProxy(incoming.shown) ? this.#userOf(incoming) : undefined;
+    const user = this.#isProxy(incoming.presentedCertificate) ? this.#userOf(incoming) : undefined;
     incoming.fields = fields.filter((_, i) => !this.#isIdentityHeader(fields[i - (i % 2)]!));
     return user;
   }
@@ -58,21 +58,22 @@ export class FrontProxy {
     const uid = first(this.#names.uid);
     const extra = extraOf(incoming, this.#names.extra);
     const groups = this.#names.group.flatMap((header) => textsOf(incoming, header)).filter(Boolean);
-    const isPlaced = name === "system:anonymous" || groups.includes("system:authenticated") || groups.includes("system:unauthenticated");
-    return { name, groups: isPlaced ? groups : [...groups, "system:authenticated"], ...(uid && { uid }), ...(extra && { extra }) };
+    const hasAuthGroup =
+      name === "system:anonymous" || groups.includes("system:authenticated") || groups.includes("system:unauthenticated");
+    return { name, groups: hasAuthGroup ? groups : [...groups, "system:authenticated"], ...(uid && { uid }), ...(extra && { extra }) };
   }
 
   #isProxy(certificate: Uint8Array | undefined): boolean {
     if (!certificate) return false;
-    const [cas, known] = [this.#cas(), this.#spans.get(certificate)];
-    const span = known?.cas === cas ? known.span : this.#spanOf(new X509Certificate(certificate), cas);
-    this.#spans.set(certificate, { cas, span });
+    const [cas, known] = [this.#cas(), this.#validities.get(certificate)];
+    const span = known?.cas === cas ? known.span : this.#validityOf(new X509Certificate(certificate), cas);
+    this.#validities.set(certificate, { cas, span });
     const now = this.#now();
     return span.from <= now && now <= span.to;
   }
 
   /** Verifies against the proxy CA. The TLS layer must not trust that CA, or its certificates would authenticate as users. */
-  #spanOf(shown: X509Certificate, cas: string): Validity {
+  #validityOf(shown: X509Certificate, cas: string): Validity {
     const { allowedNames } = this.#given;
     if (shown.keyUsage && !shown.keyUsage.some((usage) => clientUsages.has(usage))) return never;
     if (allowedNames.length > 0 && !allowedNames.includes(subjectOf(shown.raw).commonName)) return never;

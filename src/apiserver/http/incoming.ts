@@ -21,9 +21,9 @@ export class Incoming {
   fields: readonly string[];
   readonly rest: BodyReader;
   /** Extra response headers, as alternating names and values. */
-  marks: readonly string[] = none;
+  responseHeaders: readonly string[] = none;
   /** Whether the response headers have been sent. */
-  answered = false;
+  headersSent = false;
   /** Marks a long-running request (watch, log, proxy), which has no timeout. */
   longRunning = false;
   /** Set if the request is audited. */
@@ -38,7 +38,7 @@ export class Incoming {
   followRevocation: FollowRevocation | undefined;
   readonly waits = new Waits();
   /** Bytes of the response body sent so far. */
-  sent = 0;
+  bytesSent = 0;
   #body: Promise<Uint8Array | undefined> | undefined;
   readonly #peer: Peer | undefined;
   readonly #exchange: Exchange | undefined;
@@ -75,7 +75,7 @@ export class Incoming {
   }
 
   /** The client certificate, verified or not. */
-  get shown(): Uint8Array | undefined {
+  get presentedCertificate(): Uint8Array | undefined {
     return this.#peer?.certificate ?? this.#peer?.unverified;
   }
 
@@ -128,7 +128,7 @@ export class Incoming {
   }
 
   /** Sends 100 Continue if the client expects it. */
-  #proceed(): void {
+  #sendContinue(): void {
     // The HTTP/1.1 layer sends 100 Continue itself.
     if (this.header("expect") === "100-continue" && !this.rest.complete) this.#exchange?.sendHeaders([":status", "100"]);
   }
@@ -141,7 +141,7 @@ export class Incoming {
 
   /** Streams the body, as an alternative to body(). */
   bodyStream(): ReadableStream<Uint8Array> {
-    this.#proceed();
+    this.#sendContinue();
     return this.rest.stream();
   }
 
@@ -152,7 +152,7 @@ export class Incoming {
    */
   body(limit: number, timeout = 60_000): Promise<Uint8Array | undefined> {
     if (!this.#body) {
-      this.#proceed();
+      this.#sendContinue();
       this.#body = this.rest.read(limit, this.length ?? 0, timeout);
     }
     return this.#body;
@@ -160,7 +160,7 @@ export class Incoming {
 }
 
 /** A request's source IPs: those in forwarding headers, then the peer's address. */
-export function sourcesOf(incoming: Incoming): string[] {
+export function sourceIPsOf(incoming: Incoming): string[] {
   const forwardedFor = incoming.headerValues("x-forwarded-for").flatMap((value) => value.split(","));
   const real = incoming.header("x-real-ip");
   const ips = (forwardedFor.length > 0 ? forwardedFor : real ? [real] : []).map((text) => text.trim()).filter((text) => isIP(text) !== 0);

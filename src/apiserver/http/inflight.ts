@@ -13,7 +13,7 @@ export class InFlight {
   }
 
   /** Acquires a slot or throws 429. Returns a function that releases it. */
-  enter(isMutating: boolean): () => void {
+  acquire(isMutating: boolean): () => void {
     const kind = isMutating ? "mutating" : "readOnly";
     if (this[kind] >= (isMutating ? this.#maxMutating : this.#maxReadOnly))
       throw tooManyRequests("Too many requests, please try again later.", 1);

@@ -25,8 +25,8 @@ export type UpgradeHandler = (request: Incoming, socket: Duplex, head: Uint8Arra
 
 /** Lets gRPC handlers take part in the listener's graceful shutdown. */
 export interface Port {
-  /** See {@link Sink.whenEnding}. */
-  readonly whenEnding: Sink["whenEnding"];
+  /** See {@link Sink.onShutdown}. */
+  readonly onShutdown: Sink["onShutdown"];
   /** Registers an operation that shutdown waits for. Returns a function that marks it as done. */
   enter(): () => void;
 }
@@ -44,7 +44,7 @@ export interface ListenerOptions {
   /** Creates the gRPC, gRPC-Web and Connect handler on first use. Without it, calls go to `handler`. */
   calls?(port: Port): RpcHandler;
   /** The response to a request that timed out. Without it, the request is aborted. */
-  late?(request: Incoming): Response;
+  timeoutResponse?(request: Incoming): Response;
   /** Milliseconds for a request and its answer, unless Incoming.longRunning. */
   requestTimeout: number;
   /** The maximum number of concurrent streams per HTTP/2 connection. Zero means upstream's default of 100. */
@@ -104,7 +104,7 @@ export class Listener {
   readonly #activeRequests: Deadlines<ActiveRequest>;
   /** Requests made for gRPC calls, which have their own deadlines. */
   readonly #activeCalls: Deadlines<object>;
-  readonly #endings = new Set<() => void>();
+  readonly #shutdownCallbacks = new Set<() => void>();
 
   constructor(options: ListenerOptions) {
     this.#options = options;
@@ -168,7 +168,7 @@ export class Listener {
    */
   async close(grace = 0): Promise<void> {
     this.#listener?.drain();
-    for (const end of [...this.#endings]) end();
+    for (const end of [...this.#shutdownCallbacks]) end();
     if (grace > 0) await Promise.all([this.#activeRequests.idle(grace), this.#activeCalls.idle(grace)]);
     await this.#listener?.close(Math.min(grace, STREAM_CLOSE_GRACE));
   }
@@ -188,48 +188,48 @@ export class Listener {
       this.#activeCalls.add(one);
       return () => this.#activeCalls.delete(one);
     };
-    this.#calls ??= this.#options.calls?.({ whenEnding: this.#whenEnding, enter });
+    this.#calls ??= this.#options.calls?.({ onShutdown: this.#onShutdown, enter });
     return this.#calls;
   }
 
   #answer(exchange: Exchange, fields: readonly string[], end: boolean, peer: Peer): StreamListener {
     const incoming = new Incoming(fields, end, peer, exchange);
-    if (this.#options.headers) incoming.marks = this.#options.headers;
+    if (this.#options.headers) incoming.responseHeaders = this.#options.headers;
     void this.#run({ exchange, incoming });
     return incoming.rest;
   }
 
-  async #run(underway: ActiveRequest): Promise<void> {
-    const { exchange, incoming } = underway;
+  async #run(active: ActiveRequest): Promise<void> {
+    const { exchange, incoming } = active;
     try {
       const response = this.#options.handler(incoming);
-      if (!incoming.longRunning) this.#activeRequests.add(underway);
+      if (!incoming.longRunning) this.#activeRequests.add(active);
       const answer = await response;
-      if (isEarly(underway)) await incoming.rest.arrived(BODY_WAIT);
-      await send(exchange, incoming, answer, this.#whenEnding);
+      if (isEarly(active)) await incoming.rest.arrived(BODY_WAIT);
+      await send(exchange, incoming, answer, this.#onShutdown);
     } catch (error) {
-      if (!incoming.rest.gone) {
+      if (!incoming.rest.disconnected) {
         log.error("Failed to handle request", error, { path: incoming.target });
         fail(exchange, incoming);
       }
     } finally {
-      this.#activeRequests.delete(underway);
-      incoming.onDone?.(incoming.sent);
+      this.#activeRequests.delete(active);
+      incoming.onDone?.(incoming.bytesSent);
     }
   }
 
   /** As upstream, the timeout also covers a client that reads the response slowly. */
   #timeOut({ exchange, incoming }: ActiveRequest): void {
-    log.error("Request timed out", undefined, { path: incoming.target, answered: incoming.answered });
-    const instead = incoming.answered ? undefined : this.#options.late?.(incoming);
-    if (instead) void send(exchange, incoming, instead, this.#whenEnding);
+    log.error("Request timed out", undefined, { path: incoming.target, answered: incoming.headersSent });
+    const response = incoming.headersSent ? undefined : this.#options.timeoutResponse?.(incoming);
+    if (response) void send(exchange, incoming, response, this.#onShutdown);
     else exchange.reset(ErrorCode.INTERNAL_ERROR);
     // The running handler sees this as a client disconnect.
     incoming.rest.failed();
   }
 
-  readonly #whenEnding = (callback: () => void): (() => void) => {
-    this.#endings.add(callback);
-    return () => this.#endings.delete(callback);
+  readonly #onShutdown = (callback: () => void): (() => void) => {
+    this.#shutdownCallbacks.add(callback);
+    return () => this.#shutdownCallbacks.delete(callback);
   };
 }

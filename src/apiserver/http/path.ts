@@ -7,7 +7,7 @@ export interface ResourcePath extends Target {
 }
 
 /** The subresources of a Namespace. Any other segment in that position names a namespaced resource. */
-const ofNamespace = new Set(["status", "finalize"]);
+const namespaceSubresources = new Set(["status", "finalize"]);
 
 const ESCAPED = /%[0-9A-Fa-f]{2}/g;
 const UNUSUAL = /[%\x80-\xff]/;
@@ -66,7 +66,7 @@ export function resourcePath(path: string, raw = path): ResourcePath | undefined
   if (parts[at] === "namespaces" && parts.length > at + 1) {
     const name = parts[at + 1]!;
     const next = parts[at + 2];
-    if (next === undefined || (core && !watch && ofNamespace.has(next) && parts.length === at + 3))
+    if (next === undefined || (core && !watch && namespaceSubresources.has(next) && parts.length === at + 3))
       return { ...target, resource: "namespaces", name, ...(next === undefined ? {} : { subresource: next }) };
     target.namespace = name;
     at += 2;
@@ -93,4 +93,4 @@ function restOf(path: string, raw: string, from: number): string {
 }
 
 /** Whether the path has the old form that asks for a watch. */
-export const isOldWatch = (path: string): boolean => /^\/(api\/[^/]+|apis\/[^/]+\/[^/]+)\/watch(\/|$)/.test(path);
+export const isLegacyWatchPath = (path: string): boolean => /^\/(api\/[^/]+|apis\/[^/]+\/[^/]+)\/watch(\/|$)/.test(path);

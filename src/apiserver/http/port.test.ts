@@ -160,7 +160,7 @@ async function wire(options: { at?: number; client?: KeyPair; alpn?: string } = 
 }
 
 /** Sends bytes on a new connection, and returns all that the server sends until it closes it. */
-async function talk(bytes: string | Uint8Array, at = port): Promise<string> {
+async function sendRaw(bytes: string | Uint8Array, at = port): Promise<string> {
   const w = await wire({ at });
   w.socket.write(bytes);
   await untilTrue(() => w.ended);
@@ -264,7 +264,7 @@ test("requests that are malformed get 400 over HTTP/1.1, and the connection ends
     "POST /limited HTTP/1.1\r\nHost: a\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
     "\x16\x03\x01\x02\x00\x01",
   ]) {
-    expect(await talk(bytes + (bytes.startsWith("\x16") ? "\r\n\r\n" : ""))).toStartWith("HTTP/1.1 400 Bad Request\r\n");
+    expect(await sendRaw(bytes + (bytes.startsWith("\x16") ? "\r\n\r\n" : ""))).toStartWith("HTTP/1.1 400 Bad Request\r\n");
   }
 });
 
@@ -274,7 +274,7 @@ test("a handler that throws gives 500, and a writer that throws aborts the respo
     ["/throws", 500],
     ["/throws-late", 200],
   ] as const) {
-    const got = await talk(`GET ${path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n`);
+    const got = await sendRaw(`GET ${path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n`);
     expect(got).toStartWith(`HTTP/1.1 ${status} `);
     expect(got).not.toContain("0\r\n\r\n0");
     if (status === 200) expect(got).toEndWith("4\r\npart\r\n");
@@ -287,7 +287,7 @@ test("a handler that throws gives 500, and a writer that throws aborts the respo
 });
 
 test("header values cannot inject line breaks", async () => {
-  const got = await talk("GET /headers HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
+  const got = await sendRaw("GET /headers HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
   const utf8 = Buffer.from(got, "latin1").toString();
   expect(utf8).toContain('\r\nwarning: 299 - "spec.č  evil: 1"\r\nwarning: 299 - two\r\nx-latin: ĊČ'.slice(0, 40));
   expect(utf8).toContain("\r\nx-latin: \u010a\u010d\r\n");
@@ -296,9 +296,9 @@ test("header values cannot inject line breaks", async () => {
 
 test("an answer that does not read the body leaves the connection usable, or closes it", async () => {
   const next = "GET /who HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
-  const short = await talk(`POST /unread HTTP/1.1\r\nHost: a\r\nContent-Length: 100000\r\n\r\n${"x".repeat(100_000)}${next}`);
+  const short = await sendRaw(`POST /unread HTTP/1.1\r\nHost: a\r\nContent-Length: 100000\r\n\r\n${"x".repeat(100_000)}${next}`);
   expect(short).toMatch(/^HTTP\/1\.1 401 [\s\S]*HTTP\/1\.1 200 /);
-  const long = await talk(`POST /unread HTTP/1.1\r\nHost: a\r\nContent-Length: 1000000\r\n\r\n${"x".repeat(1_000_000)}${next}`);
+  const long = await sendRaw(`POST /unread HTTP/1.1\r\nHost: a\r\nContent-Length: 1000000\r\n\r\n${"x".repeat(1_000_000)}${next}`);
   expect(long).toStartWith("HTTP/1.1 401 ");
   expect(long).not.toContain("HTTP/1.1 200 ");
 });
@@ -542,7 +542,7 @@ test("slow handlers and slow readers time out", async () => {
   let open = 0;
   await using own = await start({
     requestTimeout: 200,
-    late: () => text(504, "too late"),
+    timeoutResponse: () => text(504, "too late"),
     handler(request) {
       requested++;
       open++;

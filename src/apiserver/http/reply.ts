@@ -13,13 +13,13 @@ export interface Sink {
   /** Aborts when the client is gone, or wants no body. */
   readonly signal: AbortSignal;
   /** Registers a callback for server shutdown, when streams should end. Returns a function that unregisters it. */
-  whenEnding(callback: () => void): () => void;
+  onShutdown(callback: () => void): () => void;
 }
 
 export type Payload = string | Uint8Array | readonly Uint8Array[] | ((sink: Sink) => Promise<void>) | undefined;
 
 /** Pipes a body to a sink, and cancels it when the client disconnects. */
-export async function pass(body: ReadableStream<Uint8Array>, sink: Sink): Promise<void> {
+export async function pipeBody(body: ReadableStream<Uint8Array>, sink: Sink): Promise<void> {
   sink.flush();
   const reader = body.getReader();
   const cancel = () => void reader.cancel().catch(() => undefined);
@@ -66,10 +66,10 @@ export function contentOf(reply: Response): unknown {
 }
 
 /** The answer to an upgrade that is allowed. Its session writes the response to the socket, and resolves when the connection ends. */
-export class Switch extends Reply {
+export class UpgradeReply extends Reply {
   readonly session: (upgrade: Upgrade) => Promise<void>;
 
-  constructor(session: Switch["session"]) {
+  constructor(session: UpgradeReply["session"]) {
     super(101, {});
     this.session = session;
   }

@@ -4,7 +4,7 @@ import { badRequest } from "../../api/status.ts";
 import type { Attributes, UserInfo } from "../model/request.ts";
 import type { Incoming } from "./incoming.ts";
 import type { RequestLabels } from "./metrics.ts";
-import { decodePath, decodeQuery, isOldWatch, type ResourcePath, resourcePath } from "./path.ts";
+import { decodePath, decodeQuery, isLegacyWatchPath, type ResourcePath, resourcePath } from "./path.ts";
 import { wantsWatch } from "./query.ts";
 
 export interface RequestInfo {
@@ -29,7 +29,8 @@ export function parseRequestInfo(incoming: Incoming): RequestInfo {
   const query = at < 0 ? noQuery : decodeQuery(text.slice(at + 1), incoming.method);
   const path = decoded(raw);
   const target = path.startsWith("/api") ? targetOf(path, raw) : undefined;
-  const watch = target !== undefined && isRead(incoming.method) && (isOldWatch(path) || (wantsWatch(query) && target.name === undefined));
+  const watch =
+    target !== undefined && isRead(incoming.method) && (isLegacyWatchPath(path) || (wantsWatch(query) && target.name === undefined));
   return { path, query, target, watch };
 }
 
@@ -129,5 +130,5 @@ function scopeOf(resource: string, isSingle: boolean, namespace: string | undefi
 }
 
 /** Whether the client requests a watch or a log over a WebSocket. */
-export const wantsMessages = (incoming: Incoming, { target, watch }: RequestInfo): boolean =>
+export const wantsWebSocket = (incoming: Incoming, { target, watch }: RequestInfo): boolean =>
   (watch || (target?.resource === "pods" && target.subresource === "log")) && incoming.header("upgrade")?.toLowerCase() === "websocket";

@@ -20,9 +20,9 @@ import {
   encodeItems,
   encodeList,
   encoderOf,
-  type Form,
   type IncludeObject,
   jsonEncoder,
+  type ResponseFormat,
   terminated,
   wantsPretty,
 } from "./encode.ts";
@@ -36,7 +36,7 @@ import type { Warnings } from "./warnings.ts";
 /** The longest delay of setTimeout. A longer one would fire immediately. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 /** Events that are encoded per write. Thousands may be queued for a slow reader. */
-const FRAMES_AT_ONCE = 100;
+const MAX_FRAMES_PER_WRITE = 100;
 
 export interface ResourceRequest {
   readonly incoming: Incoming;
@@ -54,7 +54,12 @@ const hasTable = (kind: Kind | undefined, subresource: string | undefined) =>
   subresource ? subresource === "status" || subresource === "scale" : !kind || kind.verbs.includes("list");
 
 /** Negotiates the response format. A transformed response, such as a Table, is not limited to the kind's formats. */
-async function formOf(api: Api, { incoming, query, target }: ResourceRequest, kind: Kind | undefined, stream = false): Promise<Form> {
+async function negotiateFormat(
+  api: Api,
+  { incoming, query, target }: ResourceRequest,
+  kind: Kind | undefined,
+  stream = false,
+): Promise<ResponseFormat> {
   const { formats = allFormats } = kind ?? {};
   const transforms = hasTable(kind, target.subresource) ? metaTransforms : withoutTable;
   const negotiated = negotiate(incoming.header("accept"), { formats, transformed: allFormats, transforms, stream });
@@ -68,20 +73,20 @@ async function formOf(api: Api, { incoming, query, target }: ResourceRequest, ki
 }
 
 /** Encodes a response body in a given format. */
-type Encode = (form: Form) => Uint8Array | Uint8Array[];
+type Encode = (form: ResponseFormat) => Uint8Array | Uint8Array[];
 
 const joined = (payload: Uint8Array | Uint8Array[]) => (payload instanceof Uint8Array ? Buffer.from(payload) : Buffer.concat(payload));
 
-function answer(request: ResourceRequest, code: number, form: Form, encode: Encode, warnings: Warnings): Reply | Promise<Reply> {
+function answer(request: ResourceRequest, code: number, form: ResponseFormat, encode: Encode, warnings: Warnings): Reply | Promise<Reply> {
   request.incoming.resumed?.();
   const { format } = form.negotiated;
   const { audit } = request.incoming;
   const fields = { "content-type": mediaTypes[format], "cache-control": "no-cache, private", ...warnings.fields };
-  const isAudited = audit?.keeps("RequestResponse");
+  const isAudited = audit?.hasLevel("RequestResponse");
   if (format !== "yaml" && !isAudited) return new Reply(code, fields, terminated(form.negotiated, encode(form)));
   // The audit log has bodies as JSON, whatever the client asked for, and YAML is made from JSON.
   const json = joined(encode({ ...form, negotiated: { ...form.negotiated, format: "json", pretty: false }, encoder: jsonEncoder }));
-  if (isAudited) audit!.answered(json.toString());
+  if (isAudited) audit!.logResponseObject(json.toString());
   if (format !== "yaml") return new Reply(code, fields, terminated(form.negotiated, encode(form)));
   return yamlOf(json, request.user.name).then((yaml) => new Reply(code, fields, yaml));
 }
@@ -97,7 +102,7 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
   const named = target.name !== undefined;
   const { audit } = incoming;
   if (kind?.deprecated) audit?.annotate("k8s.io/deprecated", "true");
-  const asking: RequestContext = {
+  const baseContext: RequestContext = {
     user: request.user,
     audit,
     resumed: incoming.resumed,
@@ -106,28 +111,28 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
   };
   const isWatch = isRead(incoming.method) && (request.oldWatch || (wantsWatch(query) && !named));
   const verb = resourceVerb(incoming.method, target, isWatch) ?? "";
-  const { form, context, selection, patch } = await parse(api, request, kind, verb, asking).catch(async (error: unknown) => {
+  const { form, context, selection, patch } = await parse(api, request, kind, verb, baseContext).catch(async (error: unknown) => {
     // Authorization comes first, but is otherwise left to the verbs.
-    await api.authorize(asking, verb, target, selected(target, decodeParameters(query, ["fieldSelector"])));
+    await api.authorize(baseContext, verb, target, selected(target, decodeParameters(query, ["fieldSelector"])));
     throw error;
   });
   switch (incoming.method) {
     case "GET":
     case "HEAD": {
-      if (isWatch) return startWatch(api, request, asking, form, selection as WatchOptions, warnings);
+      if (isWatch) return startWatch(api, request, baseContext, form, selection as WatchOptions, warnings);
       if (!named) {
-        const list = await api.list(asking, target, selection);
+        const list = await api.list(baseContext, target, selection);
         const info = api.listKind(target);
         await encodeItems(info, list, form, incoming.resumed);
         return answer(request, 200, form, (f) => encodeList(info, list, f), warnings);
       }
       if (decodeParameters(query, ["export"]).export)
         throw badRequest("the export parameter, deprecated since v1.14, is no longer supported");
-      const entry = await api.get(asking, target as Named, query.get("resourceVersion") ?? undefined);
+      const entry = await api.get(baseContext, target as Named, query.get("resourceVersion") ?? undefined);
       return answer(request, 200, form, (f) => encodeEntry(api.bodyKind(target), entry, f), warnings);
     }
     case "POST": {
-      const { entry } = await api.create(context, target, () => needBody(request, kind));
+      const { entry } = await api.create(context, target, () => requireBody(request, kind));
       return written(
         api,
         request,
@@ -138,7 +143,7 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
       );
     }
     case "PUT": {
-      const { entry, created } = await api.update(context, target as Named, () => needBody(request, kind));
+      const { entry, created } = await api.update(context, target as Named, () => requireBody(request, kind));
       return written(api, request, entry, created ? 201 : 200, form, warnings);
     }
     case "PATCH": {
@@ -149,15 +154,15 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
       let options: DeleteOptions = {};
       const read = async () => {
         const body = await readBody(request, "DeleteOptions");
-        if (body) audit?.sent(body.value);
+        if (body) audit?.logRequestBody(body.value);
         options = deleteOptions(query, body);
         return options;
       };
       if (named) {
-        const deleted = await api.delete(asking, target as Named, read);
+        const deleted = await api.delete(baseContext, target as Named, read);
         return deletion(api, request, deleted, options, form, warnings);
       }
-      const { entries, resourceVersion } = await api.deleteCollection(asking, target, read, selection);
+      const { entries, resourceVersion } = await api.deleteCollection(baseContext, target, read, selection);
       return answer(request, 200, form, (f) => encodeList(api.listKind(target), { entries, resourceVersion }, f), warnings);
     }
   }
@@ -179,24 +184,31 @@ async function parse(api: Api, request: ResourceRequest, kind: Kind | undefined,
   const isList = verb === "list" || verb === "deletecollection";
   const selection: ListOptions = verb === "watch" ? watchOptions(query) : isList ? listOptions(query) : {};
   const patch = verb === "patch" ? patchOf(request, patchTypesOf(kind!), api.registry.gates, isCustom(kind)) : undefined;
-  const form = await formOf(api, request, kind, verb === "watch");
+  const form = await negotiateFormat(api, request, kind, verb === "watch");
   const options = optionKinds[verb] && writeOptions(optionKinds[verb], query, incoming.header("user-agent") ?? "", patch?.type);
   return { form, selection, patch, context: options ? { ...context, ...options } : context };
 }
 
 const isCustom = (kind: Kind | undefined) => kind?.schema.own !== undefined;
 
-async function needBody(request: ResourceRequest, kind: Kind | undefined) {
+async function requireBody(request: ResourceRequest, kind: Kind | undefined) {
   const body = await readBody(request, kind?.kind ?? "", isCustom(kind));
   if (!body) throw badRequest("the body of the request is empty");
   if (kind?.definition && request.target.subresource !== "scale") requireCustomType(kind, body.value);
   return body;
 }
 
-function written(api: Api, request: ResourceRequest, entry: Entry, code: number, form: Form, warnings: Warnings): Reply | Promise<Reply> {
+function written(
+  api: Api,
+  request: ResourceRequest,
+  entry: Entry,
+  code: number,
+  form: ResponseFormat,
+  warnings: Warnings,
+): Reply | Promise<Reply> {
   const { target, incoming } = request;
-  if (entry.object.kind === "Status") incoming.audit?.answeredBy(entry.object as unknown as Status);
-  const encode: Encode = (f) => encodeEntry(api.bodyKind(target), entry.passing, f);
+  if (entry.object.kind === "Status") incoming.audit?.logResponseStatus(entry.object as unknown as Status);
+  const encode: Encode = (f) => encodeEntry(api.bodyKind(target), entry.forResponse, f);
   return answer(request, code, form, encode, warnings);
 }
 
@@ -205,7 +217,7 @@ function deletion(
   request: ResourceRequest,
   { entry, gone, unreadable }: Deleted,
   options: DeleteOptions,
-  form: Form,
+  form: ResponseFormat,
   warnings: Warnings,
 ): Reply | Promise<Reply> {
   const resource = api.resource(request.target);
@@ -221,7 +233,7 @@ function deletion(
     status: "Success",
     details: { name, ...(group ? { group } : {}), kind: plural, uid },
   };
-  request.incoming.audit?.answeredBy(status as Status);
+  request.incoming.audit?.logResponseStatus(status as Status);
   return answer(request, 200, { ...form, negotiated: { ...form.negotiated, as: undefined } }, (f) => f.encoder.object(status), warnings);
 }
 
@@ -229,7 +241,7 @@ async function startWatch(
   api: Api,
   request: ResourceRequest,
   context: RequestContext,
-  form: Form,
+  form: ResponseFormat,
   options: WatchOptions,
   warnings: Warnings,
 ): Promise<Reply> {
@@ -264,12 +276,12 @@ async function startWatch(
       const stop = () => watcher.close();
       const timer = setTimeout(stop, Math.max(0, Math.min(seconds * 1000, MAX_TIMER_MS)));
       sink.signal.addEventListener("abort", stop);
-      const undo = sink.whenEnding(stop);
+      const undo = sink.onShutdown(stop);
       try {
         if (sink.signal.aborted) return;
         for (let batch = await source.next(); batch; batch = await source.next()) {
-          for (let at = 0; at < batch.length && !sink.signal.aborted; at += FRAMES_AT_ONCE)
-            await sink.write(events.frames(batch.length > FRAMES_AT_ONCE ? batch.slice(at, at + FRAMES_AT_ONCE) : batch));
+          for (let at = 0; at < batch.length && !sink.signal.aborted; at += MAX_FRAMES_PER_WRITE)
+            await sink.write(events.frames(batch.length > MAX_FRAMES_PER_WRITE ? batch.slice(at, at + MAX_FRAMES_PER_WRITE) : batch));
         }
       } finally {
         clearTimeout(timer);

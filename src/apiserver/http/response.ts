@@ -3,9 +3,9 @@ import { Reply, type Sink } from "./reply.ts";
 
 /**
  * Converts a Reply to a standard Response for an in-process client.
- * @param whenEnding see {@link Sink.whenEnding}; by default, a stream lasts until its reader cancels
+ * @param onShutdown see {@link Sink.onShutdown}; by default, a stream lasts until its reader cancels
  */
-export function responseOf(reply: Response, incoming: Incoming, whenEnding: Sink["whenEnding"] = () => () => undefined): Response {
+export function responseOf(reply: Response, incoming: Incoming, onShutdown: Sink["onShutdown"] = () => () => undefined): Response {
   if (!(reply instanceof Reply)) return reply;
   const { code: status, fields, payload } = reply;
   // Header values are byte strings, so non-ASCII text is encoded as UTF-8.
@@ -23,7 +23,7 @@ export function responseOf(reply: Response, incoming: Incoming, whenEnding: Sink
   const sink = {
     signal: incoming.signal,
     flush() {},
-    whenEnding,
+    onShutdown,
     write: (chunk: Uint8Array | string) => writer.write(typeof chunk === "string" ? Buffer.from(chunk) : chunk),
   };
   payload(sink)

@@ -6,37 +6,37 @@ import type { Exchange } from "../../rpc/model/exchange.ts";
 import { ErrorCode } from "../../rpc/model/http2-errors.ts";
 import { writeGzipped } from "./gzip-sink.ts";
 import type { Incoming } from "./incoming.ts";
-import { type Payload, pass, Reply, type Sink } from "./reply.ts";
+import { type Payload, pipeBody, Reply, type Sink } from "./reply.ts";
 
 /** Upstream's minimum size for compression. */
 const GZIP_THRESHOLD = 128 * 1024;
 /** Larger responses wait for the send buffer to drain. */
 const CHUNK_BYTES = 64 * 1024;
-/** A long list is compressed in pieces of this many bytes, or larger ones if they would be too many: each costs a turn of the event loop. */
+/** A long list is compressed in chunks of this many bytes. Each costs an event loop turn, so a very long list uses larger chunks. */
 const GZIP_CHUNK_BYTES = 512 * 1024;
-const MAX_GZIP_PIECES = 64;
+const MAX_GZIP_CHUNKS = 64;
 /** The server counts as busy if an event loop turn takes this many milliseconds. */
 const BUSY_TURN = 1;
 
 /** Registers a shutdown callback. Returns a function that unregisters it. */
-export type WhenEnding = Sink["whenEnding"];
+export type OnShutdown = Sink["onShutdown"];
 
 /** Sends a response. Resolves when it is sent or the client disconnects, and rethrows a stream writer's error. */
-export function send(exchange: Exchange, request: Incoming, response: Response, whenEnding: WhenEnding): Promise<void> | void {
-  if (!(response instanceof Reply)) return sendResponse(exchange, request, response, whenEnding);
+export function send(exchange: Exchange, request: Incoming, response: Response, onShutdown: OnShutdown): Promise<void> | void {
+  if (!(response instanceof Reply)) return sendResponse(exchange, request, response, onShutdown);
   const { payload } = response;
-  const head = [":status", String(response.code), ...request.marks];
+  const head = [":status", String(response.code), ...request.responseHeaders];
   for (const name in response.fields) append(head, name, response.fields[name]!);
   if (typeof payload === "function") {
-    if (!response.isCompressible || !acceptsGzip(request)) return stream(exchange, request, head, payload, whenEnding);
-    return streamGzipped(exchange, request, head, payload, whenEnding);
+    if (!response.isCompressible || !acceptsGzip(request)) return stream(exchange, request, head, payload, onShutdown);
+    return streamGzipped(exchange, request, head, payload, onShutdown);
   }
-  if (request.rest.gone) return;
+  if (request.rest.disconnected) return;
   if (Array.isArray(payload)) {
     const parts = payload as readonly Uint8Array[];
     const length = parts.reduce((sum, part) => sum + part.length, 0);
-    if (length > CHUNK_BYTES && !acceptsGzip(request)) return inPieces(exchange, request, head, parts, length);
-    if (length > GZIP_CHUNK_BYTES) return streamGzipped(exchange, request, head, (sink) => writePieces(parts, length, sink), whenEnding);
+    if (length > CHUNK_BYTES && !acceptsGzip(request)) return sendChunked(exchange, request, head, parts, length);
+    if (length > GZIP_CHUNK_BYTES) return streamGzipped(exchange, request, head, (sink) => writeChunks(parts, length, sink), onShutdown);
   }
   const whole = bytesOf(payload);
   const isEncoded = response.fields["content-encoding"] !== undefined;
@@ -59,17 +59,17 @@ async function sendGzipped(exchange: Exchange, request: Incoming, head: string[]
 function finish(exchange: Exchange, request: Incoming, head: string[], body: Uint8Array): Promise<void> | void {
   head.push("content-length", String(body.length), "date", date());
   const empty = body.length === 0 || request.method === "HEAD";
-  request.answered = true;
+  request.headersSent = true;
   exchange.sendHeaders(head, empty);
   if (empty) return;
-  request.sent = body.length;
+  request.bytesSent = body.length;
   if (body.length <= CHUNK_BYTES) exchange.sendData(body, true);
   else if (exchange.sendData(body)) exchange.end();
   else return request.rest.drained().then(() => exchange.end());
 }
 
 /** Sends a long list in chunks with backpressure, which avoids a second copy in memory. */
-async function inPieces(
+async function sendChunked(
   exchange: Exchange,
   request: Incoming,
   head: string[],
@@ -77,43 +77,43 @@ async function inPieces(
   length: number,
 ): Promise<void> {
   head.push("content-length", String(length), "date", date());
-  request.answered = true;
+  request.headersSent = true;
   exchange.sendHeaders(head, request.method === "HEAD");
   if (request.method === "HEAD") return;
-  request.sent = length;
+  request.bytesSent = length;
   let isBusy = false;
-  for (const piece of piecesOf(parts, CHUNK_BYTES)) {
-    const hasRoom = exchange.sendData(piece);
+  for (const chunk of chunksOf(parts, CHUNK_BYTES)) {
+    const hasRoom = exchange.sendData(chunk);
     // One chunk per event loop turn keeps small requests fast. On a busy server that would starve the list, so fill the buffer.
-    if (hasRoom && isBusy && !request.rest.gone) continue;
+    if (hasRoom && isBusy && !request.rest.disconnected) continue;
     const paused = performance.now();
     await (hasRoom ? nextTurn() : request.rest.drained());
     isBusy = performance.now() - paused >= BUSY_TURN;
-    if (request.rest.gone) return;
+    if (request.rest.disconnected) return;
   }
   exchange.end();
 }
 
 /** Writes a long list in chunks for gzip, which runs in other threads. */
-async function writePieces(parts: readonly Uint8Array[], length: number, sink: Sink): Promise<void> {
-  for (const piece of piecesOf(parts, Math.max(GZIP_CHUNK_BYTES, Math.ceil(length / MAX_GZIP_PIECES)))) {
+async function writeChunks(parts: readonly Uint8Array[], length: number, sink: Sink): Promise<void> {
+  for (const chunk of chunksOf(parts, Math.max(GZIP_CHUNK_BYTES, Math.ceil(length / MAX_GZIP_CHUNKS)))) {
     if (sink.signal.aborted) return;
-    await sink.write(piece);
+    await sink.write(chunk);
   }
 }
 
-/** Joins parts into chunks of at most `most` bytes, unless a part is larger. A chunk is valid only until the next is taken. */
-function* piecesOf(parts: readonly Uint8Array[], most: number): Generator<Uint8Array> {
+/** Joins parts into chunks of at most `maxBytes` bytes, unless a part is larger. A chunk is valid only until the next is taken. */
+function* chunksOf(parts: readonly Uint8Array[], maxBytes: number): Generator<Uint8Array> {
   // The buffer is reused, because allocating one per chunk triggers repeated full garbage collections.
-  const piece = new Uint8Array(most);
+  const chunk = new Uint8Array(maxBytes);
   let size = 0;
   for (let i = 0; i < parts.length; i++) {
     const part = parts[i]!;
-    const isLarge = part.length > most;
-    if (!isLarge) piece.set(part, size);
+    const isLarge = part.length > maxBytes;
+    if (!isLarge) chunk.set(part, size);
     size += part.length;
-    if (i + 1 < parts.length && size + parts[i + 1]!.length <= most) continue;
-    yield isLarge ? part : piece.subarray(0, size);
+    if (i + 1 < parts.length && size + parts[i + 1]!.length <= maxBytes) continue;
+    yield isLarge ? part : chunk.subarray(0, size);
     size = 0;
   }
 }
@@ -130,13 +130,13 @@ async function stream(
   request: Incoming,
   head: string[],
   write: (sink: Sink) => Promise<void>,
-  whenEnding: WhenEnding,
+  onShutdown: OnShutdown,
 ): Promise<void> {
   head.push("date", date());
   const headOnly = request.method === "HEAD";
   const begin = () => {
-    if (request.answered) return;
-    request.answered = true;
+    if (request.headersSent) return;
+    request.headersSent = true;
     exchange.sendHeaders(head, headOnly);
   };
   const { rest } = request;
@@ -144,12 +144,12 @@ async function stream(
   await write({
     signal: headOnly ? AbortSignal.abort() : rest.signal,
     flush: begin,
-    whenEnding,
+    onShutdown,
     write(chunk) {
-      if (rest.gone || headOnly) return;
+      if (rest.disconnected || headOnly) return;
       begin();
       const bytes = typeof chunk === "string" ? Buffer.from(chunk) : chunk;
-      request.sent += bytes.length;
+      request.bytesSent += bytes.length;
       return exchange.sendData(bytes) ? undefined : rest.drained();
     },
   });
@@ -157,25 +157,25 @@ async function stream(
   exchange.end();
 }
 
-const streamGzipped: typeof stream = (exchange, request, head, write, whenEnding) => {
+const streamGzipped: typeof stream = (exchange, request, head, write, onShutdown) => {
   head.push("content-encoding", "gzip", "vary", "accept-encoding");
-  return stream(exchange, request, head, (sink) => writeGzipped(write, sink), whenEnding);
+  return stream(exchange, request, head, (sink) => writeGzipped(write, sink), onShutdown);
 };
 
 /** Sends a standard Response, from Hono or from a fetch. */
-async function sendResponse(exchange: Exchange, request: Incoming, response: Response, whenEnding: WhenEnding): Promise<void> {
-  const head = [":status", String(response.status), ...request.marks];
+async function sendResponse(exchange: Exchange, request: Incoming, response: Response, onShutdown: OnShutdown): Promise<void> {
+  const head = [":status", String(response.status), ...request.responseHeaders];
   for (const [name, value] of response.headers) if (!hopByHop.has(name)) append(head, name, value);
   const { body } = response;
-  if (body) return stream(exchange, request, head, (sink) => pass(body, sink), whenEnding);
+  if (body) return stream(exchange, request, head, (sink) => pipeBody(body, sink), onShutdown);
   head.push("date", date());
-  request.answered = true;
+  request.headersSent = true;
   exchange.sendHeaders(head, true);
 }
 
 /** Resets a response that has started, or else sends 500. */
 export function fail(exchange: Exchange, request: Incoming): void {
-  if (request.answered) exchange.reset(ErrorCode.INTERNAL_ERROR);
+  if (request.headersSent) exchange.reset(ErrorCode.INTERNAL_ERROR);
   else exchange.sendHeaders([":status", "500", "content-length", "0", "date", date()], true);
 }
 const nothing = new Uint8Array(0);

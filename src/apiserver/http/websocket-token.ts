@@ -21,7 +21,7 @@ export function withProtocolToken(fields: readonly string[]): readonly string[] 
   }
   // A malformed token is rejected like any invalid token.
   const [token = ""] = tokens;
-  const isOne = tokens.length === 1 && UNPADDED.test(token);
-  if (!kept.includes("authorization")) kept.push("authorization", `Bearer ${isOne ? Buffer.from(token, "base64url") : "invalid"}`);
+  const isWellFormed = tokens.length === 1 && UNPADDED.test(token);
+  if (!kept.includes("authorization")) kept.push("authorization", `Bearer ${isWellFormed ? Buffer.from(token, "base64url") : "invalid"}`);
   return kept;
 }

@@ -52,7 +52,7 @@ export async function sendMessages(incoming: Incoming, socket: Duplex, head: Uin
   await payload({
     signal: gone.signal,
     flush: () => undefined,
-    whenEnding: () => () => undefined,
+    onShutdown: () => () => undefined,
     async write(chunk) {
       for (const message of messages(chunk, type)) {
         const sent = connection.send(

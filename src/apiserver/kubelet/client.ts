@@ -27,7 +27,7 @@ export class KubeletClient {
   }
 
   /** The URL and TLS options for a kubelet. Through a tunnel, the certificate is verified against the node's name. */
-  async reach({ origin, path, node }: KubeletLocation): Promise<{ url: string; tls: TlsClientOptions }> {
+  async connectionInfo({ origin, path, node }: KubeletLocation): Promise<{ url: string; tls: TlsClientOptions }> {
     const routed = (await this.#options.tunnels?.route(node, origin)) ?? origin;
     return { url: routed + path, tls: routed === origin ? this.tls : { ...this.tls, serverName: node! } };
   }
@@ -42,7 +42,7 @@ export class KubeletClient {
   /** Joins an upgraded connection to one with the kubelet, until either ends. */
   async upgrade(kind: "exec" | "attach" | "portforward", location: KubeletLocation, upgrade: Upgrade): Promise<void> {
     const { execStreams, proxyExec, proxyPortForward, queryOf } = await import("../../rpc/remotecommand/mod.ts");
-    const target = { ...(await this.reach(location)), method: "POST" as const };
+    const target = { ...(await this.connectionInfo(location)), method: "POST" as const };
     if (kind === "portforward") return proxyPortForward(upgrade, target);
     return proxyExec(upgrade, target, execStreams(queryOf(upgrade)));
   }
@@ -50,7 +50,7 @@ export class KubeletClient {
   async #fetch(location: KubeletLocation, init: BunFetchRequestInit): Promise<Response> {
     const { origin, path, insecure } = location;
     try {
-      const { url, tls } = await this.reach(location);
+      const { url, tls } = await this.connectionInfo(location);
       const { ca, cert, key, serverName, insecureSkipVerify } = tls;
       return await directFetch(url, {
         ...init,

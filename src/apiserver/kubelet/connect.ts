@@ -9,13 +9,13 @@ import { badRequest, methodNotAllowed, notFound, StatusError, serviceUnavailable
 import type { Target } from "../../client/transport.ts";
 import { fieldValue, withoutFields } from "../../rpc/model/fields.ts";
 import type { Relayed, RelayedResponse } from "../../rpc/proxy/relay.ts";
-import { type Fields, passedOn } from "../aggregation/headers.ts";
-import { passOn, passUpgrade, replyOf } from "../aggregation/relay.ts";
+import { type Fields, forwardedHeaders } from "../aggregation/headers.ts";
+import { forwardRequest, forwardUpgrade, replyOf } from "../aggregation/relay.ts";
 import type { Incoming } from "../http/incoming.ts";
 import type { ResourcePath } from "../http/path.ts";
-import { type Payload, pass, Reply, Switch } from "../http/reply.ts";
+import { type Payload, pipeBody, Reply, UpgradeReply } from "../http/reply.ts";
 import type { RequestContext } from "../model/request.ts";
-import { admitted } from "../registry/admit.ts";
+import { runAdmission } from "../registry/admit.ts";
 import { simulatedLog } from "../simulated/logs.ts";
 import type { Api } from "../verbs/api.ts";
 import type { KubeletClient } from "./client.ts";
@@ -76,7 +76,7 @@ function rewritten({ status, headers: given, body }: RelayedResponse, page: Page
 /** The client's headers for a proxy's target. Pages have to be read here, so gzip is the only encoding on offer. */
 function proxiedHeaders(incoming: Incoming): Fields {
   const takesGzip = /(^|,)\s*gzip\s*(,|$)/i.test(incoming.header("accept-encoding") ?? "");
-  const kept = passedOn(incoming).filter(([name]) => name !== "accept-encoding" && name !== "x-forwarded-uri");
+  const kept = forwardedHeaders(incoming).filter(([name]) => name !== "accept-encoding" && name !== "x-forwarded-uri");
   return [...kept, ...(takesGzip ? [["accept-encoding", "gzip"] as const] : []), ["x-forwarded-uri", splitTarget(incoming).own]];
 }
 
@@ -130,7 +130,7 @@ export class Connect {
     const response = await this.#kubelets.get(location, incoming.signal);
     const { body } = response;
     if (!body) return new Reply(200, headers, "");
-    return new Reply(200, headers, (sink) => pass(body, sink));
+    return new Reply(200, headers, (sink) => pipeBody(body, sink));
   }
 
   #simulatedLog(target: Target, pod: core.Pod, query: URLSearchParams): Payload {
@@ -140,7 +140,7 @@ export class Connect {
   }
 
   /** Proxies an upgraded connection to the kubelet or the proxy target. Throws on errors before the upgrade. */
-  async upgrade(request: ConnectRequest): Promise<Switch> {
+  async upgrade(request: ConnectRequest): Promise<UpgradeReply> {
     const { context, target, query } = request;
     const kind = target.subresource;
     await this.#authorize(request);
@@ -152,17 +152,17 @@ export class Connect {
     const location = podLocation(kind, pod, await this.#nodeOf(target), query);
     if (!location) throw badRequest(`pod ${target.name} does not have a host assigned`);
     await this.#admit(request, connectOptions(kind, query));
-    return new Switch((upgrade) => this.#kubelets.upgrade(kind, location, upgrade));
+    return new UpgradeReply((upgrade) => this.#kubelets.upgrade(kind, location, upgrade));
   }
 
-  async #proxyUpgrade(request: ConnectRequest): Promise<Switch> {
+  async #proxyUpgrade(request: ConnectRequest): Promise<UpgradeReply> {
     const { incoming, target } = request;
     await this.#admit(request, { path: target.rest ?? "" });
     const to = await this.#destination(request);
     // The backend must see the method that was authorized.
     const { method } = incoming;
     if (method !== "GET" && method !== "POST") throw badRequest("an upgrade needs the method GET or POST");
-    return passUpgrade(incoming, { ...to, method });
+    return forwardUpgrade(incoming, { ...to, method });
   }
 
   /** Rejects methods without a verb, such as lower-case ones, which a backend might treat as another method. */
@@ -179,9 +179,9 @@ export class Connect {
     const body = { group: "", version: "v1", kind: `${optionKindPrefixes[plural]}${optionKindSuffixes[subresource]}Options` };
     const { registry } = this.#api;
     const object = { kind: body.kind, apiVersion: "v1", ...options, metadata: { name, ...(namespace && { namespace }) } };
-    await admitted(registry, {
+    await runAdmission(registry, {
       operation: "connect",
-      resource: registry.resources.need("", "v1", plural),
+      resource: registry.resources.mustFind("", "v1", plural),
       subresource,
       body,
       object,
@@ -205,7 +205,7 @@ export class Connect {
   }
 
   async #find(plural: string, namespace: string | undefined, name: string) {
-    const { storage, watchCache } = this.#api.registry.resources.need("", "v1", plural);
+    const { storage, watchCache } = this.#api.registry.resources.mustFind("", "v1", plural);
     const found = await storage.get(watchCache, namespace ? `${namespace}/${name}` : name);
     if (!found) throw notFound({ resource: plural }, name);
     return found.object;
@@ -221,7 +221,7 @@ export class Connect {
     const to = await this.#destination(request);
     const hosts = [incoming.header("host") ?? incoming.header(":authority") ?? "", to.authority];
     try {
-      return replyOf(await withContentType(rewritten(await passOn(incoming, to), { prefix, hosts }, incoming.method)));
+      return replyOf(await withContentType(rewritten(await forwardRequest(incoming, to), { prefix, hosts }, incoming.method)));
     } catch (error) {
       if (error instanceof StatusError || incoming.signal.aborted) throw error;
       throw serviceUnavailable(`error trying to reach service: ${(error as Error).message}`);
@@ -234,7 +234,7 @@ export class Connect {
     const kubelet = target.resource === "nodes" ? await this.#kubeletOf(target.name!) : undefined;
     const place = kubelet ?? (await this.#originOf(target));
     const { url, tls } = kubelet
-      ? await this.#kubelets.reach({ ...kubelet, path })
+      ? await this.#kubelets.connectionInfo({ ...kubelet, path })
       : { url: (await this.#routed(place)) + path, tls: { insecureSkipVerify: true } };
     const { origin, pathname, search } = new URL(url);
     return { origin, tls, authority: new URL(place.origin).host, path: pathname + search, headers: proxiedHeaders(incoming) };
@@ -295,8 +295,8 @@ export class Connect {
     if (!gates.has("ServiceProxyEndpointSlices")) return ((await this.#find("endpoints", namespace, name)) as core.Endpoints).subsets ?? [];
     const rank = ({ addressType }: discovery.EndpointSlice) => (addressType === spec.ipFamilies?.[0] ? 0 : 1);
     return resources
-      .need("discovery.k8s.io", "v1", "endpointslices")
-      .watchCache.within(namespace)
+      .mustFind("discovery.k8s.io", "v1", "endpointslices")
+      .watchCache.inNamespace(namespace)
       .map(({ object }) => object as discovery.EndpointSlice)
       .filter((slice) => serviceOf(slice) === `${namespace}/${name}`)
       .sort((a, b) => rank(a) - rank(b))

@@ -77,8 +77,8 @@ function streamQuery(query: URLSearchParams, kind: Exclude<PodStream, "log">): U
 }
 
 /**
- * Undefined for the log of a pod that has no node yet, which is empty; throws a
- * 400 for the other streams of such a pod, and for options that make no sense.
+ * Returns undefined for the log of an unscheduled pod, which is empty. Throws 400 for the other streams of such a pod, and for invalid
+ * options.
  */
 export function podLocation(
   kind: PodStream,

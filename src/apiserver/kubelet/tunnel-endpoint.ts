@@ -5,7 +5,7 @@ import { canConnect } from "../../platform/runtime/can-connect.ts";
 import { NodeChannel } from "../../rpc/remotecommand/node.ts";
 import { TUNNEL_PROTOCOL } from "../../rpc/tunnel.ts";
 import { agentOf } from "../auth/node-identity.ts";
-import { json, type Reply, Switch } from "../http/reply.ts";
+import { json, type Reply, UpgradeReply } from "../http/reply.ts";
 import type { UserInfo } from "../model/request.ts";
 import type { Resources } from "../registry/registry.ts";
 import { kubeletOrigin } from "./location.ts";
@@ -18,9 +18,9 @@ function nodeOf(user: UserInfo): string {
   return node;
 }
 
-export function acceptTunnel({ tunnels }: Resources, user: UserInfo): Switch {
+export function acceptTunnel({ tunnels }: Resources, user: UserInfo): UpgradeReply {
   const node = nodeOf(user);
-  return new Switch(async ({ socket, head }) => {
+  return new UpgradeReply(async ({ socket, head }) => {
     socket.write(`HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${TUNNEL_PROTOCOL}\r\n\r\n`);
     tunnels.accept(node, new NodeChannel(socket, head));
   });
@@ -29,7 +29,7 @@ export function acceptTunnel({ tunnels }: Resources, user: UserInfo): Switch {
 /** Answers whether this server reaches the node's kubelet without the tunnel. */
 export async function checkKubelet(resources: Resources, user: UserInfo): Promise<Reply> {
   const name = nodeOf(user);
-  const node = resources.need("", "v1", "nodes").watchCache.get(name)?.object as core.Node | undefined;
+  const node = resources.mustFind("", "v1", "nodes").watchCache.get(name)?.object as core.Node | undefined;
   if (!node) throw notFound({ resource: "nodes" }, name);
   const { host, hostname, port } = new URL(kubeletOrigin(node));
   const reachable = isGlobalUnicast(hostname) && (await canConnect({ host: hostname, port: Number(port) }));

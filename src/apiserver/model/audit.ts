@@ -7,19 +7,19 @@ export const auditLevels = ["None", "Metadata", "Request", "RequestResponse"] as
 export type AuditLevel = (typeof auditLevels)[number];
 
 /** An audited request. */
-export interface Audited {
+export interface AuditContext {
   /** Whether the request is audited at this level or above. */
-  keeps(level: AuditLevel): boolean;
+  hasLevel(level: AuditLevel): boolean;
   /** Adds an annotation, unless the key is already set. */
   annotate(key: string, value: string): void;
   /** Records the authorization decision. Further checks of an allowed request are not recorded. */
-  decided(allowed: boolean, reason: string): void;
+  logDecision(allowed: boolean, reason: string): void;
   /** Records the decoded request object. */
-  requested(kind: GroupVersionKind, object: KubeObject): void;
+  logRequestObject(kind: GroupVersionKind, object: KubeObject): void;
   /** Records another request body: a patch or options. */
-  sent(body: unknown): void;
+  logRequestBody(body: unknown): void;
   /** Records a Status response. */
-  answeredBy(status: Status): void;
+  logResponseStatus(status: Status): void;
   /** Records the response body, as JSON. */
-  answered(json: string): void;
+  logResponseObject(json: string): void;
 }

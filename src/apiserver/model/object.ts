@@ -9,7 +9,7 @@ export interface ApiObject extends KubeObject {
 }
 
 /** A mutable object that the writer owns. */
-export type Fresh = ApiObject;
+export type MutableObject = ApiObject;
 /** A stored object: frozen. */
 export type Stored = Readonly<ApiObject>;
 

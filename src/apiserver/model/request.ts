@@ -1,7 +1,7 @@
 // The transport-independent types of a request: user, context and authorization attributes.
 
 import type { FieldRequirement } from "../../api/rules/selectors.ts";
-import type { Audited } from "./audit.ts";
+import type { AuditContext } from "./audit.ts";
 import type { Waits } from "./waits.ts";
 
 export interface UserInfo {
@@ -16,7 +16,7 @@ export const CREDENTIAL_ID_KEY = "authentication.kubernetes.io/credential-id";
 
 export const anonymous: UserInfo = { name: "system:anonymous", groups: ["system:unauthenticated"] };
 
-/** The name of the authenticated user behind one that is impersonated. Not a field, since users are sent to webhooks. */
+/** Maps an impersonated user to the authenticated user's name. This is not a field of UserInfo, because that is sent to webhooks. */
 export const impersonators: WeakMap<UserInfo, string> = new WeakMap();
 
 /** The server's own identity. */
@@ -33,7 +33,7 @@ export interface RequestContext {
   /** Takes over fields that another manager owns; apply only. */
   readonly force?: boolean;
   /** Set if the request is audited. */
-  readonly audit?: Audited | undefined;
+  readonly audit?: AuditContext | undefined;
   /** Called when work on the request goes on after a wait, so that a stall is attributed to it. */
   readonly resumed?: (() => void) | undefined;
   readonly waits?: Waits;

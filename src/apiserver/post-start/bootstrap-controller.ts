@@ -12,7 +12,7 @@ export interface Task {
   /** The task's name in log messages. */
   readonly name: string;
   /** Milliseconds between two runs. */
-  readonly every: number;
+  readonly interval: number;
   /** An object whose deletion or change brings the next run forward. */
   readonly objects?: readonly { readonly watchCache: WatchCache; readonly key: string }[];
   /** Creates or updates the task's objects. Must be idempotent. */
@@ -72,7 +72,7 @@ export class BootstrapController {
 
   async #run(task: Task): Promise<void> {
     // Schedule first, so that a change during this run can bring the next one forward.
-    this.#schedule(task, task.every);
+    this.#schedule(task, task.interval);
     try {
       await task.run();
       this.#errors.delete(task);

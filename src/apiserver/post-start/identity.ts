@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import type * as coordination from "../../api/gen/coordination/v1.ts";
 import { microTimestamp } from "../../api/rules/time.ts";
 import { isNotFound } from "../../api/status.ts";
-import type { Fresh } from "../model/object.ts";
+import type { MutableObject } from "../model/object.ts";
 import { loopback } from "../model/request.ts";
 import { remove } from "../registry/delete.ts";
 import type { Registry, Resource } from "../registry/registry.ts";
@@ -49,7 +49,7 @@ export class Identity {
   constructor(registry: Registry, hostname: string, address: string, peerAddress?: string) {
     this.#annotations = peerAddress ? { "kubernetes.io/peer-advertise-address": peerAddress } : undefined;
     this.#registry = registry;
-    this.#leases = registry.resources.need("coordination.k8s.io", "v1", "leases");
+    this.#leases = registry.resources.mustFind("coordination.k8s.io", "v1", "leases");
     this.#hostname = hostnameLabel(hostname);
     this.#name = identityOf(hostname, address);
     this.#holder = `${this.#name}_${crypto.randomUUID()}`;
@@ -57,8 +57,8 @@ export class Identity {
 
   get tasks(): readonly Task[] {
     return [
-      { name: "identity lease", every: RENEW_INTERVAL, run: () => this.#renew() },
-      { name: "expired identity leases", every: GC_INTERVAL, run: () => this.#collect() },
+      { name: "identity lease", interval: RENEW_INTERVAL, run: () => this.#renew() },
+      { name: "expired identity leases", interval: GC_INTERVAL, run: () => this.#collect() },
     ];
   }
 
@@ -66,7 +66,7 @@ export class Identity {
     const { spec, labels } = this.#wanted();
     const annotated = (stored?: object) => this.#annotations && { annotations: { ...stored, ...this.#annotations } };
     const renewed = (current: unknown) => {
-      const lease = structuredClone(current) as Fresh & coordination.Lease;
+      const lease = structuredClone(current) as MutableObject & coordination.Lease;
       return {
         ...lease,
         metadata: { ...lease.metadata, labels: { ...lease.metadata.labels, ...labels }, ...annotated(lease.metadata.annotations) },
@@ -79,7 +79,7 @@ export class Identity {
       if (!isNotFound(error)) throw error;
       const metadata = { name: this.#name, namespace: NAMESPACE, labels, ...annotated() };
       const lease = { apiVersion: "coordination.k8s.io/v1", kind: "Lease", metadata, spec };
-      await create(this.#registry, this.#leases, context, NAMESPACE, lease as Fresh);
+      await create(this.#registry, this.#leases, context, NAMESPACE, lease as MutableObject);
     }
   }
 

@@ -10,7 +10,7 @@ import { apiVersion, parseApiVersion } from "../../api/object.ts";
 import { schemaIn } from "../../api/schema.ts";
 import { badRequest, invalid, MAX_CAUSE_LENGTH, StatusError } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
-import type { Fresh } from "../model/object.ts";
+import type { MutableObject } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 
 /** The kind and request for which a body is decoded. */
@@ -33,7 +33,7 @@ export interface Body {
 }
 
 /** The messages for duplicate fields. */
-export const repeatedIn = ({ duplicates = [], repeated }: Body): string[] =>
+export const duplicateMessages = ({ duplicates = [], repeated }: Body): string[] =>
   repeated === undefined ? duplicates.map((path) => `duplicate field "${path}"`) : [repeated];
 
 /** The body cannot be decoded as its kind. */
@@ -54,7 +54,7 @@ function typeOf(info: Kind, body: { kind?: unknown; apiVersion?: unknown }): [ap
 }
 
 /** Upstream decodes a custom resource of any type, and then rejects it with 422. */
-export function validateCustomType(info: Kind, body: Partial<Fresh>): void {
+export function validateCustomType(info: Kind, body: Partial<MutableObject>): void {
   const [given, kind] = typeOf(info, body);
   const errors = new Errors();
   if (kind !== info.kind) errors.invalid("kind", kind, `must be ${info.kind}`);
@@ -75,9 +75,9 @@ export function requireCustomType(info: Kind, body: unknown): void {
   if (!body.apiVersion) throw wrongVersion(info, "");
 }
 
-function checkType(info: Kind, body: object, alike: readonly string[]): void {
+function checkType(info: Kind, body: object, equivalentVersions: readonly string[]): void {
   const [given, kind] = typeOf(info, body);
-  const isExpected = given === apiVersion(info) || alike.includes(given);
+  const isExpected = given === apiVersion(info) || equivalentVersions.includes(given);
   if (isExpected && kind === info.kind) return;
   if (info.schema.own && isExpected) validateCustomType(info, body);
   const sent = { ...parseApiVersion(given), kind };
@@ -90,16 +90,16 @@ function checkType(info: Kind, body: object, alike: readonly string[]): void {
 
 /**
  * Returns a mutable, defaulted object. Throws 400 if decoding or strict field validation fails.
- * @param alike other API versions with the same schema
+ * @param equivalentVersions other API versions with the same schema
  */
-export function decodeBody({ info, gates, context }: Scope, body: Body, alike: readonly string[] = []): Fresh {
+export function decodeBody({ info, gates, context }: Scope, body: Body, equivalentVersions: readonly string[] = []): MutableObject {
   const { value } = body;
   if (typeof value !== "object" || value === null || Array.isArray(value))
     throw undecodable(
       info,
       `json: cannot unmarshal ${Array.isArray(value) ? "array" : typeof value} into Go value of type ${info.version}.${info.kind}`,
     );
-  checkType(info, value, alike);
+  checkType(info, value, equivalentVersions);
   let decoded: ReturnType<typeof decodeJson>;
   try {
     decoded = decodeJson(schemaIn(gates.version, info.schema), value, { keepsNulls: body.isApplied });
@@ -108,8 +108,8 @@ export function decodeBody({ info, gates, context }: Scope, body: Body, alike: r
     throw error;
   }
   // Protobuf has no strict decoding: what a newer client adds is skipped.
-  if (!body.isProtobuf && !body.isApplied) report(info, [...decoded.unknown, ...repeatedIn(body)], context);
-  const object = decoded.object as Partial<Fresh> as Fresh;
+  if (!body.isProtobuf && !body.isApplied) report(info, [...decoded.unknown, ...duplicateMessages(body)], context);
+  const object = decoded.object as Partial<MutableObject> as MutableObject;
   object.metadata ??= {};
   info.defaults?.(object, gates);
   return object;

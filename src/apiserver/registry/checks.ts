@@ -9,7 +9,7 @@ import { Errors, TooManyErrors } from "../../api/validation/errors.ts";
 import { validate } from "../../api/validation/mod.ts";
 import { reworded } from "../../api/warnings/addresses.ts";
 import { warningsOf } from "../../api/warnings/mod.ts";
-import type { Fresh, Stored } from "../model/object.ts";
+import type { MutableObject, Stored } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import type { Strategy } from "./registry.ts";
 
@@ -22,7 +22,7 @@ export interface Checker {
 
 /** The objects to validate, in the storage version. */
 export interface Checked {
-  readonly object: Fresh;
+  readonly object: MutableObject;
   readonly old: Stored | undefined;
   readonly subresource: string;
   /** What the client sent for the parts that this write can change. */
@@ -72,7 +72,7 @@ function problems(
   if (more instanceof Promise) return more.then((errors) => [...own, ...errors]);
   const found = more ? [...own, ...more] : own;
   if (!info.storedAs || !info.validate) return found;
-  const sent = (stored: Fresh | Stored) => strategy.conversion?.fromStored(stored) ?? stored;
+  const sent = (stored: MutableObject | Stored) => strategy.conversion?.fromStored(stored) ?? stored;
   const errors = new Errors(gates);
   info.validate(sent(object), errors, old && sent(old), subresource);
   const fieldAsSent = (error: FieldError): FieldError => ({

@@ -5,17 +5,17 @@ import { timestamp } from "../../api/rules/time.ts";
 import { invalid, notFound } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import type { ListOptions } from "../../client/transport.ts";
-import type { Fresh, Stored } from "../model/object.ts";
+import type { MutableObject, Stored } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import { Entry } from "../storage/entry.ts";
-import { checkPreconditions, mayHaveHappened, type Preconditions } from "../storage/errors.ts";
+import { checkPreconditions, mayHaveBeenApplied, type Preconditions } from "../storage/errors.ts";
 import { objectKey } from "../storage/keys.ts";
 import type { Change } from "../storage/storage.ts";
 import { list, named } from "./read.ts";
 import { type AdmissionRequest, hookOf, type Registry, type Resource } from "./registry.ts";
 import type { Shard } from "./shards.ts";
-import { viewed } from "./view.ts";
-import { seenBy, toStore } from "./write.ts";
+import { loadView } from "./view.ts";
+import { inStrategyVersion, toStore } from "./write.ts";
 import { WriteAttempt } from "./write-attempt.ts";
 
 export interface DeleteOptions {
@@ -58,8 +58,8 @@ const requestedPolicy = ({ propagationPolicy, orphanDependents }: DeleteOptions)
 /** The finalizers that the garbage collector is to work on for this deletion. */
 function finalizersFor({ info, strategy }: Resource, object: Stored, options: DeleteOptions): readonly string[] {
   const { finalizers: own = [], deletionTimestamp } = object.metadata;
-  const { cleanup } = strategy;
-  const before = cleanup && !deletionTimestamp && !own.includes(cleanup) ? [...own, cleanup] : own;
+  const { cleanupFinalizer } = strategy;
+  const before = cleanupFinalizer && !deletionTimestamp && !own.includes(cleanupFinalizer) ? [...own, cleanupFinalizer] : own;
   const decided = before.some((f) => f === ORPHAN || f === FOREGROUND);
   const policy = info.dependents === "None" ? "Background" : (requestedPolicy(options) ?? (decided ? undefined : info.dependents));
   if (policy === undefined) return before;
@@ -69,16 +69,16 @@ function finalizersFor({ info, strategy }: Resource, object: Stored, options: De
   return before.includes(wanted) && rest.length === before.length - 1 ? before : [...rest, wanted];
 }
 
-type Step = "gone" | "unchanged" | Fresh;
+type Step = "gone" | "unchanged" | MutableObject;
 
 /** Computes the effect of a delete request on an object. */
 function deletionStep(resource: Resource, object: Stored, options: DeleteOptions, now: number): Step {
   const { strategy } = resource;
   const meta = object.metadata;
   const finalizers = finalizersFor(resource, object, options);
-  const isHeldBack = strategy.heldBack?.(object) ?? false;
-  if (meta.deletionTimestamp && isHeldBack) return "unchanged";
-  const held = finalizers.length > 0 || isHeldBack;
+  const isBlocked = strategy.blocksDeletion?.(object) ?? false;
+  if (meta.deletionTimestamp && isBlocked) return "unchanged";
+  const held = finalizers.length > 0 || isBlocked;
   const before = meta.deletionGracePeriodSeconds ?? 0;
   let at: number;
   let period: number;
@@ -99,7 +99,7 @@ function deletionStep(resource: Resource, object: Stored, options: DeleteOptions
   }
   if (meta.deletionTimestamp && period === meta.deletionGracePeriodSeconds && finalizers === (meta.finalizers ?? finalizers))
     return "unchanged";
-  const next: Fresh = { ...object, metadata: { ...meta } } as Fresh;
+  const next: MutableObject = { ...object, metadata: { ...meta } } as MutableObject;
   next.metadata.deletionTimestamp = timestamp(at);
   next.metadata.deletionGracePeriodSeconds = period;
   if (finalizers.length) next.metadata.finalizers = [...finalizers];
@@ -146,21 +146,21 @@ export async function remove(
   if (resource.info.orphansWarning && requestedPolicy(options) === undefined) context.warn?.(resource.info.orphansWarning);
   let dry: Deleted | undefined;
   const hook = hookOf(registry, resource);
-  let ending = new WriteAttempt();
+  let attempt = new WriteAttempt();
   const change = async (current: Entry | undefined): Promise<Change> => {
-    await ending.finish(false);
-    ending = new WriteAttempt();
+    await attempt.finish(false);
+    attempt = new WriteAttempt();
     if (!current) throw notFound(named(resource), name);
-    const old = (await seenBy(resource, current)) as Stored;
+    const old = (await inStrategyVersion(resource, current)) as Stored;
     const request: AdmissionRequest = {
       operation: "delete",
       kind: info,
       resource,
-      object: old as Fresh,
+      object: old as MutableObject,
       old,
       context,
       gates: registry.gates,
-      ending,
+      attempt,
     };
     await admission.admit(request);
     await admission.validate(request);
@@ -172,23 +172,23 @@ export async function remove(
         : { entry: new Entry(current.key, current.revision, await toStore(resource, step)), gone: false };
     if (context.dryRun || step === "unchanged") return { keep: true };
     if (step === "gone") {
-      const claim = await hook?.delete?.(old);
-      if (claim) ending.on((stored) => claim.settle(stored));
-      return { delete: true, along: claim?.along };
+      const reservation = await hook?.delete?.(old);
+      if (reservation) attempt.onFinish((stored) => reservation.settle(stored));
+      return { delete: true, txnPart: reservation?.txnPart };
     }
     const next = { ...step, metadata: { ...step.metadata } };
     delete next.metadata.resourceVersion;
     return { put: await toStore(resource, next) };
   };
   const result = await storage.updateAs(context, watchCache, objectKey(namespace, name), change).catch(async (error: unknown) => {
-    await ending.finish(mayHaveHappened(error) ? undefined : false);
+    await attempt.finish(mayHaveBeenApplied(error) ? undefined : false);
     throw error;
   });
-  await ending.finish(result.changed);
+  await attempt.finish(result.changed);
   const { entry, gone } = context.dryRun && dry ? dry : { entry: result.entry, gone: result.deleted };
   if (!entry) throw notFound(named(resource), name);
-  if (!gone && isDue(resource, entry)) return { entry: await viewed(resource, await removeMarked(resource, context, entry)), gone: true };
-  return { entry: await viewed(resource, entry), gone };
+  if (!gone && isDue(resource, entry)) return { entry: await loadView(resource, await removeMarked(resource, context, entry)), gone: true };
+  return { entry: await loadView(resource, entry), gone };
 }
 
 /** Objects deleted at the same time by one DELETE of a collection. */

@@ -9,7 +9,7 @@ import type { TxnPart } from "../storage/txn-part.ts";
 /** The resources that a hook allocated for a write. */
 export interface Reservation {
   /** Commits in the object's transaction. */
-  readonly along?: TxnPart;
+  readonly txnPart?: TxnPart;
   /** Called once with whether the write was stored (undefined if unknown). Resolves when unused resources are released. */
   settle(stored: boolean | undefined): Promise<void>;
 }
@@ -30,7 +30,7 @@ export interface Parts {
   readonly tokens: ServiceAccountTokens;
   readonly escalation: EscalationOptions;
   /** How long objects of a kind that `expires` are kept; 0 is forever. */
-  readonly eventSeconds: number;
+  readonly eventTtlSeconds: number;
   /** A watch without a timeout lasts between this and twice as long. */
   readonly minWatchSeconds: number;
   definitionOf(name: string): Kinds["apiextensions.k8s.io/v1/CustomResourceDefinition"] | undefined;

@@ -8,10 +8,10 @@ import { apiVersion, type KubeObject } from "../../api/object.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { schemaIn } from "../../api/schema.ts";
 import { badRequest } from "../../api/status.ts";
-import type { Fresh } from "../model/object.ts";
+import type { MutableObject } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import type { Scope } from "./body.ts";
-import { type Body, decodeBody, repeatedIn, report } from "./body.ts";
+import { type Body, decodeBody, duplicateMessages, report } from "./body.ts";
 import { type Conversions, otherVersions } from "./manager-versions.ts";
 
 const UNKNOWN_MANAGER = "unknown";
@@ -45,7 +45,7 @@ function versionsOf(
 export function managedFieldsOf(
   info: Kind,
   live: KubeObject | undefined,
-  next: Fresh,
+  next: MutableObject,
   context: RequestContext,
   subresource: string,
   time: string,
@@ -66,7 +66,7 @@ export function applied(
   body: Body,
   subresource: string | undefined,
   conversions: Conversions,
-): Fresh {
+): MutableObject {
   const { info, gates, context } = scope;
   const { value } = body;
   if (typeof value !== "object" || value === null || Array.isArray(value))
@@ -84,6 +84,6 @@ export function applied(
     subresource,
     force: context.force,
   });
-  report(info, repeatedIn(body), context);
+  report(info, duplicateMessages(body), context);
   return decodeBody(scope, { value: result.object, isApplied: true });
 }

@@ -8,7 +8,7 @@ import { kindOf } from "../../api/kinds/mod.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { type KubeObject, parseApiVersion } from "../../api/object.ts";
 import { StatusError } from "../../api/status.ts";
-import type { Fresh } from "../model/object.ts";
+import type { MutableObject } from "../model/object.ts";
 import type { Resources } from "./registry.ts";
 
 interface Needed {
@@ -83,10 +83,10 @@ export function otherVersions(info: Kind, conversions: Conversions, versionOf: (
 async function convert(resources: Resources, info: Kind, { object, to }: Needed): Promise<Conversions[number]> {
   const conversionOf = (text: string) => {
     const { group, version } = parseApiVersion(text);
-    return resources.need(group, version, info.plural).strategy.conversion;
+    return resources.mustFind(group, version, info.plural).strategy.conversion;
   };
   if (!info.definition) {
-    const stored = conversionOf(object.apiVersion!)?.toStored(object as Fresh) ?? object;
+    const stored = conversionOf(object.apiVersion!)?.toStored(object as MutableObject) ?? object;
     return { object: conversionOf(to)?.fromStored(stored) ?? stored };
   }
   try {

@@ -10,7 +10,7 @@ import { applyStrategicMergePatch } from "../../api/patch/strategic.ts";
 import type { MessageSchema } from "../../api/schema.ts";
 import { badRequest, entityTooLarge, invalid, StatusError, unknown } from "../../api/status.ts";
 import type { PatchType } from "../../client/transport.ts";
-import type { ApiObject, Fresh } from "../model/object.ts";
+import type { ApiObject, MutableObject } from "../model/object.ts";
 import type { Scope } from "./body.ts";
 import { type Body, decodeBody, Undecodable, validateCustomType } from "./body.ts";
 
@@ -30,8 +30,14 @@ function patchValue(type: Exclude<PatchType, "apply">, value: unknown): unknown 
   throw badRequest(`${type === "strategic" ? "" : "error decoding patch: "}json: cannot unmarshal ${sent} into Go value of type ${goType}`);
 }
 
-/** The current object with a JSON, merge or strategic merge patch; what the patch brings is decoded strictly. */
-export function patched(scope: Scope, type: Exclude<PatchType, "apply">, current: KubeObject, patch: Body, subresource = ""): Fresh {
+/** Applies a JSON, merge or strategic merge patch to the current object. The patch's fields are decoded strictly. */
+export function patched(
+  scope: Scope,
+  type: Exclude<PatchType, "apply">,
+  current: KubeObject,
+  patch: Body,
+  subresource = "",
+): MutableObject {
   const { info } = scope;
   let next: unknown;
   try {
@@ -39,7 +45,7 @@ export function patched(scope: Scope, type: Exclude<PatchType, "apply">, current
   } catch (error) {
     if (!(error instanceof PatchError)) throw error;
     if (error.reason === "malformed") throw badRequest(error.message);
-    if (error.reason === "unforeseen") throw unknown(error.message);
+    if (error.reason === "internal") throw unknown(error.message);
     if (error.reason === "too-large") throw entityTooLarge(error.message);
     throw unprocessable(error.message);
   }
@@ -53,7 +59,7 @@ export function patched(scope: Scope, type: Exclude<PatchType, "apply">, current
 }
 
 /** The object was valid before, so a decoding error is reported as an invalid patch. */
-function decodePatched(scope: Scope, type: PatchType, next: Body, patch: Body): Fresh {
+function decodePatched(scope: Scope, type: PatchType, next: Body, patch: Body): MutableObject {
   try {
     return decodeBody(scope, next);
   } catch (error) {
@@ -83,4 +89,4 @@ function unprocessable(message: string): StatusError {
 }
 
 /** A copy that a strategy may change. */
-export const fresh = <T extends KubeObject>(object: T): T => copy(object) as T;
+export const mutableCopy = <T extends KubeObject>(object: T): T => copy(object) as T;

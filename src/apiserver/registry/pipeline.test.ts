@@ -13,7 +13,7 @@ import { create, update } from "./write.ts";
 
 const ended: string[] = [];
 /** Records each write's outcome, as a plugin that counts writes would. */
-const recordOutcome = ({ operation, ending }: AdmissionRequest) => ending.on((stored) => void ended.push(`${operation} ${stored}`));
+const recordOutcome = ({ operation, attempt }: AdmissionRequest) => attempt.onFinish((stored) => void ended.push(`${operation} ${stored}`));
 const protobuf = { decode: () => ({}) as never, encode: () => undefined };
 const storages = new Storages(new MemoryStore(), new Map(), (client) => new Storage(client, "/registry", protobuf));
 const resources = new ResourceTable(storages, {});
@@ -23,7 +23,7 @@ const registry: Registry = {
   admission: { admit: async (request: AdmissionRequest) => recordOutcome(request), validate: async () => {} },
   parts: {} as Registry["parts"],
 };
-const maps = resources.need("", "v1", "configmaps");
+const maps = resources.mustFind("", "v1", "configmaps");
 const make = (name: string, context = {}, more = {}) =>
   create(registry, maps, { user: loopback, ...context }, "n", { metadata: { name }, ...more } as never);
 
@@ -32,7 +32,7 @@ afterAll(() => storages.stop());
 
 test("each pipeline step has a unique name and a description", () => {
   expect(new Set(pipeline.map((step) => step.name)).size).toBe(pipeline.length);
-  for (const { holds } of pipeline) expect(holds).toEndWith(".");
+  for (const { description } of pipeline) expect(description).toEndWith(".");
 });
 
 test("admission is notified once of each write's outcome", async () => {

@@ -8,7 +8,7 @@ import * as steps from "./steps.ts";
 export interface Step {
   readonly name: string;
   /** Describes the step's responsibility. */
-  readonly holds: string;
+  readonly description: string;
   /** Throws a StatusError to refuse the write. */
   run(write: Write): Promise<void> | void;
 }
@@ -17,43 +17,44 @@ export interface Step {
 export const pipeline: readonly Step[] = [
   {
     name: "identity",
-    holds: "What only the server says of an object, such as its UID and times, and whether the client means the object that is stored.",
+    description:
+      "What only the server says of an object, such as its UID and times, and whether the client means the object that is stored.",
     run: steps.identity,
   },
-  { name: "owners", holds: "An owner that the client names twice is named once.", run: dedupeSent },
-  { name: "storage version", holds: "The object becomes the version of its kind that the store holds.", run: steps.storageVersion },
+  { name: "owners", description: "An owner that the client names twice is named once.", run: dedupeSent },
+  { name: "storage version", description: "The object becomes the version of its kind that the store holds.", run: steps.storageVersion },
   {
     name: "field managers",
-    holds: "Who set which fields. What later steps fill in is nobody's.",
+    description: "Who set which fields. What later steps fill in is nobody's.",
     run: steps.fieldManagers,
   },
   {
     name: "mutating admission",
-    holds: "What the cluster's own settings and objects, and its webhooks, change in an object (a plugin's `admit`).",
+    description: "What the cluster's own settings and objects, and its webhooks, change in an object (a plugin's `admit`).",
     run: (write) => write.registry.admission.admit(write),
   },
-  { name: "owners again", holds: "The same, for what a patch or a webhook has added.", run: dedupeAdmitted },
+  { name: "owners again", description: "The same, for what a patch or a webhook has added.", run: dedupeAdmitted },
   {
     name: "guard",
-    holds: "Whether the user may, where that depends on what is in the object (a strategy's `guard`).",
+    description: "Whether the user may, where that depends on what is in the object (a strategy's `guard`).",
     run: steps.guard,
   },
   {
     name: "strategy",
-    holds: "What the kind lets this request change, and what follows from it (a strategy's `prepare…`).",
+    description: "What the kind lets this request change, and what follows from it (a strategy's `prepare…`).",
     run: steps.strategy,
   },
-  { name: "feature gates", holds: "Fields of features that are off are left out.", run: steps.featureGates },
-  { name: "generation", holds: "Counts the changes of what the kind wants counted.", run: steps.generation },
+  { name: "feature gates", description: "Fields of features that are off are left out.", run: steps.featureGates },
+  { name: "generation", description: "Counts the changes of what the kind wants counted.", run: steps.generation },
   {
     name: "validation",
-    holds:
+    description:
       "Whether the object is well formed, by itself and beside the stored one (a kind's `validate`), and what may not do what its author wants (its `warnings`).",
     run: steps.validation,
   },
   {
     name: "validating admission",
-    holds: "What the cluster refuses of well-formed objects: the last word before the store (a plugin's `validate`).",
+    description: "What the cluster refuses of well-formed objects: the last word before the store (a plugin's `validate`).",
     run: (write) => write.registry.admission.validate(write),
   },
 ];

@@ -23,7 +23,7 @@ const json = { decode: () => ({ metadata: {} }), encode: () => undefined };
 async function cluster() {
   const store = new MemoryStore();
   const resources = new ResourceTable(new Storages(store, new Map(), (client) => new Storage(client, "/registry", json)), {});
-  const pods = resources.need("", "v1", "pods");
+  const pods = resources.mustFind("", "v1", "pods");
   await pods.storage.start();
   undo.push(() => pods.storage.stop());
   const names = { group: "example.com", version: "v1", kind: "Widget", listKind: "WidgetList", singular: "widget", plural: "widgets" };
@@ -32,8 +32,8 @@ async function cluster() {
     { fields: { "spec.nodeName": (o: KubeObject) => (o as Placed).spec.nodeName } },
   );
   // As for custom resources, each object is converted to the requested version.
-  await resources.add(widgets, { versions: { show: (stored) => stored, store: (object) => object } });
-  return { store, pods, widgets: resources.need("example.com", "v1", "widgets") };
+  await resources.add(widgets, { versions: { convertLocally: (stored) => stored, toStorage: (object) => object } });
+  return { store, pods, widgets: resources.mustFind("example.com", "v1", "widgets") };
 }
 
 type Placed = KubeObject & { spec: { nodeName: string } };
@@ -56,22 +56,22 @@ async function fill({ storage, watchCache }: Resource, from: number, to: number)
 /** Names that a list gave, page by page, and how many objects were looked at for each page. */
 async function pages(resource: Resource, namespace: string | undefined, options: ListOptions) {
   const found: string[][] = [];
-  const looked: number[] = [];
+  const scanned: number[] = [];
   const revisions = new Set<string>();
   for (let next: string | undefined, first = true; first || next; first = false) {
-    const before = resource.watchCache.looked;
+    const before = resource.watchCache.scanned;
     const page = await list(
       resource,
       namespace,
       next ? { ...options, resourceVersion: undefined, resourceVersionMatch: undefined, continue: next } : options,
     );
     found.push(page.entries.map((e) => e.key));
-    looked.push(resource.watchCache.looked - before);
+    scanned.push(resource.watchCache.scanned - before);
     revisions.add(page.resourceVersion);
     next = page.continue;
   }
   expect(revisions.size).toBe(1);
-  return { found, looked, revision: [...revisions][0]! };
+  return { found, scanned, revision: [...revisions][0]! };
 }
 
 describe.each(["pods", "widgets"] as const)("%s", (plural) => {
@@ -84,7 +84,7 @@ describe.each(["pods", "widgets"] as const)("%s", (plural) => {
     const large = await pages(resource, undefined, { limit: 100 });
     expect(large.found).toHaveLength(15);
     // One extra object shows whether there is another page.
-    for (const { looked } of [small, large]) expect(Math.max(...looked)).toBe(101);
+    for (const { scanned } of [small, large]) expect(Math.max(...scanned)).toBe(101);
     const old = await pages(resource, undefined, { limit: 100, resourceVersion: small.revision, resourceVersionMatch: "Exact" });
     expect(old.found).toEqual(small.found);
   });
@@ -92,7 +92,7 @@ describe.each(["pods", "widgets"] as const)("%s", (plural) => {
   test("a selector scans only matching objects, whether it selects fields, labels or a namespace", async () => {
     const resource = (await cluster())[plural];
     await fill(resource, 0, 1500);
-    for (const [namespace, options, most] of [
+    for (const [namespace, options, maxScanned] of [
       [undefined, { fieldSelector: "spec.nodeName=n7" }, 10],
       [undefined, { fieldSelector: "metadata.name=p00007" }, 1],
       [undefined, { labelSelector: "tier=all,app=a7" }, 1],
@@ -101,8 +101,8 @@ describe.each(["pods", "widgets"] as const)("%s", (plural) => {
       ["ns07", { labelSelector: "tier=all", limit: 5 }, 6],
       ["ns07", { labelSelector: "tier=all", fieldSelector: "spec.nodeName=n10" }, 1],
     ] as const) {
-      const { found, looked } = await pages(resource, namespace, options);
-      expect([options, Math.max(...looked)]).toEqual([options, most]);
+      const { found, scanned } = await pages(resource, namespace, options);
+      expect([options, Math.max(...scanned)]).toEqual([options, maxScanned]);
       expect(found.flat().length).toBeGreaterThan(0);
     }
   });

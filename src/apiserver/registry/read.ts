@@ -6,11 +6,11 @@ import { StoreError } from "../../client/etcd.ts";
 import type { ListOptions } from "../../client/transport.ts";
 import type { Entry } from "../storage/entry.ts";
 import { objectKey } from "../storage/keys.ts";
-import { type Part, spanOf } from "../storage/watch-cache.ts";
+import { type CacheRange, spanOf } from "../storage/watch-cache.ts";
 import type { Resource } from "./registry.ts";
-import { candidates, inShard, partOf, type Selection, scopeOf, select, selects } from "./select.ts";
+import { candidates, inShard, rangeOf, type Selection, scopeOf, select, selects } from "./select.ts";
 import type { Shard } from "./shards.ts";
-import { reading, view, viewed } from "./view.ts";
+import { loadView, view, withViews } from "./view.ts";
 
 export interface ListResult {
   entries: Entry[];
@@ -38,12 +38,12 @@ export async function get(resource: Resource, namespace: string | undefined, nam
   const key = objectKey(namespace, name);
   let entry: Entry | undefined;
   if (resourceVersion) {
-    await storage.until(parseVersion(resourceVersion));
+    await storage.waitForRevision(parseVersion(resourceVersion));
     resource.watchCache.checkDecrypted({ from: key, end: `${key}\0` });
     entry = resource.watchCache.get(key);
   } else entry = await storage.get(resource.watchCache, key);
   if (!entry) throw notFound(named(resource), name);
-  return viewed(resource, entry);
+  return loadView(resource, entry);
 }
 
 interface ContinueToken {
@@ -97,11 +97,11 @@ export async function list(
   shard?: Shard,
 ): Promise<ListResult> {
   const selection = inShard(select(resource, namespace, options.labelSelector, options.fieldSelector, name), shard);
-  if (!resource.strategy.versions?.ask) return listed(resource, selection, options);
+  if (!resource.strategy.versions?.convertByWebhook) return listed(resource, selection, options);
   const { limit } = options;
   // With a conversion webhook, a page is converted in one call.
   let about: ListPosition = {};
-  return reading(
+  return withViews(
     resource,
     () => candidates(resource, selection, { ...about, limit: limit || undefined }),
     () => listed(resource, selection, options, (where) => (about = where)),
@@ -109,7 +109,7 @@ export async function list(
 }
 
 /** A list's start key and revision. The defaults are the first key and the latest revision. */
-type ListPosition = Pick<Partial<Part>, "from" | "revision">;
+type ListPosition = Pick<Partial<CacheRange>, "from" | "revision">;
 
 async function listed(
   resource: Resource,
@@ -126,7 +126,7 @@ async function listed(
   if (options.continue) {
     const place = decodeToken(options.continue);
     if (resourceVersion && resourceVersion !== "0") throw badRequest("specifying resource version is not allowed when using continue");
-    const from = belowOf(selection) + place.start;
+    const from = keyPrefixOf(selection) + place.start;
     if (place.rv < 0) return listLatest(resource, selection, { from }, limit, cached);
     try {
       return await listAtRevision(resource, selection, { from, revision: place.rv }, limit, cached);
@@ -138,7 +138,7 @@ async function listed(
   if (match && !resourceVersion) throw badRequest("resourceVersionMatch is forbidden unless resourceVersion is provided");
   if (match === "Exact" && wanted === 0) throw badRequest('resourceVersionMatch "exact" is forbidden for resourceVersion "0"');
   if (!resourceVersion) return listLatest(resource, selection, {}, limit, cached);
-  await storage.until(wanted);
+  await storage.waitForRevision(wanted);
   // A limit with a resourceVersion implies an exact match.
   if (match !== "Exact" && (match || !limit || wanted === 0)) return cached({}, wanted === 0 ? 0 : limit);
   try {
@@ -156,7 +156,7 @@ function listLatest(resource: Resource, selection: Selection, where: ListPositio
   // An unfiltered page is cheap to read from etcd.
   const isSmall = limit > 0 && !selection.matches && limit < watchCache.count(spanOf(selection.namespace));
   const direct = isSmall ? () => storedPage(resource, selection, where, limit) : undefined;
-  return storage.fresh(watchCache, scopeOf(resource, selection), () => cached(where), direct);
+  return storage.consistentRead(watchCache, scopeOf(resource, selection), () => cached(where), direct);
 }
 
 /** Lists at a past revision: from the cache, which keeps at least the last minute, or else from etcd. */
@@ -173,12 +173,12 @@ async function listAtRevision(
   return watchCache.since <= revision && revision <= storage.revision ? cached(where) : storedPage(resource, selection, where, limit);
 }
 
-const belowOf = ({ namespace }: Selection): string => (namespace === undefined ? "" : `${namespace}/`);
+const keyPrefixOf = ({ namespace }: Selection): string => (namespace === undefined ? "" : `${namespace}/`);
 
 /** Reads a page from the cache. */
 function cachedPage(resource: Resource, selection: Selection, where: ListPosition, limit: number): ListResult {
   const { watchCache, storage } = resource;
-  const part = { ...partOf(resource, selection), ...where };
+  const part = { ...rangeOf(resource, selection), ...where };
   watchCache.checkDecrypted(part);
   const entries: Entry[] = [];
   let more = false;
@@ -197,7 +197,7 @@ function cachedPage(resource: Resource, selection: Selection, where: ListPositio
 
 /** Reads a page from etcd. */
 async function storedPage(resource: Resource, selection: Selection, where: ListPosition, limit: number): Promise<ListResult> {
-  const below = belowOf(selection);
+  const below = keyPrefixOf(selection);
   const entries: Entry[] = [];
   let { from = below, revision = 0 } = where;
   let more = true;
@@ -233,7 +233,7 @@ function result(resource: Resource, selection: Selection, { entries, revision, n
   if (next === undefined) return page;
   return {
     ...page,
-    continue: encodeToken({ rv: revision, start: next.slice(belowOf(selection).length) }),
+    continue: encodeToken({ rv: revision, start: next.slice(keyPrefixOf(selection).length) }),
     ...(selection.matches ? {} : { remainingItemCount: left() }),
   };
 }

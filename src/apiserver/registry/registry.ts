@@ -6,7 +6,7 @@ import type { GroupVersionKind, KubeObject } from "../../api/object.ts";
 import type { FieldError } from "../../api/status.ts";
 import type { PatchType, Target } from "../../client/transport.ts";
 import type { ControllerMetrics } from "../model/controller-metrics.ts";
-import type { ApiObject, Fresh, GuardedWrite, Stored } from "../model/object.ts";
+import type { ApiObject, GuardedWrite, MutableObject, Stored } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import type { NodeTunnels } from "../model/tunnels.ts";
 import type { Entry } from "../storage/entry.ts";
@@ -39,10 +39,10 @@ export interface Resources {
   /** The tunnels to nodes. */
   readonly tunnels: NodeTunnels;
   /** Built-in kinds that are disabled for clients. The server may still use them internally. */
-  readonly off: ReadonlySet<Kind>;
+  readonly disabled: ReadonlySet<Kind>;
   find(group: string, version: string, plural: string): Resource | undefined;
   /** Like `find`, but throws a RangeError if the resource is not served. */
-  need(group: string, version: string, plural: string): Resource;
+  mustFind(group: string, version: string, plural: string): Resource;
   all(): Iterable<Resource>;
   /** Adds or replaces a kind, once its objects are loaded. Rejects if loading fails. */
   add(info: Kind, strategy?: Strategy): Promise<void>;
@@ -78,9 +78,9 @@ export interface Strategy<T = ApiObject> {
   /** The grace period in seconds, or undefined to delete immediately. */
   gracePeriod?(object: T, requested: number | undefined): number | undefined;
   /** A finalizer that is added when deletion begins. */
-  readonly cleanup?: string;
+  readonly cleanupFinalizer?: string;
   /** Whether finalizers outside metadata block the deletion. */
-  heldBack?(object: T): boolean;
+  blocksDeletion?(object: T): boolean;
   /** Mutates an object when it is first marked for deletion. */
   markDeleted?(object: T): void;
   /** Validation and warnings in addition to those of src/api. */
@@ -107,7 +107,7 @@ export interface Subresource<Body = ApiObject> {
   /** The kind of its bodies, where that is not the resource's. */
   readonly kind?: Kind;
   /** Other API versions of that kind, which older clients send. */
-  readonly alike?: readonly string[];
+  readonly equivalentVersions?: readonly string[];
   /** GET: derives the response from the object. */
   read?(entry: Entry, resource: Resource): Entry;
   /** PUT and PATCH of the resource's own kind: resets the fields that this subresource cannot change. */
@@ -132,7 +132,7 @@ export interface AdmissionRequest {
   /** The object's kind if it differs from the resource's, such as Scale. */
   readonly body?: GroupVersionKind;
   /** The object to be stored; on delete the stored one. */
-  object: Fresh;
+  object: MutableObject;
   readonly old?: Stored;
   /** Whether the name came from generateName. */
   readonly generated?: boolean;
@@ -141,7 +141,7 @@ export interface AdmissionRequest {
   readonly context: RequestContext;
   readonly gates: FeatureGates;
   /** Lets a plugin add to the transaction and learn the write's outcome. */
-  readonly ending: WriteAttempt;
+  readonly attempt: WriteAttempt;
 }
 
 export const hookOf = (registry: Registry, { strategy }: Resource): Hook | undefined => strategy.hook?.(registry.parts);

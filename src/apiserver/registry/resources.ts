@@ -10,12 +10,12 @@ import { NodeTunnels } from "../model/tunnels.ts";
 import type { Index } from "../storage/indexes.ts";
 import type { Storages } from "../storage/storages.ts";
 import type { Resource, Resources, Strategy } from "./registry.ts";
-import { alikeVersions } from "./versions.ts";
+import { identicalVersions } from "./versions.ts";
 
 export const virtualKinds: readonly Kind[] = resourceKinds.filter((k) => k.virtual);
 
 /** Whether another version of the kind has the same fields, and so needs no conversion. */
-const hasTwin = (kind: Kind): boolean =>
+const hasIdenticalVersion = (kind: Kind): boolean =>
   resourceKinds.some((k) => k.version !== kind.version && k.group === kind.group && k.kind === kind.kind && !k.storedAs && !kind.storedAs);
 
 const indexesOf = ({ fields, indexes }: Kind): Record<string, Index> =>
@@ -30,7 +30,7 @@ export class ResourceTable implements Resources {
   /** A lazy index by plural. A request looks up a dozen resources, and building their paths cost more than the lookups. */
   #byPlural: Map<string, Resource[]> | undefined;
   readonly #listeners = new Set<(removed?: Kind) => void>();
-  readonly off: ReadonlySet<Kind>;
+  readonly disabled: ReadonlySet<Kind>;
 
   /** @param strategies those of the built-in kinds, by name */
   constructor(
@@ -41,12 +41,12 @@ export class ResourceTable implements Resources {
   ) {
     this.#storages = storages;
     const kinds = resourceKinds.map((kind) => kindIn(gates.version, kind));
-    this.off = new Set([...resourceKinds, ...kinds].filter((info) => !isServed(info, gates, config)));
+    this.disabled = new Set([...resourceKinds, ...kinds].filter((info) => !isServed(info, gates, config)));
     for (const warning of runtimeConfigWarnings(config, resourceKinds, gates)) logger("kube-apiserver").warn(warning);
     for (const info of kinds) {
       if (info.virtual || !isAvailable(info, gates)) continue;
       const strategy = strategies[nameOfKind(info)] ?? {};
-      const versions = hasTwin(info) ? { versions: alikeVersions(info, storageVersionOf(info, gates.version)) } : {};
+      const versions = hasIdenticalVersion(info) ? { versions: identicalVersions(info, storageVersionOf(info, gates.version)) } : {};
       this.#byPath.set(pathOf(info), this.#open(info, { ...versions, ...strategy }));
     }
   }
@@ -67,7 +67,7 @@ export class ResourceTable implements Resources {
   async add(info: Kind, strategy: Strategy = {}): Promise<void> {
     const resource = this.#open(info, strategy);
     try {
-      await resource.storage.joined(resource.watchCache);
+      await resource.storage.whenLoaded(resource.watchCache);
     } catch (error) {
       this.#release(resource);
       throw error;
@@ -112,7 +112,7 @@ export class ResourceTable implements Resources {
     return this.#byPlural.get(plural)?.find(({ info }) => info.group === group && info.version === version);
   }
 
-  need(group: string, version: string, plural: string): Resource {
+  mustFind(group: string, version: string, plural: string): Resource {
     const found = this.find(group, version, plural);
     if (!found) throw new RangeError(`no resource ${group}/${version} ${plural}`);
     return found;

@@ -14,7 +14,7 @@ import type { Entry } from "../storage/entry.ts";
 import type { IndexTerm } from "../storage/indexes.ts";
 import { objectKey } from "../storage/keys.ts";
 import type { Scope } from "../storage/storage.ts";
-import { type Part, spanOf } from "../storage/watch-cache.ts";
+import { type CacheRange, spanOf } from "../storage/watch-cache.ts";
 import type { Resource } from "./registry.ts";
 import type { Shard } from "./shards.ts";
 import { view } from "./view.ts";
@@ -24,7 +24,7 @@ export interface Selection {
   /** The one name that the selection can match. */
   readonly name?: string;
   /** Index terms that all matches have, in order of expected selectivity. */
-  readonly traits: readonly IndexTerm[];
+  readonly indexTerms: readonly IndexTerm[];
   /** The selector's predicate. If absent, every object in the namespace matches. */
   readonly matches?: (entry: Entry) => boolean;
 }
@@ -32,7 +32,7 @@ export interface Selection {
 type Getter = (object: KubeObject) => string | undefined;
 
 /** The selectable fields of every kind. */
-const basic: Readonly<Record<string, Getter>> = {
+const metadataFields: Readonly<Record<string, Getter>> = {
   "metadata.name": (o) => o.metadata.name,
   "metadata.namespace": (o) => o.metadata.namespace,
 };
@@ -57,7 +57,7 @@ export function select(resource: Resource, namespace: string | undefined, labels
   let field: FieldSelector | undefined = fields === "" ? undefined : parse(parseFieldSelector, fields);
   if (field?.isEverything) field = undefined;
   const { fields: own } = resource.stored;
-  const getter = (name: string): Getter | undefined => basic[name] ?? (Object.hasOwn(own, name) ? own[name] : undefined);
+  const getter = (name: string): Getter | undefined => metadataFields[name] ?? (Object.hasOwn(own, name) ? own[name] : undefined);
   for (const { field: name } of field?.requirements ?? []) {
     if (getter(name)) continue;
     throw Object.keys(own).length > 0 || resource.info.schema.own ? badRequest(`field label not supported: ${name}`) : unknownField(name);
@@ -69,7 +69,7 @@ export function select(resource: Resource, namespace: string | undefined, labels
   const stored = (e: Entry) => e.object;
   const shown = versions ? (e: Entry) => view(resource, e).object : stored;
   // Only webhook conversion can change labels.
-  const labelled = versions?.ask ? shown : stored;
+  const labelled = versions?.convertByWebhook ? shown : stored;
   if (label && !label.isEverything) matchers.push((e) => label.matches(labelled(e).metadata.labels));
   if (onlyName !== undefined) matchers.push((e) => e.object.metadata.name === onlyName);
   if (field) {
@@ -87,19 +87,19 @@ export function select(resource: Resource, namespace: string | undefined, labels
   return {
     ...(inNamespace && resource.info.namespaced ? { namespace: inNamespace } : {}),
     ...(name === undefined ? {} : { name }),
-    traits: traitsOf(resource, name, field, label, (name, entry) => getter(name)!(shown(entry)) ?? ""),
+    indexTerms: indexTermsOf(resource, name, field, label, (name, entry) => getter(name)!(shown(entry)) ?? ""),
     ...(matches ? { matches } : {}),
   };
 }
 
-const nameTrait = { name: "metadata.name", of: (e: Entry) => e.object.metadata.name };
+const nameTerm = { name: "metadata.name", of: (e: Entry) => e.object.metadata.name };
 
 /** Assigns a number to each resource that converts stored objects, to keep its index names distinct. */
 const converted = new WeakMap<Resource, number>();
 let conversions = 0;
 
 /** The index terms that the selectors require. */
-function traitsOf(
+function indexTermsOf(
   resource: Resource,
   name: string | undefined,
   field: FieldSelector | undefined,
@@ -107,16 +107,16 @@ function traitsOf(
   read: (field: string, entry: Entry) => string,
 ): IndexTerm[] {
   const { versions } = resource.strategy;
-  const traits: IndexTerm[] = name === undefined ? [] : [{ ...nameTrait, value: name }];
+  const traits: IndexTerm[] = name === undefined ? [] : [{ ...nameTerm, value: name }];
   // Webhook conversion is asynchronous, so the cache cannot index its results.
-  if (versions?.ask) return traits;
+  if (versions?.convertByWebhook) return traits;
   let prefix = "";
   if (versions) {
     if (!converted.has(resource)) converted.set(resource, ++conversions);
     prefix = `${converted.get(resource)} `;
   }
   const fields = (field?.requirements ?? []).flatMap(({ field, operator, value }): IndexTerm[] =>
-    operator === "!=" || Object.hasOwn(basic, field) ? [] : [{ name: `${prefix}${field}`, of: (e) => read(field, e), value }],
+    operator === "!=" || Object.hasOwn(metadataFields, field) ? [] : [{ name: `${prefix}${field}`, of: (e) => read(field, e), value }],
   );
   const labels = (label?.requirements ?? []).flatMap(({ key }): IndexTerm[] => {
     const value = label!.requiresExact(key);
@@ -145,19 +145,19 @@ export function scopeOf(resource: Resource, { namespace, name }: Selection): Sco
 }
 
 /** The cache range that contains a selection. */
-export function partOf(resource: Resource, selection: Selection): Part {
+export function rangeOf(resource: Resource, selection: Selection): CacheRange {
   const { key } = scopeOf(resource, selection);
-  return key === undefined ? { ...spanOf(selection.namespace), traits: selection.traits } : { from: key, end: `${key}\0` };
+  return key === undefined ? { ...spanOf(selection.namespace), indexTerms: selection.indexTerms } : { from: key, end: `${key}\0` };
 }
 
 /** The entries that may match a selection, optionally with a limit, start key and revision. */
 export function candidates(
   resource: Resource,
   selection: Selection,
-  { limit, ...where }: Partial<Part> & { limit?: number } = {},
+  { limit, ...where }: Partial<CacheRange> & { limit?: number } = {},
 ): Entry[] {
   const found: Entry[] = [];
-  resource.watchCache.visit({ ...partOf(resource, selection), ...where }, (e) => {
+  resource.watchCache.visit({ ...rangeOf(resource, selection), ...where }, (e) => {
     found.push(e);
     return found.length !== limit;
   });
@@ -167,7 +167,7 @@ export function candidates(
 /** The current entries of a selection, ordered by key. */
 export function find(resource: Resource, selection: Selection): Entry[] {
   const found: Entry[] = [];
-  resource.watchCache.visit(partOf(resource, selection), (e) => {
+  resource.watchCache.visit(rangeOf(resource, selection), (e) => {
     if (selects(selection, e)) found.push(e);
   });
   return found;

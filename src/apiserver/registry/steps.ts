@@ -12,7 +12,7 @@ import { badRequest, conflict, type FieldError, invalid, type StatusError } from
 import { withEmptyFields, withEmptyForNull } from "../../api/validation/empty-fields.ts";
 import { IMMUTABLE } from "../../api/validation/errors.ts";
 import { existsIn } from "../../api/version.ts";
-import type { Fresh, Stored } from "../model/object.ts";
+import type { MutableObject, Stored } from "../model/object.ts";
 import { objectKey } from "../storage/keys.ts";
 import { withConversions } from "./manager-versions.ts";
 import { named } from "./read.ts";
@@ -23,7 +23,7 @@ export interface WriteOptions {
   /** The request's body before decoding. */
   readonly sent?: unknown;
   /** Replaces the strategy's prepareUpdate for a subresource. */
-  readonly prepare?: (next: Fresh, old: Stored, gates: FeatureGates) => void;
+  readonly prepare?: (next: MutableObject, old: Stored, gates: FeatureGates) => void;
   /** Skips field management: an apply does its own, and a binding leaves managedFields unchanged. */
   readonly tracked?: boolean;
   /** In a patch the UID is an ordinary field. In an update it is a precondition. */
@@ -42,29 +42,29 @@ export interface Write extends AdmissionRequest {
   /** The path's name; absent for a POST. */
   readonly name?: string;
   readonly options: WriteOptions;
-  /** Its object, or the stored one, is too large to be worked on in one turn of the event loop. */
+  /** Whether the new or the stored object is too large to process in one event loop turn. */
   large?: boolean;
 }
 
 export const MODIFIED_TEXT = "the object has been modified; please apply your changes to the latest version and try again";
 
-export const toStored = ({ strategy }: Resource, object: Fresh): Fresh => strategy.conversion?.toStored(object) ?? object;
+export const toStored = ({ strategy }: Resource, object: MutableObject): MutableObject => strategy.conversion?.toStored(object) ?? object;
 export const fromStored = ({ strategy }: Resource, object: KubeObject): KubeObject => strategy.conversion?.fromStored(object) ?? object;
 
 /** kind and apiVersion first, as upstream writes them, and metadata next. */
-function identify(resource: Resource, object: Fresh): Fresh {
+function identify(resource: Resource, object: MutableObject): MutableObject {
   const named: Record<string, unknown> = {
     kind: resource.info.kind,
     apiVersion: apiVersion(resource.info),
     metadata: object.metadata ?? {},
   };
   for (const key in object)
-    if (key !== "kind" && key !== "apiVersion" && key !== "metadata") setKey(named, key, object[key as keyof Fresh]);
-  return named as unknown as Fresh;
+    if (key !== "kind" && key !== "apiVersion" && key !== "metadata") setKey(named, key, object[key as keyof MutableObject]);
+  return named as unknown as MutableObject;
 }
 
 /** Sets the namespace from the path, or clears it for a cluster-scoped kind. Throws if the body names another. */
-export function checkNamespace(resource: Resource, object: Fresh, namespace: string | undefined): void {
+export function checkNamespace(resource: Resource, object: MutableObject, namespace: string | undefined): void {
   object.metadata ??= {};
   const own = object.metadata.namespace;
   if (!resource.info.namespaced) {
@@ -120,8 +120,8 @@ function sameIdentity(write: Write, old: Stored): void {
   const meta = object.metadata;
   meta.name ??= name;
   if (meta.name !== name) throw nameMismatch(meta.name, name);
-  const isOther = meta.uid && meta.uid !== old.metadata.uid;
-  if (isOther && !isPatch) throw failedPrecondition(write, objectKey(meta.namespace, name), "UID", meta.uid!, old.metadata.uid);
+  const hasOtherUid = meta.uid && meta.uid !== old.metadata.uid;
+  if (hasOtherUid && !isPatch) throw failedPrecondition(write, objectKey(meta.namespace, name), "UID", meta.uid!, old.metadata.uid);
   if (meta.resourceVersion && meta.resourceVersion !== "0" && !unconditional) {
     if (meta.resourceVersion !== old.metadata.resourceVersion) throw conflict(named(resource), name, MODIFIED_TEXT);
   } else if (!resource.info.unconditionalUpdate && !unconditional) {
@@ -129,7 +129,7 @@ function sameIdentity(write: Write, old: Stored): void {
       { reason: "FieldValueInvalid", field: "metadata.resourceVersion", message: "Invalid value: 0: must be specified for an update" },
     ]);
   }
-  if (isOther) throw invalid(resource.info, name, [immutable("metadata.uid", meta.uid)]);
+  if (hasOtherUid) throw invalid(resource.info, name, [immutable("metadata.uid", meta.uid)]);
   const marks = (["deletionTimestamp", "deletionGracePeriodSeconds"] as const).filter(
     (field) => (meta[field] ?? undefined) !== undefined && meta[field] !== old.metadata[field],
   );
@@ -147,11 +147,11 @@ export function storageVersion(write: Write): void {
   write.object = toStored(write.resource, write.object);
 }
 
-/** Managers have the fields of the version that they wrote. */
+/** A manager's field paths are those of the API version that it wrote. */
 export function fieldManagers(write: Write): Promise<void> | void {
   const { registry, resource, kind: info, old, object, context, subresource, options, large = false } = write;
   if (options.tracked) return;
-  const written = fromStored(resource, object) as Fresh;
+  const written = fromStored(resource, object) as MutableObject;
   const next = old ? written : withEmptyForNull(emptyObject(info.schema), written, options.sent);
   const input = { live: old && fromStored(resource, old), next, subresource, time: timestamp(registry.now()) };
   const record = (entries: ManagedFieldsEntry[] | undefined) => {
@@ -206,7 +206,7 @@ export function generation({ registry, kind, subresource, object, old, options }
   }
   const before = old.metadata.generation;
   const compared = kind.generationCountsEmpty ? withEmptyFields(kind.schema, object, options.sent, /./) : object;
-  const next = isCounted && changesSpec.has(subresource) && counts(kind, compared, old) ? (before ?? 0) + 1 : before;
+  const next = isCounted && changesSpec.has(subresource) && incrementsGeneration(kind, compared, old) ? (before ?? 0) + 1 : before;
   if (next === undefined) delete metadata.generation;
   else metadata.generation = next;
 }
@@ -228,7 +228,7 @@ function writtenPart(sent: unknown, subresource: string): unknown {
 }
 
 /** Preserves the metadata that only the server sets. */
-function keepSystemFields(meta: Fresh["metadata"], old: KubeObject["metadata"]): void {
+function keepSystemFields(meta: MutableObject["metadata"], old: KubeObject["metadata"]): void {
   for (const field of ["uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds"] as const) {
     if (old[field] === undefined) delete meta[field];
     else (meta as Record<string, unknown>)[field] = old[field];
@@ -237,7 +237,7 @@ function keepSystemFields(meta: Fresh["metadata"], old: KubeObject["metadata"]):
   if (old.generateName && !meta.generateName) meta.generateName = old.generateName;
 }
 
-function prepareSpec(resource: Resource, next: Fresh, old: Stored, context: Write["context"], gates: FeatureGates): void {
+function prepareSpec(resource: Resource, next: MutableObject, old: Stored, context: Write["context"], gates: FeatureGates): void {
   const { strategy, info } = resource;
   if (info.subresources.includes("status") && !info.statusWithSpec) {
     if (old.status === undefined) delete next.status;
@@ -249,8 +249,8 @@ function prepareSpec(resource: Resource, next: Fresh, old: Stored, context: Writ
 const kept = { labels: ["labels"], metadata: ["labels", "annotations", "ownerReferences", "finalizers"] } as const;
 
 /** A status update changes only the status and the metadata that the kind allows. */
-function prepareStatus(resource: Resource, next: Fresh, old: Stored): void {
-  for (const key of Object.keys(next).concat(Object.keys(old)) as (keyof Fresh)[]) {
+function prepareStatus(resource: Resource, next: MutableObject, old: Stored): void {
+  for (const key of Object.keys(next).concat(Object.keys(old)) as (keyof MutableObject)[]) {
     if (key === "kind" || key === "apiVersion" || key === "metadata" || key === "status") continue;
     if (old[key] === undefined) delete next[key];
     else next[key] = old[key];
@@ -264,7 +264,7 @@ function prepareStatus(resource: Resource, next: Fresh, old: Stored): void {
 }
 
 /** Whether the change increases the generation. */
-function counts({ generation = [] }: Kind, next: Fresh, old: Stored): boolean {
+function incrementsGeneration({ generation = [] }: Kind, next: MutableObject, old: Stored): boolean {
   const fields = generation === "content" ? Object.keys({ ...next, ...old }).filter((name) => name !== "metadata") : generation;
   return fields.some((field) => !deepEqual(fieldAt(next, field), fieldAt(old, field)));
 }

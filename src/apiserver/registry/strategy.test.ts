@@ -8,7 +8,7 @@ import type { Strategy } from "./registry.ts";
 test("a misspelt field in a strategy does not compile", () => {
   const wrong: Strategy<core.Namespace>[] = [
     // @ts-expect-error: the field is called finalizers.
-    { heldBack: (ns) => ns.spec?.finalisers !== undefined },
+    { blocksDeletion: (ns) => ns.spec?.finalisers !== undefined },
     // @ts-expect-error: the step is called prepareCreate.
     { prepareCreation: () => {} },
   ];

@@ -7,7 +7,7 @@ import { kindOf } from "../../api/kinds/mod.ts";
 import type { GroupVersionKind, KubeObject } from "../../api/object.ts";
 import { type Status, StatusError } from "../../api/status.ts";
 import type { PatchType } from "../../client/transport.ts";
-import type { Fresh } from "../model/object.ts";
+import type { MutableObject } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import { taskThread } from "../offload/thread.ts";
 import { isLarge } from "../offload/weight.ts";
@@ -28,15 +28,16 @@ interface Patch {
 
 interface Update {
   readonly live: KubeObject | undefined;
-  readonly next: Fresh;
+  readonly next: MutableObject;
   readonly subresource: string;
   readonly time: string;
   readonly conversions: Conversions;
 }
 
 export const tasks = {
-  decode: (scope: Scope, { body, alike }: { body: Body; alike?: readonly string[] }): Fresh => decodeBody(scope, body, alike),
-  patch: (scope: Scope, { type, current, body, subresource, conversions }: Patch & { conversions: Conversions }): Attempt<Fresh> =>
+  decode: (scope: Scope, { body, equivalentVersions }: { body: Body; equivalentVersions?: readonly string[] }): MutableObject =>
+    decodeBody(scope, body, equivalentVersions),
+  patch: (scope: Scope, { type, current, body, subresource, conversions }: Patch & { conversions: Conversions }): Attempt<MutableObject> =>
     attempt(() =>
       type === "apply" ? applied(scope, current, body, subresource, conversions) : patched(scope, type, current!, body, subresource),
     ),
@@ -59,7 +60,7 @@ export interface TaskMessage {
   readonly input: string;
 }
 
-/** Warnings accompany refusals too. */
+/** A task's outcome. Warnings are returned with errors too. */
 export type TaskResult = { readonly warnings: readonly string[] } & ({ readonly value: unknown } | { readonly status: Status });
 
 /** Runs a task: at once if its input is not `large`, otherwise in the worker. */
@@ -95,11 +96,11 @@ async function inWorker(task: keyof Tasks, { info, context, gates }: Scope, inpu
 }
 
 /** {@link decodeBody} for a body of any size. */
-export const decode = (scope: Scope, body: Body, alike?: readonly string[]): Fresh | Promise<Fresh> =>
-  runTask("decode", scope, { body, alike }, isLarge(body.value));
+export const decode = (scope: Scope, body: Body, equivalentVersions?: readonly string[]): MutableObject | Promise<MutableObject> =>
+  runTask("decode", scope, { body, equivalentVersions }, isLarge(body.value));
 
 /** The object after a patch of any type and size. */
-export function patch(resources: Resources, scope: Scope, input: Patch): Fresh | Promise<Fresh> {
+export function patch(resources: Resources, scope: Scope, input: Patch): MutableObject | Promise<MutableObject> {
   const { value } = input.body;
   // JSON patch copy operations can make a small object large.
   const copies = input.type === "json" && Array.isArray(value) && value.some((operation) => operation?.op === "copy");

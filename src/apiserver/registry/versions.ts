@@ -1,6 +1,6 @@
 // Interfaces for converting between served and stored API versions.
 import { apiVersion, type GroupVersionKind, type KubeObject } from "../../api/object.ts";
-import type { Fresh } from "../model/object.ts";
+import type { MutableObject } from "../model/object.ts";
 
 /** Converts between the served and the storage version, without mutating the input. */
 export interface Conversion<T, S> {
@@ -13,20 +13,20 @@ export interface Conversion<T, S> {
 /** Conversion for kinds whose stored objects may be in several versions, such as custom resources. */
 export interface Versions {
   /** Converts a stored object to the served version. Returns undefined if that needs a webhook. */
-  show(stored: KubeObject): KubeObject | undefined;
+  convertLocally(stored: KubeObject): KubeObject | undefined;
   /** Converts objects through the webhook, preserving their order. */
-  ask?(stored: readonly KubeObject[]): Promise<readonly KubeObject[]>;
+  convertByWebhook?(stored: readonly KubeObject[]): Promise<readonly KubeObject[]>;
   /** Converts an object to any version, without pruning or defaulting. */
   convert?(object: KubeObject, apiVersion: string): Promise<KubeObject>;
   /** The object as it is to be stored. */
-  store(object: Fresh): Fresh | Promise<Fresh>;
+  toStorage(object: MutableObject): MutableObject | Promise<MutableObject>;
 }
 
 /** For a kind whose versions differ only in their name, as a beta version and its stable successor do. */
-export function alikeVersions({ group, version }: GroupVersionKind, storageVersion: string): Versions {
+export function identicalVersions({ group, version }: GroupVersionKind, storageVersion: string): Versions {
   const [served, stored] = [apiVersion({ group, version }), apiVersion({ group, version: storageVersion })];
   return {
-    show: (object) => (object.apiVersion === served ? object : Object.freeze({ ...object, apiVersion: served })),
-    store: (object) => ({ ...object, apiVersion: stored }),
+    convertLocally: (object) => (object.apiVersion === served ? object : Object.freeze({ ...object, apiVersion: served })),
+    toStorage: (object) => ({ ...object, apiVersion: stored }),
   };
 }

@@ -3,9 +3,9 @@ import { Entry } from "../storage/entry.ts";
 import type { Resource } from "./registry.ts";
 
 interface Views {
-  readonly made: WeakMap<Entry, Entry>;
+  readonly converted: WeakMap<Entry, Entry>;
   /** Webhook conversions in progress. */
-  readonly coming: WeakMap<Entry, Promise<unknown>>;
+  readonly pending: WeakMap<Entry, Promise<unknown>>;
 }
 
 const views = new WeakMap<Resource, Views>();
@@ -13,7 +13,7 @@ const views = new WeakMap<Resource, Views>();
 function viewsOf(resource: Resource): Views {
   let all = views.get(resource);
   if (!all) {
-    all = { made: new WeakMap(), coming: new WeakMap() };
+    all = { converted: new WeakMap(), pending: new WeakMap() };
     views.set(resource, all);
   }
   return all;
@@ -28,25 +28,25 @@ class ConversionPending extends Error {
   }
 }
 
-/** The cached view of an entry. With a conversion webhook, call this only within reading(). */
+/** The cached view of an entry. With a conversion webhook, call this only within `withViews`. */
 export function view(resource: Resource, entry: Entry): Entry {
   const { conversion, versions } = resource.strategy;
   if (conversion) return entry.converted(conversion);
   if (!versions) return entry;
-  const { made } = viewsOf(resource);
-  const known = made.get(entry);
+  const { converted } = viewsOf(resource);
+  const known = converted.get(entry);
   if (known) return known;
-  const object = versions.show(entry.object);
+  const object = versions.convertLocally(entry.object);
   if (!object) throw new ConversionPending(entry);
   const seen = object === entry.object ? entry : new Entry(entry.key, entry.revision, object);
-  made.set(entry, seen);
+  converted.set(entry, seen);
   return seen;
 }
 
 /** The view of one entry, calling the webhook if necessary. */
-export function viewed(resource: Resource, entry: Entry): Entry | Promise<Entry> {
-  if (!resource.strategy.versions?.ask) return view(resource, entry);
-  return reading(
+export function loadView(resource: Resource, entry: Entry): Entry | Promise<Entry> {
+  if (!resource.strategy.versions?.convertByWebhook) return view(resource, entry);
+  return withViews(
     resource,
     () => [],
     async () => view(resource, entry),
@@ -55,34 +55,34 @@ export function viewed(resource: Resource, entry: Entry): Entry | Promise<Entry>
 
 /**
  * Runs `read`, and retries it after converting any missing views.
- * @param about the entries that it may read, which are converted together
+ * @param candidates the entries that it may read, which are converted together
  */
-export async function reading<T>(resource: Resource, about: () => Iterable<Entry>, read: () => Promise<T>): Promise<T> {
+export async function withViews<T>(resource: Resource, candidates: () => Iterable<Entry>, read: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
       return await read();
     } catch (error) {
       if (!(error instanceof ConversionPending)) throw error;
-      await convert(resource, new Set([error.entry, ...about()]));
+      await convert(resource, new Set([error.entry, ...candidates()]));
     }
   }
 }
 
 /** Converts the missing views in one webhook call. */
 async function convert(resource: Resource, entries: Iterable<Entry>): Promise<void> {
-  const { made, coming } = viewsOf(resource);
+  const { converted, pending } = viewsOf(resource);
   const { versions } = resource.strategy;
-  const missing = [...entries].filter((e) => !made.has(e) && versions!.show(e.object) === undefined);
-  const fresh = missing.filter((e) => !coming.has(e));
+  const missing = [...entries].filter((e) => !converted.has(e) && versions!.convertLocally(e.object) === undefined);
+  const fresh = missing.filter((e) => !pending.has(e));
   if (fresh.length > 0) {
-    const converting = versions!.ask!(fresh.map((e) => e.object)).then((objects) => {
-      for (const [i, e] of fresh.entries()) made.set(e, new Entry(e.key, e.revision, objects[i]!));
+    const converting = versions!.convertByWebhook!(fresh.map((e) => e.object)).then((objects) => {
+      for (const [i, e] of fresh.entries()) converted.set(e, new Entry(e.key, e.revision, objects[i]!));
     });
-    for (const e of fresh) coming.set(e, converting);
+    for (const e of fresh) pending.set(e, converting);
     const forget = () => {
-      for (const e of fresh) coming.delete(e);
+      for (const e of fresh) pending.delete(e);
     };
     converting.then(forget, forget);
   }
-  await Promise.all(missing.map((e) => coming.get(e)));
+  await Promise.all(missing.map((e) => pending.get(e)));
 }

@@ -6,9 +6,9 @@ import type { Change, Entry } from "../storage/entry.ts";
 import type { Storage } from "../storage/storage.ts";
 import { parseVersion, tooOld } from "./read.ts";
 import type { Resource } from "./registry.ts";
-import { candidates, find, inShard, partOf, type Selection, scopeOf, select, selects } from "./select.ts";
+import { candidates, find, inShard, rangeOf, type Selection, scopeOf, select, selects } from "./select.ts";
 import type { Shard } from "./shards.ts";
-import { reading, view } from "./view.ts";
+import { view, withViews } from "./view.ts";
 
 export type WatchItem =
   | { type: "ADDED" | "MODIFIED" | "DELETED"; entry: Entry }
@@ -73,7 +73,7 @@ export class Watcher {
 
   /** Queues a change if it affects the selection. */
   offer(change: Change, selection: Selection): void {
-    if (!this.#resource.strategy.versions?.ask) return this.#enqueueIfSelected(change, selection);
+    if (!this.#resource.strategy.versions?.convertByWebhook) return this.#enqueueIfSelected(change, selection);
     this.#unconverted.push(change);
     if (this.#unconverted.length === 1) void this.#follow(selection);
   }
@@ -89,7 +89,7 @@ export class Watcher {
     try {
       for (let change = this.#unconverted[0]; change; change = this.#unconverted[0]) {
         const next = change;
-        await reading(this.#resource, entries, async () => this.#enqueueIfSelected(next, selection));
+        await withViews(this.#resource, entries, async () => this.#enqueueIfSelected(next, selection));
         this.#unconverted.shift();
       }
     } catch (error) {
@@ -169,17 +169,17 @@ export async function watch(
   checkOptions(options);
   const begin = async () => {
     const start = () => startFromCache(resource, selection, options, wanted);
-    if (!options.resourceVersion) return storage.fresh(resource.watchCache, scopeOf(resource, selection), start);
-    await storage.until(wanted);
+    if (!options.resourceVersion) return storage.consistentRead(resource.watchCache, scopeOf(resource, selection), start);
+    await storage.waitForRevision(wanted);
     return start();
   };
-  return resource.strategy.versions?.ask ? reading(resource, () => candidates(resource, selection), begin) : begin();
+  return resource.strategy.versions?.convertByWebhook ? withViews(resource, () => candidates(resource, selection), begin) : begin();
 }
 
 /** Starts a watch from the cache. This is synchronous, so that no change is missed or duplicated. */
 function startFromCache(resource: Resource, selection: Selection, options: WatchOptions, wanted: number): Watcher {
   const { storage, watchCache } = resource;
-  const part = partOf(resource, selection);
+  const part = rangeOf(resource, selection);
   watchCache.checkDecrypted(part);
   const watcher = new Watcher(resource);
   const initial = options.sendInitialEvents ?? wanted === 0;
@@ -189,14 +189,14 @@ function startFromCache(resource: Resource, selection: Selection, options: Watch
       items.push({ type: "BOOKMARK", resourceVersion: String(storage.revision), initialEventsEnd: true });
     watcher.pushAll(items);
   } else if (wanted > 0) {
-    const missed = watchCache.after(wanted);
+    const missed = watchCache.changesAfter(wanted);
     if (!missed) throw tooOld(wanted, watchCache.since);
     for (const change of missed) watcher.offer(change, selection);
   }
   resource.watchers.add(watcher);
   watcher.onEnd(() => resource.watchers.delete(watcher));
-  const { namespace, traits } = selection;
-  watcher.onEnd(watchCache.listen((change) => watcher.offer(change, selection), { namespace, trait: traits[0] }));
+  const { namespace, indexTerms } = selection;
+  watcher.onEnd(watchCache.listen((change) => watcher.offer(change, selection), { namespace, indexTerm: indexTerms[0] }));
   watcher.onEnd(storage.onReset(() => watcher.close()));
   watcher.onEnd(
     storage.onUndecrypted((affected) => {

@@ -5,34 +5,34 @@ import { joinParts, type TxnPart } from "../storage/txn-part.ts";
 export type FinishFunc = (stored: boolean | undefined) => Promise<void> | void;
 
 /** Builds operations to commit with the object. Throws a StatusError to reject the write. */
-export type TxnPartBuilder = (ending: WriteAttempt) => Promise<TxnPart>;
+export type TxnPartBuilder = (attempt: WriteAttempt) => Promise<TxnPart>;
 
 /** One attempt to write an object. A conflict ends the attempt and starts another. */
 export class WriteAttempt {
   readonly #finishFuncs: FinishFunc[] = [];
   readonly #builders: TxnPartBuilder[] = [];
 
-  on(finish: FinishFunc): void {
+  onFinish(finish: FinishFunc): void {
     this.#finishFuncs.push(finish);
   }
 
   /** Adds to the object's transaction. The builder runs just before each attempt commits. */
-  with(find: TxnPartBuilder): void {
-    this.#builders.push(find);
+  addToTxn(build: TxnPartBuilder): void {
+    this.#builders.push(build);
   }
 
   /** Creates a retry with the same builders. */
-  another(): WriteAttempt {
-    const ending = new WriteAttempt();
-    ending.#builders.push(...this.#builders);
-    return ending;
+  retry(): WriteAttempt {
+    const attempt = new WriteAttempt();
+    attempt.#builders.push(...this.#builders);
+    return attempt;
   }
 
-  /** Runs the builders, and joins their results with `own`, the part from the kind's hook. */
-  async along(own?: TxnPart): Promise<TxnPart | undefined> {
-    const found = own ? [own] : [];
-    for (const find of this.#builders) found.push(await find(this));
-    return found.length > 0 ? joinParts(found) : undefined;
+  /** Runs the builders, and joins their results with `hookPart`, the part from the kind's hook. */
+  async buildTxnPart(hookPart?: TxnPart): Promise<TxnPart | undefined> {
+    const parts = hookPart ? [hookPart] : [];
+    for (const build of this.#builders) parts.push(await build(this));
+    return parts.length > 0 ? joinParts(parts) : undefined;
   }
 
   /** Calls each finish function once. */

@@ -6,30 +6,31 @@ import { copy, deepEqual } from "../../api/equal.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { generateName } from "../../api/rules/generated-names.ts";
 import { alreadyExists, conflict, isAlreadyExists, notFound, unknown } from "../../api/status.ts";
-import type { Fresh, Stored } from "../model/object.ts";
+import type { MutableObject, Stored } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import { Entry } from "../storage/entry.ts";
-import { mayHaveHappened, Overtaken } from "../storage/errors.ts";
+import { mayHaveBeenApplied, TxnPartConflict } from "../storage/errors.ts";
 import { objectKey } from "../storage/keys.ts";
 import { run } from "./pipeline.ts";
 import { named } from "./read.ts";
 import { hookOf, type Registry, type Resource } from "./registry.ts";
 import { checkNamespace, failedPrecondition, fromStored, MODIFIED_TEXT, nameMismatch, type Write, type WriteOptions } from "./steps.ts";
-import { viewed } from "./view.ts";
+import { loadView } from "./view.ts";
 import { WriteAttempt } from "./write-attempt.ts";
 
 /** Attempts to generate an unused name (1.30 and later). */
 const NAME_ATTEMPTS = 8;
 
 /** A stored object in the version that its strategy works on. */
-export function seenBy(resource: Resource, entry: Entry): KubeObject | Promise<KubeObject> {
+export function inStrategyVersion(resource: Resource, entry: Entry): KubeObject | Promise<KubeObject> {
   if (!resource.strategy.versions) return entry.object;
-  const seen = viewed(resource, entry);
+  const seen = loadView(resource, entry);
   return seen instanceof Promise ? seen.then((e) => e.object) : seen.object;
 }
 
 /** Converts an object from its strategy's version for storage. */
-export const toStore = ({ strategy }: Resource, object: Fresh): Fresh | Promise<Fresh> => strategy.versions?.store(object) ?? object;
+export const toStore = ({ strategy }: Resource, object: MutableObject): MutableObject | Promise<MutableObject> =>
+  strategy.versions?.toStorage(object) ?? object;
 
 interface CreateOptions extends Pick<WriteOptions, "tracked" | "sent"> {
   /** The path's name, where a PUT or an apply creates. */
@@ -42,7 +43,7 @@ export async function create(
   resource: Resource,
   context: RequestContext,
   namespace: string | undefined,
-  object: Fresh,
+  object: MutableObject,
   options: CreateOptions = {},
 ): Promise<Entry> {
   checkNamespace(resource, object, namespace);
@@ -52,7 +53,7 @@ export async function create(
     const next = attempt < NAME_ATTEMPTS ? copy(object) : object;
     next.metadata.name = generateName(object.metadata.generateName!);
     try {
-      return await createNamed(registry, resource, context, next as Fresh, options, true);
+      return await createNamed(registry, resource, context, next as MutableObject, options, true);
     } catch (error) {
       if (!isAlreadyExists(error) || attempt === NAME_ATTEMPTS) throw error;
     }
@@ -63,7 +64,7 @@ async function createNamed(
   registry: Registry,
   resource: Resource,
   context: RequestContext,
-  given: Fresh,
+  given: MutableObject,
   { tracked, sent, name }: CreateOptions,
   generated = false,
 ): Promise<Entry> {
@@ -73,7 +74,7 @@ async function createNamed(
     context,
     subresource: "",
     gates: registry.gates,
-    ending: new WriteAttempt(),
+    attempt: new WriteAttempt(),
     options: { tracked, sent },
     operation: "create",
     kind: resource.info,
@@ -88,45 +89,45 @@ async function createNamed(
     stored = !context.dryRun;
     return entry;
   } catch (error) {
-    if (mayHaveHappened(error)) stored = undefined;
+    if (mayHaveBeenApplied(error)) stored = undefined;
     throw error;
   } finally {
-    await write.ending.finish(stored);
+    await write.attempt.finish(stored);
   }
 }
 
 /** Stores an object that has passed the pipeline, with its hook's allocations. */
-async function insert({ registry, resource, context, object, ending: whole }: Write): Promise<Entry> {
+async function insert({ registry, resource, context, object, attempt: firstAttempt }: Write): Promise<Entry> {
   const { info, storage, watchCache } = resource;
   const key = objectKey(object.metadata.namespace, object.metadata.name!);
   const hook = hookOf(registry, resource);
   for (;;) {
-    const attempt = hook?.create ? (copy(object) as Fresh) : object;
-    const ending = whole.another();
+    const candidate = hook?.create ? (copy(object) as MutableObject) : object;
+    const attempt = firstAttempt.retry();
     let stored: boolean | undefined = false;
     try {
-      const claim = await hook?.create?.(attempt, context);
-      if (claim) ending.on((is) => claim.settle(is));
-      const along = await ending.along(claim?.along);
+      const reservation = await hook?.create?.(candidate, context);
+      if (reservation) attempt.onFinish((wasStored) => reservation.settle(wasStored));
+      const txnPart = await attempt.buildTxnPart(reservation?.txnPart);
       if (context.dryRun) {
         if (await storage.get(watchCache, key)) throw alreadyExists(named(resource), object.metadata.name!);
-        return viewed(resource, new Entry(key, 0, await toStore(resource, attempt)));
+        return loadView(resource, new Entry(key, 0, await toStore(resource, candidate)));
       }
       // Upstream checks this in storage, so validation errors come first and a dry run skips it.
-      if (Number(attempt.metadata.resourceVersion) > 0) throw unknown("resourceVersion should not be set on objects to be created");
-      delete attempt.metadata.resourceVersion;
-      const value = await toStore(resource, attempt);
-      const entry = await storage.create(watchCache, key, value, info.expires && registry.parts.eventSeconds, along, context);
+      if (Number(candidate.metadata.resourceVersion) > 0) throw unknown("resourceVersion should not be set on objects to be created");
+      delete candidate.metadata.resourceVersion;
+      const value = await toStore(resource, candidate);
+      const entry = await storage.create(watchCache, key, value, info.expires && registry.parts.eventTtlSeconds, txnPart, context);
       if (!entry) throw alreadyExists(named(resource), object.metadata.name!);
       stored = true;
-      return await viewed(resource, entry);
+      return await loadView(resource, entry);
     } catch (error) {
-      if (mayHaveHappened(error)) stored = undefined;
-      if (!(error instanceof Overtaken)) throw error;
+      if (mayHaveBeenApplied(error)) stored = undefined;
+      if (!(error instanceof TxnPartConflict)) throw error;
     } finally {
-      await ending.finish(stored);
+      await attempt.finish(stored);
     }
-    await storage.whole();
+    await storage.waitUntilFresh();
   }
 }
 
@@ -134,10 +135,10 @@ async function insert({ registry, resource, context, object, ending: whole }: Wr
  * Returns a mutable next state. `current` is frozen and in the resource's version, or undefined if the object does not
  * exist. Called again after a conflict.
  */
-export type Transform = (current: KubeObject | undefined) => Promise<Fresh> | Fresh;
+export type Transform = (current: KubeObject | undefined) => Promise<MutableObject> | MutableObject;
 
 export interface UpdateOptions extends WriteOptions {
-  /** "" or "status"; others bring a strategy of their own. */
+  /** "" or "status". Other subresources supply their own strategy. */
   readonly subresource?: string;
   /** Allows create-on-update. Called before creating, and throws if the user is not authorized. */
   readonly create?: () => Promise<void> | void;
@@ -155,15 +156,15 @@ export async function update(
 ): Promise<{ entry: Entry; created: boolean }> {
   const { info, storage, watchCache } = resource;
   const key = objectKey(namespace, name);
-  let ending = new WriteAttempt();
+  let attempt = new WriteAttempt();
   let created = false;
   /** The response, if it differs from the stored object. */
   let answer: Entry | undefined;
-  let absent: Fresh | undefined;
+  let absent: MutableObject | undefined;
   const result = await storage
     .updateAs(context, watchCache, key, async (current) => {
-      await ending.finish(false);
-      ending = new WriteAttempt();
+      await attempt.finish(false);
+      attempt = new WriteAttempt();
       absent = answer = undefined;
       if (!current) {
         // Upstream goes on to create a Service from a write to its status, so it reports a malformed apply first.
@@ -173,14 +174,14 @@ export async function update(
         absent = await transform(undefined);
         return { keep: true };
       }
-      const old = (await seenBy(resource, current)) as Stored;
+      const old = (await inStrategyVersion(resource, current)) as Stored;
       const write: Write & { readonly old: Stored } = {
         registry,
         resource,
         context,
         subresource: options.subresource ?? "",
         gates: registry.gates,
-        ending,
+        attempt,
         options,
         operation: "update",
         kind: info,
@@ -193,31 +194,31 @@ export async function update(
         // The response shows the last finalizer removed, although that state is never stored.
         answer = new Entry(key, current.revision, await toStore(resource, write.object));
         if (context.dryRun) return { keep: true };
-        const claim = await hookOf(registry, resource)?.delete?.(old);
-        if (claim) ending.on((stored) => claim.settle(stored));
-        return { delete: true, along: claim?.along };
+        const reservation = await hookOf(registry, resource)?.delete?.(old);
+        if (reservation) attempt.onFinish((stored) => reservation.settle(stored));
+        return { delete: true, txnPart: reservation?.txnPart };
       }
       if (next === undefined) {
-        const outdated = context.dryRun ? undefined : await renewed(resource, current, old);
-        if (outdated) return { put: outdated, ttl: info.expires && registry.parts.eventSeconds };
+        const outdated = context.dryRun ? undefined : await migrated(resource, current, old);
+        if (outdated) return { put: outdated, ttl: info.expires && registry.parts.eventTtlSeconds };
         return { keep: true };
       }
-      const claim = options.subresource ? undefined : await hookOf(registry, resource)?.update?.(next, old, context);
-      if (claim) ending.on((stored) => claim.settle(stored));
+      const reservation = options.subresource ? undefined : await hookOf(registry, resource)?.update?.(next, old, context);
+      if (reservation) attempt.onFinish((stored) => reservation.settle(stored));
       if (context.dryRun) {
-        await ending.along();
+        await attempt.buildTxnPart();
         answer = new Entry(key, current.revision, await toStore(resource, next));
         return { keep: true };
       }
       delete next.metadata.resourceVersion;
-      const along = await ending.along(claim?.along);
-      return { put: await toStore(resource, next), along, ttl: info.expires && registry.parts.eventSeconds };
+      const txnPart = await attempt.buildTxnPart(reservation?.txnPart);
+      return { put: await toStore(resource, next), txnPart, ttl: info.expires && registry.parts.eventTtlSeconds };
     })
     .catch(async (error: unknown) => {
-      await ending.finish(mayHaveHappened(error) ? undefined : false);
+      await attempt.finish(mayHaveBeenApplied(error) ? undefined : false);
       throw error;
     });
-  await ending.finish(result.changed);
+  await attempt.finish(result.changed);
   if (absent) {
     created = true;
     absent.metadata ??= {};
@@ -237,26 +238,26 @@ export async function update(
       throw error;
     }
   }
-  return { entry: await viewed(resource, answer ?? result.entry!), created };
+  return { entry: await loadView(resource, answer ?? result.entry!), created };
 }
 
 /** The object to rewrite in a no-op update, if it is stored in an old version or under an old encryption key. */
-async function renewed(resource: Resource, { key, object }: Entry, seen: Stored): Promise<Fresh | undefined> {
+async function migrated(resource: Resource, { key, object }: Entry, seen: Stored): Promise<MutableObject | undefined> {
   const { strategy, storage, watchCache } = resource;
   const isOutdated = await storage.isOutdated(watchCache, key);
   if (!strategy.versions && !isOutdated) return undefined;
-  const next = copy(await toStore(resource, seen as Fresh)) as Fresh;
+  const next = copy(await toStore(resource, seen as MutableObject)) as MutableObject;
   if (!isOutdated && deepEqual(next, object)) return undefined;
   delete next.metadata.resourceVersion;
   return next;
 }
 
 /** Returns the state to store: undefined if nothing changes, or "gone" if the last finalizer was removed. */
-async function advance(write: Write & { readonly old: Stored }): Promise<Fresh | "gone" | undefined> {
+async function advance(write: Write & { readonly old: Stored }): Promise<MutableObject | "gone" | undefined> {
   await run(write);
   const { resource, object, old } = write;
   const { metadata } = object;
-  const isHeld = metadata.finalizers?.length || metadata.deletionGracePeriodSeconds || resource.strategy.heldBack?.(object);
+  const isHeld = metadata.finalizers?.length || metadata.deletionGracePeriodSeconds || resource.strategy.blocksDeletion?.(object);
   metadata.resourceVersion = old.metadata.resourceVersion;
   if (metadata.deletionTimestamp && !isHeld) return "gone";
   // An applied value can be equivalent to the stored one, such as "1000m" and "1".

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { contains, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
-import { AllocationError, checkAddress, checkPort, freeAddress, freePort, reservedFor } from "./allocator.ts";
+import { AllocationError, checkAddress, checkPort, freeAddress, freePort, staticBandSize } from "./allocator.ts";
 
 test("every address except the first and the broadcast is allocated once, the upper ones first", () => {
   const network = parseNetwork("10.1.0.0/27");
@@ -34,5 +34,5 @@ test("ports come from the range, and those below it are rejected with upstream's
 });
 
 test("the static band is as wide as upstream's", () => {
-  expect([8, 16, 254, 4094, 65_534].map((n) => reservedFor(n))).toEqual([0, 16, 16, 255, 256]);
+  expect([8, 16, 254, 4094, 65_534].map((n) => staticBandSize(n))).toEqual([0, 16, 16, 255, 256]);
 });

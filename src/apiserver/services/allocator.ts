@@ -7,8 +7,8 @@ export class AllocationError extends Error {
 }
 
 /** The size of the lower band, which is preferred for static allocation. By default a sixteenth, between 16 and 256. */
-export function reservedFor(size: number, least = 16, most = 256, share = 16): number {
-  return size < least ? 0 : Math.min(Math.max(least, Math.floor(size / share)), most);
+export function staticBandSize(size: number, min = 16, max = 256, divisor = 16): number {
+  return size < min ? 0 : Math.min(Math.max(min, Math.floor(size / divisor)), max);
 }
 
 type Random = () => number;
@@ -38,7 +38,7 @@ export function freeAddress(network: Network, isTaken: (ip: string) => boolean, 
   const size = Math.min(Number(sizeOf(network)), MAX_ADDRESSES);
   const last = network.family === "IPv4" ? size - 1 : size;
   const text = (n: number) => formatAddress(nthAddress(network, n));
-  const found = pick(1, last, reservedFor(size - 2), (n) => isTaken(text(n)), random);
+  const found = pick(1, last, staticBandSize(size - 2), (n) => isTaken(text(n)), random);
   if (found === undefined) throw new AllocationError("range is full");
   return text(found);
 }
@@ -66,7 +66,7 @@ export interface PortRange {
 
 export function freePort(range: PortRange, isTaken: (port: number) => boolean, random: Random = Math.random): number {
   const size = range.to - range.from + 1;
-  const found = pick(range.from, range.to + 1, reservedFor(size, 16, 128, 32), isTaken, random);
+  const found = pick(range.from, range.to + 1, staticBandSize(size, 16, 128, 32), isTaken, random);
   if (found === undefined) throw new AllocationError("range is full");
   return found;
 }

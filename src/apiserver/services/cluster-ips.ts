@@ -12,13 +12,13 @@ import { Errors } from "../../api/validation/errors.ts";
 import { logger } from "../../platform/log.ts";
 import type { Resources } from "../registry/registry.ts";
 import type { Entry } from "../storage/entry.ts";
-import { Overtaken } from "../storage/errors.ts";
+import { TxnPartConflict } from "../storage/errors.ts";
 import { objectKey } from "../storage/keys.ts";
 import type { Storage } from "../storage/storage.ts";
 import { joinParts, type TxnPart } from "../storage/txn-part.ts";
 import type { WatchCache } from "../storage/watch-cache.ts";
 import { AllocationError, checkAddress, freeAddress } from "./allocator.ts";
-import { settleFamilies } from "./ip-families.ts";
+import { initIPFamilies } from "./ip-families.ts";
 
 const log = logger("kube-apiserver");
 const MANAGED_BY = "ipallocator.k8s.io";
@@ -71,7 +71,7 @@ interface ParentRef {
 const parentOf = (address: Entry): ParentRef => (address.object as { spec?: { parentRef?: ParentRef } }).spec?.parentRef ?? {};
 const isOurs = (address: Entry): boolean => address.object.metadata.labels?.["ipaddress.kubernetes.io/managed-by"] === MANAGED_BY;
 /** Whether an address is held for a Service. */
-const heldFor = (address: Entry, service: KubeObject): boolean => {
+const isAllocatedTo = (address: Entry, service: KubeObject): boolean => {
   const { resource, namespace, name } = parentOf(address);
   return isOurs(address) && resource === "services" && namespace === service.metadata.namespace && name === service.metadata.name;
 };
@@ -94,14 +94,14 @@ export class ClusterIps {
   }
 
   get #addresses(): WatchCache {
-    return this.#options.resources.need("networking.k8s.io", "v1", "ipaddresses").watchCache;
+    return this.#options.resources.mustFind("networking.k8s.io", "v1", "ipaddresses").watchCache;
   }
   get #services(): WatchCache {
-    return this.#options.resources.need("", "v1", "services").watchCache;
+    return this.#options.resources.mustFind("", "v1", "services").watchCache;
   }
 
-  /** Assigns a Service's addresses. `along` allocates them, and releases those that it no longer uses. */
-  async assign(service: core.Service, before: Spec | undefined): Promise<{ along: TxnPart; end: () => void }> {
+  /** Assigns a Service's addresses. `txnPart` allocates them, and releases those that it no longer uses. */
+  async assign(service: core.Service, before: Spec | undefined): Promise<{ txnPart: TxnPart; end: () => void }> {
     const taken: string[] = [];
     const end = () => {
       for (const ip of taken.splice(0)) this.#inFlight.delete(ip);
@@ -110,7 +110,7 @@ export class ClusterIps {
       const writes = await this.#assign(service, before, taken);
       const kept = new Set(clusterIPsOf(service.spec));
       const dropped = clusterIPsOf(before).filter((ip) => !kept.has(ip));
-      return { along: joinParts([...writes, ...(await this.#free(service, dropped))]), end };
+      return { txnPart: joinParts([...writes, ...(await this.#free(service, dropped))]), end };
     } catch (error) {
       end();
       throw error;
@@ -118,7 +118,7 @@ export class ClusterIps {
   }
 
   /** The operations that release a deleted Service's addresses. */
-  async leave(service: core.Service): Promise<TxnPart> {
+  async release(service: core.Service): Promise<TxnPart> {
     return joinParts(await this.#free(service, clusterIPsOf(service.spec)));
   }
 
@@ -130,7 +130,7 @@ export class ClusterIps {
     }
     const errors = new Errors();
     const known = this.#options.networks.map((n) => n.family);
-    settleFamilies(spec, before, known, errors);
+    initIPFamilies(spec, before, known, errors);
     if (errors.list.length > 0) throw invalid({ kind: "Service" }, service.metadata.name ?? "", errors.list);
     if (!needsAddress(spec)) {
       spec.clusterIP = "None";
@@ -147,11 +147,11 @@ export class ClusterIps {
         given.push(wanted);
         continue;
       }
-      const { ip, along } = await this.#take(service, this.#networks(family), wanted);
+      const { ip, txnPart } = await this.#allocate(service, this.#networks(family), wanted);
       this.#inFlight.add(ip);
       taken.push(ip);
       given.push(ip);
-      writes.push(along);
+      writes.push(txnPart);
     }
     spec.clusterIPs = given;
     spec.clusterIP = given[0];
@@ -161,7 +161,7 @@ export class ClusterIps {
   /** The usable CIDRs of a family: the default, and any added ServiceCIDRs. */
   #networks(family: string): Network[] {
     const own = this.#options.networks.filter((n) => n.family === family);
-    const { watchCache } = this.#options.resources.need("networking.k8s.io", "v1", "servicecidrs");
+    const { watchCache } = this.#options.resources.mustFind("networking.k8s.io", "v1", "servicecidrs");
     const added = watchCache
       .all()
       .flatMap(({ object }) => (isServing(object as networking.ServiceCIDR) ? (object as networking.ServiceCIDR).spec!.cidrs! : []))
@@ -170,18 +170,22 @@ export class ClusterIps {
   }
 
   /** Builds the allocation of the requested address, or of a free one. */
-  async #take(service: core.Service, networks: readonly Network[], wanted: string | undefined): Promise<{ ip: string; along: TxnPart }> {
+  async #allocate(
+    service: core.Service,
+    networks: readonly Network[],
+    wanted: string | undefined,
+  ): Promise<{ ip: string; txnPart: TxnPart }> {
     const { storage } = this.#options;
     const watchCache = this.#addresses;
     try {
       const ip = wanted
         ? checkAddress(rangeOf(networks, wanted), wanted)
         : firstFree(networks, (x) => this.#inFlight.has(x) || watchCache.get(x) !== undefined);
-      const there = wanted ? await storage.get(watchCache, ip) : undefined;
+      const existing = wanted ? await storage.get(watchCache, ip) : undefined;
       // A server allocated the address for this Service, but crashed before writing the Service.
-      const orphan = there !== undefined && heldFor(there, service) && !this.#services.get(serviceKey(service));
-      if (wanted && ((there && !orphan) || this.#inFlight.has(ip))) throw new AllocationError("provided IP is already allocated");
-      return { ip, along: storage.along(watchCache, ip, there?.revision ?? 0, this.#addressObject(ip, service)) };
+      const orphan = existing !== undefined && isAllocatedTo(existing, service) && !this.#services.get(serviceKey(service));
+      if (wanted && ((existing && !orphan) || this.#inFlight.has(ip))) throw new AllocationError("provided IP is already allocated");
+      return { ip, txnPart: storage.txnPart(watchCache, ip, existing?.revision ?? 0, this.#addressObject(ip, service)) };
     } catch (error) {
       if (!(error instanceof AllocationError)) throw error;
       if (!wanted) throw internalError(`failed to allocate a serviceIP: ${error.message}`);
@@ -195,7 +199,7 @@ export class ClusterIps {
     const watchCache = this.#addresses;
     const found = await Promise.all(ips.map((ip) => watchCache.get(ip) ?? storage.get(watchCache, ip)));
     return found.flatMap((address) =>
-      address && heldFor(address, service) ? [storage.along(watchCache, address.key, address.revision, undefined)] : [],
+      address && isAllocatedTo(address, service) ? [storage.txnPart(watchCache, address.key, address.revision, undefined)] : [],
     );
   }
 
@@ -243,12 +247,12 @@ export class ClusterIps {
   /** The write is conditional on the Service's revision, since it may be deleted concurrently. */
   async #createIPAddress(service: Entry, ip: string): Promise<void> {
     const { storage } = this.#options;
-    const { compare } = storage.along(this.#services, service.key, service.revision, undefined);
+    const { compare } = storage.txnPart(this.#services, service.key, service.revision, undefined);
     try {
       await storage.create(this.#addresses, ip, this.#addressObject(ip, service.object), undefined, { compare, ops: [] });
     } catch (error) {
       // The next repair retries.
-      if (!(error instanceof Overtaken)) throw error;
+      if (!(error instanceof TxnPartConflict)) throw error;
     }
   }
 }

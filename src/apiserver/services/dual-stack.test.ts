@@ -40,7 +40,7 @@ const make = (admin: ApiTransport, spec: object) =>
   } as core.Service);
 const patch = ({ metadata }: core.Service, spec: object) =>
   dual.patch<core.Service>({ ...services, name: metadata.name! }, "merge", { spec });
-/** What a Service got: its policy, its families, and the networks of its addresses. */
+/** A Service's assigned IP family policy, its IP families, and the CIDRs of its addresses. */
 const got = ({ spec }: core.Service) => [
   spec.ipFamilyPolicy,
   spec.ipFamilies?.join(),

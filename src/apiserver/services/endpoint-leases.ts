@@ -8,7 +8,7 @@ import type { WatchCache } from "../storage/watch-cache.ts";
 import { ensure, service } from "./kubernetes.ts";
 
 const log = logger("kube-apiserver");
-/** Seconds that a lease lasts, and milliseconds between two renewals (upstream's). */
+/** The lease's TTL in seconds, and the renewal interval in milliseconds, as upstream. */
 const TTL = 15;
 const INTERVAL = 10_000;
 /** Milliseconds until a renewal that failed is tried again. */
@@ -32,11 +32,11 @@ export class EndpointLeases {
   #timer: ReturnType<typeof setTimeout> | undefined;
   #unlisten: (() => void) | undefined;
   #running: Promise<void> | undefined;
-  #again = false;
+  #needsResync = false;
   #stopped = false;
   #failing = false;
   /** Why the last write of the endpoints failed, so that it is logged once. */
-  #refusal: string | undefined;
+  #lastError: string | undefined;
   #port = 0;
 
   /** Must run before the cache is loaded, which includes the leases. */
@@ -56,7 +56,7 @@ export class EndpointLeases {
     // Start both writes together, so that they share a disk sync.
     this.#requestSync();
     await this.#renew();
-    this.#schedule(this.#refusal === undefined ? INTERVAL : RETRY_INTERVAL);
+    this.#schedule(this.#lastError === undefined ? INTERVAL : RETRY_INTERVAL);
     await this.#running;
   }
 
@@ -111,22 +111,22 @@ export class EndpointLeases {
 
   /** Requests during a sync are coalesced into one more sync. */
   #requestSync(): void {
-    this.#again = true;
+    this.#needsResync = true;
     this.#running ??= this.#catchUp().finally(() => {
       this.#running = undefined;
     });
   }
 
   async #catchUp(): Promise<void> {
-    while (this.#again && !this.#stopped) {
-      this.#again = false;
+    while (this.#needsResync && !this.#stopped) {
+      this.#needsResync = false;
       try {
         await this.#publish();
-        this.#refusal = undefined;
+        this.#lastError = undefined;
       } catch (error) {
         const err = error as Error;
-        if (this.#refusal !== err.message) log.warn("Failed to update the endpoints of the kubernetes Service; retrying", { err });
-        this.#refusal = err.message;
+        if (this.#lastError !== err.message) log.warn("Failed to update the endpoints of the kubernetes Service; retrying", { err });
+        this.#lastError = err.message;
         this.#schedule(RETRY_INTERVAL);
       }
     }

@@ -12,7 +12,7 @@ const POLICY = "spec.ipFamilyPolicy";
 const other = (family: string): Family => (family === "IPv4" ? "IPv6" : "IPv4");
 
 /** A PreferDualStack Service keeps its families when the cluster gains or loses one. */
-const isSettled = (spec: Spec, before: Spec): boolean =>
+const keepsFamilies = (spec: Spec, before: Spec): boolean =>
   spec.type === before.type &&
   [spec, before].every((s) => s.ipFamilyPolicy === "PreferDualStack") &&
   deepEqual(spec.clusterIPs, before.clusterIPs) &&
@@ -30,11 +30,11 @@ function release<T>(now: T[] | undefined, had: T[] | undefined, what: string, po
  * Sets ipFamilyPolicy and ipFamilies. Not for ExternalName Services.
  * @param known the cluster's families, the primary first
  */
-export function settleFamilies(spec: Spec, before: Spec | undefined, known: readonly Family[], errors: Errors): void {
-  if (before && isSettled(spec, before)) return;
+export function initIPFamilies(spec: Spec, before: Spec | undefined, known: readonly Family[], errors: Errors): void {
+  if (before && keepsFamilies(spec, before)) return;
   // A headless Service without a selector may use any family.
-  const isFree = spec.clusterIP === "None" && Object.keys(spec.selector ?? {}).length === 0;
-  spec.ipFamilyPolicy ??= before?.ipFamilyPolicy ?? (isFree ? "RequireDualStack" : "SingleStack");
+  const allowsAnyFamily = spec.clusterIP === "None" && Object.keys(spec.selector ?? {}).length === 0;
+  spec.ipFamilyPolicy ??= before?.ipFamilyPolicy ?? (allowsAnyFamily ? "RequireDualStack" : "SingleStack");
   if (before) {
     spec.clusterIPs = release(spec.clusterIPs, before.clusterIPs, "cluster IP", spec.ipFamilyPolicy, errors);
     spec.ipFamilies = release(spec.ipFamilies, before.ipFamilies, "IP family", spec.ipFamilyPolicy, errors);
@@ -52,7 +52,7 @@ export function settleFamilies(spec: Spec, before: Spec | undefined, known: read
     else errors.invalid(`spec.clusterIPs[${i}]`, ips, `${family} is not configured on this cluster`);
   }
   if (errors.list.length > 0) return;
-  if (!isFree) {
+  if (!allowsAnyFamily) {
     if (spec.ipFamilyPolicy === "RequireDualStack" && known.length < 2)
       errors.invalid(POLICY, spec.ipFamilyPolicy, "this cluster is not configured for dual-stack services");
     for (const [i, family] of families.entries())
@@ -60,5 +60,5 @@ export function settleFamilies(spec: Spec, before: Spec | undefined, known: read
   }
   const first = families[0] ?? known[0]!;
   spec.ipFamilies =
-    families.length < 2 && !isSingle && (isFree || known.length === 2) ? [first, other(first)] : [first, ...families.slice(1)];
+    families.length < 2 && !isSingle && (allowsAnyFamily || known.length === 2) ? [first, other(first)] : [first, ...families.slice(1)];
 }

@@ -3,7 +3,7 @@ import type { KubeObject } from "../../api/object.ts";
 import { formatAddress, formatNetwork, type Network, nthAddress } from "../../api/rules/ip.ts";
 import { isAlreadyExists, isConflict, isNotFound, isReason } from "../../api/status.ts";
 import { retry } from "../../platform/time/wait.ts";
-import type { Fresh } from "../model/object.ts";
+import type { MutableObject } from "../model/object.ts";
 import { loopback } from "../model/request.ts";
 import { get } from "../registry/read.ts";
 import type { Registry } from "../registry/registry.ts";
@@ -28,7 +28,7 @@ export async function ensure(
   wanted: Wanted | ((stored?: Wanted) => Wanted),
   fields: string[],
 ): Promise<void> {
-  const resource = registry.resources.need(group, "v1", plural);
+  const resource = registry.resources.mustFind(group, "v1", plural);
   const desiredFrom = (stored?: KubeObject) => (typeof wanted === "function" ? wanted(stored as Wanted) : structuredClone(wanted));
   const { namespace, name } = desiredFrom().metadata;
   const once = async () => {
@@ -38,11 +38,11 @@ export async function ensure(
       if (fields.every((f) => deepEqual(found[f], next[f]))) return;
       await update(registry, resource, context, namespace, name!, (current) => {
         const next = desiredFrom(current);
-        return { ...(structuredClone(current) as Fresh), ...Object.fromEntries(fields.map((f) => [f, next[f]])) };
+        return { ...(structuredClone(current) as MutableObject), ...Object.fromEntries(fields.map((f) => [f, next[f]])) };
       });
     } catch (error) {
       if (!isNotFound(error)) throw error;
-      await create(registry, resource, context, namespace, desiredFrom() as Fresh);
+      await create(registry, resource, context, namespace, desiredFrom() as MutableObject);
     }
   };
   await retry(once, {

@@ -110,7 +110,7 @@ export class NodePorts {
       return PortBitmap.decode(range, current.object as unknown as core.RangeAllocation);
     }
     // No bitmap is stored yet, but existing or restored Services may have ports.
-    await storage.whole();
+    await storage.waitUntilFresh();
     const bitmap = new PortBitmap(range);
     for (const port of used()) bitmap.set(port);
     return bitmap;
@@ -122,7 +122,7 @@ export class NodePorts {
     const stored = this.#watchCache.get(KEY);
     // A cluster that never had a node port needs no bitmap.
     if (!stored && used().size === 0) return;
-    await storage.whole();
+    await storage.waitUntilFresh();
     const leaks = new Map<number, number>();
     const unknown = new Set<number>();
     await this.#update((taken) => {

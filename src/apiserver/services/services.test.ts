@@ -218,7 +218,7 @@ describe("on kubun's etcd", () => {
     const { value } = (await store.range(portKey(at))).kvs[0]!;
     const { apiVersion, kind, raw } = unwrapMessage(value);
     expect([apiVersion, kind]).toEqual(["v1", "RangeAllocation"]);
-    // Fields 2, the range, and 3, the number 2^9.
+    // Protobuf field 2 is the range, and field 3 is the bitmap, here 2^9.
     expect(Buffer.from(raw).toString("hex")).toContain(`120b${Buffer.from("30000-32767").toString("hex")}1a020200`);
     const two = await apiServer(store, at);
     const refused = await two.create(services, service("b", { ports: [{ port: 80, nodePort: 30_009 }] })).catch((e: Error) => e.message);

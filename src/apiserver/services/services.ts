@@ -45,26 +45,26 @@ export class ServiceAllocation implements Hook<core.Service> {
 
   async repair(): Promise<void> {
     // The address and ports of a Service that cannot be decrypted would look leaked.
-    if (this.#options.resources.need("", "v1", "services").watchCache.undecrypted.size > 0) return;
+    if (this.#options.resources.mustFind("", "v1", "services").watchCache.undecrypted.size > 0) return;
     await Promise.all([this.#addresses.repair(), this.#ports.repair()]);
   }
 
   create(service: core.Service): Promise<Reservation> {
-    return this.#claim(service, undefined);
+    return this.#reserve(service, undefined);
   }
 
   update(next: core.Service, old: core.Service): Promise<Reservation> {
-    return this.#claim(next, old.spec);
+    return this.#reserve(next, old.spec);
   }
 
   async delete(service: core.Service): Promise<Reservation> {
-    const along = await this.#addresses.leave(service);
-    return { along, settle: async (stored) => (stored ? this.#release(nodePortsOf(service.spec)) : undefined) };
+    const txnPart = await this.#addresses.release(service);
+    return { txnPart, settle: async (stored) => (stored ? this.#release(nodePortsOf(service.spec)) : undefined) };
   }
 
-  async #claim(service: core.Service, before: Spec | undefined): Promise<Reservation> {
+  async #reserve(service: core.Service, before: Spec | undefined): Promise<Reservation> {
     const spec = service.spec;
-    const { along, end } = await this.#addresses.assign(service, before);
+    const { txnPart, end } = await this.#addresses.assign(service, before);
     const held = nodePortsOf(before);
     try {
       await this.#assignPorts(service, spec, before);
@@ -74,7 +74,7 @@ export class ServiceAllocation implements Hook<core.Service> {
     }
     const ports = nodePortsOf(spec);
     return {
-      along,
+      txnPart,
       settle: async (stored) => {
         end();
         // If the outcome is unknown, keep both sets and leave them to repair.
@@ -106,7 +106,7 @@ export class ServiceAllocation implements Hook<core.Service> {
 
   #used(): Set<number> {
     const used = new Set<number>();
-    for (const { object } of this.#options.resources.need("", "v1", "services").watchCache.all())
+    for (const { object } of this.#options.resources.mustFind("", "v1", "services").watchCache.all())
       for (const port of nodePortsOf((object as unknown as core.Service).spec)) used.add(port);
     return used;
   }

@@ -50,11 +50,11 @@ export function simulatedLog(
     return state?.running !== undefined && containerID === status.containerID;
   };
   return async (sink) => {
-    let isEnding = false;
-    const undo = sink.whenEnding(() => (isEnding = true));
+    let isShuttingDown = false;
+    const undo = sink.onShutdown(() => (isShuttingDown = true));
     sink.flush();
     if (all.length > 0) await sink.write(all);
-    while (!sink.signal.aborted && !isEnding && (await current().then(isRunning, () => false))) await delay(POLL_PERIOD);
+    while (!sink.signal.aborted && !isShuttingDown && (await current().then(isRunning, () => false))) await delay(POLL_PERIOD);
     undo();
   };
 }

@@ -89,7 +89,7 @@ export class SimulatedUsage {
   /** A node's usage, which is the sum of its containers'. Undefined unless the node is simulated and up. */
   ofNode(name: string): Usage | undefined {
     if (!this.#node(name)) return undefined;
-    const all = () => this.#resources.need("", "v1", "pods").watchCache.all();
+    const all = () => this.#resources.mustFind("", "v1", "pods").watchCache.all();
     this.#podsByNode ??= Map.groupBy(
       all().map(({ object }) => object as core.Pod),
       ({ spec }) => spec.nodeName,
@@ -117,7 +117,7 @@ export class SimulatedUsage {
   }
 
   #node(name = ""): core.Node | undefined {
-    const node = this.#resources.need("", "v1", "nodes").watchCache.get(name)?.object as core.Node | undefined;
+    const node = this.#resources.mustFind("", "v1", "nodes").watchCache.get(name)?.object as core.Node | undefined;
     return node && lacksKubelet(node) && isReady(node) ? node : undefined;
   }
 

@@ -10,7 +10,7 @@ interface Chain {
 }
 
 export interface Link {
-  readonly along: TxnPart;
+  readonly txnPart: TxnPart;
   /** Call when the write ends, with undefined if its outcome is unknown. */
   settle(stored: boolean | undefined): void;
 }
@@ -32,13 +32,13 @@ export class Chains {
     const id = `${watchCache.prefix}/${key}`;
     const known = this.#chains.get(id);
     const next = { ...rest, metadata: { ...metadata, resourceVersion: undefined } } as KubeObject;
-    const along = storage.along(watchCache, key, known?.last ?? watchCache.get(key)?.revision ?? 0, next);
+    const txnPart = storage.txnPart(watchCache, key, known?.last ?? watchCache.get(key)?.revision ?? 0, next);
     const chain = known ?? { last: next, inFlight: 0 };
     chain.last = next;
     chain.inFlight++;
     this.#chains.set(id, chain);
     return {
-      along,
+      txnPart,
       settle: (stored) => {
         chain.inFlight--;
         // Once all writes are stored, the cache is current. After a failure, all later links fail too.

@@ -17,7 +17,7 @@ export interface Source {
   /** Visits all pairs below a prefix as of one revision; resolves with that. */
   visit(prefix: string, each: (kv: KeyValue) => void): Promise<number>;
   /** Waits until the events up to a revision have been applied. */
-  until(revision: number): Promise<void>;
+  waitForRevision(revision: number): Promise<void>;
   /** Called when a collection has a value that cannot be decrypted. */
   undecrypted(watchCache: WatchCache): void;
 }
@@ -63,7 +63,7 @@ export class Collections {
   }
 
   /** Resolves when a collection is loaded. Rejects if the read fails. */
-  async joined(watchCache: WatchCache): Promise<void> {
+  async whenLoaded(watchCache: WatchCache): Promise<void> {
     // The load may have been restarted.
     for (let joining = this.#joining.get(watchCache); joining; joining = this.#joining.get(watchCache)) await joining.done;
   }
@@ -84,10 +84,10 @@ export class Collections {
       // A full reload has superseded this load.
       if (this.#joining.get(watchCache)?.events !== events) return;
       watchCache.reset(entries, revision);
-      for (const value of undecrypted) this.#setAside(value);
-      this.apply(events.hasRead(revision));
+      for (const value of undecrypted) this.#markUndecrypted(value);
+      this.apply(events.onSnapshot(revision));
       // Lists report the cache's revision, so the collection's history must not start after it.
-      await this.#source.until(revision);
+      await this.#source.waitForRevision(revision);
       if (this.#joining.get(watchCache)?.events === events) this.#joining.delete(watchCache);
     };
     const done = read();
@@ -116,13 +116,13 @@ export class Collections {
       watchCache.reset(entries, revision);
       this.#joining.delete(watchCache);
     }
-    for (const value of undecrypted) this.#setAside(value);
+    for (const value of undecrypted) this.#markUndecrypted(value);
     // Collections that were added during the load have missed the changes before this revision.
     for (const watchCache of this.#joining.keys()) this.#join(watchCache);
     return revision;
   }
 
-  #setAside({ watchCache, key, kv }: Undecrypted): void {
+  #markUndecrypted({ watchCache, key, kv }: Undecrypted): void {
     log.error("Failed to decrypt a value in etcd", new Error(decryptionErrorOf(kv)), { key: Buffer.from(kv.key).toString() });
     watchCache.undecrypted.set(key, kv);
     this.#source.undecrypted(watchCache);
@@ -172,7 +172,7 @@ export class Collections {
   }
 
   /** Registers an in-flight write. Returns a function to call after its event or its failure. */
-  sending({ prefix }: WatchCache, key: string, value: Uint8Array): () => void {
+  trackWrite({ prefix }: WatchCache, key: string, value: Uint8Array): () => void {
     const path = `${prefix}/${key}`;
     this.#sent.set(path, value);
     return () => {
@@ -199,11 +199,11 @@ export class Collections {
     for (const event of events) {
       const path = this.#pathOf(event.kv.key);
       const at = this.#locate(path);
-      if (!at || this.#joining.get(at.watchCache)?.events.takes(event) === false) continue;
+      if (!at || this.#joining.get(at.watchCache)?.events.shouldApply(event) === false) continue;
       const { watchCache, key } = at;
       watchCache.unreadable.delete(key);
       if (event.type === "put" && decryptionErrorOf(event.kv)) {
-        this.#setAside({ watchCache, key, kv: event.kv });
+        this.#markUndecrypted({ watchCache, key, kv: event.kv });
         continue;
       }
       if (watchCache.undecrypted.delete(key)) watchCache.dropHistory(event.kv.modRevision);
@@ -223,13 +223,13 @@ export class Collections {
   }
 
   /** Evicts old history, including that of idle collections. */
-  tidy(): void {
+  evictHistory(): void {
     const now = performance.now();
     if (now - this.#lastEviction < EVICTION_INTERVAL) return;
     this.#lastEviction = now;
     for (const watchCache of this.#watchCaches.values()) {
       watchCache.expire(now);
-      watchCache.slim(now);
+      watchCache.dropCaches(now);
     }
   }
 }

@@ -45,10 +45,10 @@ export class Compactor {
   async resume(interval: number): Promise<void> {
     const [last] = (await this.#client.range(key)).kvs;
     const [time] = (await this.#client.range(timeKey)).kvs;
-    // The time of a round that upstream or an earlier release ran is unknown.
+    // The time of a round is unknown if upstream or an earlier release ran it.
     const isDated = time !== undefined && time.modRevision === last?.modRevision;
     const age = isDated ? Date.now() - Number(Buffer.from(time.value).toString()) : Number.POSITIVE_INFINITY;
-    // A time far in the future is that of a clock that was set back since.
+    // A time far in the future means that the clock has since been set back.
     if (Math.abs(age) < interval) return;
     this.#round = last?.version ?? 0;
     this.#revision = isDated ? time.modRevision : 0;

@@ -18,16 +18,16 @@ class Pair {
   readonly log: Event[] = [];
   readonly cache = new Map<string, number>();
   asked = 0;
-  #heard = 0;
+  #delivered = 0;
   /** Pending range requests. */
-  readonly questions: (() => void)[] = [];
+  readonly pendingRanges: (() => void)[] = [];
   readonly freshness = new ConsistentReader(
     {
       range: (key, options) =>
         new Promise((resolve) => {
-          this.questions.push(() => resolve(this.#range(key.toString(), options)));
+          this.pendingRanges.push(() => resolve(this.#range(key.toString(), options)));
         }),
-      askProgress: () => {
+      requestProgress: () => {
         this.asked++;
       },
       progressAtOnce: false,
@@ -58,8 +58,8 @@ class Pair {
 
   /** Delivers the events of the next revisions to the cache, as a watch of "a/" would. */
   deliver(count: number): void {
-    for (let left = count; left > 0 && this.#heard < this.log.length; left--) {
-      const e = this.log[this.#heard++]!;
+    for (let left = count; left > 0 && this.#delivered < this.log.length; left--) {
+      const e = this.log[this.#delivered++]!;
       if (!e.key.startsWith("a/")) continue;
       if (e.deleted) this.cache.delete(e.key);
       else this.cache.set(e.key, e.revision);
@@ -68,7 +68,7 @@ class Pair {
   }
 
   answer(): void {
-    this.questions.shift()?.();
+    this.pendingRanges.shift()?.();
   }
 
   #range(key: string, { minModRevision = 0 }: RangeOptions): RangeResult {
@@ -82,7 +82,7 @@ class Pair {
   }
 
   read(): Promise<string> {
-    return this.freshness.fresh(this.part, () => show(this.cache));
+    return this.freshness.consistentRead(this.part, () => show(this.cache));
   }
 }
 

@@ -1,7 +1,7 @@
 // Consistent reads from the cache: a read waits until the cache has every write that was acknowledged before it began.
 import type { RangeOptions, RangeResult } from "../../client/etcd.ts";
 import { CoalescedTask } from "./coalesced-task.ts";
-import { tooLarge } from "./errors.ts";
+import { tooLargeResourceVersion } from "./errors.ts";
 
 /** Milliseconds that a read waits for the cache. */
 const BLOCK_TIMEOUT = 3000;
@@ -13,13 +13,13 @@ export interface Feed {
   /** A read of the store; throws the API's errors. */
   range(key: Uint8Array, options: RangeOptions): Promise<RangeResult>;
   /** Requests a progress notification for the cache's watch. */
-  askProgress(): void;
+  requestProgress(): void;
   /** Whether the store answers progress requests immediately. */
   readonly progressAtOnce: boolean;
 }
 
 /** A key range, and the number of its keys in the cache. */
-export interface Part {
+export interface CachedRange {
   readonly key: Uint8Array;
   readonly end: Uint8Array;
   size(): number;
@@ -27,13 +27,13 @@ export interface Part {
 
 interface Waiter {
   /** Whether the wait is over. Checked whenever the cache advances. */
-  due(): boolean;
+  isDone(): boolean;
   go(): void;
 }
 
 export class ConsistentReader {
   readonly #feed: Feed;
-  readonly #everything: Pick<Part, "key">;
+  readonly #everything: Pick<CachedRange, "key">;
   #revision = 0;
   #ended = false;
   #waiters: Waiter[] = [];
@@ -41,7 +41,7 @@ export class ConsistentReader {
   readonly #changeQueries = new Map<string, CoalescedTask<RangeResult>>();
 
   /** @param everything has the first key of the cached range */
-  constructor(feed: Feed, everything: Pick<Part, "key">) {
+  constructor(feed: Feed, everything: Pick<CachedRange, "key">) {
     this.#feed = feed;
     this.#everything = everything;
   }
@@ -55,7 +55,7 @@ export class ConsistentReader {
   advance(revision: number): void {
     this.#revision = revision;
     if (this.#waiters.length === 0) return;
-    const due = this.#waiters.filter((w) => w.due());
+    const due = this.#waiters.filter((w) => w.isDone());
     if (due.length === 0) return;
     this.#waiters = this.#waiters.filter((w) => !due.includes(w));
     for (const w of due) w.go();
@@ -73,43 +73,43 @@ export class ConsistentReader {
   }
 
   /** Waits until the cache has seen a revision. Throws 504 as upstream where that takes too long. */
-  until(revision: number): Promise<void> {
+  waitForRevision(revision: number): Promise<void> {
     if (this.#revision >= revision) return Promise.resolve();
-    this.#feed.askProgress();
+    this.#feed.requestProgress();
     return this.#wait(revision, () => this.#revision >= revision);
   }
 
-  /** As `until`, for a revision that changed an object: its event is on the way. */
-  seen(revision: number): Promise<void> {
+  /** As `waitForRevision`, for a revision that changed an object: its event is on the way. */
+  waitForEvent(revision: number): Promise<void> {
     return this.#wait(revision, () => this.#revision >= revision);
   }
 
   /** Waits until the cache holds all that was acknowledged before this call. */
-  async whole(): Promise<void> {
-    await this.until(await this.#now());
+  async waitUntilFresh(): Promise<void> {
+    await this.waitForRevision(await this.#storeRevision());
   }
 
   /**
    * Calls `read` once, when the cached range equals the store's at some time since this call. `read` must be
    * synchronous. `direct` reads from the store instead, if that is cheaper than waiting for the cache.
    */
-  async fresh<T>(part: Part, read: () => T, direct?: () => Promise<T>): Promise<T> {
-    const now = await this.#now();
+  async consistentRead<T>(part: CachedRange, read: () => T, direct?: () => Promise<T>): Promise<T> {
+    const now = await this.#storeRevision();
     if (this.#revision >= now) return read();
     if (this.#feed.progressAtOnce) {
-      await this.until(now);
+      await this.waitForRevision(now);
       return read();
     }
-    return direct ? direct() : this.#compared(part, read);
+    return direct ? direct() : this.#readByComparison(part, read);
   }
 
   /** Whether the cache holds all that was acknowledged before this call. */
-  async isWhole(): Promise<boolean> {
-    return this.#revision >= (await this.#now());
+  async isFresh(): Promise<boolean> {
+    return this.#revision >= (await this.#storeRevision());
   }
 
   /** The store's revision. Calls of one tick share a read: it begins after each of them. */
-  #now(): Promise<number> {
+  #storeRevision(): Promise<number> {
     this.#read ??= Promise.resolve().then(async () => {
       this.#read = undefined;
       return (await this.#feed.range(this.#everything.key, { limit: 1, keysOnly: true })).revision;
@@ -123,12 +123,12 @@ export class ConsistentReader {
    * they were at S, plus possibly some that were deleted since. So it equals the store once the counts match, which
    * ordinary watch events bring about.
    */
-  async #compared<T>(part: Part, read: () => T): Promise<T> {
+  async #readByComparison<T>(part: CachedRange, read: () => T): Promise<T> {
     const { revision, kvs, count } = await this.#changes(part);
-    const newest = kvs.reduce((most, kv) => Math.max(most, kv.modRevision), 0);
+    const newest = kvs.reduce((max, kv) => Math.max(max, kv.modRevision), 0);
     const same = () => this.#revision >= revision || (this.#revision >= newest && this.#revision > 0 && part.size() === count);
     if (same()) return read();
-    const timer = setTimeout(() => this.#feed.askProgress(), PROGRESS_REQUEST_DELAY);
+    const timer = setTimeout(() => this.#feed.requestProgress(), PROGRESS_REQUEST_DELAY);
     let taken: { value: T } | undefined;
     try {
       // Read in the same turn: the next event may bring a key that was deleted before this call.
@@ -142,7 +142,7 @@ export class ConsistentReader {
   }
 
   /** Queries the keys that changed since the cache's revision. Concurrent callers share a query. */
-  #changes(part: Part): Promise<RangeResult> {
+  #changes(part: CachedRange): Promise<RangeResult> {
     const name = Buffer.from(part.key).toString("latin1");
     let query = this.#changeQueries.get(name);
     if (!query) {
@@ -152,11 +152,11 @@ export class ConsistentReader {
     return query.call();
   }
 
-  async #wait(revision: number, due: () => boolean, go?: () => void): Promise<void> {
-    if (due()) return go?.();
+  async #wait(revision: number, isDone: () => boolean, go?: () => void): Promise<void> {
+    if (isDone()) return go?.();
     const { promise, resolve, reject } = Promise.withResolvers<boolean>();
     const waiter: Waiter = {
-      due,
+      isDone,
       go: () => {
         try {
           go?.();
@@ -172,7 +172,7 @@ export class ConsistentReader {
       resolve(false);
     }, BLOCK_TIMEOUT);
     try {
-      if (!(await promise) && !this.#ended) throw tooLarge(revision, this.#revision);
+      if (!(await promise) && !this.#ended) throw tooLargeResourceVersion(revision, this.#revision);
     } finally {
       clearTimeout(timer);
     }

@@ -42,7 +42,7 @@ export class Entry<T extends KubeObject = KubeObject> {
   }
 
   /** An entry for a write's response, which avoids caching an encoding that only the writer reads. */
-  get passing(): Entry<T> {
+  get forResponse(): Entry<T> {
     return this.#json || this.#encoded ? this : new Entry(this.key, this.revision, this.object, this.stored);
   }
 
@@ -56,14 +56,14 @@ export class Entry<T extends KubeObject = KubeObject> {
   }
 
   /** Drops the bytes unless they were read since the last call. */
-  age(): void {
+  dropUnreadEncodings(): void {
     if (!this.#wasRead) this.#json = this.#encoded = undefined;
     this.#wasRead = false;
-    this.#converted?.entry.age();
+    this.#converted?.entry.dropUnreadEncodings();
   }
 
   /** Drops the cached encodings and conversion. */
-  slim(): void {
+  dropCaches(): void {
     this.#json = undefined;
     this.#encoded = undefined;
     this.#converted = undefined;

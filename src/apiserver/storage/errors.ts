@@ -38,18 +38,18 @@ const refusals: ReadonlySet<string> = new Set<StoreError["reason"]>([
 ]);
 
 /** Whether a write that failed with this error may still have been applied. */
-export function mayHaveHappened(error: unknown): boolean {
+export function mayHaveBeenApplied(error: unknown): boolean {
   const cause = error instanceof StatusError ? error.cause : error;
   return cause instanceof StoreError && !refusals.has(cause.reason);
 }
 
 /** A secondary key of the transaction has changed. The caller recomputes it and retries. */
-export class Overtaken extends Error {
+export class TxnPartConflict extends Error {
   override name = "Overtaken";
 }
 
 /** 504 for a resourceVersion that the cache has not reached. */
-export function tooLarge(wanted: number, current: number): StatusError {
+export function tooLargeResourceVersion(wanted: number, current: number): StatusError {
   const error = timeout(`Too large resource version: ${wanted}, current: ${current}`, 1);
   error.status.details = { causes: [{ reason: "ResourceVersionTooLarge", message: "Too large resource version" }], retryAfterSeconds: 1 };
   return error;

@@ -18,60 +18,60 @@ const IDLE_TTL = 300_000;
 
 const none = new Rows();
 
-interface Lookup {
+interface IndexState {
   readonly of: Index;
   /** A row is listed under its current value and all values in its retained history. */
   readonly rows: Map<string, Rows>;
   /** The last use, in milliseconds on a monotonic clock. Undefined for a permanent index. */
-  used: number | undefined;
+  lastUsed: number | undefined;
 }
 
-export class Lookups {
-  readonly #all = new Map<string, Lookup>();
+export class Indexer {
+  readonly #all = new Map<string, IndexState>();
 
   /** @param declared the permanent indexes */
   constructor(declared: Readonly<Record<string, Index>>) {
-    for (const [name, of] of Object.entries(declared)) this.#all.set(name, { of, rows: new Map(), used: undefined });
+    for (const [name, of] of Object.entries(declared)) this.#all.set(name, { of, rows: new Map(), lastUsed: undefined });
   }
 
   /** The candidate rows for a term. The first use of an index builds it from all rows. */
   find({ name, of, value }: IndexTerm, all: Iterable<Row>, now: number): Rows {
-    let lookup = this.#all.get(name);
-    if (!lookup) {
-      lookup = { of, rows: new Map(), used: now };
-      for (const row of all) enter(lookup, row);
-      this.#all.set(name, lookup);
+    let index = this.#all.get(name);
+    if (!index) {
+      index = { of, rows: new Map(), lastUsed: now };
+      for (const row of all) indexRow(index, row);
+      this.#all.set(name, index);
       this.#shrink();
     }
-    if (lookup.used !== undefined) lookup.used = now;
-    return lookup.rows.get(value) ?? none;
+    if (index.lastUsed !== undefined) index.lastUsed = now;
+    return index.rows.get(value) ?? none;
   }
 
   /** Rows that may have a value by a declared index. */
-  by(name: string, value: string): { rows: Rows; of: Index } {
-    const lookup = this.#all.get(name);
-    if (!lookup) throw new RangeError(`no index ${name}`);
-    return { rows: lookup.rows.get(value) ?? none, of: lookup.of };
+  byIndex(name: string, value: string): { rows: Rows; of: Index } {
+    const index = this.#all.get(name);
+    if (!index) throw new RangeError(`no index ${name}`);
+    return { rows: index.rows.get(value) ?? none, of: index.of };
   }
 
   /** Forgets all rows. */
   clear(): void {
-    for (const [name, lookup] of this.#all) {
-      if (lookup.used === undefined) lookup.rows.clear();
+    for (const [name, index] of this.#all) {
+      if (index.lastUsed === undefined) index.rows.clear();
       else this.#all.delete(name);
     }
   }
 
   /** Indexes a row's new state. */
   changed(row: Row, now: Entry, before: Entry | undefined): void {
-    for (const lookup of this.#all.values()) {
-      const value = lookup.of(now);
-      if (value !== undefined && (!before || lookup.of(before) !== value)) put(lookup, value, row);
+    for (const index of this.#all.values()) {
+      const value = index.of(now);
+      if (value !== undefined && (!before || index.of(before) !== value)) put(index, value, row);
     }
   }
 
   /** Unindexes a state that was evicted from a row's history. */
-  forgotten(row: Row, state: Entry): void {
+  evicted(row: Row, state: Entry): void {
     for (const { of, rows } of this.#all.values()) {
       const value = of(state);
       if (value === undefined || has(row, of, value)) continue;
@@ -83,18 +83,18 @@ export class Lookups {
 
   /** Drops idle on-demand indexes. */
   expire(now: number): void {
-    for (const [name, { used }] of this.#all) if (used !== undefined && now - used > IDLE_TTL) this.#all.delete(name);
+    for (const [name, { lastUsed }] of this.#all) if (lastUsed !== undefined && now - lastUsed > IDLE_TTL) this.#all.delete(name);
   }
 
   #shrink(): void {
-    const made = [...this.#all].filter(([, { used }]) => used !== undefined);
-    if (made.length <= MAX_ON_DEMAND) return;
-    const [oldest] = made.reduce((a, b) => (b[1].used! < a[1].used! ? b : a));
+    const onDemand = [...this.#all].filter(([, { lastUsed }]) => lastUsed !== undefined);
+    if (onDemand.length <= MAX_ON_DEMAND) return;
+    const [oldest] = onDemand.reduce((a, b) => (b[1].lastUsed! < a[1].lastUsed! ? b : a));
     this.#all.delete(oldest);
   }
 }
 
-function put({ rows }: Lookup, value: string, row: Row): void {
+function put({ rows }: IndexState, value: string, row: Row): void {
   let found = rows.get(value);
   if (!found) {
     found = new Rows();
@@ -103,10 +103,10 @@ function put({ rows }: Lookup, value: string, row: Row): void {
   found.add(row);
 }
 
-function enter(lookup: Lookup, row: Row): void {
+function indexRow(index: IndexState, row: Row): void {
   const add = (state: Entry | undefined) => {
-    const value = state && lookup.of(state);
-    if (value !== undefined) put(lookup, value, row);
+    const value = state && index.of(state);
+    if (value !== undefined) put(index, value, row);
   };
   add(row.entry);
   for (let change = row.last; change; change = change.older) add(change.before);

@@ -38,9 +38,9 @@ function slow(store: MemoryStore, gates: { range?: Gate; watch?: Gate }): StoreC
   way.watch = (key, options, handler) => {
     let delivered = Promise.resolve();
     const inOrder =
-      <A extends unknown[]>(tell: (...args: A) => void) =>
+      <A extends unknown[]>(callback: (...args: A) => void) =>
       (...args: A) => {
-        delivered = delivered.then(() => gates.watch?.opened).then(() => tell(...args));
+        delivered = delivered.then(() => gates.watch?.opened).then(() => callback(...args));
       };
     const { progress = () => {} } = handler;
     const closed = () => {};
@@ -70,13 +70,13 @@ for (const late of ["range", "watch"] as const)
     await put("d");
     await drop("a");
     held.open();
-    await reader.joined(ours);
-    await reader.whole();
+    await reader.whenLoaded(ours);
+    await reader.waitUntilFresh();
     expect(ours.all().map((e) => [e.key, e.revision])).toEqual(theirs.all().map((e) => [e.key, e.revision]));
     // Listeners get only the changes after the snapshot.
     expect(delivered).toEqual(["ADDED d", "DELETED a"]);
     // A watch can begin where a list has ended.
-    expect(ours.after(reader.revision)).toEqual([]);
+    expect(ours.changesAfter(reader.revision)).toEqual([]);
   });
 
 test("rejects if the store cannot be read, and can be added again", async () => {
@@ -85,10 +85,10 @@ test("rejects if the store cannot be read, and can be added again", async () => 
   const range = store.range.bind(store);
   store.range = () => Promise.reject(new Error("the store is away"));
   const watchCache = storage.addWatchCache("example.com/widgets");
-  await expect(storage.joined(watchCache)).rejects.toThrow("the store is away");
+  await expect(storage.whenLoaded(watchCache)).rejects.toThrow("the store is away");
   storage.dropWatchCache(watchCache);
   store.range = range;
-  await storage.joined(storage.addWatchCache("example.com/widgets"));
+  await storage.whenLoaded(storage.addWatchCache("example.com/widgets"));
 });
 
 test("one unreadable value does not keep the others from being served", async () => {
@@ -104,8 +104,8 @@ test("one unreadable value does not keep the others from being served", async ()
   expect([widgets.get("good")?.key, widgets.get("spoilt")]).toEqual(["good", undefined]);
   // The previous value of a corrupted object is not served.
   const { revision } = await put("good", "nonsense");
-  await storage.until(revision);
+  await storage.waitForRevision(revision);
   expect(widgets.get("good")).toBeUndefined();
-  await storage.until((await put("good", JSON.stringify(object("good")))).revision);
+  await storage.waitForRevision((await put("good", JSON.stringify(object("good")))).revision);
   expect(widgets.get("good")?.key).toBe("good");
 });

@@ -3,20 +3,20 @@ import type { WatchEvent } from "../../client/etcd.ts";
 
 export class Joining {
   /** Events that arrived before the snapshot; undefined afterwards. */
-  #early: WatchEvent[] | undefined = [];
+  #buffered: WatchEvent[] | undefined = [];
   #read = 0;
 
   /** Whether an event of the watch is to be applied now. */
-  takes(event: WatchEvent): boolean {
-    if (!this.#early) return event.kv.modRevision > this.#read;
-    this.#early.push(event);
+  shouldApply(event: WatchEvent): boolean {
+    if (!this.#buffered) return event.kv.modRevision > this.#read;
+    this.#buffered.push(event);
     return false;
   }
 
   /** Records the snapshot's revision. Returns the buffered events to apply on top of it. */
-  hasRead(revision: number): WatchEvent[] {
-    const early = this.#early ?? [];
-    this.#early = undefined;
+  onSnapshot(revision: number): WatchEvent[] {
+    const early = this.#buffered ?? [];
+    this.#buffered = undefined;
     this.#read = revision;
     return early.filter((e) => e.kv.modRevision > revision);
   }

@@ -2,7 +2,7 @@
 
 /** Seconds for which a lease is reused, up to 5% of the TTL. */
 const DEFAULT_REUSE = 60;
-/** The most objects per lease (upstream's --lease-max-object-count). */
+/** The maximum number of objects per lease (upstream's --lease-max-object-count). */
 const MAX_OBJECTS = 1000;
 
 interface Lease {
@@ -19,8 +19,8 @@ export class Leases {
   readonly #leases = new Map<number, Lease>();
 
   /**
-   * @param grant makes a lease of so many seconds
-   * @param reuse seconds for which a lease is given to further objects
+   * @param grant grants a lease with a TTL in seconds
+   * @param reuse seconds for which a lease is reused for more objects
    */
   constructor(grant: (ttl: number) => Promise<{ id: bigint }>, reuse = DEFAULT_REUSE) {
     this.#grant = grant;
@@ -33,11 +33,11 @@ export class Leases {
     let lease = this.#leases.get(ttl);
     if (!lease || lease.until < now || lease.objects >= MAX_OBJECTS) {
       const reuse = Math.min(this.#reuse, Math.floor(ttl / 20));
-      const made: Lease = { id: this.#grant(ttl + reuse).then((l) => l.id), until: now + reuse * 1000, objects: 0 };
-      lease = made;
-      this.#leases.set(ttl, made);
-      made.id.catch(() => {
-        if (this.#leases.get(ttl) === made) this.#leases.delete(ttl);
+      const granted: Lease = { id: this.#grant(ttl + reuse).then((l) => l.id), until: now + reuse * 1000, objects: 0 };
+      lease = granted;
+      this.#leases.set(ttl, granted);
+      granted.id.catch(() => {
+        if (this.#leases.get(ttl) === granted) this.#leases.delete(ttl);
       });
     }
     lease.objects++;

@@ -8,7 +8,7 @@ export type Listener = (change: Change) => void;
 export interface ChangeFilter {
   readonly namespace?: string;
   /** Matches objects that have this value before or after the change. */
-  readonly trait?: IndexTerm;
+  readonly indexTerm?: IndexTerm;
 }
 
 interface Group {
@@ -19,12 +19,12 @@ interface Group {
 const everything: IndexTerm = { name: "", of: () => "", value: "" };
 
 export class Listeners {
-  /** By namespace, "" for all of them; then by a trait's name. */
+  /** Listeners by namespace ("" for all namespaces), and then by index name. */
   readonly #groups = new Map<string, Map<string, Group>>();
 
   /** Returns a function that removes the listener. */
-  add(listener: Listener, { namespace = "", trait = everything }: ChangeFilter): () => void {
-    const { name, of, value } = trait;
+  add(listener: Listener, { namespace = "", indexTerm = everything }: ChangeFilter): () => void {
+    const { name, of, value } = indexTerm;
     const groups = this.#groups.get(namespace) ?? new Map<string, Group>();
     this.#groups.set(namespace, groups);
     const group = groups.get(name) ?? { of, byValue: new Map<string, Set<Listener>>() };

@@ -21,7 +21,7 @@ import { Codec, type ProtobufForm, type StorageMediaType } from "./codec.ts";
 import { Collections } from "./collections.ts";
 import { ConsistentReader } from "./consistent-read.ts";
 import { Entry } from "./entry.ts";
-import { fromStore, Overtaken } from "./errors.ts";
+import { fromStore, TxnPartConflict } from "./errors.ts";
 import { checkStore } from "./health.ts";
 import type { Index } from "./indexes.ts";
 import { Leases } from "./leases.ts";
@@ -49,7 +49,7 @@ export interface Scope {
 }
 
 /** The action that an update takes on a key. */
-export type Change = { put: KubeObject; ttl?: number; along?: TxnPart } | { delete: true; along?: TxnPart } | { keep: true };
+export type Change = { put: KubeObject; ttl?: number; txnPart?: TxnPart } | { delete: true; txnPart?: TxnPart } | { keep: true };
 
 export class Storage {
   readonly client: StoreClient;
@@ -77,7 +77,7 @@ export class Storage {
     this.#collections = new Collections(
       {
         visit: (from, each) => visitAll(this.client, from, each),
-        until: (revision) => this.until(revision),
+        waitForRevision: (revision) => this.waitForRevision(revision),
         undecrypted: (watchCache) => this.#foundUndecrypted(watchCache),
       },
       this.#prefix,
@@ -87,7 +87,7 @@ export class Storage {
     this.#freshness = new ConsistentReader(
       {
         range: (key, o) => this.#call(this.client.range(key, o)),
-        askProgress: () => watch()?.requestProgress(),
+        requestProgress: () => watch()?.requestProgress(),
         get progressAtOnce() {
           return watch()?.progressAtOnce ?? true;
         },
@@ -96,7 +96,7 @@ export class Storage {
     );
   }
 
-  /** Adds a collection. If the cache is running, await `joined` before reading it. */
+  /** Adds a collection. If the cache is running, await `whenLoaded` before reading it. */
   addWatchCache(prefix: string, indexes?: Record<string, Index>): WatchCache {
     return this.#collections.add(prefix, indexes);
   }
@@ -107,8 +107,8 @@ export class Storage {
   }
 
   /** Resolves when a collection can be read. Rejects where the store can't be read. */
-  joined(watchCache: WatchCache): Promise<void> {
-    return this.#collections.joined(watchCache);
+  whenLoaded(watchCache: WatchCache): Promise<void> {
+    return this.#collections.whenLoaded(watchCache);
   }
 
   /** The cache has seen every change up to this revision. */
@@ -197,7 +197,7 @@ export class Storage {
     if (revision <= this.revision) return;
     this.#freshness.advance(revision);
     for (const listener of this.#progress) listener(revision);
-    this.#collections.tidy();
+    this.#collections.evictHistory();
   }
 
   #lost(reason: { error?: Error; compacted?: number }): void {
@@ -223,30 +223,33 @@ export class Storage {
   }
 
   /** Waits until the cache has seen a revision. Throws 504 as upstream where that takes too long. */
-  until(revision: number): Promise<void> {
-    return this.#freshness.until(revision);
+  waitForRevision(revision: number): Promise<void> {
+    return this.#freshness.waitForRevision(revision);
   }
 
   /** Waits until the cache holds all that was acknowledged before this call. */
-  whole(): Promise<void> {
-    return this.#freshness.whole();
+  waitUntilFresh(): Promise<void> {
+    return this.#freshness.waitUntilFresh();
   }
 
   /** A consistent read of a collection, namespace or key from the cache. For `read` and `direct`, see consistent-read.ts. */
-  fresh<T>(watchCache: WatchCache, scope: Scope, read: () => T, direct?: () => Promise<T>): Promise<T> {
+  consistentRead<T>(watchCache: WatchCache, scope: Scope, read: () => T, direct?: () => Promise<T>): Promise<T> {
     const { namespace, key } = scope;
     if (key !== undefined) {
       const at = this.key(watchCache, key);
-      return this.#freshness.fresh({ key: at, end: Buffer.concat([at, Buffer.of(0)]), size: () => (watchCache.get(key) ? 1 : 0) }, read);
+      return this.#freshness.consistentRead(
+        { key: at, end: Buffer.concat([at, Buffer.of(0)]), size: () => (watchCache.get(key) ? 1 : 0) },
+        read,
+      );
     }
     const start = `${this.#prefix}${watchCache.prefix}/${namespace === undefined ? "" : `${namespace}/`}`;
     const size = () => watchCache.count(spanOf(namespace));
-    return this.#freshness.fresh({ key: Buffer.from(start), end: prefixEnd(start), size }, read, direct);
+    return this.#freshness.consistentRead({ key: Buffer.from(start), end: prefixEnd(start), size }, read, direct);
   }
 
   /**
-   * Whether the store answers within so many milliseconds.
-   * @returns what is wrong, or undefined
+   * Checks that the store responds within a timeout in milliseconds.
+   * @returns the error message, or undefined
    */
   check(timeout: number): Promise<string | undefined> {
     return checkStore(this.client, this.#prefix, timeout);
@@ -259,7 +262,7 @@ export class Storage {
 
   /** A consistent read of one key. It uses the cache if that is current, so concurrent requests share one revision check. */
   async get(watchCache: WatchCache, key: string): Promise<Entry | undefined> {
-    if (watchCache.get(key) && (await this.#freshness.isWhole())) {
+    if (watchCache.get(key) && (await this.#freshness.isFresh())) {
       const entry = watchCache.get(key);
       if (entry && !watchCache.undecrypted.has(key)) return entry;
     }
@@ -283,7 +286,7 @@ export class Storage {
       const unchanged: Compare = { key: at, target: "modRevision", op: "=", value: kv.modRevision };
       const { succeeded, revision } = await this.#call(this.client.txn([unchanged], [{ type: "delete", key: at }]));
       if (!succeeded) continue;
-      await this.#seen(revision);
+      await this.#waitForEvent(revision);
       return "unreadable";
     }
   }
@@ -316,7 +319,7 @@ export class Storage {
    * Builds a conditional put, or without an object a delete, for another object's transaction.
    * @param before the key's expected revision (0 for absent) or value
    */
-  along(watchCache: WatchCache, key: string, before: number | KubeObject, object: KubeObject | undefined): TxnPart {
+  txnPart(watchCache: WatchCache, key: string, before: number | KubeObject, object: KubeObject | undefined): TxnPart {
     const at = this.key(watchCache, key);
     return {
       compare: [
@@ -332,31 +335,31 @@ export class Storage {
     return this.#authorKey && hasHistory(watchCache.prefix) ? [authorOp(this.#authorKey, writer)] : [];
   }
 
-  /** Stores a new object. Returns undefined if the key exists. Throws `Overtaken` if a comparison in `along` fails. */
+  /** Stores a new object. Returns undefined if the key exists. Throws `TxnPartConflict` if a comparison in `txnPart` fails. */
   async create(
     watchCache: WatchCache,
     key: string,
     object: KubeObject,
     ttl?: number,
-    along = noPart,
+    txnPart = noPart,
     writer?: Writer,
   ): Promise<Entry | undefined> {
     const storeKey = this.key(watchCache, key);
     const value = this.#codec.encode(object);
     const lease = ttl ? await this.#leases.of(ttl) : undefined;
-    const sent = this.#collections.sending(watchCache, key, value);
+    const sent = this.#collections.trackWrite(watchCache, key, value);
     try {
       const result = await this.#call(
         this.client.txn(
-          [{ key: storeKey, target: "modRevision", op: "=", value: 0 }, ...along.compare],
-          [{ type: "put", key: storeKey, value, ...(lease ? { lease } : {}) }, ...along.ops, ...this.#authorOps(watchCache, writer)],
-          along === noPart ? [] : [{ type: "range", key: storeKey, countOnly: true }],
+          [{ key: storeKey, target: "modRevision", op: "=", value: 0 }, ...txnPart.compare],
+          [{ type: "put", key: storeKey, value, ...(lease ? { lease } : {}) }, ...txnPart.ops, ...this.#authorOps(watchCache, writer)],
+          txnPart === noPart ? [] : [{ type: "range", key: storeKey, countOnly: true }],
         ),
       );
       const [there] = result.results;
-      if (!result.succeeded && there?.type === "range" && there.count === 0) throw new Overtaken();
+      if (!result.succeeded && there?.type === "range" && there.count === 0) throw new TxnPartConflict();
       if (!result.succeeded) return undefined;
-      await this.#seen(result.revision);
+      await this.#waitForEvent(result.revision);
       return this.#written(watchCache, key, value, result.revision);
     } finally {
       sent();
@@ -370,7 +373,7 @@ export class Storage {
       const part = objects
         .slice(i, i + 100)
         .map((o) => ({ ...o, storeKey: this.key(o.watchCache, o.key), value: this.#codec.encode(o.object) }));
-      const sent = part.map((o) => this.#collections.sending(o.watchCache, o.key, o.value));
+      const sent = part.map((o) => this.#collections.trackWrite(o.watchCache, o.key, o.value));
       try {
         const result = await this.#call(
           this.client.txn(
@@ -379,7 +382,7 @@ export class Storage {
           ),
         );
         if (result.succeeded) {
-          await this.#seen(result.revision);
+          await this.#waitForEvent(result.revision);
           continue;
         }
       } finally {
@@ -434,19 +437,19 @@ export class Storage {
       if ("delete" in next && !current) return { entry: undefined, changed: false, deleted: false };
       const value = "put" in next ? this.#codec.encode(next.put) : undefined;
       const lease = "put" in next && next.ttl ? await this.#leases.of(next.ttl) : undefined;
-      const { along = noPart } = next;
-      const sent = value && this.#collections.sending(watchCache, key, value);
+      const { txnPart = noPart } = next;
+      const sent = value && this.#collections.trackWrite(watchCache, key, value);
       const op: Op = value ? { type: "put", key: storeKey, value, ...(lease ? { lease } : {}) } : { type: "delete", key: storeKey };
       let result: TxnResult;
       try {
         result = await this.#call(
           this.client.txn(
-            [{ key: storeKey, target: "modRevision", op: "=", value: current?.revision ?? 0 }, ...along.compare],
-            [op, ...along.ops, ...this.#authorOps(watchCache, writer)],
+            [{ key: storeKey, target: "modRevision", op: "=", value: current?.revision ?? 0 }, ...txnPart.compare],
+            [op, ...txnPart.ops, ...this.#authorOps(watchCache, writer)],
             [{ type: "range", key: storeKey }],
           ),
         );
-        if (result.succeeded) await this.#seen(result.revision);
+        if (result.succeeded) await this.#waitForEvent(result.revision);
       } finally {
         sent?.();
       }
@@ -457,8 +460,8 @@ export class Storage {
       }
       const read = result.results[0];
       const kv = read?.type === "range" ? read.kvs[0] : undefined;
-      // The key is unchanged, so a comparison in `along` failed. Let the cache catch up before retrying.
-      if (along !== noPart && kv?.modRevision === current?.revision) await this.whole();
+      // The key is unchanged, so a comparison in `txnPart` failed. Let the cache catch up before retrying.
+      if (txnPart !== noPart && kv?.modRevision === current?.revision) await this.waitUntilFresh();
       current = kv && this.#entry(watchCache, key, kv);
       certain = true;
     }
@@ -474,8 +477,8 @@ export class Storage {
    * Delays a write's response until the cache has it, so that the next request's admission and authorization see it. A
    * broken watch does not fail the write.
    */
-  async #seen(revision: number): Promise<void> {
-    if (this.revision < revision && this.#ready && !this.#stopped) await this.#freshness.seen(revision).catch(() => {});
+  async #waitForEvent(revision: number): Promise<void> {
+    if (this.revision < revision && this.#ready && !this.#stopped) await this.#freshness.waitForEvent(revision).catch(() => {});
   }
 
   /** Turns the store's errors into those of the API. */

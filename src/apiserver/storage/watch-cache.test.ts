@@ -5,7 +5,7 @@ import { messageSchema } from "../../api/schema.ts";
 import { type Change, Entry } from "./entry.ts";
 import type { IndexTerm } from "./indexes.ts";
 import type { ChangeFilter } from "./listeners.ts";
-import { type Part, spanOf, WatchCache } from "./watch-cache.ts";
+import { type CacheRange, spanOf, WatchCache } from "./watch-cache.ts";
 
 const pod = (namespace: string, name: string, node: string, rv: number) =>
   ({ metadata: { namespace, name, resourceVersion: String(rv) }, spec: { nodeName: node } }) as unknown as KubeObject;
@@ -22,9 +22,9 @@ test("a change reaches only the listeners for its namespace and its old and new 
   const listen = (what: string, concern: ChangeFilter) => b.listen((c) => received.push(`${what} ${c.type}`), concern);
   for (const namespace of ["a", "b"]) {
     listen(`in ${namespace}`, { namespace });
-    for (const node of ["n1", "n2", "n3"]) listen(`on ${node} in ${namespace}`, { namespace, trait: on(node) });
+    for (const node of ["n1", "n2", "n3"]) listen(`on ${node} in ${namespace}`, { namespace, indexTerm: on(node) });
   }
-  for (const node of ["n1", "n2", "n3"]) listen(`on ${node}`, { trait: on(node) });
+  for (const node of ["n1", "n2", "n3"]) listen(`on ${node}`, { indexTerm: on(node) });
   listen("all", {});
   b.apply("a/x", 2, pod("a", "x", "n2", 2), 0);
   expect(received.sort()).toEqual([
@@ -52,21 +52,21 @@ describe("history", () => {
     const b = watchCache();
     b.reset([], 10);
     for (let rv = 11; rv <= 20; rv++) b.apply(`a/p${rv}`, rv, pod("a", `p${rv}`, "n", rv), 0);
-    expect(b.after(17)?.map((c) => c.revision)).toEqual([18, 19, 20]);
-    expect(b.after(10)).toHaveLength(10);
-    expect(b.after(20)).toEqual([]);
-    expect(b.after(9)).toBeUndefined();
+    expect(b.changesAfter(17)?.map((c) => c.revision)).toEqual([18, 19, 20]);
+    expect(b.changesAfter(10)).toHaveLength(10);
+    expect(b.changesAfter(20)).toEqual([]);
+    expect(b.changesAfter(9)).toBeUndefined();
   });
 
   test("forgets what is older than 75 s, but keeps a hundred changes", () => {
     const b = watchCache();
     b.reset([], 0);
     for (let rv = 1; rv <= 300; rv++) b.apply("a/p", rv, pod("a", "p", "n", rv), 0);
-    expect(b.after(0)).toHaveLength(300);
+    expect(b.changesAfter(0)).toHaveLength(300);
     b.apply("a/p", 301, pod("a", "p", "n", 301), 80_000);
     expect(b.since).toBe(201);
-    expect(b.after(201)).toHaveLength(100);
-    expect(b.after(200)).toBeUndefined();
+    expect(b.changesAfter(201)).toHaveLength(100);
+    expect(b.changesAfter(200)).toBeUndefined();
   });
 });
 
@@ -92,8 +92,8 @@ test("replaying the changes gives the same result as a list, by every index", ()
       });
       const sorted = [...mirror.values()].sort((x, y) => (x.key < y.key ? -1 : 1));
       if (steps.length) expect(b.all()).toEqual(sorted);
-      for (const ns of ["a", "b"]) expect(b.within(ns)).toEqual(sorted.filter((e) => e.object.metadata.namespace === ns));
-      for (const node of ["n1", "n2", ""]) expect(b.by("spec.nodeName", node)).toEqual(sorted.filter((e) => nodeOf(e) === node));
+      for (const ns of ["a", "b"]) expect(b.inNamespace(ns)).toEqual(sorted.filter((e) => e.object.metadata.namespace === ns));
+      for (const node of ["n1", "n2", ""]) expect(b.byIndex("spec.nodeName", node)).toEqual(sorted.filter((e) => nodeOf(e) === node));
     }),
   );
 });
@@ -102,12 +102,12 @@ test("history expires even without new changes", () => {
   const b = watchCache();
   b.reset([], 0);
   for (let rv = 1; rv <= 5000; rv++) b.apply("a/x", rv, pod("a", "x", "n", rv), 0);
-  expect(b.after(1)).toHaveLength(4999);
+  expect(b.changesAfter(1)).toHaveLength(4999);
   b.expire(74_000);
-  expect(b.after(1)).toHaveLength(4999);
+  expect(b.changesAfter(1)).toHaveLength(4999);
   b.expire(76_000);
-  expect(b.after(1)).toBeUndefined();
-  expect(b.after(b.since)).toHaveLength(100);
+  expect(b.changesAfter(1)).toBeUndefined();
+  expect(b.changesAfter(b.since)).toHaveLength(100);
 });
 
 test("old revisions drop their cached encodings, and the current one keeps them", () => {
@@ -116,9 +116,9 @@ test("old revisions drop their cached encodings, and the current one keeps them"
   const old = b.apply("a/x", 1, pod("a", "x", "n", 1), 0)!.entry;
   const current = b.apply("a/x", 2, pod("a", "x", "n", 2), 0)!.entry;
   const [first, second] = [old.json(schema), current.json(schema)];
-  b.slim(74_000);
+  b.dropCaches(74_000);
   expect(old.json(schema)).toBe(first);
-  b.slim(76_000);
+  b.dropCaches(76_000);
   expect(old.json(schema)).not.toBe(first);
   expect(old.json(schema)).toEqual(first);
   expect(current.json(schema)).toBe(second);
@@ -131,15 +131,15 @@ test("a current state keeps its encoded forms only while they are read", () => {
   const formsOf = (entry: Entry) => [entry.json(schema), entry.encoded("other", () => new Uint8Array(1))];
   const [kept, dropped] = [formsOf(read), formsOf(unread)];
   for (const now of [120_000, 240_000]) {
-    b.slim(now);
-    b.slim(now + 60_000);
+    b.dropCaches(now);
+    b.dropCaches(now + 60_000);
     formsOf(read).forEach((form, i) => expect(form).toBe(kept[i]!));
   }
   expect(formsOf(unread)).toEqual(dropped);
   formsOf(unread).forEach((form, i) => expect(form).not.toBe(dropped[i]!));
 });
 
-const visited = (b: WatchCache, part: Part) => {
+const visited = (b: WatchCache, part: CacheRange) => {
   const found: Entry[] = [];
   b.visit(part, (e) => void found.push(e));
   return found;
@@ -161,10 +161,10 @@ test("every retained revision can be listed, from any key and by index", () => {
       const then: Entry[][] = [[]];
       steps.forEach((s, i) => {
         const key = `${s.ns}/${s.name}`;
-        // More than a hundred changes are kept for a time only.
+        // Changes beyond the newest hundred are kept only for a limited time.
         b.apply(key, i + 1, s.gone ? undefined : pod(s.ns, s.name, s.node, i + 1), i * 1000);
         then.push(b.all());
-        if (i === first % steps.length) visited(b, { from: "", traits: [made("n1")] });
+        if (i === first % steps.length) visited(b, { from: "", indexTerms: [made("n1")] });
       });
       for (let revision = b.since; revision < then.length; revision++)
         for (const part of [{ from: "" }, spanOf("a"), { from: "a/q" }, { from: "a-b/r\0", end: "b/q" }]) {
@@ -172,7 +172,7 @@ test("every retained revision can be listed, from any key and by index", () => {
           expect(visited(b, { ...part, revision })).toEqual(inPart);
           expect(b.count({ ...part, revision })).toBe(inPart.length);
           for (const trait of [on("n1"), made("n2")])
-            expect(visited(b, { ...part, revision, traits: [trait] }).filter((e) => nodeOf(e) === trait.value)).toEqual(
+            expect(visited(b, { ...part, revision, indexTerms: [trait] }).filter((e) => nodeOf(e) === trait.value)).toEqual(
               inPart.filter((e) => nodeOf(e) === trait.value),
             );
         }

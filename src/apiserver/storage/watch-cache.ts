@@ -5,7 +5,7 @@ import { internalError } from "../../api/status.ts";
 import type { KeyValue } from "../../client/etcd.ts";
 import { decryptionErrorOf } from "./codec.ts";
 import { type Change, Entry } from "./entry.ts";
-import { type Index, type IndexTerm, Lookups } from "./indexes.ts";
+import { type Index, Indexer, type IndexTerm } from "./indexes.ts";
 import { type ChangeFilter, type Listener, Listeners } from "./listeners.ts";
 import { type Recorded, Row, Rows, type Span } from "./rows.ts";
 
@@ -17,13 +17,13 @@ const MAX_HISTORY = 50_000;
 const UNREAD_MILLISECONDS = 120_000;
 
 /** A placeholder for evicted slots of the ring. */
-const forgotten: Recorded = { revision: 0, type: "DELETED", entry: new Entry("", 0, { metadata: {} }), at: 0 };
+const evictedSlot: Recorded = { revision: 0, type: "DELETED", entry: new Entry("", 0, { metadata: {} }), at: 0 };
 
 /** A key range at a revision, by default the latest. */
-export interface Part extends Span {
+export interface CacheRange extends Span {
   readonly revision?: number;
   /** Index values to narrow the scan. The most selective one is used. */
-  readonly traits?: readonly IndexTerm[];
+  readonly indexTerms?: readonly IndexTerm[];
 }
 
 export const spanOf = (namespace: string | undefined): Span =>
@@ -40,8 +40,8 @@ export class WatchCache {
   readonly #rows = new Map<string, Row>();
   readonly #sorted = new Rows();
   /** Rows whose object is deleted, and that a list of an earlier revision may still want. */
-  readonly #gone = new Rows();
-  readonly #lookups: Lookups;
+  readonly #deleted = new Rows();
+  readonly #indexer: Indexer;
   readonly #listeners = new Listeners();
   #size = 0;
   #ring: Recorded[] = [];
@@ -56,7 +56,7 @@ export class WatchCache {
   /** @param indexes the permanent indexes */
   constructor(prefix: string, indexes: Record<string, Index> = {}) {
     this.prefix = prefix;
-    this.#lookups = new Lookups(indexes);
+    this.#indexer = new Indexer(indexes);
   }
 
   get size(): number {
@@ -69,7 +69,7 @@ export class WatchCache {
   }
 
   /** The number of objects that visit() has scanned. */
-  get looked(): number {
+  get scanned(): number {
     return this.#scanned;
   }
 
@@ -91,13 +91,13 @@ export class WatchCache {
   }
 
   /** The entries of a namespace, ordered by key. */
-  within(namespace: string): Entry[] {
+  inNamespace(namespace: string): Entry[] {
     return this.#entries(this.#sorted, spanOf(namespace));
   }
 
   /** The entries where a declared index has a value, ordered by key. */
-  by(index: string, value: string): Entry[] {
-    const { rows, of } = this.#lookups.by(index, value);
+  byIndex(index: string, value: string): Entry[] {
+    const { rows, of } = this.#indexer.byIndex(index, value);
     return this.#entries(rows, { from: "" }).filter((e) => of(e) === value);
   }
 
@@ -110,11 +110,11 @@ export class WatchCache {
   }
 
   /** Visits entries in key order until `visit` returns false. The revision must be within the history. */
-  visit({ traits = [], revision, ...span }: Part, visit: (entry: Entry) => boolean | void): void {
+  visit({ indexTerms = [], revision, ...span }: CacheRange, visit: (entry: Entry) => boolean | void): void {
     let rows = this.#sorted;
-    let fewest = traits.length > 0 ? rows.count(span) : 0;
-    for (const trait of traits) {
-      const found = this.#lookups.find(trait, this.#rows.values(), this.#now);
+    let fewest = indexTerms.length > 0 ? rows.count(span) : 0;
+    for (const trait of indexTerms) {
+      const found = this.#indexer.find(trait, this.#rows.values(), this.#now);
       const count = found.count(span);
       if (count >= fewest) continue;
       rows = found;
@@ -127,10 +127,10 @@ export class WatchCache {
     });
   }
 
-  /** The number of entries in the range, ignoring `traits`. */
-  count({ revision = Number.POSITIVE_INFINITY, ...span }: Part): number {
+  /** The number of entries in the range, ignoring `indexTerms`. */
+  count({ revision = Number.POSITIVE_INFINITY, ...span }: CacheRange): number {
     const { from, end } = span;
-    let count = this.#sorted.count(span) - this.#gone.count(span);
+    let count = this.#sorted.count(span) - this.#deleted.count(span);
     for (let i = this.#ring.length - 1; i >= this.#head && this.#ring[i]!.revision > revision; i--) {
       const { type, entry } = this.#ring[i]!;
       if (type !== "MODIFIED" && entry.key >= from && (end === undefined || entry.key < end)) count += type === "ADDED" ? -1 : 1;
@@ -144,8 +144,8 @@ export class WatchCache {
     this.undecrypted.clear();
     this.#rows.clear();
     this.#sorted.clear();
-    this.#gone.clear();
-    this.#lookups.clear();
+    this.#deleted.clear();
+    this.#indexer.clear();
     this.#ring = [];
     this.#head = 0;
     this.#since = revision;
@@ -170,7 +170,7 @@ export class WatchCache {
       change = { revision, type: "DELETED", entry, before, at, older: undefined, newer: undefined };
       row.entry = undefined;
       this.#size--;
-      this.#gone.add(row);
+      this.#deleted.add(row);
       this.#record(row, change);
     }
     this.expire(at);
@@ -184,7 +184,7 @@ export class WatchCache {
   }
 
   /** Changes after a revision, or undefined where some of them are forgotten. */
-  after(revision: number): Change[] | undefined {
+  changesAfter(revision: number): Change[] | undefined {
     if (revision < this.#since) return undefined;
     let low = this.#head;
     let high = this.#ring.length;
@@ -207,14 +207,14 @@ export class WatchCache {
     const before = row?.entry;
     if (!before) this.#size++;
     if (row) {
-      if (!before) this.#gone.delete(row.key);
+      if (!before) this.#deleted.delete(row.key);
       row.entry = entry;
     } else {
       row = new Row(entry.key, entry);
       this.#rows.set(row.key, row);
       this.#sorted.add(row);
     }
-    this.#lookups.changed(row, entry, before);
+    this.#indexer.changed(row, entry, before);
     return row;
   }
 
@@ -234,7 +234,7 @@ export class WatchCache {
       this.#since = ring[head]!.revision;
       this.#forget(ring[head]!);
       // The slot stays until the array is cut, and must not hold on to the objects.
-      ring[head++] = forgotten;
+      ring[head++] = evictedSlot;
     }
     if (head > 1024 && head * 2 > ring.length) {
       this.#ring = ring.slice(head);
@@ -257,24 +257,24 @@ export class WatchCache {
     if (change.newer) change.newer.older = undefined;
     else row.last = undefined;
     change.newer = undefined;
-    if (change.before) this.#lookups.forgotten(row, change.before);
+    if (change.before) this.#indexer.evicted(row, change.before);
     if (row.entry || row.last) return;
     this.#rows.delete(row.key);
     this.#sorted.delete(row.key);
-    this.#gone.delete(row.key);
+    this.#deleted.delete(row.key);
   }
 
   /** Frees unused encodings and indexes, which can be rebuilt. */
-  slim(now: number): void {
-    this.#lookups.expire(now);
+  dropCaches(now: number): void {
+    this.#indexer.expire(now);
     for (let i = this.#head; i < this.#ring.length; i++) {
       const { at, entry, before } = this.#ring[i]!;
       if (now - at <= KEEP_MILLISECONDS) break;
-      if (this.get(entry.key) !== entry) entry.slim();
-      before?.slim();
+      if (this.get(entry.key) !== entry) entry.dropCaches();
+      before?.dropCaches();
     }
     if (now - this.#aged < UNREAD_MILLISECONDS) return;
     this.#aged = now;
-    for (const { entry } of this.#rows.values()) entry?.age();
+    for (const { entry } of this.#rows.values()) entry?.dropUnreadEncodings();
   }
 }

@@ -6,8 +6,8 @@ import { dns1123Subdomain } from "../../api/names.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { badRequest, conflict, invalid } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
-import { annotations as checkAnnotations, labels as checkLabels } from "../../api/validation/meta.ts";
-import { podAnnotations, podAnnotationsUpdate } from "../../api/validation/pod-annotations.ts";
+import { validateAnnotations, validateLabels } from "../../api/validation/meta.ts";
+import { validatePodAnnotations, validatePodAnnotationsUpdate } from "../../api/validation/pod-annotations.ts";
 import { topologyLabels } from "../admission/topology.ts";
 import type { Subresource } from "../registry/registry.ts";
 import { failedPrecondition } from "../registry/steps.ts";
@@ -20,8 +20,8 @@ const info = kindOf({ group: "", version: "v1", kind: "Binding" })!;
 /** A Binding's annotations become the pod's, so they must obey the pod's rules. */
 function checkPodAnnotations({ metadata, spec }: core.Pod, old: core.Pod): void {
   const errors = new Errors();
-  podAnnotationsUpdate(metadata.annotations, old.metadata.annotations, errors);
-  podAnnotations(metadata.annotations, spec, "metadata.annotations", errors);
+  validatePodAnnotationsUpdate(metadata.annotations, old.metadata.annotations, errors);
+  validatePodAnnotations(metadata.annotations, spec, "metadata.annotations", errors);
   if (errors.list.length) throw invalid({ kind: "Binding" }, "", errors.list);
 }
 
@@ -42,11 +42,11 @@ export const binding: Subresource<core.Binding> = {
     const errors = new Errors();
     if (registry.gates.has("BindingNodeNameValidated")) errors.names("target.name", node, dns1123Subdomain(node));
     const { uid, resourceVersion, name, labels = {}, annotations = {} } = object.metadata;
-    checkLabels(labels, "metadata.labels", errors);
-    checkAnnotations(annotations, "metadata.annotations", errors);
+    validateLabels(labels, "metadata.labels", errors);
+    validateAnnotations(annotations, "metadata.annotations", errors);
     if (errors.list.length) throw invalid({ kind: "Binding" }, target.name, errors.list);
     if (name && name !== target.name) throw badRequest("name in URL does not match name in Binding object");
-    const topology = topologyLabels(registry.resources.need("", "v1", "nodes").watchCache.get(node)?.object);
+    const topology = topologyLabels(registry.resources.mustFind("", "v1", "nodes").watchCache.get(node)?.object);
     const refuse = (why: string) => conflict({ resource: "pods/binding" }, target.name, why);
     const { entry } = await update(
       registry,
@@ -86,7 +86,7 @@ export const binding: Subresource<core.Binding> = {
         if (registry.gates.enabled("ClearingNominatedNodeNameAfterBinding")) delete next.status.nominatedNodeName;
         return next;
       },
-      // As upstream's, it leaves the managers of the pod's fields as they are.
+      // As upstream, a binding leaves the pod's managedFields unchanged.
       { subresource: "binding", prepare: () => {}, tracked: true },
     );
     return success(201, undefined, successMeta(entry, registry.gates));

@@ -5,13 +5,13 @@ import type * as core from "../../api/gen/core/v1.ts";
 import type * as policy from "../../api/gen/policy/v1.ts";
 import { kindOf } from "../../api/kinds/mod.ts";
 import { condition, isReady } from "../../api/rules/conditions.ts";
-import { allowing, DISRUPTION_ALLOWED, SYNC_FAILED, withAllowed } from "../../api/rules/disruption-budgets.ts";
+import { DISRUPTION_ALLOWED, disruptionAllowedState, SYNC_FAILED, withDisruptionAllowed } from "../../api/rules/disruption-budgets.ts";
 import { labelSelectorAsSelector } from "../../api/rules/selectors.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { badRequest, forbidden, internalError, invalid, type StatusError, tooManyRequests } from "../../api/status.ts";
 import type { RequestContext } from "../model/request.ts";
 import { checkDeleteOptions, type DeleteOptions, remove } from "../registry/delete.ts";
-import { fresh } from "../registry/patch.ts";
+import { mutableCopy } from "../registry/patch.ts";
 import { get } from "../registry/read.ts";
 import type { Registry, Resource, Subresource } from "../registry/registry.ts";
 import { update } from "../registry/write.ts";
@@ -19,13 +19,13 @@ import { checkPreconditions } from "../storage/errors.ts";
 import { success, successMeta } from "./success.ts";
 
 const info = kindOf({ group: "policy", version: "v1", kind: "Eviction" })!;
-/** The most entries in a budget's disruptedPods. */
+/** The maximum number of entries in a budget's disruptedPods. */
 const MAX_DISRUPTED = 2000;
 
 function budgetsOf(registry: Registry, pod: core.Pod): policy.PodDisruptionBudget[] {
-  const { watchCache } = registry.resources.need("policy", "v1", "poddisruptionbudgets");
+  const { watchCache } = registry.resources.mustFind("policy", "v1", "poddisruptionbudgets");
   return watchCache
-    .within(pod.metadata.namespace ?? "")
+    .inNamespace(pod.metadata.namespace ?? "")
     .map((e) => e.object as policy.PodDisruptionBudget)
     .filter((b) => labelSelectorAsSelector(b.spec?.selector).matches(pod.metadata.labels));
 }
@@ -61,7 +61,7 @@ async function checkAndDecrement(
   budget: policy.PodDisruptionBudget,
   podName: string,
 ): Promise<void> {
-  const resource = registry.resources.need("policy", "v1", "poddisruptionbudgets");
+  const resource = registry.resources.mustFind("policy", "v1", "poddisruptionbudgets");
   const { name = "", namespace } = budget.metadata;
   const broken = (why: string, cause = why): StatusError => {
     const error = forbidden({ group: "policy", resource: resource.info.plural }, name, why);
@@ -88,10 +88,11 @@ async function checkAndDecrement(
           "too many pending evictions not confirmed by PDB controller",
         );
       if (disruptionsAllowed === 0) throw refused(`The disruption budget ${name} ${denialReason(pdb)}`, 0);
-      const next = fresh(pdb);
+      const next = mutableCopy(pdb);
       const disruptedPods = { ...status.disruptedPods, [podName]: timestamp(registry.now()) };
       next.status = { ...next.status!, disruptionsAllowed: disruptionsAllowed - 1, disruptedPods };
-      if (disruptionsAllowed === 1) next.status.conditions = withAllowed(pdb, registry.now(), status.observedGeneration, allowing(0));
+      if (disruptionsAllowed === 1)
+        next.status.conditions = withDisruptionAllowed(pdb, registry.now(), status.observedGeneration, disruptionAllowedState(0));
       return next;
     },
     { subresource: "status" },
@@ -118,7 +119,7 @@ async function addDisruptionCondition(
   };
   const append = (current: core.Pod) => {
     checkPreconditions(resource.info, current, preconditions);
-    const next = fresh(current);
+    const next = mutableCopy(current);
     const others = (next.status?.conditions ?? []).filter((c) => c.type !== disrupted.type);
     next.status = { ...next.status, conditions: [...others, disrupted] };
     return next;
@@ -134,7 +135,7 @@ async function addDisruptionCondition(
 
 export const eviction: Subresource<policy.Eviction> = {
   kind: info,
-  alike: ["policy/v1beta1"],
+  equivalentVersions: ["policy/v1beta1"],
   async create(registry, resource, context, target, object) {
     const { name } = object.metadata;
     if (name && name !== target.name) throw badRequest("name in URL does not match name in Eviction object");

@@ -18,13 +18,13 @@ type Entries = readonly ManagedFieldsEntry[] | undefined;
 const managersOf = (entries: Entries): Managers => decodeManagers(entries) ?? new Map<string, Manager>();
 
 const inScale = setOf(["spec", "replicas"]);
-const owning = (set: FieldSet, entries: Entries) => [...managersOf(entries)].filter(([, manager]) => intersects(manager.set, set));
+const ownersOf = (set: FieldSet, entries: Entries) => [...managersOf(entries)].filter(([, manager]) => intersects(manager.set, set));
 
 /** The managers of an object's Scale. */
-export function ofScale(object: KubeObject, path: readonly string[]): ManagedFieldsEntry[] {
+export function managersOfScale(object: KubeObject, path: readonly string[]): ManagedFieldsEntry[] {
   return encodeManagers(
     new Map(
-      owning(setOf(path), object.metadata.managedFields).map(([id, manager]) => [
+      ownersOf(setOf(path), object.metadata.managedFields).map(([id, manager]) => [
         id,
         { ...manager, apiVersion: "autoscaling/v1", set: inScale },
       ]),
@@ -33,12 +33,12 @@ export function ofScale(object: KubeObject, path: readonly string[]): ManagedFie
 }
 
 /** The managers of an object after a write to its Scale. */
-export function afterScale(object: KubeObject, path: readonly string[], scale: Entries): ManagedFieldsEntry[] | undefined {
+export function managersAfterScale(object: KubeObject, path: readonly string[], scale: Entries): ManagedFieldsEntry[] | undefined {
   const [managers, own] = [managersOf(object.metadata.managedFields), setOf(path)];
-  const [before, staying] = [new Map(owning(own, object.metadata.managedFields)), managersOf(scale)];
+  const [before, scaleManagers] = [new Map(ownersOf(own, object.metadata.managedFields)), managersOf(scale)];
   // An update's version is part of its manager's identity. So, as upstream, only appliers stay, and the others get a new entry without a time.
-  for (const [id, manager] of before) if (!staying.has(id)) managers.set(id, { ...manager, set: difference(manager.set, own) });
-  for (const [id, manager] of owning(inScale, scale))
+  for (const [id, manager] of before) if (!scaleManagers.has(id)) managers.set(id, { ...manager, set: difference(manager.set, own) });
+  for (const [id, manager] of ownersOf(inScale, scale))
     if (!before.has(id)) managers.set(id, { ...manager, apiVersion: object.apiVersion!, time: managers.get(id)?.time, set: own });
   const entries = encodeManagers(managers);
   return entries.length > 0 ? withSharedFields(entries) : undefined;

@@ -9,16 +9,16 @@ import { labelSelectorAsSelector } from "../../api/rules/selectors.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { conflict, invalid } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
-import { objectMeta } from "../../api/validation/meta.ts";
-import { admitted } from "../registry/admit.ts";
+import { validateObjectMeta } from "../../api/validation/meta.ts";
+import { runAdmission } from "../registry/admit.ts";
 import { managedFieldsOf } from "../registry/managed.ts";
-import { fresh } from "../registry/patch.ts";
+import { mutableCopy } from "../registry/patch.ts";
 import { named } from "../registry/read.ts";
 import type { Subresource } from "../registry/registry.ts";
 import { MODIFIED_TEXT } from "../registry/steps.ts";
 import { update } from "../registry/write.ts";
 import { Entry } from "../storage/entry.ts";
-import { afterScale, ofScale } from "./scale-managers.ts";
+import { managersAfterScale, managersOfScale } from "./scale-managers.ts";
 
 const info = kindOf({ group: "autoscaling", version: "v1", kind: "Scale" })!;
 
@@ -40,7 +40,7 @@ export interface Replicas {
 /** A Scale's labels and annotations are not stored, but must be valid. */
 function checkMetadata(metadata: autoscaling.Scale["metadata"]): void {
   const errors = new Errors();
-  objectMeta({ namespaced: true, nameErrors: () => [] }, metadata, errors);
+  validateObjectMeta({ namespaced: true, nameErrors: () => [] }, metadata, errors);
   if (errors.list.length > 0) throw invalid({ group: "autoscaling", kind: "Scale" }, metadata.name ?? "", errors.list);
 }
 
@@ -62,17 +62,17 @@ export function scaleBy(replicas: Replicas): Required<Pick<Subresource<autoscali
     read,
     async write(registry, resource, context, target, next, patchType) {
       const scaled = async (current: KubeObject | undefined) => {
-        const [object, old] = [fresh(current!), scaleOf(current!)];
+        const [object, old] = [mutableCopy(current!), scaleOf(current!)];
         // Ownership changes on the Scale. It omits zero replicas, so scaling to zero leaves them without a manager.
-        const managed = { ...old, metadata: { ...old.metadata, managedFields: ofScale(object, replicas.path) } };
+        const managed = { ...old, metadata: { ...old.metadata, managedFields: managersOfScale(object, replicas.path) } };
         const sent = await next(patchType === "apply" ? managed : old);
         const entries =
           patchType === "apply"
             ? sent.metadata.managedFields
             : managedFieldsOf(info, managed, sent, context, "scale", timestamp(registry.now()));
-        object.metadata.managedFields = afterScale(object, replicas.path, entries);
+        object.metadata.managedFields = managersAfterScale(object, replicas.path, entries);
         const attributes = { operation: "update", resource, subresource: "scale", body: info, old, context } as const;
-        const wanted = await admitted(registry, { ...attributes, object: sent });
+        const wanted = await runAdmission(registry, { ...attributes, object: sent });
         if (!registry.gates.has("ScaleMetadataIgnored") && !resource.info.definition)
           checkMetadata({ ...wanted.metadata, name: target.name, namespace: target.namespace });
         const { resourceVersion } = wanted.metadata;

@@ -6,7 +6,7 @@ import type { Entry } from "../storage/entry.ts";
 export const whole = (entry: Entry): Entry => entry;
 
 /** Keeps everything unchanged except what `take` copies. */
-export function only<T extends KubeObject>(
+export function updateOnly<T extends KubeObject>(
   take: (next: T, old: T, gates: FeatureGates) => Partial<T>,
 ): (next: T, old: T, gates: FeatureGates) => void {
   return (next, old, gates) => {

@@ -23,7 +23,7 @@ async function boundTo(
   const plural = Object.hasOwn(plurals, kind) ? plurals[kind] : undefined;
   const [version, group = ""] = apiVersion.split("/").reverse();
   if (!plural || group) throw badRequest(`cannot bind token to object of type ${group}/${version}, Kind=${kind}`);
-  const resource = registry.resources.need("", "v1", plural);
+  const resource = registry.resources.mustFind("", "v1", plural);
   const { object } = await get(resource, kind === "Node" ? undefined : namespace, name);
   const uid = object.metadata.uid ?? "";
   if (ref.uid && ref.uid !== uid)
@@ -39,7 +39,7 @@ async function boundTo(
     throw badRequest(
       `cannot bind token for serviceaccount ${JSON.stringify(account.metadata.name)} to pod running with different serviceaccount name.`,
     );
-  const node = spec.nodeName && registry.resources.need("", "v1", "nodes").watchCache.get(spec.nodeName);
+  const node = spec.nodeName && registry.resources.mustFind("", "v1", "nodes").watchCache.get(spec.nodeName);
   return node ? { ...bound, node: { name: spec.nodeName!, uid: node.object.metadata.uid ?? "" } } : bound;
 }
 

@@ -154,12 +154,12 @@ function rules({ call, define, apply }: Client): void {
     wait: { type: "string", format: "duration" },
     inner: objectOf({ apiVersion: string, kind: string, metadata }, { "x-kubernetes-embedded-resource": true }),
   };
-  const ruled = (kind: string, ...all: string[]) =>
+  const withRules = (kind: string, ...all: string[]) =>
     definition(kind, [objectOf(properties, { "x-kubernetes-validations": all.map((rule) => ({ rule })) })]);
 
   test("valid rules are accepted and evaluated", async () => {
     await define(
-      ruled(
+      withRules(
         "Rule",
         "has(self.namespace) && self.inner.metadata.namespace == self.__namespace__",
         "self.a.x.split('/')[0].matches('^a$')",
@@ -185,7 +185,7 @@ function rules({ call, define, apply }: Client): void {
     ["1 in [dyn(1), 2]", "expected type 'dyn' but found 'int'"],
     ["jsonpatch.escapeKey('a') == 'a'", "undeclared reference to 'jsonpatch'"],
   ])("%s is rejected", async (rule, message) => {
-    expect((await call("POST", CRDS, ruled("Wrong", rule))).message).toContain(message);
+    expect((await call("POST", CRDS, withRules("Wrong", rule))).message).toContain(message);
   });
 }
 

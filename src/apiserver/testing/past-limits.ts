@@ -14,7 +14,7 @@ export const yaml = (any: string): RawRequest =>
 export const pod = (container: object): RawRequest =>
   post(PODS, { metadata: { name: "p" }, spec: { containers: [{ name: "c", image: "i", ...container }] } });
 export const nested = (depth: number, leaf = "1"): string => `${'{"a":'.repeat(depth)}${leaf}${"}".repeat(depth)}`;
-const laughs = times(30, (i) => `l${i + 1}: &l${i + 1} [*l${i}, *l${i}]`).join(", ");
+const billionLaughs = times(30, (i) => `l${i + 1}: &l${i + 1} [*l${i}, *l${i}]`).join(", ");
 /** A CBOR bomb: each list contains the previous one twice, through the tags for shared values. */
 const sharedCbor = Uint8Array.from([0x98, 24, 0xd8, 28, 0x80, ...times(23, (i) => [0xd8, 28, 0x82, 0xd8, 29, i, 0xd8, 29, i]).flat()]);
 
@@ -41,7 +41,7 @@ export const pastLimits: [name: string, request: RawRequest, code: number, messa
   ["JSON patch copies", jsonPatch(times(30, () => ({ op: "copy", from: "/spec/any/a", path: "/spec/any/a/-" }))), 422, "limit 3145728"],
   ["JSON patch operations", jsonPatch(times(10_001, () => ({ op: "test", path: "/x" }))), 413, "is 10000, got 10001"],
   ["aliases of a long YAML string", yaml(`[&a ${"x".repeat(100_000)}${", *a".repeat(900)}]`), 400, "at most 3145728 bytes"],
-  ["nested YAML aliases", yaml(`{l0: &l0 [x], ${laughs}}`), 400, "excessive aliasing"],
+  ["nested YAML aliases", yaml(`{l0: &l0 [x], ${billionLaughs}}`), 400, "excessive aliasing"],
   ["YAML merges", yaml(`[&a ${JSON.stringify(keys(1000))}${", {<<: *a}".repeat(1000)}]`), 400, "excessive aliasing"],
   ["a YAML anchor in itself", yaml("&a [*a]"), 400, "contains itself"],
   ["YAML depth", yaml("[".repeat(9000) + "]".repeat(9000)), 400, "max depth of 1000"],

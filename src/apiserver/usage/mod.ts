@@ -37,7 +37,7 @@ function reader(resources: Resources, tls: TlsClientOptions): (node: string) => 
   const client = import("../kubelet/client.ts").then(({ KubeletClient }) => new KubeletClient({ tls, tunnels: resources.tunnels }));
   return async (name) => {
     try {
-      const node = (await get(resources.need("", "v1", "nodes"), undefined, name, CACHED)).object as core.Node;
+      const node = (await get(resources.mustFind("", "v1", "nodes"), undefined, name, CACHED)).object as core.Node;
       const location = { origin: kubeletOrigin(node), node: name, path: "/metrics/resource" };
       const response = await (await client).get(location, AbortSignal.timeout(SCRAPE_TIMEOUT));
       return readPoints(await response.text(), Date.now());
@@ -73,19 +73,19 @@ function checkFields({ fieldSelector = "" }: ListOptions): void {
 }
 
 export function usage(resources: Resources, tls: TlsClientOptions, now: () => number): VirtualResource[] {
-  let made: Scraper | undefined;
+  let instance: Scraper | undefined;
   const scraper = () => {
-    made ??= new Scraper(reader(resources, tls));
-    return made;
+    instance ??= new Scraper(reader(resources, tls));
+    return instance;
   };
   const listed = async (plural: string, options: ListOptions, namespace?: string) => {
     checkFields(options);
     const { labelSelector, fieldSelector } = options;
-    return (await list(resources.need("", "v1", plural), namespace, { labelSelector, fieldSelector, resourceVersion: CACHED })).entries;
+    return (await list(resources.mustFind("", "v1", plural), namespace, { labelSelector, fieldSelector, resourceVersion: CACHED })).entries;
   };
 
   const isSimulated = (name: string): boolean => {
-    const node = resources.need("", "v1", "nodes").watchCache.get(name)?.object as core.Node | undefined;
+    const node = resources.mustFind("", "v1", "nodes").watchCache.get(name)?.object as core.Node | undefined;
     return node !== undefined && lacksKubelet(node);
   };
   const simulatedUsage = async (nodes: readonly string[]) =>
@@ -139,7 +139,7 @@ export function usage(resources: Resources, tls: TlsClientOptions, now: () => nu
       resourceVersion: "",
     }),
     async get({ namespace, name: wanted }: Target & { name: string }) {
-      const [found] = await of([await get(resources.need("", "v1", plural), namespace, wanted, CACHED)], apiVersion);
+      const [found] = await of([await get(resources.mustFind("", "v1", plural), namespace, wanted, CACHED)], apiVersion);
       if (!found) throw notFound({ group: "metrics.k8s.io", resource: name.toLowerCase() }, objectKey(namespace, wanted));
       return found;
     },

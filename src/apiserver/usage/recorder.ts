@@ -23,7 +23,7 @@ export interface Sample {
   storeLatency?: number;
 }
 
-export interface Measured {
+export interface RecorderSource {
   store: StoreClient;
   /** A transport that may read all resources. */
   api: ApiTransport;
@@ -51,12 +51,12 @@ export async function readLatency(store: StoreClient): Promise<number | undefine
 }
 
 export class Recorder {
-  readonly #of: Measured;
+  readonly #of: RecorderSource;
   readonly #samples: Sample[] = [];
   #last = { time: performance.now(), count: 0, seconds: 0 };
   #timer: ReturnType<typeof setInterval> | undefined;
 
-  constructor(of: Measured) {
+  constructor(of: RecorderSource) {
     this.#of = of;
   }
 

@@ -11,9 +11,9 @@ import { badRequest, internalError, isForbidden, methodNotAllowed, notFound, uns
 import type { ListOptions, PatchType, Target, WatchOptions } from "../../client/transport.ts";
 import { nodeOf } from "../auth/node-identity.ts";
 import { forbiddenFor } from "../auth/rbac.ts";
-import type { Audited } from "../model/audit.ts";
+import type { AuditContext } from "../model/audit.ts";
 import type { Attributes, Decision, RequestContext } from "../model/request.ts";
-import { admitted } from "../registry/admit.ts";
+import { runAdmission } from "../registry/admit.ts";
 import type { Body, Scope } from "../registry/body.ts";
 import { type Deleted, type DeleteOptions, remove, removeCollection } from "../registry/delete.ts";
 import { get, type ListResult, list, unreadableWarning } from "../registry/read.ts";
@@ -36,16 +36,16 @@ export interface Authorizer {
 export interface ApiOptions {
   registry: Registry;
   authorizer: Authorizer;
-  /** Resources that are answered by a function. */
+  /** Resources that are computed on request and never stored. */
   virtual: readonly VirtualResource[];
   /** Resolves when the resource of a newly created CRD is served. */
-  arrival(target: Target): Promise<void> | undefined;
+  whenServed(target: Target): Promise<void> | undefined;
 }
 
 type Named = Target & { name: string };
 
 /** A body, or a function that reads it: the body of a request that is not authorized is never parsed. */
-type Sent<T> = T | (() => Promise<T>);
+type LazyBody<T> = T | (() => Promise<T>);
 
 type AuthorizationTarget = Target & { fieldSelector?: readonly FieldRequirement[] };
 
@@ -53,7 +53,7 @@ type AuthorizationTarget = Target & { fieldSelector?: readonly FieldRequirement[
 const common: Readonly<Record<string, Subresource>> = { status: { read: whole }, scale };
 
 /** The result of a write. */
-export interface Written {
+export interface WriteResult {
   entry: Entry;
   created: boolean;
 }
@@ -61,24 +61,24 @@ export interface Written {
 export class Api {
   readonly registry: Registry;
   readonly #authorizer: Authorizer;
-  readonly arrival: ApiOptions["arrival"];
+  readonly whenServed: ApiOptions["whenServed"];
   readonly #virtual: ReadonlyMap<string, readonly VirtualResource[]>;
 
   constructor(options: ApiOptions) {
     this.registry = options.registry;
     this.#authorizer = options.authorizer;
-    this.arrival = options.arrival;
-    const virtual = options.virtual.filter(({ info }) => !this.registry.resources.off.has(info));
+    this.whenServed = options.whenServed;
+    const virtual = options.virtual.filter(({ info }) => !this.registry.resources.disabled.has(info));
     this.#virtual = Map.groupBy(virtual, ({ info }) => info.plural);
   }
 
   /**
    * Throws 403 unless the user may do this, and 404 or 405 if no path serves such a request.
    * Returns a promise, which the caller must await, if a webhook has to be asked.
-   * @param asked the narrower target to authorize, such as one name out of a list
+   * @param authorizedTarget the narrower target to authorize, such as one name out of a list
    */
-  authorize(context: RequestContext, verb: string, target: Target, asked: AuthorizationTarget = target): Promise<void> | void {
-    const resource = ofNamespace(asked) ? { ...asked, namespace: asked.name! } : asked;
+  authorize(context: RequestContext, verb: string, target: Target, authorizedTarget: AuthorizationTarget = target): Promise<void> | void {
+    const resource = isNamespaceRequest(authorizedTarget) ? { ...authorizedTarget, namespace: authorizedTarget.name! } : authorizedTarget;
     const inScope = () => {
       const info = this.kind(target);
       if (info) checkScope(info, verb, target);
@@ -88,14 +88,14 @@ export class Api {
   }
 
   /** Like `authorize`, but retries a node's denial after the cache has caught up: another API server may have just bound a pod to it. */
-  #permit(context: RequestContext, verb: string, target: Target, asked?: AuthorizationTarget): Promise<void> | void {
+  #permit(context: RequestContext, verb: string, target: Target, authorizedTarget?: AuthorizationTarget): Promise<void> | void {
     const again = async (error: unknown) => {
       if (nodeOf(context.user) === undefined || !isForbidden(error)) throw error;
-      await this.registry.resources.need("", "v1", "pods").storage.whole();
-      await this.authorize(context, verb, target, asked);
+      await this.registry.resources.mustFind("", "v1", "pods").storage.waitUntilFresh();
+      await this.authorize(context, verb, target, authorizedTarget);
     };
     try {
-      const wait = this.authorize(context, verb, target, asked);
+      const wait = this.authorize(context, verb, target, authorizedTarget);
       if (wait) return wait.catch(again);
     } catch (error) {
       return again(error);
@@ -103,9 +103,9 @@ export class Api {
   }
 
   /** Throws 403 unless the attributes are allowed. Returns a promise, which the caller must await, if a webhook has to be asked. */
-  check(attributes: Attributes, audit?: Audited): Promise<void> | void {
+  check(attributes: Attributes, audit?: AuditContext): Promise<void> | void {
     const enforce = ({ allowed, reason, error }: Decision) => {
-      audit?.decided(allowed, error ? "internal error" : reason);
+      audit?.logDecision(allowed, error ? "internal error" : reason);
       if (error) throw internalError(error);
       if (!allowed) throw forbiddenFor(attributes, reason);
     };
@@ -123,7 +123,7 @@ export class Api {
   #find({ group, version, resource }: Target): Resource | undefined {
     const { resources } = this.registry;
     const found = resources.find(group, version, resource);
-    return found && resources.off.has(found.info) ? undefined : found;
+    return found && resources.disabled.has(found.info) ? undefined : found;
   }
 
   /** Whether the target, and its subresource if it names one, is served. */
@@ -132,7 +132,7 @@ export class Api {
     return info !== undefined && (target.subresource === undefined || info.subresources.includes(target.subresource));
   }
 
-  /** The kind that a target names, stored or answered by a function; undefined if there is none. */
+  /** The kind that a target names, stored or virtual; undefined if there is none. */
   kind(target: Target): Kind | undefined {
     return (this.#find(target) ?? this.virtual(target))?.info;
   }
@@ -203,14 +203,14 @@ export class Api {
     return watch(this.resource(target), target.namespace, options, target.name, this.#shardOf(options));
   }
 
-  async create(context: RequestContext, target: Target, sent: Sent<Body>): Promise<Written> {
+  async create(context: RequestContext, target: Target, sent: LazyBody<Body>): Promise<WriteResult> {
     const wait = this.#permit(context, "create", target);
     if (wait) await wait;
     const body = typeof sent === "function" ? await sent() : sent;
     const virtual = this.virtual(target);
     if (virtual?.create) {
       const object = await decode(this.#scope(virtual.info, context), body);
-      context.audit?.requested(virtual.info, object);
+      context.audit?.logRequestObject(virtual.info, object);
       return { entry: await virtual.create(context, target, object), created: true };
     }
     const resource = this.resource(target);
@@ -218,23 +218,23 @@ export class Api {
       const sub = this.subresource(resource, target.subresource);
       if (!sub.create || !target.name) throw methodNotAllowed();
       const kind = sub.kind ?? resource.info;
-      const given = await decode(this.#scope(kind, context), body, sub.alike);
-      context.audit?.requested(kind, given);
+      const given = await decode(this.#scope(kind, context), body, sub.equivalentVersions);
+      context.audit?.logRequestObject(kind, given);
       // The name and namespace default to those in the path.
       given.metadata.name ||= target.name;
       if (target.namespace) given.metadata.namespace ||= target.namespace;
-      const asked = { operation: "create", resource, subresource: target.subresource, body: kind, context } as const;
-      const object = await admitted(this.registry, { ...asked, object: given });
+      const attributes = { operation: "create", resource, subresource: target.subresource, body: kind, context } as const;
+      const object = await runAdmission(this.registry, { ...attributes, object: given });
       const inner = { ...context, admitted: true };
       return { entry: await sub.create(this.registry, resource, inner, target as Named, object), created: true };
     }
     if (target.name) throw methodNotAllowed();
     const object = await decode(this.#scope(resource.info, context), body);
-    context.audit?.requested(resource.info, object);
+    context.audit?.logRequestObject(resource.info, object);
     return { entry: await create(this.registry, resource, context, target.namespace, object, { sent: body.value }), created: true };
   }
 
-  async update(context: RequestContext, target: Named, sent: Sent<Body>): Promise<Written> {
+  async update(context: RequestContext, target: Named, sent: LazyBody<Body>): Promise<WriteResult> {
     const wait = this.#permit(context, "update", target);
     if (wait) await wait;
     const body = typeof sent === "function" ? await sent() : sent;
@@ -242,7 +242,7 @@ export class Api {
     const sub = target.subresource ? this.subresource(resource, target.subresource) : undefined;
     const info = sub?.kind ?? resource.info;
     const object = await decode(this.#scope(info, context), body);
-    context.audit?.requested(info, object);
+    context.audit?.logRequestObject(info, object);
     // Without a name the body may be meant for another object.
     if (!object.metadata.name) throw unnamed(target.name);
     // A name mismatch is reported before NotFound.
@@ -272,11 +272,11 @@ export class Api {
     );
   }
 
-  async patch(context: RequestContext, target: Named, type: PatchType, sent: Sent<Body>): Promise<Written> {
+  async patch(context: RequestContext, target: Named, type: PatchType, sent: LazyBody<Body>): Promise<WriteResult> {
     const wait = this.#permit(context, "patch", target);
     if (wait) await wait;
     const body = typeof sent === "function" ? await sent() : sent;
-    context.audit?.sent(body.value);
+    context.audit?.logRequestBody(body.value);
     const resource = this.resource(target);
     if (type === "strategic" && resource.info.schema.own) throw unsupportedMediaType([...patchTypesOf(resource.info)]);
     const sub = target.subresource ? this.subresource(resource, target.subresource) : undefined;
@@ -303,7 +303,7 @@ export class Api {
     return update(this.registry, resource, context, target.namespace, target.name, transform, { ...options, ...applying });
   }
 
-  async delete(context: RequestContext, target: Named, sent: Sent<DeleteOptions>): Promise<Deleted> {
+  async delete(context: RequestContext, target: Named, sent: LazyBody<DeleteOptions>): Promise<Deleted> {
     await this.authorize(context, "delete", target);
     const options = typeof sent === "function" ? await sent() : sent;
     if (target.subresource) throw methodNotAllowed();
@@ -313,7 +313,7 @@ export class Api {
     return removeUnreadable(resource, context, target.namespace, target.name, options);
   }
 
-  async deleteCollection(context: RequestContext, target: Target, sent: Sent<DeleteOptions>, selection: ListOptions) {
+  async deleteCollection(context: RequestContext, target: Target, sent: LazyBody<DeleteOptions>, selection: ListOptions) {
     await this.authorize(context, "deletecollection", target, { ...target, fieldSelector: fieldRequirements(selection.fieldSelector) });
     const options = typeof sent === "function" ? await sent() : sent;
     const resource = this.resource(target);
@@ -331,7 +331,7 @@ export class Api {
 const unnamed = (name: string) => badRequest(`the name of the object (${name} based on URL) was undeterminable: name must be provided`);
 
 /** Whether a request is for a Namespace itself, which a Role in that namespace can allow. */
-const ofNamespace = ({ group, resource, name }: Target) => group === "" && resource === "namespaces" && name !== undefined;
+const isNamespaceRequest = ({ group, resource, name }: Target) => group === "" && resource === "namespaces" && name !== undefined;
 
 /**
  * Refuses paths and verbs that do not fit the kind. A cluster-wide kind has none below a
@@ -339,7 +339,7 @@ const ofNamespace = ({ group, resource, name }: Target) => group === "" && resou
  * watched across all namespaces, but not written.
  */
 function checkScope({ namespaced, virtual, verbs }: Kind, verb: string, { namespace, name }: Target): void {
-  // Only what can be read has paths with a name.
+  // Only readable resources have paths with a name.
   if (virtual && !verbs.includes(verb) && (name === undefined || verbs.includes("get"))) throw methodNotAllowed();
   if (namespaced === (namespace !== undefined)) return;
   if (!namespaced || name !== undefined) throw unknownPath();

@@ -12,7 +12,7 @@ import { binding } from "../subresources/binding.ts";
 import type { VirtualResource } from "./virtual.ts";
 
 const health = (problem: string | undefined) => ({ status: problem ? "False" : "True", message: problem ?? "ok" });
-const elsewhere = { status: "Unknown", message: "does not run in the API server's process" };
+const notColocated = { status: "Unknown", message: "does not run in the API server's process" };
 
 function entryOf(name: string, condition: { status: string; message: string }): Entry {
   const object = { kind: "ComponentStatus", apiVersion: "v1", metadata: { name }, conditions: [{ type: "Healthy", ...condition }] };
@@ -24,7 +24,7 @@ export function components(registry: Registry, store: StoreClient, colocated: re
   const list = async () => {
     const entries = ["controller-manager", "scheduler"].map((name) => {
       const component = colocated.find((c) => c.name === `kube-${name}`);
-      return entryOf(name, component ? health(component.notReady()) : elsewhere);
+      return entryOf(name, component ? health(component.notReady()) : notColocated);
     });
     const problem = await store.status().then(
       ({ errors }) => errors[0],
@@ -39,7 +39,7 @@ export function components(registry: Registry, store: StoreClient, colocated: re
       async create(context, target, object) {
         const { name } = object.metadata;
         if (!name) throw badRequest("a binding must name its pod");
-        const pods = registry.resources.need("", "v1", "pods");
+        const pods = registry.resources.mustFind("", "v1", "pods");
         const podTarget = { ...target, resource: "pods", subresource: "binding", name };
         return binding.create!(registry, pods, context, podTarget, object as core.Binding);
       },

@@ -186,9 +186,9 @@ function suite(): void {
     await admin.create({ ...pods, name: "p", subresource: "binding" }, { metadata: { name: "p" }, target: { kind: "Node", name: "n1" } });
     const bound = await admin.list<core.Pod>(pods, { fieldSelector: "spec.nodeName=n1" });
     expect(bound.items.map((p) => p.spec.nodeName)).toEqual(["n1"]);
-    const going = await admin.delete<core.Pod>({ ...pods, name: "p" });
-    expect(going.metadata.deletionGracePeriodSeconds).toBe(30);
-    expect(going.metadata.deletionTimestamp).toBeDefined();
+    const terminating = await admin.delete<core.Pod>({ ...pods, name: "p" });
+    expect(terminating.metadata.deletionGracePeriodSeconds).toBe(30);
+    expect(terminating.metadata.deletionTimestamp).toBeDefined();
     await admin.delete({ ...pods, name: "p" }, { gracePeriodSeconds: 0 });
     expect((await admin.list(pods)).items).toEqual([]);
   });

@@ -23,17 +23,17 @@ export class DirectTransport implements ApiTransport {
   readonly #user: UserInfo;
   /** The default field manager. */
   readonly #manager: string;
-  readonly #elsewhere: (target: Target) => ApiTransport | undefined;
+  readonly #aggregatedTransport: (target: Target) => ApiTransport | undefined;
   readonly #raw: (path: string, user: UserInfo) => Promise<unknown>;
 
-  /** @param elsewhere returns the transport for an aggregated API */
+  /** @param aggregatedTransport returns the transport for an aggregated API */
   constructor(
     api: Api,
     user: UserInfo,
     raw: (path: string, user: UserInfo) => Promise<unknown>,
-    elsewhere: (target: Target) => ApiTransport | undefined = () => undefined,
+    aggregatedTransport: (target: Target) => ApiTransport | undefined = () => undefined,
   ) {
-    this.#elsewhere = elsewhere;
+    this.#aggregatedTransport = aggregatedTransport;
     this.#api = api;
     this.#user = user;
     this.#manager = user.name.replace(/^system:/, "").replace(/^node:.*/, "kubelet");
@@ -46,13 +46,13 @@ export class DirectTransport implements ApiTransport {
   }
 
   async get<T = KubeObject>(target: Named, options: { resourceVersion?: string } = {}): Promise<T> {
-    const other = this.#elsewhere(target);
+    const other = this.#aggregatedTransport(target);
     if (other) return other.get<T>(target, options);
     return (await this.#api.get(this.#context(), target, options.resourceVersion)).object as T;
   }
 
   async list<T = KubeObject>(target: Target, options: ListOptions = {}): Promise<KubeList<T>> {
-    const other = this.#elsewhere(target);
+    const other = this.#aggregatedTransport(target);
     if (other) return other.list<T>(target, options);
     const found = await this.#api.list(this.#context(), target, options);
     const { listKind } = this.#api.listKind(target);
@@ -69,38 +69,38 @@ export class DirectTransport implements ApiTransport {
   }
 
   async create<T = KubeObject>(target: Target, object: object, options?: WriteOptions): Promise<T> {
-    const other = this.#elsewhere(target);
+    const other = this.#aggregatedTransport(target);
     if (other) return other.create<T>(target, object, options);
     return deepFreeze((await this.#api.create(this.#context(options), target, { value: object })).entry.object) as T;
   }
 
   async update<T = KubeObject>(target: Named, object: object, options?: WriteOptions): Promise<T> {
-    const other = this.#elsewhere(target);
+    const other = this.#aggregatedTransport(target);
     if (other) return other.update<T>(target, object, options);
     return deepFreeze((await this.#api.update(this.#context(options), target, { value: object })).entry.object) as T;
   }
 
   async patch<T = KubeObject>(target: Named, type: PatchType, patch: unknown, options?: WriteOptions): Promise<T> {
-    const other = this.#elsewhere(target);
+    const other = this.#aggregatedTransport(target);
     if (other) return other.patch<T>(target, type, patch, options);
     return deepFreeze((await this.#api.patch(this.#context(options), target, type, { value: patch })).entry.object) as T;
   }
 
   async delete<T = KubeObject>(target: Named, options: DeleteOptions = {}): Promise<T> {
-    const other = this.#elsewhere(target);
+    const other = this.#aggregatedTransport(target);
     if (other) return other.delete<T>(target, options);
     return (await this.#api.delete(this.#context(), target, options)).entry.object as T;
   }
 
   async deleteCollection(target: Target, options: DeleteOptions & ListOptions = {}): Promise<void> {
-    const other = this.#elsewhere(target);
+    const other = this.#aggregatedTransport(target);
     if (other) return other.deleteCollection(target, options);
     await this.#api.deleteCollection(this.#context(), target, options, options);
   }
 
   async *watch<T = KubeObject>(target: Target, options: WatchOptions, signal: AbortSignal): AsyncIterable<WatchEvent<T>> {
     if (signal.aborted) return;
-    const other = this.#elsewhere(target);
+    const other = this.#aggregatedTransport(target);
     if (other) return yield* other.watch<T>(target, options, signal);
     const watcher = await this.#api.watch(this.#context(), target, options);
     const stop = () => watcher.close();

@@ -29,15 +29,15 @@ export interface ReviewOptions {
 }
 
 /** Computes a review's status. */
-type Answer<T = ApiObject> = (review: T, context: RequestContext, namespace: string | undefined) => Promise<object> | object;
+type ReviewHandler<T = ApiObject> = (review: T, context: RequestContext, namespace: string | undefined) => Promise<object> | object;
 
 interface Row {
   readonly info: Kind;
-  answer(options: ReviewOptions): Answer;
+  answer(options: ReviewOptions): ReviewHandler;
 }
 
 /** Pairs a review kind with its typed handler. */
-const row = <N extends keyof Kinds>(name: N, answer: (options: ReviewOptions) => Answer<Kinds[N]>): Row => ({
+const row = <N extends keyof Kinds>(name: N, answer: (options: ReviewOptions) => ReviewHandler<Kinds[N]>): Row => ({
   info: kindNamed(name),
   answer: answer as Row["answer"],
 });

@@ -45,7 +45,7 @@ function collections(ready = true) {
       ports: [{ name: "https", port: server.port }],
     }),
   };
-  return { need: (_: string, __: string, plural: string) => ({ watchCache: watchCaches[plural]! }) };
+  return { mustFind: (_: string, __: string, plural: string) => ({ watchCache: watchCaches[plural]! }) };
 }
 const service = { namespace: "tools", name: "hook", path: "/convert" };
 

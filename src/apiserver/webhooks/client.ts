@@ -21,7 +21,7 @@ export interface WebhookAddress {
 /** Provides Services and EndpointSlices. */
 export interface Collections {
   readonly tunnels?: Pick<NodeTunnels, "route">;
-  need(group: string, version: string, plural: string): Pick<Resource, "watchCache">;
+  mustFind(group: string, version: string, plural: string): Pick<Resource, "watchCache">;
 }
 
 /** The address to connect to, and the name to verify in the certificate. */
@@ -64,7 +64,7 @@ export async function callWebhook(collections: Collections, address: WebhookAddr
 }
 
 /** client-go's generic messages for status codes. */
-const refusals: Readonly<Record<number, string>> = {
+const statusMessages: Readonly<Record<number, string>> = {
   400: "the server rejected our request for an unknown reason",
   401: "the server has asked for the client to provide credentials",
   404: "the server could not find the requested resource",
@@ -78,7 +78,7 @@ const refusals: Readonly<Record<number, string>> = {
 
 function refusal(code: number, responseText: string): string {
   if ([403, 406, 415].includes(code)) return responseText;
-  if (refusals[code]) return refusals[code];
+  if (statusMessages[code]) return statusMessages[code];
   if (code >= 500) return `an error on the server (${JSON.stringify(responseText)}) has prevented the request from succeeding`;
   return `the server responded with the status code ${code} but did not return more information`;
 }
@@ -94,12 +94,12 @@ export async function endpointOf(
   { namespace, name, port = 443 }: NonNullable<WebhookAddress["service"]>,
 ): Promise<Endpoint> {
   const serverName = `${name}.${namespace}.svc`;
-  const found = collections.need("", "v1", "services").watchCache.get(objectKey(namespace, name))?.object as core.Service | undefined;
+  const found = collections.mustFind("", "v1", "services").watchCache.get(objectKey(namespace, name))?.object as core.Service | undefined;
   if (!found) throw new Error(`service ${JSON.stringify(name)} not found`);
   const wanted = found.spec.ports?.find((p) => p.port === port);
   if (found.spec.type === "ExternalName") return { origin: `https://${found.spec.externalName}:${port}`, serverName };
   if (!wanted) throw new Error(`no service port ${port} found for service ${JSON.stringify(name)}`);
-  const slices = collections.need("discovery.k8s.io", "v1", "endpointslices").watchCache.within(namespace);
+  const slices = collections.mustFind("discovery.k8s.io", "v1", "endpointslices").watchCache.inNamespace(namespace);
   const origins = slices.flatMap(({ object }) => {
     const slice = object as discovery.EndpointSlice;
     const to = slice.ports?.find((p) => (p.name ?? "") === (wanted.name ?? ""))?.port;

@@ -1,7 +1,7 @@
 // Join tokens in the cluster: Secrets in the format of Kubernetes' bootstrap tokens.
 import { randomInt } from "node:crypto";
 import type * as core from "../../api/gen/core/v1.ts";
-import { BOOTSTRAP_PREFIX, BOOTSTRAP_TOKEN, bootstrapEnd, bootstrapField } from "../../api/rules/bootstrap-tokens.ts";
+import { BOOTSTRAP_PREFIX, BOOTSTRAP_TOKEN, bootstrapField, bootstrapTokenExpiration } from "../../api/rules/bootstrap-tokens.ts";
 import { boundGroup, boundNode, JOIN_GROUP } from "../../api/rules/node-join.ts";
 import { resource, secrets } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -36,7 +36,7 @@ const randomText = (length: number): string => Array.from({ length }, () => rand
 
 function read(secret: core.Secret): StoredToken {
   const groups = bootstrapField(secret, "auth-extra-groups").split(",");
-  const end = bootstrapEnd(secret);
+  const end = bootstrapTokenExpiration(secret);
   return {
     id: bootstrapField(secret, "token-id"),
     secret: bootstrapField(secret, "token-secret"),

@@ -23,9 +23,9 @@ export interface FlagSource {
 export function overlay(flags: FlagTable, line: FlagSource, file: FlagSource): { values: Record<string, unknown>; given: Set<string> } {
   const values = { ...line.values };
   for (const name of file.given) {
-    const { merge, addsUp } = flags[name]!;
+    const { merge, mergesWithConfig } = flags[name]!;
     if (!line.given.has(name)) values[name] = file.values[name];
-    else if (merge && addsUp) values[name] = merge(file.values[name], line.values[name]);
+    else if (merge && mergesWithConfig) values[name] = merge(file.values[name], line.values[name]);
   }
   return { values, given: new Set([...file.given, ...line.given]) };
 }

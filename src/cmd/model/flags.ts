@@ -23,7 +23,7 @@ export type FlagTexts = ReadonlyMap<string, readonly string[]>;
 export const verbosity: Flag<number> = {
   ...integer("N", 0, "log verbosity, from 0 to 10", [0, 10]),
   short: "v",
-  alone: { text: "1", value: /^\d+$/ },
+  optionalValue: { text: "1", value: /^\d+$/ },
 };
 
 export interface Candidate {
@@ -134,7 +134,7 @@ export function parseFlags(
     if (value === undefined) {
       const next = argv[i + 1];
       if (flag.boolean) value = "true";
-      else if (flag.alone && !(next !== undefined && flag.alone.value.test(next))) value = flag.alone.text;
+      else if (flag.optionalValue && !(next !== undefined && flag.optionalValue.value.test(next))) value = flag.optionalValue.text;
       else if (i + 1 < argv.length) value = argv[++i]!;
       else throw new UsageError(`flag needs an argument: ${arg}`);
     }

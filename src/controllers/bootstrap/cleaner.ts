@@ -1,5 +1,5 @@
 // Deletes expired bootstrap tokens (k8s.io/kubernetes/pkg/controller/bootstrap, tokencleaner.go).
-import { BOOTSTRAP_TOKEN, bootstrapEnd } from "../../api/rules/bootstrap-tokens.ts";
+import { BOOTSTRAP_TOKEN, bootstrapTokenExpiration } from "../../api/rules/bootstrap-tokens.ts";
 import { isConflict } from "../../api/status.ts";
 import { keyOf, secrets } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
@@ -14,7 +14,7 @@ export function tokenCleaner(ctx: ControllerContext): Controller {
     async (key) => {
       const token = tokens.lister.get(key);
       if (!token) return;
-      const left = bootstrapEnd(token) - ctx.clock.now();
+      const left = bootstrapTokenExpiration(token) - ctx.clock.now();
       if (left > 0) return Number.isFinite(left) ? { requeueAfter: left } : undefined;
       try {
         await execute(ctx.transport, sink, remove(secrets, token));

@@ -2,7 +2,7 @@
 // (k8s.io/kubernetes/pkg/controller/bootstrap, bootstrapsigner.go).
 import { createHmac } from "node:crypto";
 import type * as core from "../../api/gen/core/v1.ts";
-import { BOOTSTRAP_PREFIX, BOOTSTRAP_TOKEN, bootstrapEnd, bootstrapField } from "../../api/rules/bootstrap-tokens.ts";
+import { BOOTSTRAP_PREFIX, BOOTSTRAP_TOKEN, bootstrapField, bootstrapTokenExpiration } from "../../api/rules/bootstrap-tokens.ts";
 import { configMaps, keyOf, secrets } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
@@ -24,7 +24,7 @@ function computeDetachedSignature(content: string, id: string, secret: string): 
 /** Returns the ID and the secret of each token that may sign. */
 const signingTokens = (tokens: readonly core.Secret[], now: number): [id: string, secret: string][] =>
   tokens
-    .filter((t) => bootstrapField(t, "usage-bootstrap-signing") === "true" && bootstrapEnd(t) > now)
+    .filter((t) => bootstrapField(t, "usage-bootstrap-signing") === "true" && bootstrapTokenExpiration(t) > now)
     .filter((t) => t.metadata.name === `${BOOTSTRAP_PREFIX}${bootstrapField(t, "token-id")}`)
     .map((t): [string, string] => [bootstrapField(t, "token-id"), bootstrapField(t, "token-secret")])
     .filter(([id, secret]) => id !== "" && secret !== "");
@@ -59,7 +59,7 @@ export function bootstrapSigner(ctx: ControllerContext): Controller {
       const end = Math.min(
         ...tokens.lister
           .list()
-          .map(bootstrapEnd)
+          .map(bootstrapTokenExpiration)
           .filter((at) => at > now),
       );
       return Number.isFinite(end) ? { requeueAfter: end - now } : undefined;

@@ -3,7 +3,7 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as policyV1 from "../../api/gen/policy/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
-import { allowing, SYNC_FAILED, withAllowed } from "../../api/rules/disruption-budgets.ts";
+import { disruptionAllowedState, SYNC_FAILED, withDisruptionAllowed } from "../../api/rules/disruption-budgets.ts";
 import { scaledValueFromIntOrPercent } from "../framework/int-or-percent.ts";
 
 type Budget = policyV1.PodDisruptionBudget;
@@ -58,7 +58,7 @@ export function reconcileBudget(input: DisruptionInput): { status: policyV1.PodD
     currentHealthy: healthy,
     desiredHealthy: desired,
     expectedPods: expected,
-    conditions: withAllowed(budget, now, budget.metadata.generation, allowing(allowed)),
+    conditions: withDisruptionAllowed(budget, now, budget.metadata.generation, disruptionAllowedState(allowed)),
   };
   return requeueAfter === undefined ? { status } : { status, requeueAfter };
 }
@@ -71,6 +71,6 @@ function failSafe(budget: Budget, message: string, now: number): policyV1.PodDis
   return {
     ...present,
     disruptionsAllowed: 0,
-    conditions: withAllowed(budget, now, seen, { status: "False", reason: SYNC_FAILED, message }),
+    conditions: withDisruptionAllowed(budget, now, seen, { status: "False", reason: SYNC_FAILED, message }),
   };
 }

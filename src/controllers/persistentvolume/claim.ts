@@ -2,7 +2,14 @@
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
-import { bindsLate, findVolume, isFor, mismatch, storageClassOf, volumeAnnotations } from "../../api/rules/volumes.ts";
+import {
+  findVolume,
+  isDelayBindingMode,
+  isVolumeBoundToClaim,
+  mismatch,
+  storageClassOf,
+  volumeAnnotations,
+} from "../../api/rules/volumes.ts";
 import type { EventType } from "../../client/events.ts";
 import { persistentVolumeClaims, persistentVolumes } from "../../client/resources.ts";
 import { event, update, updateStatus, type Write } from "../framework/write.ts";
@@ -38,7 +45,7 @@ export function syncClaim(input: ClaimInput): Write[] {
     if (wrong === undefined) return bind(claim, named);
     return pending(claim, "Warning", "VolumeMismatch", `Cannot bind to requested volume ${JSON.stringify(named.metadata.name)}: ${wrong}`);
   }
-  if (isFor(named, claim)) return bind(claim, named);
+  if (isVolumeBoundToClaim(named, claim)) return bind(claim, named);
   return pending(claim, "Warning", "FailedBinding", `volume ${JSON.stringify(named.metadata.name)} already bound to a different claim.`);
 }
 
@@ -54,7 +61,7 @@ function syncBoundClaim(claim: core.PersistentVolumeClaim, volume: core.Persiste
 function syncUnboundClaim({ claim, volumes, classes, pods }: ClaimInput): Write[] {
   const name = storageClassOf(claim);
   const storageClass = classes.find((c) => c.metadata.name === name);
-  const delayBinding = bindsLate(storageClass);
+  const delayBinding = isDelayBindingMode(storageClass);
   const found = findVolume(claim, volumes, { reservedOnly: delayBinding });
   if (found) return bind(claim, found);
   if (claim.spec.storageClassName === undefined && name === "") {
@@ -100,7 +107,7 @@ function provisionClaim(claim: core.PersistentVolumeClaim, provisioner: string):
 function bind(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume): Write[] {
   const { metadata } = claim;
   if (volume.spec.claimRef?.uid !== metadata.uid) {
-    const chosen: Record<string, string> = isFor(volume, claim) ? {} : { [volumeAnnotations.boundByController]: "yes" };
+    const chosen: Record<string, string> = isVolumeBoundToClaim(volume, claim) ? {} : { [volumeAnnotations.boundByController]: "yes" };
     const claimRef: core.ObjectReference = {
       kind: "PersistentVolumeClaim",
       namespace: metadata.namespace,

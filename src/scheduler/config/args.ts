@@ -3,7 +3,7 @@
 import { parseDuration } from "../../api/codec/time.ts";
 import { qualifiedName } from "../../api/names.ts";
 import type { Errors } from "../../api/validation/errors.ts";
-import { nodeSelector, nodeSelectorTerm } from "../../api/validation/node-selector.ts";
+import { validateNodeSelector, validateNodeSelectorTerm } from "../../api/validation/node-selector.ts";
 import type { PluginArgs, ResourceSpec, ShapePoint } from "./types.ts";
 
 type Check<A> = (args: A, at: string, errors: Errors) => void;
@@ -51,9 +51,9 @@ export const argsChecks: { readonly [N in keyof PluginArgs]: Check<PluginArgs[N]
   NodeAffinity({ addedAffinity }, at, errors) {
     const { requiredDuringSchedulingIgnoredDuringExecution: required, preferredDuringSchedulingIgnoredDuringExecution: preferred = [] } =
       addedAffinity ?? {};
-    if (required) nodeSelector(required, `${at}.addedAffinity.requiredDuringSchedulingIgnoredDuringExecution`, errors);
+    if (required) validateNodeSelector(required, `${at}.addedAffinity.requiredDuringSchedulingIgnoredDuringExecution`, errors);
     preferred.forEach((p, i) =>
-      nodeSelectorTerm(p.preference, `${at}.addedAffinity.preferredDuringSchedulingIgnoredDuringExecution[${i}]`, errors),
+      validateNodeSelectorTerm(p.preference, `${at}.addedAffinity.preferredDuringSchedulingIgnoredDuringExecution[${i}]`, errors),
     );
   },
   NodeResourcesBalancedAllocation({ resources = [] }, at, errors) {

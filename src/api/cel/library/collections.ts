@@ -51,17 +51,17 @@ const typeA = param("A");
 const optionalType = optional(typeA);
 
 /** The cost of traversing a whole value. */
-function traversal(v: Value): number {
+function traversalCost(v: Value): number {
   if (typeof v === "string") return Math.trunc(Buffer.byteLength(v) * CHARACTER);
   if (v instanceof Uint8Array) return Math.trunc(v.length * CHARACTER);
-  if (v instanceof List) return v.items.reduce<number>((sum, item) => sum + traversal(item), 0);
-  if (isMap(v)) return v.keys().reduce<number>((sum, key) => sum + traversal(key) + traversal(v.get(key)!), 0);
+  if (v instanceof List) return v.items.reduce<number>((sum, item) => sum + traversalCost(item), 0);
+  if (isMap(v)) return v.keys().reduce<number>((sum, key) => sum + traversalCost(key) + traversalCost(v.get(key)!), 0);
   return 1;
 }
 
-const walks: Cost = cost(
+const listTraversalCost: Cost = cost(
   (s) => ({ cost: multiply(s.of(0), s.type(0).params.some(isText) ? add(exactly(1), scale(s.elements(0), CHARACTER)) : exactly(1)) }),
-  ([all]) => traversal(all!),
+  ([all]) => traversalCost(all!),
 );
 
 /** The function includes(), which new expressions can call from 1.38 on. A value that is not a list includes only itself. */
@@ -72,7 +72,7 @@ export const includes: Functions = {
       [dynType, dynType],
       boolType,
       (target: Value, v: Value) => (target instanceof List ? target.items : [target]).some((item) => equal(item, v)),
-      walks,
+      listTraversalCost,
     ),
   ],
 };
@@ -100,8 +100,8 @@ function sum(zero: Value) {
 
 /** The estimate for a call that allocates a list. */
 const allocationCost = (size: Range, factor = 1): Estimate => ({ cost: add(scale(size, factor), exactly(1 + LIST_COST)), size });
-const made = (size: number, factor = 1) => Math.trunc(size * factor) + 1 + LIST_COST;
-const whole = (v: Value | undefined, fallback: number): number => (typeof v === "bigint" && v >= 0n ? Number(v) : fallback);
+const actualAllocationCost = (size: number, factor = 1) => Math.trunc(size * factor) + 1 + LIST_COST;
+const nonNegativeOr = (v: Value | undefined, fallback: number): number => (typeof v === "bigint" && v >= 0n ? Number(v) : fallback);
 
 /** Every element may be compared with every other one. */
 const pairwiseCost = (index: number, text: boolean): Cost =>
@@ -110,7 +110,7 @@ const pairwiseCost = (index: number, text: boolean): Cost =>
     (args) => {
       const { items } = args[index] as List;
       const first = items[0];
-      return made(items.length ** 2, typeof first === "string" || first instanceof Uint8Array ? 2 + CHARACTER : 2);
+      return actualAllocationCost(items.length ** 2, typeof first === "string" || first instanceof Uint8Array ? 2 + CHARACTER : 2);
     },
   );
 
@@ -198,11 +198,11 @@ export const collections: Functions = {
       [list(t)],
       boolType,
       ({ items }: List) => items.every((v, i) => i === 0 || (compare(items[i - 1]!, v) ?? 0) <= 0),
-      walks,
+      listTraversalCost,
     ),
   ),
   sum: [[intType, 0n] as const, [uintType, new Uint(0n)] as const, [doubleType, 0] as const, [durationType, new Duration(0n)] as const].map(
-    ([t, zero]) => method(`list_${t.kind}_sum_${t.kind}`, [list(t)], t, sum(zero), walks),
+    ([t, zero]) => method(`list_${t.kind}_sum_${t.kind}`, [list(t)], t, sum(zero), listTraversalCost),
   ),
   max: comparable.map((t) =>
     method(
@@ -210,7 +210,7 @@ export const collections: Functions = {
       [list(t)],
       t,
       extreme("max", (r) => r > 0),
-      walks,
+      listTraversalCost,
     ),
   ),
   min: comparable.map((t) =>
@@ -219,7 +219,7 @@ export const collections: Functions = {
       [list(t)],
       t,
       extreme("min", (r) => r < 0),
-      walks,
+      listTraversalCost,
     ),
   ),
   indexOf: [
@@ -228,7 +228,7 @@ export const collections: Functions = {
       [list(typeA), typeA],
       intType,
       ({ items }: List, v: Value) => BigInt(items.findIndex((item) => equal(item, v))),
-      walks,
+      listTraversalCost,
     ),
   ],
   lastIndexOf: [
@@ -237,7 +237,7 @@ export const collections: Functions = {
       [list(typeA), typeA],
       intType,
       ({ items }: List, v: Value) => BigInt(items.findLastIndex((item) => equal(item, v))),
-      walks,
+      listTraversalCost,
     ),
   ],
   join: [
@@ -251,8 +251,8 @@ export const collections: Functions = {
       list(typeA),
       slice,
       cost(
-        (s) => allocationCost(exactly(Math.max(0, whole(s.constant(2), s.of(0).max) - whole(s.constant(1), 0)))),
-        (_, result) => made(sizeOf(result)),
+        (s) => allocationCost(exactly(Math.max(0, nonNegativeOr(s.constant(2), s.of(0).max) - nonNegativeOr(s.constant(1), 0)))),
+        (_, result) => actualAllocationCost(sizeOf(result)),
       ),
     ),
   ],
@@ -270,8 +270,8 @@ export const collections: Functions = {
       list(param("B")),
       ({ items }: List, depth: bigint) => new List(flatten(items, depth)),
       cost(
-        (s) => allocationCost(s.of(0), whole(s.constant(1), Number.POSITIVE_INFINITY)),
-        ([all, depth]) => made(sizeOf(all!), Number(depth)),
+        (s) => allocationCost(s.of(0), nonNegativeOr(s.constant(1), Number.POSITIVE_INFINITY)),
+        ([all, depth]) => actualAllocationCost(sizeOf(all!), Number(depth)),
       ),
     ),
   ],
@@ -286,8 +286,8 @@ export const collections: Functions = {
       list(intType),
       range,
       cost(
-        (s) => allocationCost(exactly(whole(s.constant(0), Number.POSITIVE_INFINITY))),
-        (_, result) => made(sizeOf(result)),
+        (s) => allocationCost(exactly(nonNegativeOr(s.constant(0), Number.POSITIVE_INFINITY))),
+        (_, result) => actualAllocationCost(sizeOf(result)),
       ),
     ),
   ],

@@ -21,14 +21,14 @@ export function formatDouble(value: number): string {
   if (value === 0) return Object.is(value, -0) ? "-0" : "0";
   const [digits, exponent] = value.toExponential().split("e") as [string, string];
   const power = Number(exponent);
-  // Below 10^-6 JavaScript would have an exponent too.
+  // Below 10^-6, JavaScript also uses an exponent.
   if (power >= -4 && power < 6) return String(value);
   return `${digits}e${power < 0 ? "-" : "+"}${String(Math.abs(power)).padStart(2, "0")}`;
 }
 
 const hexadecimal = ["only integers, byte buffers, and strings can be formatted as hex", "int uint string bytes"] as const;
 
-/** By verb, the error for a wrong argument, and the kinds of types that it takes. */
+/** For each verb: the error for an invalid argument, and the argument types that it accepts. */
 const verbs: Readonly<Record<string, readonly [error: string, kinds: string]>> = {
   s: [
     "string clause can only be used on strings, bools, bytes, ints, doubles, maps, lists, types, durations, and timestamps",
@@ -97,7 +97,7 @@ function formatPart(v: Value): string {
   return formatString(v);
 }
 
-const wholeOf = (v: Value): bigint | undefined =>
+const integerOf = (v: Value): bigint | undefined =>
   typeof v === "bigint" ? v : runtimeType(v).kind === "uint" ? (v as Uint).value : undefined;
 
 function doubleOf(v: Value, verb: string): number {
@@ -131,7 +131,7 @@ const unbounded = (value: number): string | undefined =>
 
 function clause(v: Value, verb: string, precision = FIXED_DIGITS): string {
   if (!takesArgument(verb, runtimeType(v))) throw wrongArgument(verb, runtimeType(v));
-  const whole = wholeOf(v);
+  const whole = integerOf(v);
   switch (verb) {
     case "s":
     case "d":

@@ -12,8 +12,8 @@ import {
   method,
   multiply,
   REGEX_CHARACTER,
-  reads,
   scale,
+  stringScanCost,
 } from "../model/functions.ts";
 import { boolType, doubleType, intType, list, opaque, optional, stringType } from "../model/types.ts";
 import { CelError, int, List, Opaque, Optional } from "../model/values.ts";
@@ -118,7 +118,7 @@ export function toSemver(text: string, normalize = false): Semver {
 /** Adapts a name check to a prefix, which may end in a dash. */
 const prefix = (check: (text: string) => string[]) => (text: string) => check(text.endsWith("-") ? `${text.slice(0, -1)}a` : text);
 const pattern = (expression: RegExp, error: string) => (text: string) => (expression.test(text) ? [] : [error]);
-const reading = (read: (text: string) => unknown, error: string) => (text: string) => {
+const parserValidator = (read: (text: string) => unknown, error: string) => (text: string) => {
   try {
     read(text);
     return [];
@@ -146,8 +146,8 @@ const formats: Readonly<Record<string, readonly [(text: string) => readonly stri
   uri: [uri, 1105],
   uuid: [pattern(/^[0-9a-f]{8}-?[0-9a-f]{4}-?[0-9a-f]{4}-?[0-9a-f]{4}-?[0-9a-f]{12}$/i, "does not match the UUID format"), 86],
   byte: [pattern(/^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/, "invalid base64"), 84],
-  date: [reading((text) => parseTimestamp(`${text}T00:00:00Z`), "invalid date"), 74],
-  datetime: [reading(parseTimestamp, "invalid datetime"), 74],
+  date: [parserValidator((text) => parseTimestamp(`${text}T00:00:00Z`), "invalid date"), 74],
+  datetime: [parserValidator(parseTimestamp, "invalid datetime"), 74],
 };
 
 class Format extends Opaque {
@@ -180,8 +180,8 @@ const validationCost = cost(
 export const kubernetes: Functions = merge(
   net,
   {
-    quantity: [global("string_to_quantity", [stringType], quantityType, toQuantity, reads())],
-    isQuantity: [global("is_quantity_string", [stringType], boolType, succeeds(toQuantity), reads())],
+    quantity: [global("string_to_quantity", [stringType], quantityType, toQuantity, stringScanCost())],
+    isQuantity: [global("is_quantity_string", [stringType], boolType, succeeds(toQuantity), stringScanCost())],
     sign: [global("quantity_sign", [quantityType], intType, (q: QuantityValue) => order(q.quantity.nano, 0n))],
     isGreaterThan: [
       method(
@@ -214,12 +214,12 @@ export const kubernetes: Functions = merge(
   },
   {
     semver: [
-      global("string_to_semver", [stringType], semverType, toSemver, reads()),
-      global("string_bool_to_semver", [stringType, boolType], semverType, toSemver, reads()),
+      global("string_to_semver", [stringType], semverType, toSemver, stringScanCost()),
+      global("string_bool_to_semver", [stringType, boolType], semverType, toSemver, stringScanCost()),
     ],
     isSemver: [
-      global("is_semver_string", [stringType], boolType, succeeds(toSemver), reads()),
-      global("is_semver_string_bool", [stringType, boolType], boolType, succeeds(toSemver), reads()),
+      global("is_semver_string", [stringType], boolType, succeeds(toSemver), stringScanCost()),
+      global("is_semver_string_bool", [stringType, boolType], boolType, succeeds(toSemver), stringScanCost()),
     ],
     isGreaterThan: [method("semver_is_greater_than", [semverType, semverType], boolType, (a: Semver, b: Semver) => a.compare(b) > 0n)],
     isLessThan: [method("semver_is_less_than", [semverType, semverType], boolType, (a: Semver, b: Semver) => a.compare(b) < 0n)],

@@ -1,7 +1,19 @@
 // CEL's libraries for IP addresses, CIDRs and URLs: ip("10.0.0.1"), cidr("10.0.0.0/8"), url("https://…").
 import { type Address, contains, formatAddress, networkOf, parseAddress, widthOf } from "../../rules/ip.ts";
 import { escapedPath, isRequestUri, parseRequestUri, parseUrl, queryValues, type UrlParts } from "../../rules/url.ts";
-import { add, CHARACTER, cost, exactly, type Functions, global, method, one, type Range, reads, scale } from "../model/functions.ts";
+import {
+  add,
+  CHARACTER,
+  cost,
+  exactly,
+  type Functions,
+  global,
+  method,
+  one,
+  type Range,
+  scale,
+  stringScanCost,
+} from "../model/functions.ts";
 import { boolType, intType, list, map, opaque, stringType } from "../model/types.ts";
 import { CelError, Entries, List, Opaque } from "../model/values.ts";
 
@@ -65,7 +77,7 @@ function toCidr(text: string): Cidr {
 }
 
 /** Whether a conversion succeeds. */
-const works =
+const succeeds =
   (convert: (text: string) => unknown) =>
   (text: string): boolean => {
     try {
@@ -100,10 +112,10 @@ const isGlobal = (ip: Ip) =>
 
 /** The size range of an IP address in bytes. */
 const addressLength: Range = { min: 4, max: 16 };
-const compared = scale(add(addressLength, addressLength), CHARACTER);
-const compares = (more: Range, text: boolean) =>
+const addressComparisonCost = scale(add(addressLength, addressLength), CHARACTER);
+const containsCost = (more: Range, text: boolean) =>
   cost(
-    (s) => ({ cost: add(add(compared, more), text ? scale(s.of(1), CHARACTER) : exactly(0)) }),
+    (s) => ({ cost: add(add(addressComparisonCost, more), text ? scale(s.of(1), CHARACTER) : exactly(0)) }),
     ([, other]) => Math.ceil(2 * CHARACTER) + more.min + (text ? Math.ceil((other as string).length * CHARACTER) : 0),
   );
 const masked = add(scale(addressLength, CHARACTER), exactly(1));
@@ -114,7 +126,7 @@ class Url extends Opaque {
   readonly parts: UrlParts;
   constructor(text: string) {
     super();
-    // It must be a request URI, but that parser does not split off the fragment.
+    // The URL must be a valid request URI, but that parser does not split off the fragment.
     const parts = isRequestUri(text) ? parseUrl(text) : parseRequestUri(text);
     if (parts instanceof Error) throw new CelError(`URL parse error during conversion from string: ${parts.message}`);
     this.text = text;
@@ -141,28 +153,30 @@ function queryOf({ parts }: Url): Entries {
 
 export const net: Functions = {
   ip: [
-    global("string_to_ip", [stringType], ipType, toIp, reads()),
+    global("string_to_ip", [stringType], ipType, toIp, stringScanCost()),
     method("cidr_ip", [cidrType], ipType, ({ address }: Cidr) => new Ip(address)),
   ],
-  isIP: [global("is_ip", [stringType], boolType, works(toIp), reads())],
-  "ip.isCanonical": [global("ip_is_canonical", [stringType], boolType, (text: string) => toIp(text).toString() === text, reads(0, 2))],
+  isIP: [global("is_ip", [stringType], boolType, succeeds(toIp), stringScanCost())],
+  "ip.isCanonical": [
+    global("ip_is_canonical", [stringType], boolType, (text: string) => toIp(text).toString() === text, stringScanCost(0, 2)),
+  ],
   family: [method("ip_family", [ipType], intType, ({ address }: Ip) => (address.family === "IPv4" ? 4n : 6n))],
   isUnspecified: [method("ip_is_unspecified", [ipType], boolType, isUnspecified)],
   isLoopback: [method("ip_is_loopback", [ipType], boolType, isLoopback)],
   isLinkLocalMulticast: [method("ip_is_link_local_multicast", [ipType], boolType, isLocalMulticast)],
   isLinkLocalUnicast: [method("ip_is_link_local_unicast", [ipType], boolType, isLocalUnicast)],
   isGlobalUnicast: [method("ip_is_global_unicast", [ipType], boolType, isGlobal)],
-  cidr: [global("string_to_cidr", [stringType], cidrType, toCidr, reads())],
-  isCIDR: [global("is_cidr", [stringType], boolType, works(toCidr), reads())],
+  cidr: [global("string_to_cidr", [stringType], cidrType, toCidr, stringScanCost())],
+  isCIDR: [global("is_cidr", [stringType], boolType, succeeds(toCidr), stringScanCost())],
   containsIP: [
     method(
       "cidr_contains_ip_string",
       [cidrType, stringType],
       boolType,
       (c: Cidr, ip: string) => containsIp(c, toIp(ip)),
-      compares(exactly(0), true),
+      containsCost(exactly(0), true),
     ),
-    method("cidr_contains_ip_ip", [cidrType, ipType], boolType, containsIp, compares(exactly(0), false)),
+    method("cidr_contains_ip_ip", [cidrType, ipType], boolType, containsIp, containsCost(exactly(0), false)),
   ],
   containsCIDR: [
     method(
@@ -170,9 +184,9 @@ export const net: Functions = {
       [cidrType, stringType],
       boolType,
       (c: Cidr, other: string) => containsCidr(c, toCidr(other)),
-      compares(masked, true),
+      containsCost(masked, true),
     ),
-    method("cidr_contains_cidr", [cidrType, cidrType], boolType, containsCidr, compares(masked, false)),
+    method("cidr_contains_cidr", [cidrType, cidrType], boolType, containsCidr, containsCost(masked, false)),
   ],
   prefixLength: [method("cidr_prefix_length", [cidrType], intType, ({ prefix }: Cidr) => BigInt(prefix))],
   masked: [
@@ -185,7 +199,7 @@ export const net: Functions = {
     global("ip_to_string", [ipType], stringType, (ip: Ip) => ip.toString(), one),
     global("cidr_to_string", [cidrType], stringType, (c: Cidr) => c.toString(), one),
   ],
-  url: [global("string_to_url", [stringType], urlType, toUrl, reads())],
+  url: [global("string_to_url", [stringType], urlType, toUrl, stringScanCost())],
   isURL: [global("is_url_string", [stringType], boolType, isRequestUri)],
   getScheme: [method("url_get_scheme", [urlType], stringType, (u: Url) => u.parts.scheme)],
   getHost: [method("url_get_host", [urlType], stringType, (u: Url) => u.parts.host)],

@@ -52,11 +52,11 @@ const typeA = param("A");
 const typeB = param("B");
 
 /** Estimates a comparison, which reads both operands up to the end of the shorter one. */
-function readsBoth(s: Sizes): Estimate {
+function estimateComparison(s: Sizes): Estimate {
   const max = Math.min(s.of(0).max, s.of(1).max);
   return { cost: scale({ min: max > 0 ? 1 : 0, max }, CHARACTER) };
 }
-const comparisonCost = cost(readsBoth, (args) => Math.ceil(Math.min(sizeOf(args[0]!), sizeOf(args[1]!)) * CHARACTER));
+const comparisonCost = cost(estimateComparison, (args) => Math.ceil(Math.min(sizeOf(args[0]!), sizeOf(args[1]!)) * CHARACTER));
 const joinedCost = cost((s) => {
   const size = add(s.of(0), s.of(1));
   return { cost: scale(size, CHARACTER), size };

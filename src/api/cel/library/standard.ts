@@ -54,7 +54,7 @@ const same = (t: Type) => global(`${t.kind}_to_${t.kind}`, [t], t, (v: Value) =>
 const size = (v: Value) => BigInt(sizeOf(v));
 
 /** Parses an integer as Go's strconv does. */
-function wholeNumber(text: string, to: Type): bigint {
+function parseInteger(text: string, to: Type): bigint {
   if (!/^[+-]?\d+$/.test(text)) throw noConversion(stringType, to);
   const value = BigInt(text.replace(/^\+/, ""));
   const fits = to === intType ? value >= -(2n ** 63n) && value < 2n ** 63n : !/^[+-]/.test(text) && value < 2n ** 64n;
@@ -151,7 +151,7 @@ export const standard: Functions = {
     same(intType),
     global("double_to_int64", [doubleType], intType, (d: number) => truncated(d, int)),
     global("duration_to_int64", [durationType], intType, (d: Duration) => d.nanos),
-    global("string_to_int64", [stringType], intType, (s: string) => wholeNumber(s, intType)),
+    global("string_to_int64", [stringType], intType, (s: string) => parseInteger(s, intType)),
     global("timestamp_to_int64", [timestampType], intType, toSeconds),
     global("uint64_to_int64", [uintType], intType, (u: Uint) => int(u.value)),
   ],
@@ -159,7 +159,7 @@ export const standard: Functions = {
     same(uintType),
     global("double_to_uint64", [doubleType], uintType, (d: number) => truncated(d, uint)),
     global("int64_to_uint64", [intType], uintType, uint),
-    global("string_to_uint64", [stringType], uintType, (s: string) => uint(wholeNumber(s, uintType))),
+    global("string_to_uint64", [stringType], uintType, (s: string) => uint(parseInteger(s, uintType))),
   ],
   string: [
     same(stringType),

@@ -1,5 +1,5 @@
 // Version 2 of cel-go's strings extension. Positions count code points, not UTF-16 units.
-import { CHARACTER, cost, type Functions, global, method, type Range, reads, type Sizes, scale } from "../model/functions.ts";
+import { CHARACTER, cost, type Functions, global, method, type Range, type Sizes, scale, stringScanCost } from "../model/functions.ts";
 import { dynType, intType, list, stringType } from "../model/types.ts";
 import { CelError, List, type Value } from "../model/values.ts";
 import { format } from "./format.ts";
@@ -129,7 +129,7 @@ export const strings: Functions = {
       [stringType, list(dynType)],
       stringType,
       (template: string, args: List) => format(template, args.items as Value[]),
-      reads(),
+      stringScanCost(),
     ),
   ],
   "strings.quote": [
@@ -151,5 +151,5 @@ const escapeKey = (key: string): string => key.replaceAll("~", "~0").replaceAll(
 
 /** Available only in mutating policies. */
 export const jsonPatch: Functions = {
-  "jsonpatch.escapeKey": [global("string_jsonpatch_escapeKey_string", [stringType], stringType, escapeKey, reads())],
+  "jsonpatch.escapeKey": [global("string_jsonpatch_escapeKey_string", [stringType], stringType, escapeKey, stringScanCost())],
 };

@@ -6,8 +6,8 @@ import { durationType, intType, stringType, timestampType } from "../model/types
 import { CelError, Duration, Timestamp } from "../model/values.ts";
 
 const SECOND = 1_000_000_000n;
-const first = BigInt(Date.parse("0001-01-01T00:00:00Z")) * 1_000_000n;
-const last = BigInt(Date.parse("9999-12-31T23:59:59Z")) * 1_000_000n + SECOND - 1n;
+const minTimestamp = BigInt(Date.parse("0001-01-01T00:00:00Z")) * 1_000_000n;
+const maxTimestamp = BigInt(Date.parse("9999-12-31T23:59:59Z")) * 1_000_000n + SECOND - 1n;
 
 /** Parses a duration such as "1h30m", "-1.5s" or "0". Throws a CelError. */
 export function parseDuration(text: string): Duration {
@@ -42,7 +42,7 @@ export function parseTimestamp(text: string): Timestamp {
 }
 
 function inRange(nanos: bigint, offset = 0): Timestamp {
-  if (nanos < first || nanos > last) throw new CelError("timestamp overflow");
+  if (nanos < minTimestamp || nanos > maxTimestamp) throw new CelError("timestamp overflow");
   return new Timestamp(nanos, offset);
 }
 

@@ -67,7 +67,7 @@ export function cost(estimate: (sizes: Sizes) => Estimate, spent?: Cost["spent"]
 export const fixed = (n: number): Cost => ({ estimate: () => ({ cost: exactly(n) }), spent: () => n });
 export const one: Cost = fixed(1);
 /** The cost of one or more passes over a string argument. */
-export const reads = (index = 0, passes = 1): Cost => cost((s) => ({ cost: scale(s.of(index), passes * CHARACTER) }));
+export const stringScanCost = (index = 0, passes = 1): Cost => cost((s) => ({ cost: scale(s.of(index), passes * CHARACTER) }));
 
 export interface Overload {
   readonly id: string;

@@ -137,7 +137,7 @@ function mapKey(key: Value): string {
   throw new CelError(`unsupported key type: ${runtimeType(key).name}`);
 }
 
-/** A map or an object that an expression made. */
+/** A map or an object that an expression constructed. */
 export class Entries implements MapValue {
   readonly isMap = true;
   readonly #entries = new Map<string, readonly [Value, Value]>();

@@ -1,6 +1,6 @@
 import type * as admissionregistration from "../../gen/admissionregistration/v1.ts";
 import { age, ageColumn, name, nameColumn, number, text } from "../../printers/column.ts";
-import { conditions } from "../../validation/conditions.ts";
+import { validateConditions } from "../../validation/conditions.ts";
 import type { Rules } from "../model/kind.ts";
 import { paramKindCell } from "./policy.ts";
 import { matchDefaults } from "./webhook.ts";
@@ -13,7 +13,7 @@ export const validatingAdmissionPolicy: Rules<admissionregistration.ValidatingAd
     spec.failurePolicy ??= "Fail";
     matchDefaults(spec.matchConstraints);
   },
-  validate: ({ status }, errors) => conditions(status?.conditions, "status.conditions", errors),
+  validate: ({ status }, errors) => validateConditions(status?.conditions, "status.conditions", errors),
   table: {
     columns: [nameColumn, number("Validations"), text("ParamKind"), ageColumn],
     cells: (p) => [name(p), p.spec.validations?.length ?? 0, paramKindCell(p.spec.paramKind), age(p)],

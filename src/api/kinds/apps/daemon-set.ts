@@ -2,10 +2,10 @@ import { defaultPodTemplate } from "../../defaults/pod.ts";
 import type * as apps from "../../gen/apps/v1.ts";
 import { age, ageColumn, containers, name, nameColumn, number, text, wide } from "../../printers/column.ts";
 import { formatLabelSelector } from "../../rules/selectors.ts";
-import { collisions, counts } from "../../validation/counts.ts";
+import { validateCollisionCount, validateCounts } from "../../validation/counts.ts";
 import { internal } from "../../validation/errors.ts";
-import { intOrPercentUpTo100, numberOf } from "../../validation/int-or-percent.ts";
-import { shared } from "../../validation/workload.ts";
+import { numberOf, validateIntOrPercentUpTo100 } from "../../validation/int-or-percent.ts";
+import { validateSelectorAndTemplate } from "../../validation/workload.ts";
 import type { Rules } from "../model/kind.ts";
 
 /** The annotation that counts changes of the pod template, for clients from before 1.9. */
@@ -33,12 +33,12 @@ export const daemonSet: Rules<apps.DaemonSet> = {
   },
   validate(d, errors, old, subresource) {
     if (subresource === "status") {
-      counts(d, ["currentNumberScheduled", "numberMisscheduled", "desiredNumberScheduled", "numberReady"], errors);
-      counts(d, ["observedGeneration", "updatedNumberScheduled", "numberAvailable", "numberUnavailable"], errors);
-      collisions(d, old, errors);
+      validateCounts(d, ["currentNumberScheduled", "numberMisscheduled", "desiredNumberScheduled", "numberReady"], errors);
+      validateCounts(d, ["observedGeneration", "updatedNumberScheduled", "numberAvailable", "numberUnavailable"], errors);
+      validateCollisionCount(d, old, errors);
       return;
     }
-    shared("DaemonSet", d, old, errors);
+    validateSelectorAndTemplate("DaemonSet", d, old, errors);
     const { type, rollingUpdate } = d.spec.updateStrategy ?? {};
     if (type !== undefined && type !== "RollingUpdate" && type !== "OnDelete")
       errors.notSupported(
@@ -50,8 +50,8 @@ export const daemonSet: Rules<apps.DaemonSet> = {
     if (type !== "RollingUpdate" || !rollingUpdate) return;
     const at = "spec.updateStrategy.rollingUpdate";
     const { maxUnavailable, maxSurge } = rollingUpdate;
-    intOrPercentUpTo100(maxUnavailable, `${at}.maxUnavailable`, errors);
-    intOrPercentUpTo100(maxSurge, `${at}.maxSurge`, errors);
+    validateIntOrPercentUpTo100(maxUnavailable, `${at}.maxUnavailable`, errors);
+    validateIntOrPercentUpTo100(maxSurge, `${at}.maxSurge`, errors);
     const [unavailable, surge] = [numberOf(maxUnavailable), numberOf(maxSurge)];
     if (unavailable !== 0 && surge !== 0) errors.invalid(`${at}.maxSurge`, maxSurge, "may not be set when maxUnavailable is non-zero");
     else if (unavailable === 0 && surge === 0) errors.required(`${at}.maxUnavailable`, "cannot be 0 when maxSurge is 0");

@@ -2,10 +2,10 @@ import { defaultPodTemplate } from "../../defaults/pod.ts";
 import type * as apps from "../../gen/apps/v1.ts";
 import { age, ageColumn, containers, name, nameColumn, text, wide } from "../../printers/column.ts";
 import { formatLabelSelector } from "../../rules/selectors.ts";
-import { collisions, counts, replicas } from "../../validation/counts.ts";
+import { validateCollisionCount, validateCounts, validateReplicas } from "../../validation/counts.ts";
 import { internal } from "../../validation/errors.ts";
-import { intOrPercentUpTo100, numberOf, positiveIntOrPercent } from "../../validation/int-or-percent.ts";
-import { shared } from "../../validation/workload.ts";
+import { numberOf, validateIntOrPercentUpTo100, validatePositiveIntOrPercent } from "../../validation/int-or-percent.ts";
+import { validateSelectorAndTemplate } from "../../validation/workload.ts";
 import { nameWarnings } from "../../warnings/names.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -30,12 +30,12 @@ export const deployment: Rules<apps.Deployment> = {
   },
   validate(d, errors, old, subresource) {
     if (subresource === "status") {
-      counts(d, ["observedGeneration", "unavailableReplicas", "terminatingReplicas"], errors);
-      replicas(d, ["updatedReplicas"], errors);
-      collisions(d, old, errors);
+      validateCounts(d, ["observedGeneration", "unavailableReplicas", "terminatingReplicas"], errors);
+      validateReplicas(d, ["updatedReplicas"], errors);
+      validateCollisionCount(d, old, errors);
       return;
     }
-    shared("Deployment", d, old, errors);
+    validateSelectorAndTemplate("Deployment", d, old, errors);
     const strategy = d.spec.strategy;
     if (strategy && !["Recreate", "RollingUpdate"].includes(strategy.type ?? ""))
       errors.notSupported("spec.strategy", internal(strategy, ["type", "rollingUpdate"]), ["Recreate", "RollingUpdate"]);
@@ -45,8 +45,8 @@ export const deployment: Rules<apps.Deployment> = {
     if (strategy?.type === "RollingUpdate") {
       const at = "spec.strategy.rollingUpdate";
       const { maxUnavailable, maxSurge } = strategy.rollingUpdate ?? {};
-      intOrPercentUpTo100(maxUnavailable, `${at}.maxUnavailable`, errors);
-      positiveIntOrPercent(maxSurge, `${at}.maxSurge`, errors);
+      validateIntOrPercentUpTo100(maxUnavailable, `${at}.maxUnavailable`, errors);
+      validatePositiveIntOrPercent(maxSurge, `${at}.maxSurge`, errors);
       if (numberOf(maxUnavailable) === 0 && numberOf(maxSurge) === 0)
         errors.invalid(`${at}.maxUnavailable`, maxUnavailable, "may not be 0 when `maxSurge` is 0");
     }

@@ -2,8 +2,8 @@ import { defaultPodTemplate } from "../../defaults/pod.ts";
 import type * as apps from "../../gen/apps/v1.ts";
 import { age, ageColumn, containers, name, nameColumn, number, wide } from "../../printers/column.ts";
 import { formatLabelSelector } from "../../rules/selectors.ts";
-import { counts, replicas } from "../../validation/counts.ts";
-import { shared } from "../../validation/workload.ts";
+import { validateCounts, validateReplicas } from "../../validation/counts.ts";
+import { validateSelectorAndTemplate } from "../../validation/workload.ts";
 import { nameWarnings } from "../../warnings/names.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -19,11 +19,11 @@ export const replicaSet: Rules<apps.ReplicaSet> = {
   },
   validate(r, errors, old, subresource) {
     if (subresource === "status") {
-      counts(r, ["observedGeneration", "terminatingReplicas"], errors);
-      replicas(r, ["fullyLabeledReplicas"], errors);
+      validateCounts(r, ["observedGeneration", "terminatingReplicas"], errors);
+      validateReplicas(r, ["fullyLabeledReplicas"], errors);
       return;
     }
-    shared("ReplicaSet", r, old, errors);
+    validateSelectorAndTemplate("ReplicaSet", r, old, errors);
   },
   warnings: (object, old) => (old ? [] : nameWarnings(object)),
   table: {

@@ -4,11 +4,11 @@ import type * as apps from "../../gen/apps/v1.ts";
 import type * as core from "../../gen/core/v1.ts";
 import { dns1123Label } from "../../names.ts";
 import { age, ageColumn, containers, name, nameColumn, text, wide } from "../../printers/column.ts";
-import { claimSpec } from "../../validation/claim.ts";
-import { collisions, counts, replicas } from "../../validation/counts.ts";
+import { validatePersistentVolumeClaimSpec } from "../../validation/claim.ts";
+import { validateCollisionCount, validateCounts, validateReplicas } from "../../validation/counts.ts";
 import { type Errors, IMMUTABLE, internal } from "../../validation/errors.ts";
-import { intOrPercentUpTo100, numberOf } from "../../validation/int-or-percent.ts";
-import { shared } from "../../validation/workload.ts";
+import { numberOf, validateIntOrPercentUpTo100 } from "../../validation/int-or-percent.ts";
+import { validateSelectorAndTemplate } from "../../validation/workload.ts";
 import { claimWarnings } from "../../warnings/pod.ts";
 import { claimDefaults } from "../core/persistent-volume-claim.ts";
 import type { Rules } from "../model/kind.ts";
@@ -42,7 +42,7 @@ const claimKind = { apiVersion: "v1", kind: "PersistentVolumeClaim" };
 
 const immutablePart = (spec: apps.StatefulSetSpec): Partial<apps.StatefulSetSpec> => ({
   ...Object.fromEntries(Object.entries(spec).filter(([k]) => !mutable.includes(k))),
-  // Earlier versions stored them without their kind.
+  // Earlier releases stored claim templates without their kind.
   volumeClaimTemplates: spec.volumeClaimTemplates?.map((claim) => ({ ...claim, ...claimKind })),
 });
 
@@ -65,7 +65,9 @@ function validateSpec(spec: apps.StatefulSetSpec, old: apps.StatefulSetSpec | un
 /** These fields are immutable, and earlier versions accepted invalid values. */
 function validateOnCreate({ serviceName, volumeClaimTemplates = [] }: apps.StatefulSetSpec, errors: Errors): void {
   if (serviceName) errors.names("spec.serviceName", serviceName, dns1123Label(serviceName));
-  volumeClaimTemplates.forEach((claim, i) => claimSpec(claim.spec ?? {}, `spec.volumeClaimTemplates[${i}].spec`, errors));
+  volumeClaimTemplates.forEach((claim, i) =>
+    validatePersistentVolumeClaimSpec(claim.spec ?? {}, `spec.volumeClaimTemplates[${i}].spec`, errors),
+  );
 }
 
 export const statefulSet: Rules<apps.StatefulSet> = {
@@ -77,7 +79,7 @@ export const statefulSet: Rules<apps.StatefulSet> = {
     const spec = s.spec;
     spec.podManagementPolicy ||= "OrderedReady";
     spec.updateStrategy ??= {};
-    // Only without an explicit type: a leftover rollingUpdate would make a later change to OnDelete invalid.
+    // Default rollingUpdate only if the type is unset: a leftover value would make a later change to OnDelete invalid.
     if (!spec.updateStrategy.type) spec.updateStrategy.rollingUpdate ??= {};
     spec.updateStrategy.type ||= "RollingUpdate";
     if (spec.updateStrategy.type === "RollingUpdate" && spec.updateStrategy.rollingUpdate) {
@@ -97,20 +99,20 @@ export const statefulSet: Rules<apps.StatefulSet> = {
   },
   validate(s, errors, old, subresource) {
     if (subresource === "status") {
-      counts(s, ["observedGeneration"], errors);
-      replicas(s, ["currentReplicas", "updatedReplicas"], errors, "status.readyReplicas");
-      collisions(s, old, errors);
+      validateCounts(s, ["observedGeneration"], errors);
+      validateReplicas(s, ["currentReplicas", "updatedReplicas"], errors, "status.readyReplicas");
+      validateCollisionCount(s, old, errors);
       return;
     }
     const { podManagementPolicy = "OrderedReady" } = s.spec;
     if (!["OrderedReady", "Parallel"].includes(podManagementPolicy))
       errors.invalid("spec.podManagementPolicy", podManagementPolicy, "must be 'OrderedReady' or 'Parallel'");
-    shared("StatefulSet", { spec: { ...s.spec, template: withClaims(s.spec) } }, undefined, errors);
+    validateSelectorAndTemplate("StatefulSet", { spec: { ...s.spec, template: withClaims(s.spec) } }, undefined, errors);
     const { type, rollingUpdate } = s.spec.updateStrategy ?? {};
     const { partition, maxUnavailable } = (type === "RollingUpdate" && rollingUpdate) || {};
     const at = "spec.updateStrategy.rollingUpdate";
     errors.nonNegative(`${at}.partition`, partition);
-    intOrPercentUpTo100(maxUnavailable, `${at}.maxUnavailable`, errors);
+    validateIntOrPercentUpTo100(maxUnavailable, `${at}.maxUnavailable`, errors);
     if (maxUnavailable !== undefined && numberOf(maxUnavailable) === 0)
       errors.invalid(`${at}.maxUnavailable`, maxUnavailable, "cannot be 0");
     validateSpec(s.spec, old?.spec, errors);

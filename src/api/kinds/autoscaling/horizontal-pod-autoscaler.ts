@@ -1,7 +1,7 @@
 import type * as autoscaling from "../../gen/autoscaling/v2.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
-import { counts } from "../../validation/counts.ts";
-import { scaler } from "../../validation/scaling.ts";
+import { validateCounts } from "../../validation/counts.ts";
+import { validateAutoscalerSpec } from "../../validation/scaling.ts";
 import type { Rules } from "../model/kind.ts";
 
 const scaleUp: autoscaling.HPAScalingPolicy[] = [
@@ -48,8 +48,8 @@ export const horizontalPodAutoscaler: Rules<autoscaling.HorizontalPodAutoscaler>
     behavior.scaleDown = { selectPolicy: "Max", policies: scaleDown, ...behavior.scaleDown };
   },
   validate(h, errors, old, subresource) {
-    if (subresource !== "status") return scaler(h, errors, old);
-    counts(h, ["currentReplicas", "desiredReplicas"], errors);
+    if (subresource !== "status") return validateAutoscalerSpec(h, errors, old);
+    validateCounts(h, ["currentReplicas", "desiredReplicas"], errors);
     h.status?.conditions?.forEach(({ observedGeneration }, i) =>
       errors.nonNegative(`status.conditions[${i}].observedGeneration`, observedGeneration),
     );

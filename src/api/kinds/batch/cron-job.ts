@@ -4,13 +4,13 @@ import { age, ageColumn, containers, flag, name, nameColumn, number, since, text
 import { formatLabelSelector } from "../../rules/selectors.ts";
 import { parseSchedule } from "../../validation/cron.ts";
 import type { Errors } from "../../validation/errors.ts";
-import { jobSpec, jobSpecWarnings } from "../../validation/job.ts";
+import { jobSpecWarnings, validateJobSpec } from "../../validation/job.ts";
 import { loadZone } from "../../validation/zone.ts";
 import { nameWarnings } from "../../warnings/names.ts";
 import type { Rules } from "../model/kind.ts";
 import { defaultJobTemplate } from "./job.ts";
 
-function schedule(spec: batch.CronJobSpec, old: batch.CronJobSpec | undefined, errors: Errors): void {
+function validateSchedule(spec: batch.CronJobSpec, old: batch.CronJobSpec | undefined, errors: Errors): void {
   const text = spec.schedule;
   const refuse = (why: string) => errors.invalid("spec.schedule", text, why);
   // A stored schedule may predate this check, and must not block other updates.
@@ -26,7 +26,7 @@ function schedule(spec: batch.CronJobSpec, old: batch.CronJobSpec | undefined, e
   else if (spec.timeZone !== undefined) refuse("cannot use both timeZone field and TZ or CRON_TZ in schedule");
 }
 
-function timeZone(name: string | undefined, errors: Errors): void {
+function validateTimeZone(name: string | undefined, errors: Errors): void {
   if (name === undefined) return;
   const refuse = (why: string) => errors.invalid("spec.timeZone", name, why);
   if (name === "") {
@@ -54,8 +54,8 @@ export const cronJob: Rules<batch.CronJob> = {
   validate(c, errors, old) {
     const { spec } = c;
     if (!spec.schedule) errors.required("spec.schedule");
-    else schedule(spec, old?.spec, errors);
-    if (!old || old.spec.timeZone !== spec.timeZone) timeZone(spec.timeZone, errors);
+    else validateSchedule(spec, old?.spec, errors);
+    if (!old || old.spec.timeZone !== spec.timeZone) validateTimeZone(spec.timeZone, errors);
     for (const key of ["startingDeadlineSeconds", "successfulJobsHistoryLimit", "failedJobsHistoryLimit"] as const)
       errors.nonNegative(`spec.${key}`, spec[key]);
     // Existing CronJobs with longer names can still be updated.
@@ -67,7 +67,7 @@ export const cronJob: Rules<batch.CronJob> = {
     }
     if (deepEqual(template, old?.spec.jobTemplate?.spec)) return;
     const field = "spec.jobTemplate.spec";
-    jobSpec(template, field, errors);
+    validateJobSpec(template, field, errors);
     if (template.selector) errors.invalid(`${field}.selector`, template.selector, "`selector` will be auto-generated");
     if (template.manualSelector) errors.notSupported(`${field}.manualSelector`, true, ["nil", "false"], true);
   },

@@ -7,10 +7,10 @@ import { age, ageColumn, containers, humanDuration, name, nameColumn, text, wide
 import { condition } from "../../rules/conditions.ts";
 import { formatLabelSelector, labelSelectorAsSelector } from "../../rules/selectors.ts";
 import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
-import { jobSpec, jobSpecWarnings } from "../../validation/job.ts";
-import { statusUpdate } from "../../validation/job-status.ts";
-import { labelSelector } from "../../validation/meta.ts";
-import { withoutPlace } from "../../validation/pod-update.ts";
+import { jobSpecWarnings, validateJobSpec } from "../../validation/job.ts";
+import { validateJobStatusUpdate } from "../../validation/job-status.ts";
+import { validateLabelSelector } from "../../validation/meta.ts";
+import { withoutNodeConstraints } from "../../validation/pod-update.ts";
 import { nameWarnings } from "../../warnings/names.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -49,13 +49,13 @@ function generatedLabels({ metadata, spec }: batch.Job, old: batch.Job | undefin
   return generated;
 }
 
-function selector(job: batch.Job, old: batch.Job | undefined, errors: Errors): void {
+function validateSelector(job: batch.Job, old: batch.Job | undefined, errors: Errors): void {
   const { selector: given, manualSelector, template } = job.spec;
   const generated =
     given && !manualSelector && !(old && errors.gates.has("JobLabelsCheckedOnCreateOnly")) && generatedLabels(job, old, errors);
   if (!given) errors.required("spec.selector");
   const before = errors.list.length;
-  labelSelector(given, "spec.selector", errors);
+  validateLabelSelector(given, "spec.selector", errors);
   if (errors.list.length > before) return;
   const matches = (labels: Record<string, string> | undefined): boolean => !!given && labelSelectorAsSelector(given).matches(labels);
   if (generated && !matches(generated)) errors.invalid("spec.selector", given, "`selector` not auto-generated");
@@ -66,7 +66,7 @@ function selector(job: batch.Job, old: batch.Job | undefined, errors: Errors): v
 /** The template without its scheduling directives, which a queue controller may change while the Job is suspended. */
 const withoutScheduling = ({ metadata, spec }: batch.JobSpec["template"] = {}): batch.JobSpec["template"] => ({
   metadata: { ...metadata, labels: undefined, annotations: undefined },
-  spec: spec && { ...withoutPlace(spec), tolerations: undefined, schedulingGates: undefined },
+  spec: spec && { ...withoutNodeConstraints(spec), tolerations: undefined, schedulingGates: undefined },
 });
 
 const withoutResources = (spec: PodSpec | undefined): object | undefined => {
@@ -75,11 +75,11 @@ const withoutResources = (spec: PodSpec | undefined): object | undefined => {
 };
 
 /** The template can change only while the Job is suspended and has no pods. */
-function templateUpdate(template: batch.JobSpec["template"], old: batch.Job, errors: Errors): void {
+function validateTemplateUpdate(template: batch.JobSpec["template"], old: batch.Job, errors: Errors): void {
   const { startTime, active } = old.status ?? {};
   const isIdle = old.spec.suspend && (!startTime || condition(old, "Suspended")?.status === "True") && !active;
-  const mayMove = errors.gates.enabled("MutableSchedulingDirectivesForSuspendedJobs") ? isIdle : old.spec.suspend && !startTime;
-  const [next, before] = [template, old.spec.template].map((t) => (mayMove ? withoutScheduling(t) : t));
+  const mayChangeScheduling = errors.gates.enabled("MutableSchedulingDirectivesForSuspendedJobs") ? isIdle : old.spec.suspend && !startTime;
+  const [next, before] = [template, old.spec.template].map((t) => (mayChangeScheduling ? withoutScheduling(t) : t));
   if (isIdle && errors.gates.enabled("MutablePodResourcesForSuspendedJobs")) {
     if (!deepEqual(withoutResources(next?.spec), withoutResources(before?.spec)))
       errors.invalid("spec.template.spec", template?.spec, IMMUTABLE);
@@ -117,17 +117,17 @@ export const job: Rules<batch.Job> = {
     defaultJobSpec(j.spec);
   },
   validate(j, errors, old, subresource) {
-    if (old && subresource === "status") return statusUpdate(j, old, errors);
+    if (old && subresource === "status") return validateJobStatusUpdate(j, old, errors);
     const { spec } = j;
     // A stored spec may predate these checks, and the Job's finalizers must stay removable.
     if (old && deepEqual(spec, old.spec)) return;
-    jobSpec(spec, "spec", errors);
+    validateJobSpec(spec, "spec", errors);
     if (spec.completionMode === "Indexed" && spec.completions) {
       const hostname = `${j.metadata.name}-${spec.completions - 1}`;
       if (dns1123Label(hostname).length > 0)
         errors.invalid("metadata.name", j.metadata.name, `will not able to create pod with invalid DNS label: ${hostname}`);
     }
-    selector(j, old, errors);
+    validateSelector(j, old, errors);
     if (!old) return;
     if (spec.completions !== old.spec.completions) {
       if (spec.completionMode !== "Indexed") errors.invalid("spec.completions", spec.completions, IMMUTABLE);
@@ -136,7 +136,7 @@ export const job: Rules<batch.Job> = {
     }
     for (const key of ["selector", "completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"] as const)
       if (!deepEqual(spec[key], old.spec[key])) errors.invalid(`spec.${key}`, spec[key], IMMUTABLE);
-    templateUpdate(spec.template, old, errors);
+    validateTemplateUpdate(spec.template, old, errors);
   },
   warnings: (j, old) => [...(old ? [] : nameWarnings(j)), ...(deepEqual(j.spec, old?.spec) ? [] : jobSpecWarnings(j.spec, "spec"))],
   table: {

@@ -8,7 +8,7 @@ import { age, ageColumn, humanDuration, name, nameColumn, text } from "../../pri
 import { allUsages } from "../../rules/certificate-usages.ts";
 import { conditionStatuses } from "../../validation/conditions.ts";
 import type { Errors } from "../../validation/errors.ts";
-import { signerName } from "../../validation/signers.ts";
+import { validateSignerName } from "../../validation/signers.ts";
 import type { Rules } from "../model/kind.ts";
 
 const blocksOf = (base64: string | undefined) => pemBlocks(Buffer.from(base64 ?? "", "base64").toString("latin1"));
@@ -37,7 +37,7 @@ function certificateProblem(base64: string | undefined): string | undefined {
   return blocks.length === 0 ? "must contain at least one CERTIFICATE PEM block" : undefined;
 }
 
-function spec(s: certificates.CertificateSigningRequestSpec, errors: Errors): void {
+function validateSpec(s: certificates.CertificateSigningRequestSpec, errors: Errors): void {
   const problem = requestProblem(s.request);
   if (problem) errors.invalid("spec.request", s.request, problem);
   if (!s.usages?.length) errors.required("spec.usages");
@@ -49,7 +49,7 @@ function spec(s: certificates.CertificateSigningRequestSpec, errors: Errors): vo
     if (seen.has(u)) errors.duplicate(`spec.usages[${i}]`, u);
     seen.add(u);
   });
-  signerName(s.signerName, "spec.signerName", errors);
+  validateSignerName(s.signerName, "spec.signerName", errors);
   if (s.signerName === "kubernetes.io/legacy-unknown")
     errors.invalid("spec.signerName", s.signerName, "the legacy signerName is not allowed via this API version");
   if (s.expirationSeconds !== undefined && s.expirationSeconds < 600)
@@ -60,7 +60,7 @@ const decisions = ["Approved", "Denied"];
 
 type Condition = certificates.CertificateSigningRequestCondition;
 
-function conditions(list: readonly Condition[], errors: Errors): void {
+function validateConditions(list: readonly Condition[], errors: Errors): void {
   const seen = new Set<string>();
   list.forEach((c, i) => {
     const at = `status.conditions[${i}]`;
@@ -76,7 +76,7 @@ function conditions(list: readonly Condition[], errors: Errors): void {
 }
 
 /** Approved and Denied conditions cannot be removed, and can be set only through /approval. */
-function update(
+function validateUpdate(
   r: certificates.CertificateSigningRequest,
   old: certificates.CertificateSigningRequest,
   subresource: string,
@@ -113,9 +113,9 @@ export const certificateSigningRequest: Rules<certificates.CertificateSigningReq
     "spec.signerName": (c) => c.spec?.signerName,
   },
   validate(r, errors, old, subresource) {
-    if (!old) return spec(r.spec, errors);
-    conditions(r.status?.conditions ?? [], errors);
-    update(r, old, subresource ?? "", errors);
+    if (!old) return validateSpec(r.spec, errors);
+    validateConditions(r.status?.conditions ?? [], errors);
+    validateUpdate(r, old, subresource ?? "", errors);
   },
   table: {
     columns: [nameColumn, ageColumn, text("SignerName"), text("Requestor"), text("RequestedDuration"), text("Condition")],

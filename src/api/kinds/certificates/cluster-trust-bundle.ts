@@ -3,7 +3,7 @@ import { readCertificate } from "../../../platform/crypto/x509/read.ts";
 import type * as certificates from "../../gen/certificates/v1.ts";
 import { name, nameColumn, text } from "../../printers/column.ts";
 import type { Errors } from "../../validation/errors.ts";
-import { signerName, trustBundleName } from "../../validation/signers.ts";
+import { trustBundleName, validateSignerName } from "../../validation/signers.ts";
 import type { Rules } from "../model/kind.ts";
 
 const MAX_BUNDLE_BYTES = 1024 * 1024;
@@ -19,7 +19,7 @@ function anchorProblem({ type, hasHeaders, bytes }: PemBlock): string | undefine
   }
 }
 
-function trustBundle(pem: string, errors: Errors): void {
+function validateTrustBundle(pem: string, errors: Errors): void {
   if (Buffer.byteLength(pem) > MAX_BUNDLE_BYTES) return errors.tooLong(FIELD, MAX_BUNDLE_BYTES);
   const invalid = (why: string) => errors.invalid(FIELD, "<value omitted>", why);
   const blocks = pemBlocks(pem);
@@ -45,8 +45,8 @@ export const clusterTrustBundle: Rules<certificates.ClusterTrustBundle> = {
     if (metadata.generateName)
       errors.names("metadata.generateName", metadata.generateName, trustBundleName(metadata.generateName.replace(/-$/, "a"), signer));
     if (metadata.name) errors.names("metadata.name", metadata.name, trustBundleName(metadata.name, signer));
-    if (signer) signerName(signer, "spec.signerName", errors);
-    if (!old || old.spec?.trustBundle !== spec?.trustBundle) trustBundle(spec?.trustBundle ?? "", errors);
+    if (signer) validateSignerName(signer, "spec.signerName", errors);
+    if (!old || old.spec?.trustBundle !== spec?.trustBundle) validateTrustBundle(spec?.trustBundle ?? "", errors);
   },
   table: {
     columns: [nameColumn, text("SignerName")],

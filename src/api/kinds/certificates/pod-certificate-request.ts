@@ -1,6 +1,6 @@
 import type * as certificates from "../../gen/certificates/v1.ts";
 import { name, nameColumn, text } from "../../printers/column.ts";
-import { outcomeOf, requestSpec, requestStatus } from "../../validation/pod-certificate-request.ts";
+import { outcomeOf, validateRequestSpec, validateRequestStatus } from "../../validation/pod-certificate-request.ts";
 import type { Rules } from "../model/kind.ts";
 
 export const podCertificateRequest: Rules<certificates.PodCertificateRequest> = {
@@ -21,8 +21,8 @@ export const podCertificateRequest: Rules<certificates.PodCertificateRequest> = 
     if (r.spec) r.spec.maxExpirationSeconds ??= 86_400;
   },
   validate(r, errors, old, subresource) {
-    if (!old) requestSpec(r.spec ?? {}, errors);
-    else if (subresource === "status") requestStatus(r.status ?? {}, old, Date.now(), errors);
+    if (!old) validateRequestSpec(r.spec ?? {}, errors);
+    else if (subresource === "status") validateRequestStatus(r.status ?? {}, old, Date.now(), errors);
   },
   table: {
     columns: [

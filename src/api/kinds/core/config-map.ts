@@ -1,23 +1,23 @@
 import type * as core from "../../gen/core/v1.ts";
 import { age, ageColumn, count, name, nameColumn, text } from "../../printers/column.ts";
-import { dataKey, decodedSize, MAX_DATA, sealed } from "../../validation/data.ts";
+import { decodedSize, MAX_DATA, validateDataKey, validateImmutableData } from "../../validation/data.ts";
 import type { Rules } from "../model/kind.ts";
 
 export const configMap: Rules<core.ConfigMap> = {
   validate(c, errors, old) {
     let size = 0;
     for (const [key, value] of Object.entries(c.data ?? {})) {
-      dataKey(key, `data[${key}]`, errors);
+      validateDataKey(key, `data[${key}]`, errors);
       if (c.binaryData && key in c.binaryData) errors.invalid(`data[${key}]`, key, "duplicate of key present in binaryData");
       size += Buffer.byteLength(value);
     }
     for (const [key, value] of Object.entries(c.binaryData ?? {})) {
-      dataKey(key, `binaryData[${key}]`, errors);
+      validateDataKey(key, `binaryData[${key}]`, errors);
       size += decodedSize(value);
     }
     if (size > MAX_DATA) errors.tooLong("[]", MAX_DATA);
     // Upstream defaults `data` to an empty map, but not `binaryData`.
-    sealed({ data: {}, ...c }, old && { data: {}, ...old }, ["data", "binaryData"], errors);
+    validateImmutableData({ data: {}, ...c }, old && { data: {}, ...old }, ["data", "binaryData"], errors);
   },
   table: {
     columns: [nameColumn, text("Data"), ageColumn],

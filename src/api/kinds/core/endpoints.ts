@@ -1,14 +1,14 @@
 import type * as core from "../../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain, qualifiedName } from "../../names.ts";
-import { age, ageColumn, few, name, nameColumn, text } from "../../printers/column.ts";
-import { endpointAddress, isAddress, withoutLeadingZeros } from "../../validation/addresses.ts";
+import { age, ageColumn, listWithMore, name, nameColumn, text } from "../../printers/column.ts";
+import { isAddress, validateEndpointIP, withoutLeadingZeros } from "../../validation/addresses.ts";
 import { ipWarnings } from "../../warnings/addresses.ts";
 import type { Rules } from "../model/kind.ts";
 
 function endpointText({ subsets }: core.Endpoints): string {
   if (!subsets?.length) return "<none>";
   const shown = (ip: string, port: number | undefined) => (port === undefined ? ip : `${ip.includes(":") ? `[${ip}]` : ip}:${port}`);
-  return few(
+  return listWithMore(
     subsets.flatMap((s) => (s.ports?.length ? s.ports : [undefined]).flatMap((p) => (s.addresses ?? []).map((a) => shown(a.ip, p?.port)))),
   );
 }
@@ -34,7 +34,7 @@ export const endpoints: Rules<core.Endpoints> = {
           const each = `${at}.${key}[${j}]`;
           if (a.hostname) errors.names(`${each}.hostname`, a.hostname, dns1123Label(a.hostname));
           if (a.nodeName !== undefined) errors.names(`${each}.nodeName`, a.nodeName, dns1123Subdomain(a.nodeName));
-          endpointAddress(a.ip, `${each}.ip`, errors);
+          validateEndpointIP(a.ip, `${each}.ip`, errors);
           if (!isAddress(withoutLeadingZeros(a.ip))) errors.invalid(`${each}.ip`, a.ip, "must be a valid IP address");
         });
       (s.ports ?? []).forEach((p, j) => errors.port(`${at}.ports[${j}].port`, p.port));

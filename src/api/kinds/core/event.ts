@@ -3,7 +3,7 @@ import { pathSegment, qualifiedName } from "../../names.ts";
 import { name, nameColumn, since, text, wide } from "../../printers/column.ts";
 import type { Rules } from "../model/kind.ts";
 
-const involved = ({ kind = "", name }: core.ObjectReference = {}) => `${kind.toLowerCase()}${name ? `/${name}` : ""}`;
+const involvedObjectCell = ({ kind = "", name }: core.ObjectReference = {}) => `${kind.toLowerCase()}${name ? `/${name}` : ""}`;
 
 const source = (e: core.Event) => {
   const component = e.source?.component || e.reportingComponent || "";
@@ -14,7 +14,7 @@ const source = (e: core.Event) => {
 type Field = (e: core.Event) => string | undefined;
 
 /** Field selectors for the involved object, in this group and in events.k8s.io. */
-const about = (prefix: string): Record<string, Field> =>
+const involvedObjectFields = (prefix: string): Record<string, Field> =>
   Object.fromEntries(
     (["kind", "namespace", "name", "uid", "apiVersion", "resourceVersion", "fieldPath"] as const).map((key): [string, Field] => [
       `${prefix}.${key}`,
@@ -24,8 +24,8 @@ const about = (prefix: string): Record<string, Field> =>
 
 /** Fields of an event as the store has it, in both groups. */
 const eventFields: Record<string, Field> = {
-  ...about("involvedObject"),
-  ...about("regarding"),
+  ...involvedObjectFields("involvedObject"),
+  ...involvedObjectFields("regarding"),
   reason: (e) => e.reason,
   reportingComponent: (e) => e.reportingComponent,
   reportingController: (e) => e.reportingComponent,
@@ -44,8 +44,8 @@ export const event: Rules<core.Event> = {
   validate(e, errors) {
     const { namespace = "" } = e.metadata;
     const about = e.involvedObject?.namespace ?? "";
-    const isApart = namespace === "default" || (e.eventTime && namespace === "kube-system");
-    if (about ? !e.eventTime && about !== namespace : !isApart)
+    const allowsClusterScoped = namespace === "default" || (e.eventTime && namespace === "kube-system");
+    if (about ? !e.eventTime && about !== namespace : !allowsClusterScoped)
       errors.invalid("involvedObject.namespace", about, "does not match event.namespace");
     if (!e.eventTime) return;
     const { reportingComponent: reporter = "" } = e;
@@ -82,7 +82,7 @@ export const event: Rules<core.Event> = {
         since(last),
         e.type ?? "",
         e.reason ?? "",
-        involved(e.involvedObject),
+        involvedObjectCell(e.involvedObject),
         e.involvedObject?.fieldPath ?? "",
         source(e),
         (e.message ?? "").trim(),

@@ -3,7 +3,7 @@ import { qualifiedName } from "../../names.ts";
 import { created } from "../../printers/column.ts";
 import { compareQuantity, toMilli } from "../../quantity.ts";
 import type { Errors } from "../../validation/errors.ts";
-import { containerResourceName, mayOvercommit, resourceName } from "../../validation/resource-names.ts";
+import { mayOvercommit, validateContainerResourceName, validateResourceName } from "../../validation/resource-names.ts";
 import type { Rules } from "../model/kind.ts";
 
 type Amount = string | undefined;
@@ -27,7 +27,7 @@ function checkItem(item: core.LimitRangeItem, at: string, errors: Errors): void 
       if (list.length > 0) errors.forbidden(`${at}.${bound}`, "may not be specified when `type` is 'Pod'");
       continue;
     }
-    const check = isPod || type === "Container" ? containerResourceName : resourceName;
+    const check = isPod || type === "Container" ? validateContainerResourceName : validateResourceName;
     for (const name of list) check(name, `${at}.${bound}[${name}]`, errors);
     for (const name of list) names.add(name);
   }
@@ -38,20 +38,25 @@ function checkItem(item: core.LimitRangeItem, at: string, errors: Errors): void 
       if (low !== undefined && high !== undefined && compareQuantity(low, high) > 0)
         errors.invalid(`${at}.${field}[${name}]`, value, `${lowName} value ${low} is greater than ${highName} value ${high}`);
     };
-    const [least, maxRatio] = [min?.[name], max?.[name]];
-    const [asked, allowed] = isPod ? [] : [request?.[name], limit?.[name]];
-    inOrder(least, "min", maxRatio, "max", "min");
-    inOrder(least, "min", asked, "default request", "defaultRequest", asked);
-    inOrder(asked, "default request", maxRatio, "max", "defaultRequest");
-    inOrder(asked, "default request", allowed, "default limit", "defaultRequest");
-    inOrder(least, "min", allowed, "default", "default");
-    inOrder(allowed, "default", maxRatio, "max", "default");
-    checkRatio(ratio?.[name], least, maxRatio, `${at}.maxLimitRequestRatio[${name}]`, errors);
-    if (!mayOvercommit(name) && allowed !== undefined && asked !== undefined && compareQuantity(allowed, asked) !== 0)
+    const [minimum, maximum] = [min?.[name], max?.[name]];
+    const [defaultRequest, defaultLimit] = isPod ? [] : [request?.[name], limit?.[name]];
+    inOrder(minimum, "min", maximum, "max", "min");
+    inOrder(minimum, "min", defaultRequest, "default request", "defaultRequest", defaultRequest);
+    inOrder(defaultRequest, "default request", maximum, "max", "defaultRequest");
+    inOrder(defaultRequest, "default request", defaultLimit, "default limit", "defaultRequest");
+    inOrder(minimum, "min", defaultLimit, "default", "default");
+    inOrder(defaultLimit, "default", maximum, "max", "default");
+    checkRatio(ratio?.[name], minimum, maximum, `${at}.maxLimitRequestRatio[${name}]`, errors);
+    if (
+      !mayOvercommit(name) &&
+      defaultLimit !== undefined &&
+      defaultRequest !== undefined &&
+      compareQuantity(defaultLimit, defaultRequest) !== 0
+    )
       errors.invalid(
         `${at}.defaultRequest[${name}]`,
-        asked,
-        `default value ${allowed} must equal to defaultRequest value ${asked} in ${name}`,
+        defaultRequest,
+        `default value ${defaultLimit} must equal to defaultRequest value ${defaultRequest} in ${name}`,
       );
   }
 }

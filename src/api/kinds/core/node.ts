@@ -2,9 +2,9 @@ import { deepEqual, repeatedIndexes } from "../../equal.ts";
 import type * as core from "../../gen/core/v1.ts";
 import { labelValue, qualifiedName } from "../../names.ts";
 import { age, ageColumn, joined, name, nameColumn, text, wide } from "../../printers/column.ts";
-import { isDualStack, isRange, range } from "../../validation/addresses.ts";
+import { isDualStack, isRange, validateCIDR } from "../../validation/addresses.ts";
 import type { Errors } from "../../validation/errors.ts";
-import { resourceQuantity } from "../../validation/quantities.ts";
+import { validateResourceQuantity } from "../../validation/quantities.ts";
 import { cidrWarnings } from "../../warnings/addresses.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -31,7 +31,7 @@ const orUnknown = (s: string | undefined) => s || "<unknown>";
 const effects = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
 
 /** Taints were once annotations, and upstream still reports their errors under "metadata". */
-function taints(list: readonly core.Taint[] | undefined, errors: Errors): void {
+function validateTaints(list: readonly core.Taint[] | undefined, errors: Errors): void {
   const seen = new Set<string>();
   (list ?? []).forEach((t, i) => {
     const at = `metadata.taints[${i}]`;
@@ -62,7 +62,7 @@ const FEATURE_NAME = /^[A-Z][a-zA-Z0-9]*(\/[a-zA-Z][a-zA-Z0-9]*)*$/;
 const FEATURE_NAME_RULE =
   "must start with an UpperCamelCase segment, with subsequent segments separated by '/' (e.g., MyFeature or MyFeature/mySubFeature), and contain only alphanumeric characters and slashes";
 
-function declaredFeatures(names: readonly string[] | undefined, errors: Errors): void {
+function validateDeclaredFeatures(names: readonly string[] | undefined, errors: Errors): void {
   for (const [i, feature] of (names ?? []).entries()) {
     const field = `status.declaredFeatures[${i}]`;
     const previous = names![i - 1];
@@ -75,7 +75,7 @@ function declaredFeatures(names: readonly string[] | undefined, errors: Errors):
 
 const MAX_POLICY_OWNERS = 20;
 
-function preemptionPolicy({ spec }: core.Node, errors: Errors): void {
+function validatePreemptionPolicy({ spec }: core.Node, errors: Errors): void {
   const field = "spec.podPreemptionPolicy.disableResizePreemption";
   const owners = spec.podPreemptionPolicy?.disableResizePreemption ?? [];
   if (owners.length > MAX_POLICY_OWNERS) return errors.tooMany(field, owners.length, MAX_POLICY_OWNERS);
@@ -98,24 +98,24 @@ export const node: Rules<core.Node> = {
     if (status?.capacity) status.allocatable ??= { ...status.capacity };
   },
   validate(n, errors, old, subresource) {
-    (n.spec.podCIDRs ?? (n.spec.podCIDR ? [n.spec.podCIDR] : [])).forEach((cidr, i) => range(cidr, `spec.podCIDRs[${i}]`, errors));
+    (n.spec.podCIDRs ?? (n.spec.podCIDR ? [n.spec.podCIDR] : [])).forEach((cidr, i) => validateCIDR(cidr, `spec.podCIDRs[${i}]`, errors));
     const { podCIDRs = [] } = n.spec;
     if (podCIDRs.length > 1 && !(podCIDRs.every(isRange) && isDualStack(podCIDRs)))
       errors.invalid("spec.podCIDRs", n.spec.podCIDRs, "may specify no more than one CIDR for each IP family");
-    taints(n.spec.taints, errors);
+    validateTaints(n.spec.taints, errors);
     for (const key of ["capacity", "allocatable"] as const)
       for (const [name, quantity] of Object.entries(n.status?.[key] ?? {}))
-        resourceQuantity(name, quantity, `status.${key}.${name}`, errors);
+        validateResourceQuantity(name, quantity, `status.${key}.${name}`, errors);
     const swap = n.status?.nodeInfo?.swap?.capacity;
     if (subresource !== "status" && swap !== undefined && swap <= 0)
       errors.invalid("metadata.nodeSwapStatus.capacity", swap, "must be greater than zero");
-    declaredFeatures(n.status?.declaredFeatures, errors);
+    validateDeclaredFeatures(n.status?.declaredFeatures, errors);
     // An earlier release stored this field without validation, and such a Node must remain updatable.
     if (
       errors.gates.enabled("InPlacePodVerticalScalingSchedulerPreemption") &&
       !deepEqual(n.spec.podPreemptionPolicy, old?.spec.podPreemptionPolicy)
     )
-      preemptionPolicy(n, errors);
+      validatePreemptionPolicy(n, errors);
     if (!old) return;
     const addresses = n.status?.addresses ?? [];
     for (const i of repeatedIndexes(addresses.map(({ type, address }) => `${type} ${address}`)))

@@ -5,7 +5,7 @@ import { accessModes, age, ageColumn, name, nameColumn, text, wide } from "../..
 import { compareQuantity, toValue } from "../../quantity.ts";
 import { isNative } from "../../rules/resources.ts";
 import { storageClassOf } from "../../rules/volumes.ts";
-import { claimSpec } from "../../validation/claim.ts";
+import { validatePersistentVolumeClaimSpec } from "../../validation/claim.ts";
 import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
 import { claimWarnings } from "../../warnings/pod.ts";
 import type { Rules } from "../model/kind.ts";
@@ -20,8 +20,8 @@ export function claimDefaults(c: core.PersistentVolumeClaim): void {
   c.spec.volumeMode ??= "Filesystem";
 }
 
-/** Binding names the volume and the default class. A bound claim can ask for another size and other attributes. */
-function update({ metadata, spec }: core.PersistentVolumeClaim, old: core.PersistentVolumeClaim, errors: Errors): void {
+/** Binding may set volumeName and the default StorageClass. A bound PVC may change its size and its VolumeAttributesClass. */
+function validateUpdate({ metadata, spec }: core.PersistentVolumeClaim, old: core.PersistentVolumeClaim, errors: Errors): void {
   const [annotation, oldAnnotation] = [metadata, old.metadata].map(({ annotations }) => annotations?.[STORAGE_CLASS_ANNOTATION]);
   const getsClass =
     old.spec.storageClassName === undefined &&
@@ -66,7 +66,7 @@ const resizeStatuses = [
 
 const isVolumeResource = (name: string): boolean => name === "storage" || (qualifiedName(name).length === 0 && !isNative(name));
 
-function status(given: core.PersistentVolumeClaimStatus, errors: Errors): void {
+function validateStatus(given: core.PersistentVolumeClaimStatus, errors: Errors): void {
   for (const key of ["allocatedResources", "allocatedResourceStatuses"] as const)
     for (const name in given[key]) {
       errors.names(`status.${key}`, name, qualifiedName(name));
@@ -84,9 +84,9 @@ export const persistentVolumeClaim: Rules<core.PersistentVolumeClaim> = {
   returnsDeleted: true,
   defaults: claimDefaults,
   validate(claim, errors, old, subresource) {
-    if (subresource === "status") return status(claim.status ?? {}, errors);
-    claimSpec(claim.spec, "spec", errors);
-    if (old) update(claim, old, errors);
+    if (subresource === "status") return validateStatus(claim.status ?? {}, errors);
+    validatePersistentVolumeClaimSpec(claim.spec, "spec", errors);
+    if (old) validateUpdate(claim, old, errors);
   },
   warnings: ({ metadata, spec }) => [
     ...(metadata.annotations?.[STORAGE_CLASS_ANNOTATION] === undefined

@@ -4,7 +4,7 @@ import type * as core from "../../gen/core/v1.ts";
 import { accessModes, age, ageColumn, name, nameColumn, text, wide } from "../../printers/column.ts";
 import { storageClassOf } from "../../rules/volumes.ts";
 import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
-import { volumeSpec } from "../../validation/persistent-volume.ts";
+import { validatePersistentVolumeSpec } from "../../validation/persistent-volume.ts";
 import { persistentTypes, persistentVolumeType } from "../../validation/volume-sources.ts";
 import { nodeSelectorTerm, stableLabel } from "../../warnings/node-labels.ts";
 import { pluginWarnings } from "../../warnings/pod.ts";
@@ -24,7 +24,7 @@ const withStableLabels = (affinity: core.VolumeNodeAffinity | undefined): unknow
     matchExpressions: term.matchExpressions?.map((requirement) => ({ ...requirement, key: stableLabel(requirement.key) })),
   }));
 
-function update({ spec }: core.PersistentVolume, { spec: old }: core.PersistentVolume, errors: Errors): void {
+function validateUpdate({ spec }: core.PersistentVolume, { spec: old }: core.PersistentVolume, errors: Errors): void {
   if (!deepEqual(sourceOf(withoutNewExpandSecret(spec, old)), sourceOf(old)))
     errors.forbidden("spec.persistentvolumesource", "spec.persistentvolumesource is immutable after creation");
   if (spec.volumeMode !== old.volumeMode) errors.invalid("volumeMode", spec.volumeMode, IMMUTABLE);
@@ -36,7 +36,7 @@ function update({ spec }: core.PersistentVolume, { spec: old }: core.PersistentV
 }
 
 const MOUNT_OPTIONS = "volume.beta.kubernetes.io/mount-options";
-/** The types of volumes for which that annotation has no meaning. */
+/** The volume types that do not support the mount options annotation. */
 const withoutMountOptions = ["hostPath", "flocker", "fc", "flexVolume", "portworxVolume", "scaleIO", "local", "storageos", "csi"];
 
 const annotations: Readonly<Record<string, string>> = {
@@ -57,10 +57,10 @@ export const persistentVolume: Rules<core.PersistentVolume> = {
     defaultVolumeSource(v.spec);
   },
   validate(volume, errors, old) {
-    volumeSpec(volume.spec, volume.metadata.name ?? "", "spec", errors);
+    validatePersistentVolumeSpec(volume.spec, volume.metadata.name ?? "", "spec", errors);
     if (volume.metadata.annotations?.[MOUNT_OPTIONS] !== undefined && withoutMountOptions.includes(persistentVolumeType(volume.spec)!))
       errors.forbidden(`metadata.annotations.${MOUNT_OPTIONS}`, "may not specify mount options for this volume type");
-    if (old) update(volume, old, errors);
+    if (old) validateUpdate(volume, old, errors);
   },
   warnings: ({ metadata, spec }) => [
     ...Object.entries(annotations).flatMap(([key, why]) =>

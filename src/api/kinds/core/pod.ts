@@ -4,11 +4,11 @@ import { dns1123Subdomain } from "../../names.ts";
 import { pod as podTable } from "../../printers/pod.ts";
 import { isMirrorPod } from "../../rules/pods.ts";
 import type { Errors } from "../../validation/errors.ts";
-import { podSpec } from "../../validation/pod.ts";
-import { annotationsMatchFields, podAnnotations, podAnnotationsUpdate } from "../../validation/pod-annotations.ts";
-import { resizeUpdate } from "../../validation/pod-resize.ts";
-import { podStatusUpdate } from "../../validation/pod-status.ts";
-import { ephemeralUpdate, podUpdate } from "../../validation/pod-update.ts";
+import { validatePodSpec } from "../../validation/pod.ts";
+import { validateAnnotationsMatchFields, validatePodAnnotations, validatePodAnnotationsUpdate } from "../../validation/pod-annotations.ts";
+import { validatePodResize } from "../../validation/pod-resize.ts";
+import { validatePodStatusUpdate } from "../../validation/pod-status.ts";
+import { validateEphemeralContainersUpdate, validatePodUpdate } from "../../validation/pod-update.ts";
 import { volumeType } from "../../validation/volume-sources.ts";
 import { ipWarnings } from "../../warnings/addresses.ts";
 import { nameWarnings } from "../../warnings/names.ts";
@@ -16,7 +16,7 @@ import { podWarnings } from "../../warnings/pod.ts";
 import type { Rules } from "../model/kind.ts";
 
 /** Templates are exempt: they may have a blank image that another program fills in. */
-function images(spec: core.PodSpec, errors: Errors): void {
+function validateImages(spec: core.PodSpec, errors: Errors): void {
   for (const key of ["containers", "initContainers"] as const)
     (spec[key] ?? []).forEach(({ image = "" }, i) => {
       if (image !== image.trim()) errors.invalid(`spec.${key}[${i}].image`, image, "must not have leading or trailing whitespace");
@@ -24,7 +24,7 @@ function images(spec: core.PodSpec, errors: Errors): void {
 }
 
 /** Rules for volumes that templates do not have. The claim of an ephemeral volume is named after the pod and the volume. */
-function ownVolumes({ metadata, spec: { volumes = [] } }: core.Pod, errors: Errors): void {
+function validatePodOnlyVolumeRules({ metadata, spec: { volumes = [] } }: core.Pod, errors: Errors): void {
   const claimOf = ({ name }: core.Volume): string => `${metadata.name}-${name}`;
   volumes.forEach((volume, i) => {
     const type = volume.image || volume.ephemeral ? volumeType(volume) : undefined;
@@ -35,7 +35,7 @@ function ownVolumes({ metadata, spec: { volumes = [] } }: core.Pod, errors: Erro
   });
 }
 
-function ephemeralClaims({ metadata, spec: { volumes = [] } }: core.Pod, errors: Errors): void {
+function validateEphemeralClaims({ metadata, spec: { volumes = [] } }: core.Pod, errors: Errors): void {
   const generated = new Set(volumes.filter(({ ephemeral }) => ephemeral).map(({ name }) => `${metadata.name}-${name}`));
   volumes.forEach((volume, i) => {
     const claim = volume.persistentVolumeClaim?.claimName;
@@ -70,13 +70,13 @@ export const pod: Rules<core.Pod> = {
   validate(p, errors, old, subresource) {
     // A binding changes only the status and fields that the registry writes.
     if (subresource === "binding") return;
-    podAnnotations(p.metadata.annotations, p.spec, "metadata.annotations", errors);
-    if (old && subresource !== "resize") podAnnotationsUpdate(p.metadata.annotations, old.metadata.annotations, errors);
-    if (subresource === "status") return podStatusUpdate(p, old!, errors);
-    ownVolumes(p, errors);
-    podSpec(p.spec, "spec", errors, p.spec.ephemeralContainers);
-    images(p.spec, errors);
-    ephemeralClaims(p, errors);
+    validatePodAnnotations(p.metadata.annotations, p.spec, "metadata.annotations", errors);
+    if (old && subresource !== "resize") validatePodAnnotationsUpdate(p.metadata.annotations, old.metadata.annotations, errors);
+    if (subresource === "status") return validatePodStatusUpdate(p, old!, errors);
+    validatePodOnlyVolumeRules(p, errors);
+    validatePodSpec(p.spec, "spec", errors, p.spec.ephemeralContainers);
+    validateImages(p.spec, errors);
+    validateEphemeralClaims(p, errors);
     if (p.spec.resourceClaims?.length && isMirrorPod(p)) errors.forbidden("[]", "static pods do not support resource claims");
     if (!p.spec.serviceAccountName)
       (p.spec.volumes ?? []).forEach((v, i) => {
@@ -92,10 +92,10 @@ export const pod: Rules<core.Pod> = {
       if (p.spec.ephemeralContainers?.length) errors.forbidden("spec.ephemeralContainers", "cannot be set on create");
       if (p.spec.nodeName && p.spec.schedulingGates?.length)
         errors.forbidden("spec.nodeName", "cannot be set until all schedulingGates have been cleared");
-      annotationsMatchFields(p.metadata.annotations, p.spec, "spec", errors);
-    } else if (subresource === "ephemeralcontainers") ephemeralUpdate(p, old, errors);
-    else if (subresource === "resize") resizeUpdate(p, old, errors);
-    else podUpdate(p, old, errors);
+      validateAnnotationsMatchFields(p.metadata.annotations, p.spec, "spec", errors);
+    } else if (subresource === "ephemeralcontainers") validateEphemeralContainersUpdate(p, old, errors);
+    else if (subresource === "resize") validatePodResize(p, old, errors);
+    else validatePodUpdate(p, old, errors);
   },
   // Updates get no warnings, because they are frequent and come from controllers.
   warnings: (p, old) => (old ? [] : [...nameWarnings(p, "the Pod's hostname"), ...podWarnings(p.spec, p.metadata)]),

@@ -2,9 +2,9 @@ import { defaultPodTemplate } from "../../defaults/pod.ts";
 import type * as core from "../../gen/core/v1.ts";
 import { age, ageColumn, containers, name, nameColumn, number, wide } from "../../printers/column.ts";
 import { formatLabelSelector, selectorFromSet } from "../../rules/selectors.ts";
-import { counts, replicas } from "../../validation/counts.ts";
-import { podTemplate } from "../../validation/pod.ts";
-import { longRunningTemplate } from "../../validation/workload.ts";
+import { validateCounts, validateReplicas } from "../../validation/counts.ts";
+import { validatePodTemplate } from "../../validation/pod.ts";
+import { validateLongRunningTemplate } from "../../validation/workload.ts";
 import { nameWarnings } from "../../warnings/names.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -27,16 +27,16 @@ export const replicationController: Rules<core.ReplicationController> = {
   },
   validate(r, errors, _, subresource) {
     if (subresource === "status") {
-      counts(r, ["observedGeneration"], errors);
-      replicas(r, ["fullyLabeledReplicas"], errors);
+      validateCounts(r, ["observedGeneration"], errors);
+      validateReplicas(r, ["fullyLabeledReplicas"], errors);
       return;
     }
     errors.nonNegative("spec.minReadySeconds", r.spec.minReadySeconds);
     errors.nonNegative("spec.replicas", r.spec.replicas);
     if (!Object.keys(r.spec.selector ?? {}).length) errors.required("spec.selector");
     if (!r.spec.template) return errors.required("spec.template");
-    podTemplate(r.spec.template, "spec.template", errors);
-    longRunningTemplate("ReplicationController", r.spec.template, errors);
+    validatePodTemplate(r.spec.template, "spec.template", errors);
+    validateLongRunningTemplate("ReplicationController", r.spec.template, errors);
     if (!selectorFromSet(r.spec.selector).matches(r.spec.template?.metadata?.labels)) {
       errors.invalid(
         "spec.template.metadata.labels",

@@ -2,8 +2,8 @@ import type * as core from "../../gen/core/v1.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
 import { compareQuantity } from "../../quantity.ts";
 import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
-import { resourceQuantity } from "../../validation/quantities.ts";
-import { isStandardForQuota, quotaResourceName } from "../../validation/resource-names.ts";
+import { validateResourceQuantity } from "../../validation/quantities.ts";
+import { isStandardForQuota, validateQuotaResourceName } from "../../validation/resource-names.ts";
 import type { Rules } from "../model/kind.ts";
 
 const podResources = ["pods", "cpu", "memory", "limits.cpu", "limits.memory", "requests.cpu", "requests.memory"];
@@ -59,11 +59,11 @@ function checkScopes({ hard = {}, scopes: listed = [], scopeSelector }: core.Res
   }
 }
 
-function limits(list: Record<string, string> | undefined, field: string, errors: Errors): void {
+function validateLimits(list: Record<string, string> | undefined, field: string, errors: Errors): void {
   for (const [name, value] of Object.entries(list ?? {})) {
     const at = `${field}[${name}]`;
-    quotaResourceName(name, at, errors);
-    resourceQuantity(name, value, at, errors);
+    validateQuotaResourceName(name, at, errors);
+    validateResourceQuantity(name, value, at, errors);
   }
 }
 
@@ -82,11 +82,11 @@ export const resourceQuota: Rules<core.ResourceQuota> = {
     if (old && new Set(spec?.scopes).symmetricDifference(new Set(old.spec?.scopes)).size > 0)
       errors.invalid("spec.scopes", spec?.scopes, IMMUTABLE);
     if (subresource !== "status") {
-      limits(spec?.hard, "spec.hard", errors);
+      validateLimits(spec?.hard, "spec.hard", errors);
       checkScopes(spec ?? {}, errors);
     }
-    limits(status?.hard, "status.hard", errors);
-    limits(status?.used, "status.used", errors);
+    validateLimits(status?.hard, "status.hard", errors);
+    validateLimits(status?.used, "status.used", errors);
   },
   warnings: ({ spec }, old) => (old ? [] : requestsAboveLimits(spec?.hard ?? {})),
   table: {

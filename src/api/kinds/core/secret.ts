@@ -1,6 +1,6 @@
 import type * as core from "../../gen/core/v1.ts";
 import { age, ageColumn, count, name, nameColumn, text } from "../../printers/column.ts";
-import { dataKey, decodedSize, MAX_DATA, sealed } from "../../validation/data.ts";
+import { decodedSize, MAX_DATA, validateDataKey, validateImmutableData } from "../../validation/data.ts";
 import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
 import { keyPairWarnings } from "../../warnings/key-pair.ts";
 import type { Rules } from "../model/kind.ts";
@@ -15,7 +15,7 @@ const secretKeys: Record<string, string[]> = {
 
 const ACCOUNT_NAME = "kubernetes.io/service-account.name";
 
-function secretOfType({ type, data = {}, metadata }: core.Secret, errors: Errors): void {
+function validateSecretType({ type, data = {}, metadata }: core.Secret, errors: Errors): void {
   if (type === "kubernetes.io/service-account-token" && !metadata.annotations?.[ACCOUNT_NAME])
     errors.required(`metadata.annotations[${ACCOUNT_NAME}]`);
   if (type === "kubernetes.io/basic-auth" && data.username === undefined && data.password === undefined)
@@ -47,14 +47,14 @@ export const secret: Rules<core.Secret> = {
   validate(s, errors, old) {
     let size = 0;
     for (const [key, value] of Object.entries(s.data ?? {})) {
-      dataKey(key, `data[${key}]`, errors);
+      validateDataKey(key, `data[${key}]`, errors);
       size += decodedSize(value);
     }
     if (size > MAX_DATA) errors.tooLong("data", MAX_DATA);
     for (const key of secretKeys[s.type ?? ""] ?? []) if (s.data?.[key] === undefined) errors.required(`data[${key}]`);
-    secretOfType(s, errors);
+    validateSecretType(s, errors);
     if (old && s.type !== old.type) errors.invalid("type", s.type, IMMUTABLE);
-    sealed(s, old, ["data"], errors);
+    validateImmutableData(s, old, ["data"], errors);
   },
   warnings: ({ type, data }) =>
     type === "kubernetes.io/tls" ? keyPairWarnings(atob(data?.["tls.crt"] ?? ""), atob(data?.["tls.key"] ?? "")) : [],

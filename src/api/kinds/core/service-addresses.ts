@@ -3,14 +3,14 @@
 import type * as core from "../../gen/core/v1.ts";
 import { parseAddress, unmapped } from "../../rules/ip.ts";
 import { clusterIPsOf } from "../../rules/services.ts";
-import { address } from "../../validation/addresses.ts";
+import { validateIP } from "../../validation/addresses.ts";
 import type { Errors } from "../../validation/errors.ts";
 
 const knownFamilies = ["IPv4", "IPv6"];
 const knownPolicies = ["SingleStack", "PreferDualStack", "RequireDualStack"];
 const ONCE = "may not change once set";
 
-export function serviceAddresses(spec: core.ServiceSpec, errors: Errors): void {
+export function validateServiceAddresses(spec: core.ServiceSpec, errors: Errors): void {
   const { clusterIP = "", ipFamilies = [], ipFamilyPolicy } = spec;
   const ips = spec.clusterIPs?.length ? spec.clusterIPs : clusterIP ? [clusterIP] : [];
   const all = "spec.clusterIPs";
@@ -26,7 +26,7 @@ export function serviceAddresses(spec: core.ServiceSpec, errors: Errors): void {
     if (ips.length > 1) errors.invalid(all, ips, "'None' must be the first and only value");
     return;
   }
-  const wrong = ips.filter((ip, i) => !address(ip, `${all}[${i}]`, errors));
+  const wrong = ips.filter((ip, i) => !validateIP(ip, `${all}[${i}]`, errors));
   if (ips.length > 2) errors.invalid(all, ips, "may only hold up to 2 values");
   if (wrong.length > 0) return;
   const families = ips.map((ip) => unmapped(parseAddress(ip)!).family);
@@ -39,7 +39,7 @@ export function serviceAddresses(spec: core.ServiceSpec, errors: Errors): void {
 }
 
 /** Cluster IPs are immutable, except that a secondary one can be added or removed. */
-export function serviceAddressesUpdate(spec: core.ServiceSpec, old: core.ServiceSpec, errors: Errors): void {
+export function validateServiceAddressesUpdate(spec: core.ServiceSpec, old: core.ServiceSpec, errors: Errors): void {
   if (old.type === "ExternalName" || spec.type === "ExternalName" || !old.clusterIP) return;
   if (old.clusterIP === "None" && spec.clusterIP === "None") return;
   const ips = spec.clusterIPs?.length ? spec.clusterIPs : [spec.clusterIP ?? ""];

@@ -3,17 +3,17 @@ import type * as core from "../../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain, qualifiedName } from "../../names.ts";
 import { age, ageColumn, balancerAddresses, count, joined, name, nameColumn, text, wide } from "../../printers/column.ts";
 import { selectorFromSet } from "../../rules/selectors.ts";
-import { endpointAddress, range } from "../../validation/addresses.ts";
-import { intOrPort } from "../../validation/container.ts";
+import { validateCIDR, validateEndpointIP } from "../../validation/addresses.ts";
+import { validatePortNumOrName } from "../../validation/container.ts";
 import type { Errors } from "../../validation/errors.ts";
-import { INGRESS_FIELD, loadBalancerStatus } from "../../validation/load-balancer.ts";
-import { labels } from "../../validation/meta.ts";
+import { INGRESS_FIELD, validateLoadBalancerStatus } from "../../validation/load-balancer.ts";
+import { validateLabels } from "../../validation/meta.ts";
 import { serviceName } from "../../validation/service-name.ts";
 import { cidrWarnings, ipWarnings } from "../../warnings/addresses.ts";
 import type { Rules } from "../model/kind.ts";
-import { serviceAddresses, serviceAddressesUpdate } from "./service-addresses.ts";
+import { validateServiceAddresses, validateServiceAddressesUpdate } from "./service-addresses.ts";
 
-function ports(s: core.Service, errors: Errors): void {
+function validatePorts(s: core.Service, errors: Errors): void {
   const list = s.spec.ports ?? [];
   const headless = s.spec.clusterIP === "None";
   if (list.length === 0 && !headless && s.spec.type !== "ExternalName") errors.required("spec.ports");
@@ -30,7 +30,7 @@ function ports(s: core.Service, errors: Errors): void {
     }
     errors.port(`${at}.port`, p.port);
     if (p.appProtocol !== undefined) errors.names(`${at}.appProtocol`, p.appProtocol, qualifiedName(p.appProtocol));
-    if (p.targetPort !== undefined) intOrPort(p.targetPort, `${at}.targetPort`, errors);
+    if (p.targetPort !== undefined) validatePortNumOrName(p.targetPort, `${at}.targetPort`, errors);
     const key = `${p.protocol}/${p.port}`;
     if (taken.has(key)) errors.duplicate(at, { protocol: p.protocol, port: p.port });
     taken.add(key);
@@ -53,15 +53,15 @@ export const hasHealthCheck = ({ type, externalTrafficPolicy }: core.ServiceSpec
   type === "LoadBalancer" && externalTrafficPolicy === "Local";
 
 /** Validates loadBalancerSourceRanges, or its annotation if the field is not set. */
-function sourceRanges({ metadata, spec }: core.Service, errors: Errors): void {
+function validateSourceRanges({ metadata, spec }: core.Service, errors: Errors): void {
   const annotation = metadata.annotations?.[SOURCE_RANGES]?.trim();
   const listed = spec.loadBalancerSourceRanges;
   if (!listed?.length && annotation === undefined) return;
   // Upstream spells the field as in Go.
   const field = listed?.length ? "spec.LoadBalancerSourceRanges" : `metadata.annotations[${SOURCE_RANGES}]`;
   if (spec.type !== "LoadBalancer") errors.forbidden(field, "may only be used when `type` is 'LoadBalancer'");
-  if (listed?.length) listed.forEach((cidr, i) => range(cidr.trim(), `${field}[${i}]`, errors));
-  else if (annotation) for (const cidr of annotation.split(",")) range(cidr.trim(), field, errors);
+  if (listed?.length) listed.forEach((cidr, i) => validateCIDR(cidr.trim(), `${field}[${i}]`, errors));
+  else if (annotation) for (const cidr of annotation.split(",")) validateCIDR(cidr.trim(), field, errors);
 }
 
 const distributions = ["PreferClose", "PreferSameZone", "PreferSameNode"];
@@ -137,13 +137,13 @@ export const service: Rules<core.Service> = {
   validate(s, errors, old, subresource) {
     const spec = s.spec;
     if (subresource === "status") {
-      if (spec.type === "LoadBalancer") loadBalancerStatus(s.status, errors);
+      if (spec.type === "LoadBalancer") validateLoadBalancerStatus(s.status, errors);
       else if (s.status?.loadBalancer?.ingress?.length)
         errors.forbidden(INGRESS_FIELD, "may only be used when `spec.type` is 'LoadBalancer'");
       return;
     }
-    ports(s, errors);
-    if (spec.selector) labels(spec.selector, "spec.selector", errors);
+    validatePorts(s, errors);
+    if (spec.selector) validateLabels(spec.selector, "spec.selector", errors);
     if (spec.clusterIP === "None" && (spec.type === "NodePort" || spec.type === "LoadBalancer")) {
       errors.invalid("spec.clusterIPs[0]", "None", `may not be set to 'None' for ${spec.type} services`);
     }
@@ -155,14 +155,14 @@ export const service: Rules<core.Service> = {
         if (value !== undefined) errors.forbidden(`spec.${key}`, "may not be set for ExternalName services");
       errors.skip("spec.ipFamilies");
       errors.skip("spec.ipFamilyPolicy");
-    } else serviceAddresses(spec, errors);
-    (spec.externalIPs ?? []).forEach((ip, i) => endpointAddress(ip, `spec.externalIPs[${i}]`, errors));
+    } else validateServiceAddresses(spec, errors);
+    (spec.externalIPs ?? []).forEach((ip, i) => validateEndpointIP(ip, `spec.externalIPs[${i}]`, errors));
     if (spec.trafficDistribution !== undefined && !distributions.includes(spec.trafficDistribution))
       errors.notSupported("spec.trafficDistribution", spec.trafficDistribution, distributions, true);
     const balanced = spec.type === "LoadBalancer";
     if (!balanced && spec.loadBalancerClass !== undefined)
       errors.forbidden("spec.loadBalancerClass", "may only be used when `type` is 'LoadBalancer'");
-    sourceRanges(s, errors);
+    validateSourceRanges(s, errors);
     const { [TOPOLOGY_MODE]: mode, [TOPOLOGY_HINTS]: hints } = s.metadata.annotations ?? {};
     if (mode !== undefined && hints !== undefined && mode !== hints)
       errors.invalid(`metadata.annotations[${TOPOLOGY_MODE}]`, mode, `must match annotations[${TOPOLOGY_HINTS}] when both are specified`);
@@ -190,7 +190,7 @@ export const service: Rules<core.Service> = {
       errors.invalid("spec.externalTrafficPolicy", spec.externalTrafficPolicy, "may only be set for externally-accessible services");
       errors.skip("spec.externalTrafficPolicy");
     }
-    if (old) serviceAddressesUpdate(spec, old.spec, errors);
+    if (old) validateServiceAddressesUpdate(spec, old.spec, errors);
   },
   warnings,
   statusWarnings: ({ status }) =>

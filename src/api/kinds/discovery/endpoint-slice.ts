@@ -1,14 +1,14 @@
 import type * as discovery from "../../gen/discovery/v1.ts";
 import { dns1123Label, dns1123Subdomain, labelValue, qualifiedName } from "../../names.ts";
-import { age, ageColumn, few, name, nameColumn, text } from "../../printers/column.ts";
+import { age, ageColumn, listWithMore, name, nameColumn, text } from "../../printers/column.ts";
 import { parseAddress, unmapped } from "../../rules/ip.ts";
-import { canonicalAddressProblem, endpointAddress, isAddress } from "../../validation/addresses.ts";
+import { canonicalAddressProblem, isAddress, validateEndpointIP } from "../../validation/addresses.ts";
 import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
 import { ipWarnings } from "../../warnings/addresses.ts";
 import type { Rules } from "../model/kind.ts";
 
 /** Validates topology hints: zones must be label values, and nodes must be node names. */
-function hints(given: discovery.EndpointHints | undefined, field: string, errors: Errors): void {
+function validateHints(given: discovery.EndpointHints | undefined, field: string, errors: Errors): void {
   for (const [key, wrong] of [
     ["forZones", labelValue],
     ["forNodes", dns1123Subdomain],
@@ -25,7 +25,7 @@ function hints(given: discovery.EndpointHints | undefined, field: string, errors
 const MAX_HINTS = 8;
 const MAX_PORTS = 20_000;
 
-function domainName(text: string, field: string, errors: Errors): void {
+function validateDomainName(text: string, field: string, errors: Errors): void {
   if (!text) return errors.required(field);
   const name = text.replace(/\.$/, "");
   const labels = name.split(".");
@@ -37,14 +37,14 @@ function domainName(text: string, field: string, errors: Errors): void {
   if (problem) errors.invalid(field, name, problem);
 }
 
-function addressOfType(type: string, text: string, list: string, index: number, errors: Errors): void {
+function validateAddressOfType(type: string, text: string, list: string, index: number, errors: Errors): void {
   const field = `${list}[${index}]`;
-  if (type === "FQDN") return domainName(text, field, errors);
+  if (type === "FQDN") return validateDomainName(text, field, errors);
   if (type !== "IPv4" && type !== "IPv6") return;
   const problem = type === "IPv6" && canonicalAddressProblem(text);
   if (problem) return errors.invalid(field, text, problem);
   if (isAddress(text) && unmapped(parseAddress(text)!).family !== type) errors.invalid(list, text, `must be an ${type} address`);
-  endpointAddress(text, field, errors);
+  validateEndpointIP(text, field, errors);
 }
 
 export const endpointSlice: Rules<discovery.EndpointSlice> = {
@@ -67,9 +67,9 @@ export const endpointSlice: Rules<discovery.EndpointSlice> = {
       if (!e.addresses?.length) errors.required(`${at}.addresses`, "must contain at least 1 address");
       if ((e.addresses?.length ?? 0) > 100) errors.tooMany(`${at}.addresses`, e.addresses!.length, 100);
       if (e.nodeName !== undefined) errors.names(`${at}.nodeName`, e.nodeName, dns1123Subdomain(e.nodeName));
-      hints(e.hints, `${at}.hints`, errors);
+      validateHints(e.hints, `${at}.hints`, errors);
       if (e.hostname !== undefined) errors.names(`${at}.hostname`, e.hostname, dns1123Label(e.hostname));
-      e.addresses?.forEach((text, j) => addressOfType(s.addressType, text, `${at}.addresses`, j, errors));
+      e.addresses?.forEach((text, j) => validateAddressOfType(s.addressType, text, `${at}.addresses`, j, errors));
     });
     if ((s.ports?.length ?? 0) > MAX_PORTS) return errors.tooMany("ports", s.ports!.length, MAX_PORTS);
     const names = new Set<string>();
@@ -92,8 +92,8 @@ export const endpointSlice: Rules<discovery.EndpointSlice> = {
     cells: (s) => [
       name(s),
       s.addressType,
-      few((s.ports ?? []).map((p) => String(p.port ?? p.name ?? "*"))) || "<unset>",
-      few((s.endpoints ?? []).flatMap((e) => e.addresses ?? [])) || "<unset>",
+      listWithMore((s.ports ?? []).map((p) => String(p.port ?? p.name ?? "*"))) || "<unset>",
+      listWithMore((s.endpoints ?? []).flatMap((e) => e.addresses ?? [])) || "<unset>",
       age(s),
     ],
   },

@@ -2,11 +2,11 @@ import { deepEqual } from "../../equal.ts";
 import type * as events from "../../gen/events/v1.ts";
 import { dns1123Subdomain, pathSegment } from "../../names.ts";
 import { IMMUTABLE } from "../../validation/errors.ts";
-import { qualifiedFinalizers } from "../../validation/meta.ts";
+import { validateQualifiedFinalizers } from "../../validation/meta.ts";
 import type { Rules } from "../model/kind.ts";
 
 /** The deprecated fields, and their names in the core group. */
-const outdated = {
+const deprecatedFields = {
   deprecatedFirstTimestamp: "firstTimestamp",
   deprecatedLastTimestamp: "lastTimestamp",
   deprecatedCount: "count",
@@ -17,7 +17,7 @@ const fixed = {
   regarding: "involvedObject",
   reason: "reason",
   note: "message",
-  ...outdated,
+  ...deprecatedFields,
   type: "type",
   eventTime: "eventTime",
   action: "action",
@@ -35,7 +35,7 @@ export const event: Rules<events.Event> = {
   dependents: "None",
   /** In addition to the core group's rules, these events are immutable except for their series. */
   validate(e, errors, old) {
-    qualifiedFinalizers(e.metadata.finalizers, errors);
+    validateQualifiedFinalizers(e.metadata.finalizers, errors);
     if (!old || !deepEqual(e.series, old.series)) {
       if (e.series && e.series.count < 2) errors.invalid("series.count", "", "should be at least 2");
       if (e.series && !e.series.lastObservedTime) errors.required("series.lastObservedTime");
@@ -50,8 +50,8 @@ export const event: Rules<events.Event> = {
     if (e.metadata.name) errors.names("metadata.name", e.metadata.name, dns1123Subdomain(e.metadata.name));
     if (!e.eventTime) errors.required("eventTime");
     if (e.type !== "Normal" && e.type !== "Warning") errors.invalid("type", "", `has invalid value: ${e.type ?? ""}`);
-    for (const [key, field] of Object.entries(outdated)) {
-      const value = e[key as keyof typeof outdated];
+    for (const [key, field] of Object.entries(deprecatedFields)) {
+      const value = e[key as keyof typeof deprecatedFields];
       if (value && (typeof value !== "object" || Object.keys(value).length)) errors.invalid(field, "", "needs to be unset");
     }
   },

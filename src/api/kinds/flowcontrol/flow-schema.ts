@@ -1,6 +1,6 @@
 import type * as flowcontrol from "../../gen/flowcontrol/v1.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
-import { flowControlStatus, flowSchemaRules } from "../../validation/flow-control.ts";
+import { validateFlowControlStatus, validateFlowSchema } from "../../validation/flow-control.ts";
 import type { Rules } from "../model/kind.ts";
 
 export const flowSchema: Rules<flowcontrol.FlowSchema> = {
@@ -9,7 +9,7 @@ export const flowSchema: Rules<flowcontrol.FlowSchema> = {
     f.spec.matchingPrecedence ||= 1000;
   },
   validate: (object, errors, _, subresource) =>
-    subresource === "status" ? flowControlStatus(object.status?.conditions, errors) : flowSchemaRules(object, errors),
+    subresource === "status" ? validateFlowControlStatus(object.status?.conditions, errors) : validateFlowSchema(object, errors),
   table: {
     columns: [
       nameColumn,

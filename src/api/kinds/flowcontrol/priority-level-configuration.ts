@@ -1,6 +1,6 @@
 import type * as flowcontrol from "../../gen/flowcontrol/v1.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
-import { flowControlStatus, priorityLevelRules } from "../../validation/flow-control.ts";
+import { validateFlowControlStatus, validatePriorityLevel } from "../../validation/flow-control.ts";
 import type { Rules } from "../model/kind.ts";
 
 export const priorityLevelConfiguration: Rules<flowcontrol.PriorityLevelConfiguration> = {
@@ -21,7 +21,7 @@ export const priorityLevelConfiguration: Rules<flowcontrol.PriorityLevelConfigur
     queuing.queueLengthLimit ||= 50;
   },
   validate: (object, errors, _, subresource) =>
-    subresource === "status" ? flowControlStatus(object.status?.conditions, errors) : priorityLevelRules(object, errors),
+    subresource === "status" ? validateFlowControlStatus(object.status?.conditions, errors) : validatePriorityLevel(object, errors),
   table: {
     columns: [
       nameColumn,

@@ -74,7 +74,7 @@ export interface Traits {
    * or the status.
    */
   readonly resetFields?: Readonly<Record<string, readonly string[]>>;
-  /** Its objects are deleted after --event-ttl. */
+  /** The kind's objects are deleted after --event-ttl. */
   readonly expires?: true;
   /** Objects are stored as JSON, regardless of the storage media type. */
   readonly storedAsJson: boolean;
@@ -95,7 +95,7 @@ export type FieldOf<T> =
   | (T extends { spec?: infer S } ? `spec.${Members<NonNullable<S>>}` : never);
 
 /** The fields whose changes increment metadata.generation. "content" is everything except metadata and a status subresource. */
-type Counted<F> = readonly F[] | "content";
+type GenerationField<F> = readonly F[] | "content";
 
 /** The behavior that is specific to a kind. */
 export interface Rules<T> extends Partial<Traits> {
@@ -109,7 +109,7 @@ export interface Rules<T> extends Partial<Traits> {
   readonly storageVersion?: string;
   /** The key prefix of the objects in the store. Defaults to the plural. */
   readonly collection?: string;
-  readonly generation?: Counted<FieldOf<T>>;
+  readonly generation?: GenerationField<FieldOf<T>>;
   /** The supported encodings. Defaults to all. */
   readonly formats?: readonly Format[];
   /** Validates a name. The default requires a DNS subdomain. */
@@ -122,7 +122,7 @@ export interface Rules<T> extends Partial<Traits> {
   readonly indexes?: readonly string[];
   /** Returns the template of the kind's pods. */
   podTemplate?(object: T): core.PodTemplateSpec | undefined;
-  /** For a kind that counts the changes of its template apart from its generation. */
+  /** Set for a kind that tracks its template's generation separately from metadata.generation. */
   templateGeneration?(object: T): string | undefined;
   /** Fills in what a client left out, in place, as upstream's defaulting functions do. */
   defaults?(object: T, gates: FeatureGates): void;
@@ -147,7 +147,7 @@ export interface Kind extends KindInfo, Traits {
   /** For a custom kind, returns another of its versions, served or not. */
   readonly inVersion?: (version: string) => Kind | undefined;
   readonly collection: string;
-  readonly generation?: Counted<string>;
+  readonly generation?: GenerationField<string>;
   readonly formats: readonly Format[];
   nameErrors(name: string, gates: FeatureGates): string[];
   readonly immutable: readonly string[];
@@ -217,7 +217,7 @@ export function makeKind(info: KindInfo, rules: AnyRules = {}): Kind {
 }
 
 /** The traits of custom resources. */
-const defined = {
+const customResourceTraits = {
   unconditionalUpdate: false,
   anyFinalizer: true,
   generation: "content",
@@ -234,5 +234,5 @@ export function definedKind(info: Omit<KindInfo, "listSchema">, rules: AnyRules 
     { json: "items", number: 2, message: schema, list: true, required: true },
   ];
   const listSchema = new MessageSchema(`${schema.name}List`, () => ({ kind: true, fields }));
-  return makeKind({ ...info, listSchema }, { ...defined, collection: `${group}/${plural}`, ...rules });
+  return makeKind({ ...info, listSchema }, { ...customResourceTraits, collection: `${group}/${plural}`, ...rules });
 }

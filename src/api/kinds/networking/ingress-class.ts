@@ -2,10 +2,10 @@ import type * as networking from "../../gen/networking/v1.ts";
 import { dns1123Label, dns1123Subdomain, pathSegment } from "../../names.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
 import type { Errors } from "../../validation/errors.ts";
-import { domainPrefixedPath } from "../../validation/paths.ts";
+import { validateDomainPrefixedPath } from "../../validation/paths.ts";
 import type { Rules } from "../model/kind.ts";
 
-function reference(to: networking.IngressClassParametersReference, errors: Errors): void {
+function validateReference(to: networking.IngressClassParametersReference, errors: Errors): void {
   const at = "spec.parameters";
   if (to.apiGroup !== undefined) errors.names(`${at}.apiGroup`, to.apiGroup, dns1123Subdomain(to.apiGroup));
   for (const key of ["kind", "name"] as const)
@@ -34,9 +34,9 @@ export const ingressClass: Rules<networking.IngressClass> = {
   },
   validate({ spec }, errors) {
     const { controller, parameters } = spec ?? {};
-    if (parameters) reference(parameters, errors);
+    if (parameters) validateReference(parameters, errors);
     if (controller && controller.length > 250) errors.tooLong("spec.controller", 250);
-    domainPrefixedPath(controller, "spec.controller", errors);
+    validateDomainPrefixedPath(controller, "spec.controller", errors);
   },
   table: {
     columns: [nameColumn, text("Controller"), text("Parameters"), ageColumn],

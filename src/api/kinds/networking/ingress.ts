@@ -1,17 +1,17 @@
 import type * as core from "../../gen/core/v1.ts";
 import type * as networking from "../../gen/networking/v1.ts";
 import { dns1123Subdomain, pathSegment } from "../../names.ts";
-import { age, ageColumn, balancerAddresses, few, name, nameColumn, text } from "../../printers/column.ts";
+import { age, ageColumn, balancerAddresses, listWithMore, name, nameColumn, text } from "../../printers/column.ts";
 import { isAddress } from "../../validation/addresses.ts";
-import { intOrPort } from "../../validation/container.ts";
+import { validatePortNumOrName } from "../../validation/container.ts";
 import type { Errors } from "../../validation/errors.ts";
-import { INGRESS_FIELD, loadBalancerStatus } from "../../validation/load-balancer.ts";
+import { INGRESS_FIELD, validateLoadBalancerStatus } from "../../validation/load-balancer.ts";
 import { serviceName } from "../../validation/service-name.ts";
 import { ipWarnings } from "../../warnings/addresses.ts";
 
 import type { Rules } from "../model/kind.ts";
 
-function reference({ apiGroup, ...names }: core.TypedLocalObjectReference, field: string, errors: Errors): void {
+function validateReference({ apiGroup, ...names }: core.TypedLocalObjectReference, field: string, errors: Errors): void {
   // An omitted apiGroup is null.
   if (typeof apiGroup === "string") errors.names(`${field}.apiGroup`, apiGroup, dns1123Subdomain(apiGroup));
   for (const key of ["kind", "name"] as const)
@@ -19,10 +19,10 @@ function reference({ apiGroup, ...names }: core.TypedLocalObjectReference, field
     else errors.required(`${field}.${key}`);
 }
 
-function backend(b: networking.IngressBackend, field: string, errors: Errors): void {
+function validateBackend(b: networking.IngressBackend, field: string, errors: Errors): void {
   if (b.service && b.resource) return errors.invalid(field, "", "cannot set both resource and service backends");
   if (!b.service) {
-    if (b.resource) reference(b.resource, `${field}.resource`, errors);
+    if (b.resource) validateReference(b.resource, `${field}.resource`, errors);
     else errors.invalid(field, "", "resource or service backend is required");
     return;
   }
@@ -30,14 +30,14 @@ function backend(b: networking.IngressBackend, field: string, errors: Errors): v
   if (!name) errors.required(`${field}.service.name`);
   else errors.names(`${field}.service.name`, name, serviceName(name, errors.gates));
   if (port?.name && port.number) errors.invalid(field, "", "cannot set both port name & port number");
-  else if (port?.name) intOrPort(port.name, `${field}.service.port.name`, errors);
+  else if (port?.name) validatePortNumOrName(port.name, `${field}.service.port.name`, errors);
   else if (port?.number) errors.port(`${field}.service.port.number`, port.number);
   else errors.required(field, "port name or number is required");
 }
 
-const misleading = ["//", "/./", "/../", "%2f", "%2F"];
+const invalidPathSequences = ["//", "/./", "/../", "%2f", "%2F"];
 
-function path(p: networking.HTTPIngressPath, field: string, errors: Errors): void {
+function validatePath(p: networking.HTTPIngressPath, field: string, errors: Errors): void {
   const { pathType, path: text = "" } = p;
   if (pathType === undefined || pathType === null) return errors.required(`${field}.pathType`, "pathType must be specified");
   if (!["Exact", "Prefix", "ImplementationSpecific"].includes(pathType))
@@ -46,18 +46,18 @@ function path(p: networking.HTTPIngressPath, field: string, errors: Errors): voi
   if ((strict || (text && pathType === "ImplementationSpecific")) && !text.startsWith("/"))
     errors.invalid(`${field}.path`, text, "must be an absolute path");
   if (strict) {
-    for (const part of misleading) if (text.includes(part)) errors.invalid(`${field}.path`, text, `must not contain '${part}'`);
+    for (const part of invalidPathSequences) if (text.includes(part)) errors.invalid(`${field}.path`, text, `must not contain '${part}'`);
     for (const end of ["/..", "/."]) if (text.endsWith(end)) errors.invalid(`${field}.path`, text, `cannot end with '${end}'`);
   }
-  backend(p.backend ?? {}, `${field}.backend`, errors);
+  validateBackend(p.backend ?? {}, `${field}.backend`, errors);
 }
 
 const WILDCARD =
   "a wildcard DNS-1123 subdomain must start with '*.', followed by a valid DNS subdomain, which must consist of lower case alphanumeric characters, '-' or '.' and end with an alphanumeric character (e.g. '*.example.com', regex used for validation is '\\*\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')";
 
 /** A TLS host may be an IP address, but a rule's host may not. */
-function host(name: string, field: string, errors: Errors, forAddress = false): void {
-  if (!forAddress && isAddress(name)) errors.invalid(field, name, "must be a DNS name, not an IP address");
+function validateHost(name: string, field: string, errors: Errors, allowsIP = false): void {
+  if (!allowsIP && isAddress(name)) errors.invalid(field, name, "must be a DNS name, not an IP address");
   else if (!name.includes("*")) errors.names(field, name, dns1123Subdomain(name));
   else if (dns1123Subdomain(name.replace(/^\*\./, "")).length > 0) errors.invalid(field, name, WILDCARD);
 }
@@ -66,21 +66,21 @@ export const ingress: Rules<networking.Ingress> = {
   collection: "ingress",
   generation: ["spec"],
   validate({ metadata, spec = {}, status }, errors, old, subresource) {
-    if (subresource === "status") return loadBalancerStatus(status, errors);
+    if (subresource === "status") return validateLoadBalancerStatus(status, errors);
     const older = metadata.annotations?.["kubernetes.io/ingress.class"];
     if (!old && older !== undefined && spec.ingressClassName !== undefined && older !== spec.ingressClassName)
       errors.invalid("annotations.kubernetes.io/ingress.class", older, "must match `ingressClassName` when both are specified");
     if (!spec.rules?.length && !spec.defaultBackend)
       errors.invalid("spec", spec.rules ?? [], "either `defaultBackend` or `rules` must be specified");
-    if (spec.defaultBackend) backend(spec.defaultBackend, "spec.defaultBackend", errors);
+    if (spec.defaultBackend) validateBackend(spec.defaultBackend, "spec.defaultBackend", errors);
     (spec.rules ?? []).forEach((rule, i) => {
       const at = `spec.rules[${i}]`;
-      if (rule.host) host(rule.host, `${at}.host`, errors);
+      if (rule.host) validateHost(rule.host, `${at}.host`, errors);
       if (rule.http && !rule.http.paths?.length) errors.required(`${at}.http.paths`);
-      (rule.http?.paths ?? []).forEach((p, j) => path(p, `${at}.http.paths[${j}]`, errors));
+      (rule.http?.paths ?? []).forEach((p, j) => validatePath(p, `${at}.http.paths[${j}]`, errors));
     });
     (spec.tls ?? []).forEach(({ hosts = [], secretName: secret }, i) => {
-      hosts.forEach((name, j) => host(name, `spec.tls[${i}].hosts[${j}]`, errors, true));
+      hosts.forEach((name, j) => validateHost(name, `spec.tls[${i}].hosts[${j}]`, errors, true));
       if (secret) errors.names(`spec.tls[${i}].secretName`, secret, dns1123Subdomain(secret));
     });
     if (spec.ingressClassName !== undefined)
@@ -100,7 +100,7 @@ export const ingress: Rules<networking.Ingress> = {
       return [
         name(i),
         i.spec.ingressClassName ?? "<none>",
-        few(hosts, rules.length) || "*",
+        listWithMore(hosts, rules.length) || "*",
         balancerAddresses(i.status?.loadBalancer?.ingress).join(","),
         i.spec.tls?.length ? "80, 443" : "80",
         age(i),

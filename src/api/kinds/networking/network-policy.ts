@@ -2,10 +2,10 @@ import type * as networking from "../../gen/networking/v1.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
 import { contains, type Network, parseNetwork } from "../../rules/ip.ts";
 import { formatLabelSelector } from "../../rules/selectors.ts";
-import { isRange, range } from "../../validation/addresses.ts";
-import { intOrPort } from "../../validation/container.ts";
+import { isRange, validateCIDR } from "../../validation/addresses.ts";
+import { validatePortNumOrName } from "../../validation/container.ts";
 import type { Errors } from "../../validation/errors.ts";
-import { labelSelector } from "../../validation/meta.ts";
+import { validateLabelSelector } from "../../validation/meta.ts";
 import { cidrWarnings } from "../../warnings/addresses.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -24,10 +24,10 @@ const isWithin = (inner: Network, outer: Network) =>
   contains(outer, { family: inner.family, value: inner.base }) && inner.prefix > outer.prefix;
 
 /** @param known the stored policy's CIDRs, which are not validated again */
-function ipBlock({ cidr, except = [] }: networking.IPBlock, field: string, known: ReadonlySet<string>, errors: Errors): void {
+function validateIpBlock({ cidr, except = [] }: networking.IPBlock, field: string, known: ReadonlySet<string>, errors: Errors): void {
   if (!cidr) return errors.required(`${field}.cidr`);
   const check = (text: string, at: string) => {
-    if (!known.has(text)) range(text, at, errors);
+    if (!known.has(text)) validateCIDR(text, at, errors);
   };
   check(cidr, `${field}.cidr`);
   if (!isRange(cidr)) return;
@@ -38,14 +38,14 @@ function ipBlock({ cidr, except = [] }: networking.IPBlock, field: string, known
   });
 }
 
-function port({ protocol, port, endPort }: networking.NetworkPolicyPort, field: string, errors: Errors): void {
+function validatePort({ protocol, port, endPort }: networking.NetworkPolicyPort, field: string, errors: Errors): void {
   if (protocol !== undefined && !["TCP", "UDP", "SCTP"].includes(protocol))
     errors.notSupported(`${field}.protocol`, protocol, ["TCP", "UDP", "SCTP"], true);
   if (port === undefined) {
     if (endPort !== undefined) errors.invalid(`${field}.endPort`, endPort, "may not be specified when `port` is not specified");
     return;
   }
-  intOrPort(port, `${field}.port`, errors);
+  validatePortNumOrName(port, `${field}.port`, errors);
   if (endPort === undefined) return;
   if (typeof port === "string") return errors.invalid(`${field}.endPort`, endPort, "may not be specified when `port` is non-numeric");
   if (endPort < port)
@@ -62,16 +62,16 @@ export const networkPolicy: Rules<networking.NetworkPolicy> = {
     for (const rule of [...(spec.ingress ?? []), ...(spec.egress ?? [])]) for (const port of rule.ports ?? []) port.protocol ??= "TCP";
   },
   validate({ spec }, errors, old) {
-    labelSelector(spec.podSelector, "spec.podSelector", errors);
+    validateLabelSelector(spec.podSelector, "spec.podSelector", errors);
     for (const direction of ["ingress", "egress"] as const)
       (spec[direction] ?? []).forEach(({ ports = [] }, i) => {
-        ports.forEach((p, j) => port(p, `spec.${direction}[${i}].ports[${j}]`, errors));
+        ports.forEach((p, j) => validatePort(p, `spec.${direction}[${i}].ports[${j}]`, errors));
       });
     const known = new Set(old ? cidrsOf(old.spec) : []);
     for (const [field, peer] of peersOf(spec)) {
-      labelSelector(peer.podSelector, `${field}.podSelector`, errors);
-      labelSelector(peer.namespaceSelector, `${field}.namespaceSelector`, errors);
-      if (peer.ipBlock) ipBlock(peer.ipBlock, `${field}.ipBlock`, known, errors);
+      validateLabelSelector(peer.podSelector, `${field}.podSelector`, errors);
+      validateLabelSelector(peer.namespaceSelector, `${field}.namespaceSelector`, errors);
+      if (peer.ipBlock) validateIpBlock(peer.ipBlock, `${field}.ipBlock`, known, errors);
       const selects = peer.podSelector !== undefined || peer.namespaceSelector !== undefined;
       if (!selects && !peer.ipBlock) errors.required(field, "must specify a peer");
       else if (selects && peer.ipBlock) errors.forbidden(field, "may not specify both ipBlock and another peer");

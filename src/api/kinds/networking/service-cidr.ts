@@ -1,7 +1,7 @@
 import { deepEqual } from "../../equal.ts";
 import type * as networking from "../../gen/networking/v1.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
-import { isDualStack, isRange, strictRange } from "../../validation/addresses.ts";
+import { isDualStack, isRange, validateCanonicalCIDR } from "../../validation/addresses.ts";
 import { IMMUTABLE } from "../../validation/errors.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -12,7 +12,7 @@ export const serviceCidr: Rules<networking.ServiceCIDR> = {
     const [now, before] = [spec?.cidrs ?? [], old?.spec?.cidrs ?? []];
     if (!now.length) errors.required("spec.cidrs", "at least one CIDR required");
     if (now.length > 2) errors.invalid("spec.cidrs", spec, "may only hold up to 2 values");
-    else now.forEach((cidr, i) => strictRange(cidr, `spec.cidrs[${i}]`, errors));
+    else now.forEach((cidr, i) => validateCanonicalCIDR(cidr, `spec.cidrs[${i}]`, errors));
     if (now.length === 2 && now.every(isRange) && !isDualStack(now))
       errors.invalid("spec.cidrs", now, "may specify no more than one IP for each IP family, i.e 192.168.0.0/24 and 2001:db8::/64");
     if (!old || (before.length === now.length && deepEqual(now, before))) return;

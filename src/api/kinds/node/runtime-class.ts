@@ -3,9 +3,9 @@ import type * as node from "../../gen/node/v1.ts";
 import { dns1123Label } from "../../names.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
 import { IMMUTABLE } from "../../validation/errors.ts";
-import { labels } from "../../validation/meta.ts";
+import { validateLabels } from "../../validation/meta.ts";
 import { overhead } from "../../validation/quantities.ts";
-import { tolerations } from "../../validation/tolerations.ts";
+import { validateTolerations } from "../../validation/tolerations.ts";
 import { deprecatedLabel } from "../../warnings/node-labels.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -17,8 +17,8 @@ export const runtimeClass: Rules<node.RuntimeClass> = {
     if (!r.handler && errors.gates.has("RuntimeHandlerRequired")) errors.required("handler");
     else errors.names("handler", r.handler, dns1123Label(r.handler));
     const { nodeSelector, tolerations: taken } = r.scheduling ?? {};
-    labels(nodeSelector, "scheduling.nodeSelector", errors);
-    tolerations(taken, "scheduling.tolerations", errors);
+    validateLabels(nodeSelector, "scheduling.nodeSelector", errors);
+    validateTolerations(taken, "scheduling.tolerations", errors);
     const keys = (taken ?? []).map(({ key, operator, value, effect }) => JSON.stringify([key, operator, value, effect]));
     for (const i of repeatedIndexes(keys)) errors.duplicate(`scheduling.tolerations[${i}]`, taken![i]);
     if (r.overhead) overhead(r.overhead.podFixed, "overhead", errors);

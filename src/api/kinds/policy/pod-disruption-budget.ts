@@ -1,10 +1,10 @@
 import type * as policy from "../../gen/policy/v1.ts";
 import { pathSegment } from "../../names.ts";
 import { age, ageColumn, name, nameColumn, number, text } from "../../printers/column.ts";
-import { conditions } from "../../validation/conditions.ts";
-import { counts } from "../../validation/counts.ts";
-import { intOrPercentUpTo100 } from "../../validation/int-or-percent.ts";
-import { labelSelector } from "../../validation/meta.ts";
+import { validateConditions } from "../../validation/conditions.ts";
+import { validateCounts } from "../../validation/counts.ts";
+import { validateIntOrPercentUpTo100 } from "../../validation/int-or-percent.ts";
+import { validateLabelSelector } from "../../validation/meta.ts";
 import type { Rules } from "../model/kind.ts";
 
 const evictions = ["AlwaysAllow", "IfHealthyBudget"];
@@ -16,16 +16,16 @@ export const podDisruptionBudget: Rules<policy.PodDisruptionBudget> = {
   generation: ["spec"],
   validate(budget, errors, _, subresource) {
     if (subresource === "status") {
-      conditions(budget.status?.conditions, "status.conditions", errors);
-      counts(budget, ["disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods"], errors);
+      validateConditions(budget.status?.conditions, "status.conditions", errors);
+      validateCounts(budget, ["disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods"], errors);
       return;
     }
     const { spec } = budget;
     const { minAvailable: min, maxUnavailable: max, selector } = spec ?? {};
     if (min !== undefined && max !== undefined) errors.invalid("spec", spec, "minAvailable and maxUnavailable cannot be both set");
-    intOrPercentUpTo100(min, "spec.minAvailable", errors);
-    intOrPercentUpTo100(max, "spec.maxUnavailable", errors);
-    labelSelector(selector, "spec.selector", errors);
+    validateIntOrPercentUpTo100(min, "spec.minAvailable", errors);
+    validateIntOrPercentUpTo100(max, "spec.maxUnavailable", errors);
+    validateLabelSelector(selector, "spec.selector", errors);
     const { unhealthyPodEvictionPolicy: eviction } = spec ?? {};
     if (eviction !== undefined && !evictions.includes(eviction))
       errors.notSupported("spec.unhealthyPodEvictionPolicy", eviction, evictions);

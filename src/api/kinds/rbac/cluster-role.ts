@@ -1,21 +1,21 @@
 import type * as rbac from "../../gen/rbac/v1.ts";
 import { pathSegment } from "../../names.ts";
 import { created } from "../../printers/column.ts";
-import { labelSelector } from "../../validation/meta.ts";
+import { validateLabelSelector } from "../../validation/meta.ts";
 import type { Rules } from "../model/kind.ts";
-import { policyRules } from "./shared.ts";
+import { validatePolicyRules } from "./shared.ts";
 
 export const clusterRole: Rules<rbac.ClusterRole> = {
   createOnUpdate: true,
   nameErrors: pathSegment,
   validate(r, errors) {
-    policyRules(r.rules, errors, false);
+    validatePolicyRules(r.rules, errors, false);
     const selectors = r.aggregationRule?.clusterRoleSelectors;
     if (r.aggregationRule && !selectors?.length)
       errors.required("aggregationRule.clusterRoleSelectors", "at least one clusterRoleSelector required if aggregationRule is non-nil");
     (selectors ?? []).forEach((s, i) => {
       const before = errors.list.length;
-      labelSelector(s, `aggregationRule.clusterRoleSelectors[${i}]`, errors);
+      validateLabelSelector(s, `aggregationRule.clusterRoleSelectors[${i}]`, errors);
       if (errors.list.length > before) errors.invalid(`aggregationRule.clusterRoleSelectors[${i}]`, undefined, "invalid label selector.");
     });
   },

@@ -2,11 +2,11 @@ import type * as rbac from "../../gen/rbac/v1.ts";
 import { pathSegment } from "../../names.ts";
 import { created } from "../../printers/column.ts";
 import type { Rules } from "../model/kind.ts";
-import { policyRules } from "./shared.ts";
+import { validatePolicyRules } from "./shared.ts";
 
 export const role: Rules<rbac.Role> = {
   createOnUpdate: true,
   nameErrors: pathSegment,
-  validate: (r, errors) => policyRules(r.rules, errors, true),
+  validate: (r, errors) => validatePolicyRules(r.rules, errors, true),
   table: created,
 };

@@ -7,7 +7,7 @@ import { type Errors, IMMUTABLE, type Validator } from "../../validation/errors.
 
 const RBAC = "rbac.authorization.k8s.io";
 
-export function policyRules(list: readonly rbac.PolicyRule[] | null | undefined, errors: Errors, namespaced: boolean): void {
+export function validatePolicyRules(list: readonly rbac.PolicyRule[] | null | undefined, errors: Errors, namespaced: boolean): void {
   (list ?? []).forEach((r, i) => {
     const at = `rules[${i}]`;
     if (!r.verbs?.length) errors.required(`${at}.verbs`, "verbs must contain at least one value");
@@ -27,7 +27,7 @@ export function bindingDefaults(b: rbac.RoleBinding): void {
   for (const s of b.subjects ?? []) if (s.kind === "User" || s.kind === "Group") s.apiGroup ||= RBAC;
 }
 
-function subject(s: rbac.Subject, at: string, errors: Errors, namespaced: boolean): void {
+function validateSubject(s: rbac.Subject, at: string, errors: Errors, namespaced: boolean): void {
   if (!s.name) errors.required(`${at}.name`);
   switch (s.kind) {
     case "ServiceAccount":
@@ -55,7 +55,7 @@ export const binding =
     if (old && !deepEqual(b.roleRef, old.roleRef))
       errors.invalid("roleRef", b.roleRef, errors.gates.has("RoleRefImmutableError") ? IMMUTABLE : "cannot change roleRef");
     (b.subjects ?? []).forEach((s, i) => {
-      subject(s, `subjects[${i}]`, errors, namespaced);
+      validateSubject(s, `subjects[${i}]`, errors, namespaced);
     });
   };
 

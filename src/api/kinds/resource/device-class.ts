@@ -1,5 +1,5 @@
 import type * as resource from "../../gen/resource/v1.ts";
-import { classConfigurations, selectors } from "../../validation/devices.ts";
+import { validateClassConfigurations, validateSelectors } from "../../validation/devices.ts";
 import { isExtended } from "../../validation/resource-names.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -7,8 +7,8 @@ export const deviceClass: Rules<resource.DeviceClass> = {
   returnsDeleted: true,
   generation: ["spec"],
   validate({ spec }, errors) {
-    selectors(spec?.selectors, "spec.selectors", errors);
-    classConfigurations(spec?.config, "spec.config", errors);
+    validateSelectors(spec?.selectors, "spec.selectors", errors);
+    validateClassConfigurations(spec?.config, "spec.config", errors);
     const { extendedResourceName: name } = spec ?? {};
     if (name !== undefined && !isExtended(name))
       errors.invalid("spec.extendedResourceName", name, "must be a valid extended resource name");

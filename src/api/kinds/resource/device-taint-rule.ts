@@ -2,8 +2,8 @@ import type * as resource from "../../gen/resource/v1.ts";
 import { dns1123Label } from "../../names.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
 import { timestamp } from "../../rules/time.ts";
-import { conditions } from "../../validation/conditions.ts";
-import { driverName, poolName, taint } from "../../validation/device-slice.ts";
+import { validateConditions } from "../../validation/conditions.ts";
+import { validateDriverName, validatePoolName, validateTaint } from "../../validation/device-slice.ts";
 import type { Rules } from "../model/kind.ts";
 
 const MAX_CONDITIONS = 8;
@@ -20,18 +20,18 @@ export const deviceTaintRule: Rules<resource.DeviceTaintRule> = {
   validate({ spec, status }, errors, _old, subresource) {
     if (subresource === "status") {
       const count = status?.conditions?.length ?? 0;
-      conditions(status?.conditions, "status.conditions", errors);
+      validateConditions(status?.conditions, "status.conditions", errors);
       if (count > MAX_CONDITIONS) errors.tooMany("status.conditions", count, MAX_CONDITIONS);
       return;
     }
     const { driver, pool, device, all } = spec.deviceSelector ?? {};
-    if (driver !== undefined) driverName(driver, "spec.deviceSelector.driver", errors);
-    if (pool !== undefined) poolName(pool, "spec.deviceSelector.pool", errors);
+    if (driver !== undefined) validateDriverName(driver, "spec.deviceSelector.driver", errors);
+    if (pool !== undefined) validatePoolName(pool, "spec.deviceSelector.pool", errors);
     if (device !== undefined) errors.names("spec.deviceSelector.device", device, dns1123Label(device));
     for (const [key, value] of Object.entries({ driver, pool, device }))
       if (all !== undefined && value !== undefined) errors.forbidden(`spec.deviceSelector.${key}`, "may not be set when all is set");
     if (all === false) errors.invalid("spec.deviceSelector.all", all, "must not be equal to false");
-    taint(spec.taint, "spec.taint", errors);
+    validateTaint(spec.taint, "spec.taint", errors);
   },
   warnings: ({ spec: { deviceSelector: selector } }, _old, gates) =>
     gates.has("EmptyDeviceSelectorWarning") && selector && Object.values(selector).every((value) => value === undefined)

@@ -1,6 +1,6 @@
 import type * as resource from "../../gen/resource/v1.ts";
-import { deviceClaim, deviceDefaults } from "../../validation/devices.ts";
-import { templateMeta } from "../../validation/meta.ts";
+import { deviceDefaults, validateDeviceClaim } from "../../validation/devices.ts";
+import { validateTemplateMeta } from "../../validation/meta.ts";
 import type { Rules } from "../model/kind.ts";
 
 export const resourceClaimTemplate: Rules<resource.ResourceClaimTemplate> = {
@@ -8,7 +8,7 @@ export const resourceClaimTemplate: Rules<resource.ResourceClaimTemplate> = {
   immutable: ["spec"],
   defaults: (t) => deviceDefaults(t.spec?.spec?.devices),
   validate(t, errors) {
-    templateMeta(t.spec.metadata, "spec.metadata", errors);
-    deviceClaim(t.spec.spec?.devices, "spec.spec.devices", errors);
+    validateTemplateMeta(t.spec.metadata, "spec.metadata", errors);
+    validateDeviceClaim(t.spec.spec?.devices, "spec.spec.devices", errors);
   },
 };

@@ -1,7 +1,7 @@
 import type * as resource from "../../gen/resource/v1.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
-import { claimStatus } from "../../validation/claim-status.ts";
-import { deviceClaim, deviceDefaults } from "../../validation/devices.ts";
+import { validateResourceClaimStatus } from "../../validation/claim-status.ts";
+import { deviceDefaults, validateDeviceClaim } from "../../validation/devices.ts";
 import type { Rules } from "../model/kind.ts";
 
 function state({ metadata, status }: resource.ResourceClaim): string {
@@ -18,9 +18,9 @@ export const resourceClaim: Rules<resource.ResourceClaim> = {
   immutable: ["spec"],
   defaults: (c) => deviceDefaults(c.spec?.devices),
   validate(c, errors, old, subresource) {
-    if (subresource === "status") claimStatus(c, old, errors);
+    if (subresource === "status") validateResourceClaimStatus(c, old, errors);
     if (old) errors.skip("spec");
-    else deviceClaim(c.spec.devices, "spec.devices", errors);
+    else validateDeviceClaim(c.spec.devices, "spec.devices", errors);
   },
   table: {
     columns: [nameColumn, text("State"), ageColumn],

@@ -1,7 +1,7 @@
 import type * as resource from "../../gen/resource/v1.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
 import { timestamp } from "../../rules/time.ts";
-import { deviceSlice, poolName } from "../../validation/device-slice.ts";
+import { validatePoolName, validateResourceSliceSpec } from "../../validation/device-slice.ts";
 import { IMMUTABLE } from "../../validation/errors.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -19,10 +19,10 @@ export const resourceSlice: Rules<resource.ResourceSlice> = {
   },
   validate({ spec }, errors, old) {
     const { name = "", resourceSliceCount: count = 0, generation = 0 } = spec.pool ?? {};
-    poolName(name, "spec.pool.name", errors);
+    validatePoolName(name, "spec.pool.name", errors);
     if (count <= 0) errors.invalid("spec.pool.resourceSliceCount", count, "must be greater than zero");
     if (generation < 0) errors.invalid("spec.pool.generation", generation, "must be greater than or equal to zero");
-    deviceSlice(spec, "spec", errors);
+    validateResourceSliceSpec(spec, "spec", errors);
     if (old && spec.pool.name !== old.spec.pool.name) errors.invalid("spec.pool.name", spec.pool.name, IMMUTABLE);
   },
   table: {

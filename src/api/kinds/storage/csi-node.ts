@@ -2,27 +2,27 @@ import { deepEqual, repeatedIndexes } from "../../equal.ts";
 import type * as storage from "../../gen/storage/v1.ts";
 import { qualifiedName } from "../../names.ts";
 import { age, ageColumn, name, nameColumn, number } from "../../printers/column.ts";
-import { conditionReason } from "../../validation/conditions.ts";
+import { validateConditionReason } from "../../validation/conditions.ts";
 import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
 import type { Rules } from "../model/kind.ts";
-import { driverName } from "./shared.ts";
+import { validateDriverName } from "./shared.ts";
 
 const MAX_CONDITIONS = 16;
 const MAX_REASON = 256;
 const MAX_MESSAGE = 1024;
 const healthStatuses = ["StorageDegraded", "StorageUnreachable"];
 
-function storageHealth(drivers: readonly storage.StorageHealth[], errors: Errors): void {
+function validateStorageHealth(drivers: readonly storage.StorageHealth[], errors: Errors): void {
   const repeated = repeatedIndexes(drivers.map(({ name }) => name));
   drivers.forEach(({ name, healthConditions: conditions = [] }, i) => {
     const at = `status.storageHealth[${i}]`;
     if (repeated.has(i)) errors.duplicate(at, name);
-    driverName(name, `${at}.name`, errors);
+    validateDriverName(name, `${at}.name`, errors);
     if (conditions.length > MAX_CONDITIONS) return errors.tooMany(`${at}.healthConditions`, conditions.length, MAX_CONDITIONS);
     conditions.forEach(({ status, reason, message = "" }, j) => {
       const field = `${at}.healthConditions[${j}]`;
       if (!status) errors.notSupported(`${field}.status`, "", healthStatuses);
-      conditionReason(reason, `${field}.reason`, errors, MAX_REASON);
+      validateConditionReason(reason, `${field}.reason`, errors, MAX_REASON);
       if (Buffer.byteLength(message) > MAX_MESSAGE) errors.tooLong(`${field}.message`, MAX_MESSAGE);
     });
   });
@@ -37,11 +37,11 @@ export const csiNode: Rules<storage.CSINode> = {
   unconditionalUpdate: false,
   returnsDeleted: true,
   validate({ spec, status }, errors, old, subresource) {
-    if (subresource === "status") return storageHealth(status?.storageHealth ?? [], errors);
+    if (subresource === "status") return validateStorageHealth(status?.storageHealth ?? [], errors);
     const names = new Set<string>();
     (spec.drivers ?? []).forEach((driver, i) => {
       const at = `spec.drivers[${i}]`;
-      driverName(driver.name, `${at}.name`, errors);
+      validateDriverName(driver.name, `${at}.name`, errors);
       if (names.has(driver.name)) errors.duplicate(`${at}.name`, driver.name);
       names.add(driver.name);
       if (!driver.nodeID) errors.required(`${at}.nodeID`);

@@ -2,7 +2,7 @@ import type * as storage from "../../gen/storage/v1.ts";
 import { dns1123Subdomain } from "../../names.ts";
 import { created } from "../../printers/column.ts";
 import { compareQuantity } from "../../quantity.ts";
-import { labelSelector } from "../../validation/meta.ts";
+import { validateLabelSelector } from "../../validation/meta.ts";
 import { nodeTopology } from "../../warnings/node-labels.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -11,7 +11,7 @@ export const csiStorageCapacity: Rules<storage.CSIStorageCapacity> = {
   immutable: ["nodeTopology", "storageClassName"],
   warnings: (c) => nodeTopology(c.nodeTopology, "nodeTopology"),
   validate(c, errors) {
-    labelSelector(c.nodeTopology, "nodeTopology", errors);
+    validateLabelSelector(c.nodeTopology, "nodeTopology", errors);
     if (!c.storageClassName && errors.gates.has("CapacityClassRequired")) errors.required("storageClassName");
     else errors.names("storageClassName", c.storageClassName ?? "", dns1123Subdomain(c.storageClassName ?? ""));
     if (c.capacity !== undefined && compareQuantity(c.capacity, "0") < 0)

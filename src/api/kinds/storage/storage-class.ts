@@ -6,7 +6,7 @@ import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts
 import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
 import { deprecatedLabel } from "../../warnings/node-labels.ts";
 import type { Rules } from "../model/kind.ts";
-import { parameters, provisioner } from "./shared.ts";
+import { validateParameters, validateProvisioner } from "./shared.ts";
 
 const reclaimPolicies = ["Delete", "Retain"];
 
@@ -14,7 +14,7 @@ const reclaimPolicies = ["Delete", "Retain"];
 const termKey = ({ matchLabelExpressions = [] }: core.TopologySelectorTerm): string =>
   JSON.stringify(matchLabelExpressions.map(({ key, values }) => [key, ...[...new Set(values ?? [])].sort()]).sort());
 
-function topology(term: core.TopologySelectorTerm, at: string, errors: Errors): void {
+function validateTopology(term: core.TopologySelectorTerm, at: string, errors: Errors): void {
   const keys = new Set<string>();
   (term.matchLabelExpressions ?? []).forEach(({ key = "", values }, i) => {
     errors.names(`${at}[${i}].key`, key, qualifiedName(key));
@@ -27,7 +27,7 @@ function topology(term: core.TopologySelectorTerm, at: string, errors: Errors): 
 
 const isDefault = (c: storage.StorageClass) => c.metadata.annotations?.["storageclass.kubernetes.io/is-default-class"] === "true";
 
-/** The newest default; among equals the first, since lists are sorted by name. */
+/** Picks the newest default class. On a tie the first wins, since lists are sorted by name. */
 const effectiveDefault = (classes: readonly storage.StorageClass[]) =>
   classes.filter(isDefault).sort((a, b) => b.metadata.creationTimestamp!.localeCompare(a.metadata.creationTimestamp!))[0];
 
@@ -48,15 +48,15 @@ export const storageClass: Rules<storage.StorageClass> = {
     c.volumeBindingMode ??= "Immediate";
   },
   validate(c, errors, old) {
-    provisioner(c.provisioner, "provisioner", errors);
-    parameters(c.parameters, errors);
+    validateProvisioner(c.provisioner, "provisioner", errors);
+    validateParameters(c.parameters, errors);
     if (c.reclaimPolicy && !reclaimPolicies.includes(c.reclaimPolicy))
       errors.notSupported("reclaimPolicy", c.reclaimPolicy, reclaimPolicies);
     // Upstream always reports an empty term as a duplicate.
     const terms = new Set([termKey({})]);
     (c.allowedTopologies ?? []).forEach((term, i) => {
       const at = `allowedTopologies[${i}].matchLabelExpressions`;
-      topology(term, at, errors);
+      validateTopology(term, at, errors);
       const text = termKey(term);
       if (terms.has(text)) errors.duplicate(at, "");
       terms.add(text);

@@ -2,9 +2,9 @@ import { defaultVolumeSource } from "../../defaults/volume.ts";
 import type * as storage from "../../gen/storage/v1.ts";
 import { dns1123Subdomain } from "../../names.ts";
 import { age, ageColumn, flag, name, nameColumn, named, text } from "../../printers/column.ts";
-import { volumeSpec } from "../../validation/persistent-volume.ts";
+import { validatePersistentVolumeSpec } from "../../validation/persistent-volume.ts";
 import type { Rules } from "../model/kind.ts";
-import { driverName } from "./shared.ts";
+import { validateDriverName } from "./shared.ts";
 
 const MAX_ERROR = 1024;
 const MAX_METADATA = 256 * 1024;
@@ -19,7 +19,7 @@ export const volumeAttachment: Rules<storage.VolumeAttachment> = {
   },
   validate({ spec, status }, errors, old) {
     const checksNames = !old || errors.gates.has("AttachmentNamesOnUpdate");
-    if (checksNames || !spec.attacher) driverName(spec.attacher, "spec.attacher", errors);
+    if (checksNames || !spec.attacher) validateDriverName(spec.attacher, "spec.attacher", errors);
     errors.names("spec.nodeName", spec.nodeName ?? "", dns1123Subdomain(spec.nodeName ?? ""));
     const { inlineVolumeSpec: inline, persistentVolumeName: name } = spec.source ?? {};
     const one = "must specify exactly one of inlineVolumeSpec and persistentVolumeName";
@@ -29,7 +29,7 @@ export const volumeAttachment: Rules<storage.VolumeAttachment> = {
       errors.skip("spec.source");
     } else if (name === "") errors.required("spec.source.persistentVolumeName", "must specify non empty persistentVolumeName");
     if (checksNames && name !== undefined) errors.names("spec.source.persistentVolumeName", name, dns1123Subdomain(name));
-    if (inline && name === undefined) volumeSpec(inline, undefined, "spec.source.inlineVolumeSpec", errors);
+    if (inline && name === undefined) validatePersistentVolumeSpec(inline, undefined, "spec.source.inlineVolumeSpec", errors);
     const metadata = Object.entries(status?.attachmentMetadata ?? {}).flat();
     if (Buffer.byteLength(metadata.join("")) > MAX_METADATA) errors.tooLong("status.attachmentMetadata", MAX_METADATA);
     for (const key of ["attachError", "detachError"] as const) {

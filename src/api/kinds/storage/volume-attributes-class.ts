@@ -2,7 +2,7 @@ import { deepEqual } from "../../equal.ts";
 import type * as storage from "../../gen/storage/v1.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
 import type { Rules } from "../model/kind.ts";
-import { parameters, provisioner } from "./shared.ts";
+import { validateParameters, validateProvisioner } from "./shared.ts";
 
 export const volumeAttributesClass: Rules<storage.VolumeAttributesClass> = {
   returnsDeleted: true,
@@ -11,8 +11,8 @@ export const volumeAttributesClass: Rules<storage.VolumeAttributesClass> = {
   validate(c, errors, old) {
     for (const key of ["driverName", "parameters"] as const)
       if (old && !deepEqual(c[key], old[key])) errors.forbidden(key, `updates to ${key} are forbidden.`);
-    provisioner(c.driverName, "driverName", errors);
-    parameters(c.parameters, errors, true);
+    validateProvisioner(c.driverName, "driverName", errors);
+    validateParameters(c.parameters, errors, true);
   },
   table: {
     columns: [nameColumn, text("DriverName"), ageColumn],

@@ -1,7 +1,7 @@
 import type * as storagemigration from "../../gen/storagemigration/v1.ts";
 import { dns1035Label, dns1123Subdomain } from "../../names.ts";
 import { name, text } from "../../printers/column.ts";
-import { conditions as checkConditions } from "../../validation/conditions.ts";
+import { validateConditions } from "../../validation/conditions.ts";
 import { IMMUTABLE } from "../../validation/errors.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -29,9 +29,9 @@ export const storageVersionMigration: Rules<Migration> = {
       errors.invalid("status.resourceVersion", resourceVersion, `resource version is not well formed: ${resourceVersion}`);
     if (old?.status?.resourceVersion && old.status.resourceVersion !== resourceVersion)
       errors.invalid("status.resourceVersion", resourceVersion ?? "", IMMUTABLE);
-    checkConditions(conditions, "status.conditions", errors);
+    validateConditions(conditions, "status.conditions", errors);
     const [running, succeeded, failed] = ["Running", "Succeeded", "Failed"].map((type) => is(migration, type));
-    // From 1.36 on, the controller ends Running in a second step.
+    // From 1.36 on, the controller clears the Running condition in a second update.
     const isExclusive = running && !errors.gates.has("MigrationRunningWhileFinished");
     const contradictions = [
       [succeeded && failed, "Both success and failed conditions cannot be true at the same time"],

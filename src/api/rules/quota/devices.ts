@@ -7,7 +7,7 @@ import { type Evaluator, one } from "./evaluator.ts";
 import { pods } from "./pods.ts";
 
 const COUNT = "count/resourceclaims.resource.k8s.io";
-/** "gpu.deviceclass.resource.k8s.io/devices" is how many devices of the class gpu claims may ask for. */
+/** The quota "gpu.deviceclass.resource.k8s.io/devices" limits the requested devices of the DeviceClass "gpu". */
 const CLASS_SUFFIX = ".deviceclass.resource.k8s.io/devices";
 /** The allocation mode "All" is charged as the maximum for a claim. */
 const MAX_ALLOCATED_DEVICES = 32;

@@ -19,8 +19,8 @@ export interface Evaluator<T = KubeObject> {
   /** An object's usage can change while the object does not. */
   readonly dependsOnOthers?: boolean;
   /** Whether an object matches a scope. Without this method, none does. */
-  isIn?(scope: Scope, object: T): boolean;
-  /** Whether an update may use more. Creating always does. */
+  matchesScope?(scope: Scope, object: T): boolean;
+  /** Whether an update can increase usage. A create always can. */
   mayGrow?(next: T, old: T, subresource: string): boolean;
   /** The error if an object omits values that these limits require (upstream's Constraints). */
   missing?(names: readonly string[], object: T): string | undefined;

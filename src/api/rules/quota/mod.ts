@@ -15,7 +15,7 @@ export type { Evaluator, GroupResource } from "./evaluator.ts";
 /** "count/deployments.apps" */
 export const countName = ({ group, resource }: GroupResource): string => `count/${resource}${group && `.${group}`}`;
 
-const special = new Map<string, [GroupResource, Evaluator]>(
+const specificEvaluators = new Map<string, [GroupResource, Evaluator]>(
   (
     [
       [{ group: "", resource: "pods" }, pods],
@@ -27,31 +27,31 @@ const special = new Map<string, [GroupResource, Evaluator]>(
 );
 
 /** Resources of the core group that a limit can also name without "count/". */
-const short = ["configmaps", "resourcequotas", "replicationcontrollers", "secrets"];
+const legacyCountResources = ["configmaps", "resourcequotas", "replicationcontrollers", "secrets"];
 
 /** A resource's evaluator; undefined if it is exempt from quota. */
 export function evaluatorOf(of: GroupResource, devices?: DeviceLookup): Evaluator | undefined {
   if (of.resource === "events" && (of.group === "" || of.group === "events.k8s.io")) return undefined;
   const name = countName(of);
-  const known = special.get(name);
+  const known = specificEvaluators.get(name);
   if (known) return devices && known[1] === (resourceClaims as Evaluator) ? (claimsWithExtendedResources(devices) as Evaluator) : known[1];
-  const names = of.group === "" && short.includes(of.resource) ? [name, of.resource] : [name];
+  const names = of.group === "" && legacyCountResources.includes(of.resource) ? [name, of.resource] : [name];
   const usage: Quantities = new Map(names.map((n) => [n, one]));
   return { counts: (n) => names.includes(n), usage: () => usage };
 }
 
 /** The API resource that a quota resource name limits, if any. */
 export function limitedBy(name: string): GroupResource | undefined {
-  for (const [of, { counts }] of special.values()) if (counts(name)) return of;
-  if (short.includes(name)) return { group: "", resource: name };
+  for (const [of, { counts }] of specificEvaluators.values()) if (counts(name)) return of;
+  if (legacyCountResources.includes(name)) return { group: "", resource: name };
   const [, resource, group = ""] = /^count\/([^.]+)(?:\.(.+))?$/.exec(name) ?? [];
   return resource === undefined ? undefined : { group, resource };
 }
 
 /** Whether an object is in all of a quota's scopes. */
-export const inScopes = ({ isIn }: Evaluator, { scopes, scopeSelector }: core.ResourceQuotaSpec, object: KubeObject): boolean =>
+export const inScopes = ({ matchesScope }: Evaluator, { scopes, scopeSelector }: core.ResourceQuotaSpec, object: KubeObject): boolean =>
   [...(scopes ?? []).map((scopeName): Scope => ({ scopeName, operator: "Exists" })), ...(scopeSelector?.matchExpressions ?? [])].every(
-    (scope) => isIn?.(scope, object) ?? false,
+    (scope) => matchesScope?.(scope, object) ?? false,
   );
 
 /** Formats quantities as a sorted ResourceList. */

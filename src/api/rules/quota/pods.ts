@@ -3,9 +3,9 @@ import type * as core from "../../gen/core/v1.ts";
 import { DEVICE_CLASS_PREFIX } from "../extended-resources.ts";
 import { isTerminal } from "../pods.ts";
 import { qosClass } from "../qos.ts";
-import { isNative, isPodLevel, type Quantities, taken } from "../resources.ts";
+import { isNative, isPodLevel, type Quantities, usageDuringResize } from "../resources.ts";
 import { type Evaluator, one } from "./evaluator.ts";
-import { isWanted } from "./scope.ts";
+import { matchesScopeSelector } from "./scope.ts";
 
 const computeResources = ["cpu", "memory", "ephemeral-storage"];
 const names = new Set(["count/pods", "pods", ...computeResources.flatMap((name) => [name, `requests.${name}`, `limits.${name}`])]);
@@ -49,10 +49,10 @@ export const pods: Evaluator<core.Pod> = {
     /^(requests\.)?hugepages-/.test(name) ||
     (name.startsWith("requests.") && (!isNative(name) || name.startsWith(`requests.${DEVICE_CLASS_PREFIX}`))),
   usage(pod, now) {
-    const { requests, limits } = taken(pod);
+    const { requests, limits } = usageDuringResize(pod);
     return new Map([["count/pods", one], ...(isCharged(pod, now) ? computeUsage(requests, limits) : [])]);
   },
-  isIn(scope, pod) {
+  matchesScope(scope, pod) {
     switch (scope.scopeName) {
       case "Terminating":
         return hasDeadline(pod);
@@ -63,7 +63,7 @@ export const pods: Evaluator<core.Pod> = {
       case "NotBestEffort":
         return qosClass(pod.spec) !== "BestEffort";
       case "PriorityClass":
-        return isWanted(scope, pod.spec.priorityClassName);
+        return matchesScopeSelector(scope, pod.spec.priorityClassName);
       case "CrossNamespacePodAffinity":
         return hasCrossNamespaceAffinity(pod);
       default:

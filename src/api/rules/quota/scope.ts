@@ -4,5 +4,5 @@ import type { Scope } from "./evaluator.ts";
 const operators: Record<Scope["operator"], Operator> = { In: "in", NotIn: "notin", Exists: "exists", DoesNotExist: "!" };
 
 /** Whether a class name, or its absence, matches a scope requirement. */
-export const isWanted = ({ operator, values = [] }: Scope, name: string | undefined): boolean =>
+export const matchesScopeSelector = ({ operator, values = [] }: Scope, name: string | undefined): boolean =>
   meets({ operator: operators[operator], values }, name || undefined);

@@ -9,8 +9,8 @@ const times = (n: number): Quantity => ({ nano: BigInt(n) * one.nano, format: on
 /** Predicts the number of node ports, because they are allocated after quota admission. */
 function nodePorts({ type, ports = [], allocateLoadBalancerNodePorts }: core.ServiceSpec): number {
   if (type !== "NodePort" && type !== "LoadBalancer") return 0;
-  const isOnlyWanted = type === "LoadBalancer" && allocateLoadBalancerNodePorts === false;
-  return isOnlyWanted ? ports.filter((p) => p.nodePort).length : ports.length;
+  const countsOnlyExplicit = type === "LoadBalancer" && allocateLoadBalancerNodePorts === false;
+  return countsOnlyExplicit ? ports.filter((p) => p.nodePort).length : ports.length;
 }
 
 export const services: Evaluator<core.Service> = {

@@ -2,10 +2,10 @@
 import type * as core from "../../gen/core/v1.ts";
 import { compareQuantity, parseQuantity, type Quantity } from "../../quantity.ts";
 import { type Evaluator, one } from "./evaluator.ts";
-import { isWanted } from "./scope.ts";
+import { matchesScopeSelector } from "./scope.ts";
 
 const names = ["persistentvolumeclaims", "requests.storage"];
-/** "gold.storageclass.storage.k8s.io/requests.storage" is what claims of the class gold may ask for. */
+/** The quota "gold.storageclass.storage.k8s.io/requests.storage" limits the storage requested from the StorageClass "gold". */
 const CLASS_SUFFIX = ".storageclass.storage.k8s.io/";
 
 const classOf = ({ metadata, spec }: core.PersistentVolumeClaim) =>
@@ -13,9 +13,9 @@ const classOf = ({ metadata, spec }: core.PersistentVolumeClaim) =>
 
 /** The larger of the requested and the allocated storage, in whole bytes. */
 function storageOf({ spec, status }: core.PersistentVolumeClaim): Quantity | undefined {
-  const [asked, given] = [spec?.resources?.requests?.storage, status?.allocatedResources?.storage];
-  if (asked === undefined) return undefined;
-  const { nano, format } = parseQuantity(given !== undefined && compareQuantity(given, asked) > 0 ? given : asked);
+  const [requested, allocated] = [spec?.resources?.requests?.storage, status?.allocatedResources?.storage];
+  if (requested === undefined) return undefined;
+  const { nano, format } = parseQuantity(allocated !== undefined && compareQuantity(allocated, requested) > 0 ? allocated : requested);
   const rest = nano % one.nano;
   return { nano: rest > 0n ? nano - rest + one.nano : nano, format };
 }
@@ -40,10 +40,10 @@ export const persistentVolumeClaims: Evaluator<core.PersistentVolumeClaim> = {
     if (of) for (const name of names) if (usage.has(name)) usage.set(of + CLASS_SUFFIX + name, usage.get(name)!);
     return usage;
   },
-  isIn(scope, claim) {
+  matchesScope(scope, claim) {
     if (scope.scopeName !== "VolumeAttributesClass") return false;
     const classes = attributeClasses(claim);
-    return classes.length === 0 ? isWanted(scope, undefined) : classes.some((name) => isWanted(scope, name));
+    return classes.length === 0 ? matchesScopeSelector(scope, undefined) : classes.some((name) => matchesScopeSelector(scope, name));
   },
   mayGrow: (_next, _old, subresource) => !subresource || subresource === "status",
 };

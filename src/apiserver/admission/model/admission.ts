@@ -19,34 +19,34 @@ export interface AdmissionSource {
   /** Lists the cached objects of a resource, optionally in one namespace. */
   list(group: string, resource: string, namespace?: string): Iterable<KubeObject>;
   /** Maps a kind to its resource, like upstream's RESTMapper. */
-  ofKind(apiVersion: string, kind: string): Resource | undefined;
+  resourceForKind(apiVersion: string, kind: string): Resource | undefined;
   /** The other API versions that serve the same objects. */
-  others(resource: Resource): readonly Resource[];
+  equivalentResources(resource: Resource): readonly Resource[];
   /**
-   * Updates objects in the transaction of a write to `beside`. `change` returns undefined to skip one. Objects in
+   * Updates objects in the transaction of a write to `primary`. `change` returns undefined to skip one. Objects in
    * another etcd cluster are updated immediately.
    */
-  along(
-    beside: Resource,
+  updateInTxn(
+    primary: Resource,
     group: string,
     resource: string,
     objects: readonly KubeObject[],
     change: (current: KubeObject) => KubeObject | undefined,
   ): Promise<Link[]>;
   /** Creates a namespace, unless it already exists. */
-  provide(namespace: string): Promise<void>;
+  ensureNamespace(namespace: string): Promise<void>;
   /** Calls a webhook. Rejects with upstream's message if the call fails. */
-  ask(address: WebhookAddress, body: object, seconds: number): Promise<unknown>;
+  callWebhook(address: WebhookAddress, body: object, seconds: number): Promise<unknown>;
   /** The server's authorizer. */
   readonly allowed: Allowed;
 }
 
-export type Admitted = "again" | void;
+export type AdmitResult = "again" | void;
 
 /** Both phases are optional, and throw a StatusError to deny the request. */
 export interface AdmissionPlugin {
   /** The mutating phase, which may change or replace the object. Returning "again" requests reinvocation. */
-  admit?(request: AdmissionRequest): Promise<Admitted> | Admitted;
+  admit?(request: AdmissionRequest): Promise<AdmitResult> | AdmitResult;
   /** The validating phase: sees the object as it is to be stored. */
   validate?(request: AdmissionRequest): Promise<void> | void;
 }

@@ -159,10 +159,10 @@ export function variablesOf(
     authorizer: () => authorizerValue(user, allowed),
     "authorizer.requestResource": () => requestResource(admissionRequest, user, allowed),
   };
-  const made = new Map<string, Value>();
+  const cache = new Map<string, Value>();
   return (name) => {
-    if (!made.has(name) && Object.hasOwn(values, name)) made.set(name, values[name]!());
-    return made.get(name);
+    if (!cache.has(name) && Object.hasOwn(values, name)) cache.set(name, values[name]!());
+    return cache.get(name);
   };
 }
 
@@ -210,7 +210,11 @@ export class OutOfBudget extends Error {
 const CONDITIONS_BUDGET = 2_500_000;
 
 /** Evaluates match conditions. A false condition takes precedence over errors in the others. */
-export function areMet(conditions: readonly Expression[], variables: Variables, failurePolicy = "Fail"): boolean | { error: string } {
+export function evaluateMatchConditions(
+  conditions: readonly Expression[],
+  variables: Variables,
+  failurePolicy = "Fail",
+): boolean | { error: string } {
   const budget = new Budget(CONDITIONS_BUDGET);
   const errors: string[] = [];
   try {

@@ -36,7 +36,7 @@ export async function versionFor(criteria: Criteria, request: AdmissionRequest, 
   const { object, old, operation, resource } = request;
   const isSelected = ({ metadata: { labels } }: KubeObject) => objects.matches(labels);
   if (!objects.isEverything && !(operation !== "delete" && isSelected(object)) && !(old && isSelected(old))) return undefined;
-  const others = criteria.isExact ? [] : source.others(resource);
+  const others = criteria.isExact ? [] : source.equivalentResources(resource);
   if (matchedVersion(excluded, request, others)) return undefined;
   const found = rules ? matchedVersion(rules, request, others) : resource;
   return found && (await isInNamespace(criteria, request, source)) ? found : undefined;

@@ -3,11 +3,11 @@ import { decodeManagers } from "../../../api/apply/managers.ts";
 import { copy, deepEqual } from "../../../api/equal.ts";
 import { kindOf } from "../../../api/kinds/mod.ts";
 import type { Kind } from "../../../api/kinds/model/kind.ts";
-import type { Fresh } from "../../model/object.ts";
+import type { MutableObject } from "../../model/object.ts";
 import { decodeBody } from "../../registry/body.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
 import { checkNamespace } from "../../registry/steps.ts";
-import { returned } from "./review.ts";
+import { fromMatchedVersion } from "./review.ts";
 
 const INVALID_MANAGED_FIELDS =
   ".metadata.managedFields was in an invalid state after admission; this could be caused by an outdated mutating admission controller; please fix your requests";
@@ -16,7 +16,7 @@ const INVALID_MANAGED_FIELDS =
 export class ReinvocationContext<Mutator> {
   #reinvocable = new Set<Mutator>();
   readonly #toReinvoke = new Set<Mutator>();
-  #snapshot: Fresh | undefined;
+  #snapshot: MutableObject | undefined;
 
   /** Marks all reinvocable mutators so far for reinvocation. */
   changed(): void {
@@ -28,21 +28,21 @@ export class ReinvocationContext<Mutator> {
   }
   shouldReinvoke = (mutator: Mutator): boolean => this.#toReinvoke.has(mutator);
   /** Snapshots the object, to detect changes by other plugins between the rounds. */
-  leave(object: Fresh): void {
-    this.#snapshot = copy(object) as Fresh;
+  saveSnapshot(object: MutableObject): void {
+    this.#snapshot = copy(object) as MutableObject;
   }
-  resume(object: Fresh): void {
+  resume(object: MutableObject): void {
     if (!deepEqual(object, this.#snapshot)) this.changed();
   }
 }
 
 /** The kind of the request's object in the version that a mutator matched. */
-export const shownKind = (request: AdmissionRequest, as: Resource): Kind => (request.body ? kindOf(request.body)! : as.info);
+export const matchedKind = (request: AdmissionRequest, as: Resource): Kind => (request.body ? kindOf(request.body)! : as.info);
 
 /** Replaces the request's object with a mutator's result. Resolves with whether it changed. */
 export async function replaceObject(request: AdmissionRequest, as: Resource, shown: unknown, next: unknown): Promise<boolean> {
   const context = { ...request.context, fieldValidation: "Ignore" } as const;
-  const decode = (value: unknown) => decodeBody({ info: shownKind(request, as), gates: request.gates, context }, { value });
+  const decode = (value: unknown) => decodeBody({ info: matchedKind(request, as), gates: request.gates, context }, { value });
   const decoded = decode(next);
   if (deepEqual(decoded, decode(shown))) return false;
   if (request.body) {
@@ -50,7 +50,7 @@ export async function replaceObject(request: AdmissionRequest, as: Resource, sho
     return true;
   }
   const { metadata } = request.object;
-  const object = await returned(decoded, as, request.resource);
+  const object = await fromMatchedVersion(decoded, as, request.resource);
   checkNamespace(request.resource, object, metadata.namespace);
   if (request.generated) object.metadata.name ??= metadata.name;
   // The server owns these fields.

@@ -2,32 +2,34 @@
 import type * as admission from "../../../api/gen/admission/v1.ts";
 import type { Kind } from "../../../api/kinds/model/kind.ts";
 import type { GroupVersionKind, KubeObject } from "../../../api/object.ts";
-import type { Fresh } from "../../model/object.ts";
+import type { MutableObject } from "../../model/object.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
 
 /** Converts an object in the write pipeline to an equivalent resource's version. */
-export async function shown(object: KubeObject, from: Resource, to: Resource): Promise<KubeObject> {
+export async function toMatchedVersion(object: KubeObject, from: Resource, to: Resource): Promise<KubeObject> {
   if (from === to && !from.strategy.conversion) return object;
-  const stored = from.strategy.conversion ? object : ((await from.strategy.versions?.store(object as Fresh)) ?? object);
+  const stored = from.strategy.conversion ? object : ((await from.strategy.versions?.toStorage(object as MutableObject)) ?? object);
   const { conversion, versions } = to.strategy;
   if (conversion) return conversion.fromStored(stored);
-  return versions ? (versions.show(stored) ?? (await versions.ask!([stored]))[0]!) : stored;
+  return versions ? (versions.convertLocally(stored) ?? (await versions.convertByWebhook!([stored]))[0]!) : stored;
 }
 
-/** The inverse of `shown`. */
-export async function returned(object: Fresh, from: Resource, to: Resource): Promise<Fresh> {
+/** The inverse of `toMatchedVersion`. */
+export async function fromMatchedVersion(object: MutableObject, from: Resource, to: Resource): Promise<MutableObject> {
   if (from === to && !from.strategy.conversion) return object;
   const { conversion, versions } = from.strategy;
-  const stored = conversion ? (conversion.toStored(object) as Fresh) : ((await versions?.store(object)) ?? object);
+  const stored = conversion ? (conversion.toStored(object) as MutableObject) : ((await versions?.toStorage(object)) ?? object);
   if (to.strategy.conversion || !to.strategy.versions) return stored;
-  return structuredClone(to.strategy.versions.show(stored) ?? (await to.strategy.versions.ask!([stored]))[0]!) as Fresh;
+  return structuredClone(
+    to.strategy.versions.convertLocally(stored) ?? (await to.strategy.versions.convertByWebhook!([stored]))[0]!,
+  ) as MutableObject;
 }
 
 const kindOf = ({ group, version, kind }: GroupVersionKind) => ({ group, version, kind });
 const resourceOf = ({ group, version, plural }: Kind) => ({ group, version, resource: plural });
 
 /** As upstream, the mutating phase sees a new object without its UID and generated name. */
-function unnamed(object: KubeObject, generated = false): KubeObject {
+function withoutGeneratedIdentity(object: KubeObject, generated = false): KubeObject {
   const { uid: _, name, ...metadata } = object.metadata;
   return { ...object, metadata: { ...(!generated && { name }), ...metadata, creationTimestamp: null as never } };
 }
@@ -45,7 +47,7 @@ export async function buildAdmissionRequest(
   const { name, namespace } = object.metadata;
   const isNamespace = kind.group === "" && kind.kind === "Namespace";
   const isNew = isMutating && operation === "create" && !body;
-  const show = (o: KubeObject) => (body ? o : shown(o, resource, as));
+  const show = (o: KubeObject) => (body ? o : toMatchedVersion(o, resource, as));
   const now = operation === "delete" ? null : await show(operation === "connect" ? optionsOf(object) : object);
   const action = operation[0]!.toUpperCase() + operation.slice(1);
   return {
@@ -60,7 +62,7 @@ export async function buildAdmissionRequest(
     ...(isNamespace ? { namespace: name } : namespace && { namespace }),
     operation: operation.toUpperCase(),
     userInfo: { username, ...(uid && { uid }), groups: [...groups], ...(extra && { extra: extra as Record<string, string[]> }) },
-    object: now && isNew ? unnamed(now, generated) : now,
+    object: now && isNew ? withoutGeneratedIdentity(now, generated) : now,
     oldObject: old ? await show(old) : null,
     dryRun: context.dryRun ?? false,
     options:

@@ -39,7 +39,7 @@ export function ownNode(nodeRequest: NodeRequest): void {
   if (labels.length > 0) throw refuse(`is not allowed to modify labels: ${labels.join(", ")}`);
 }
 
-/** Otherwise a node could shed its taints and labels by leaving the cluster and registering again. */
+/** Without this check, a node could shed its taints and labels by leaving the cluster and registering again. */
 export async function notDeparted(nodeRequest: NodeRequest): Promise<void> {
   if (nodeRequest.request.operation !== "create") return;
   const departed = (await nodeRequest.source.get("", "configmaps", departedConfigMap.namespace, departedConfigMap.name)) as

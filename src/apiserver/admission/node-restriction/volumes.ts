@@ -5,8 +5,8 @@ import { volumeAnnotations } from "../../../api/rules/volumes.ts";
 import { mustGet, type NodeRequest, refusal } from "./rule.ts";
 
 function checkLocal(nodeRequest: NodeRequest, { spec }: core.PersistentVolume): void {
-  const here = [{ matchExpressions: [{ key: "kubernetes.io/hostname", operator: "In", values: [nodeRequest.node] }] }];
-  if (!spec.local || !deepEqual(spec.nodeAffinity?.required?.nodeSelectorTerms, here))
+  const ownNodeTerms = [{ matchExpressions: [{ key: "kubernetes.io/hostname", operator: "In", values: [nodeRequest.node] }] }];
+  if (!spec.local || !deepEqual(spec.nodeAffinity?.required?.nodeSelectorTerms, ownNodeTerms))
     throw refusal(nodeRequest, `node ${JSON.stringify(nodeRequest.node)} can only access its own local volumes`);
 }
 

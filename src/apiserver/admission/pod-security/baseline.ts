@@ -31,11 +31,11 @@ const defaultCapabilities = new Set(
 );
 
 const capabilities: Check = (pod) => {
-  const beyond = (c: (typeof pod.containers)[number]) =>
+  const forbiddenCapabilities = (c: (typeof pod.containers)[number]) =>
     (c.securityContext?.capabilities?.add ?? []).filter((n) => !defaultCapabilities.has(n));
-  const containers = namesOf(pod, (c) => beyond(c).length > 0);
+  const containers = namesOf(pod, (c) => forbiddenCapabilities(c).length > 0);
   if (!containers.length) return undefined;
-  const added = quoted(sorted(pod.containers.flatMap(beyond)));
+  const added = quoted(sorted(pod.containers.flatMap(forbiddenCapabilities)));
   return {
     reason: "non-default capabilities",
     detail: `${named("container", containers)} must not include ${added} in securityContext.capabilities.add`,

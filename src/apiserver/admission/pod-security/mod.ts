@@ -10,7 +10,7 @@ import { isSame, isStricter, nameOf, type Policy, PREFIX, policyOf, type Standar
 
 /** The subresources that can change a pod's spec. */
 const checkedSubresources = new Set(["", "ephemeralcontainers", "resize"]);
-/** The most existing pods that are checked when a namespace's level changes. */
+/** The maximum number of existing pods that are checked when a namespace's level changes. */
 const MAX_PODS = 3000;
 
 const formatViolations = (found: readonly Violation[]): string => found.map((v) => `${v.reason} (${v.detail})`).join(", ");
@@ -20,13 +20,13 @@ const checks = () => import("./checks.ts");
 
 /** The plugin's dependencies and configuration. */
 interface PluginContext extends Pick<AdmissionSource, "get" | "list" | "gates"> {
-  readonly general: Policy;
+  readonly defaultPolicy: Policy;
   isExempt(request: AdmissionRequest, spec: core.PodSpec): boolean;
 }
 
 async function policyIn(namespace: string, source: PluginContext): Promise<Policy> {
   const found = await source.get("", "namespaces", undefined, namespace);
-  return policyOf(found?.metadata.labels, source.general).policy;
+  return policyOf(found?.metadata.labels, source.defaultPolicy).policy;
 }
 
 /** Describes the violations of a pod or template, if any. */
@@ -73,10 +73,10 @@ async function checkPod(request: AdmissionRequest, source: PluginContext): Promi
   if (source.isExempt(request, spec)) return;
   const policy = await policyIn(metadata.namespace ?? "", source);
   const { enforce } = policy;
-  const isOpen = [enforce, policy.audit, policy.warn].every(({ level }) => level === "privileged");
-  if (!isOpen && request.old && !isSignificant(request.object as core.Pod, request.old as core.Pod)) return;
+  const isFullyPrivileged = [enforce, policy.audit, policy.warn].every(({ level }) => level === "privileged");
+  if (!isFullyPrivileged && request.old && !isSignificant(request.object as core.Pod, request.old as core.Pod)) return;
   request.context.audit?.annotate("pod-security.kubernetes.io/enforce-policy", nameOf(enforce));
-  if (isOpen) return;
+  if (isFullyPrivileged) return;
   await audit(request, policy, metadata, spec);
   const { violations } = await checks();
   const found = violations(enforce, request.gates, metadata, spec);
@@ -103,8 +103,8 @@ async function checkTemplate(
 
 async function checkNamespace({ object, old, context, kind }: AdmissionRequest, source: PluginContext): Promise<void> {
   const { name = "", labels } = object.metadata;
-  const { policy, errors } = policyOf(labels, source.general);
-  const before = old && policyOf(old.metadata.labels, source.general);
+  const { policy, errors } = policyOf(labels, source.defaultPolicy);
+  const before = old && policyOf(old.metadata.labels, source.defaultPolicy);
   // A namespace whose labels were already invalid can still be updated.
   if (errors.list.length && JSON.stringify(errors.list) !== JSON.stringify(before?.errors.list)) throw invalid(kind, name, errors.list);
   const { enforce } = policy;
@@ -147,7 +147,7 @@ export const podSecurity: MakePlugin = ({ get, list, gates }, _settings, { PodSe
     get,
     list,
     gates,
-    general: policyOf(Object.fromEntries(labels)).policy,
+    defaultPolicy: policyOf(Object.fromEntries(labels)).policy,
     isExempt: ({ object, context }, spec) =>
       namespaces.includes(object.metadata.namespace ?? "") ||
       usernames.includes(context.user.name) ||

@@ -79,13 +79,13 @@ const nonRoot = both(
   mustSet((s) => s?.runAsNonRoot !== undefined, AS_ROOT, "securityContext.runAsNonRoot=true"),
 );
 
-const userZero = forbiddenSetting(
+const runAsUser = forbiddenSetting(
   (s) => s.runAsUser,
   (id) => Number(id) === 0,
   (who) => ({ reason: "runAsUser=0", detail: `${who} must not set runAsUser=0` }),
 );
 
-const confined = both(
+const restrictedSeccomp = both(
   seccomp,
   mustSet(
     (s) => s?.seccompProfile !== undefined,
@@ -129,16 +129,16 @@ export const restricted: readonly Rule[] = [
   {
     name: "runAsUser",
     since: [
-      [23, userZero],
-      [35, unlessUserNamespace(userZero)],
+      [23, runAsUser],
+      [35, unlessUserNamespace(runAsUser)],
     ],
   },
   {
     name: "seccompProfile",
     replaces: "seccompProfile",
     since: [
-      [19, confined],
-      [25, unlessWindows(confined)],
+      [19, restrictedSeccomp],
+      [25, unlessWindows(restrictedSeccomp)],
     ],
   },
 ];

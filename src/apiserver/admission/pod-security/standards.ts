@@ -12,7 +12,7 @@ export interface Standard {
 }
 
 export interface Policy {
-  /** Pods that violate it are refused. */
+  /** Pods that violate this standard are rejected. */
   readonly enforce: Standard;
   /** Violations are recorded in the audit log. */
   readonly audit: Standard;
@@ -22,7 +22,7 @@ export interface Policy {
 
 export const PREFIX = "pod-security.kubernetes.io/";
 const privileged: Standard = { level: "privileged", minor: Number.POSITIVE_INFINITY };
-const open: Policy = { enforce: privileged, audit: privileged, warn: privileged };
+const privilegedPolicy: Policy = { enforce: privileged, audit: privileged, warn: privileged };
 
 /** "restricted:v1.30" */
 export const nameOf = ({ level, minor }: Standard): string => `${level}:${minor === Number.POSITIVE_INFINITY ? "latest" : `v1.${minor}`}`;
@@ -49,17 +49,17 @@ function read(labels: NonNullable<Labels>, mode: string, errors: Errors): { leve
 
 /**
  * Parses a namespace's labels.
- * @param general the defaults for missing labels
+ * @param defaultPolicy the defaults for missing labels
  */
-export function policyOf(labels: Labels, general = open): { policy: Policy; errors: Errors } {
+export function policyOf(labels: Labels, defaultPolicy = privilegedPolicy): { policy: Policy; errors: Errors } {
   const errors = new Errors();
-  if (!labels || !Object.keys(labels).some((key) => key.startsWith(PREFIX))) return { policy: general, errors };
+  if (!labels || !Object.keys(labels).some((key) => key.startsWith(PREFIX))) return { policy: defaultPolicy, errors };
   const found = read(labels, "enforce", errors);
-  const enforce = { ...general.enforce, ...found };
-  const audit = { ...general.audit, ...read(labels, "audit", errors) };
+  const enforce = { ...defaultPolicy.enforce, ...found };
+  const audit = { ...defaultPolicy.audit, ...read(labels, "audit", errors) };
   const warn = read(labels, "warn", errors);
   // The warn level defaults to the enforced one, so that pod templates get warnings.
   const known = levels.some((l) => l === labels[`${PREFIX}enforce`]);
-  const fallback = warn.level === undefined && known && enforce.level !== "privileged" ? enforce : general.warn;
+  const fallback = warn.level === undefined && known && enforce.level !== "privileged" ? enforce : defaultPolicy.warn;
   return { policy: { enforce, audit, warn: { ...fallback, ...warn } }, errors };
 }

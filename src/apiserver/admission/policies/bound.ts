@@ -43,7 +43,7 @@ export const namespaceOf = async ({ object: { metadata } }: AdmissionRequest, so
   metadata.namespace ? source.get("", "namespaces", undefined, metadata.namespace) : undefined;
 
 /** The matched API version and the binding and parameter pairs, or undefined if the policy does not match. */
-export async function usesOf<B extends Binding>(
+export async function matchPolicy<B extends Binding>(
   { criteria, spec }: Policy,
   bindings: readonly B[],
   request: AdmissionRequest,

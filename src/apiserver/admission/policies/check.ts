@@ -16,7 +16,7 @@ import type {
 import { dns1035Label, dns1123Subdomain, pathSegment, qualifiedName } from "../../../api/names.ts";
 import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
-import { labelSelector } from "../../../api/validation/meta.ts";
+import { validateLabelSelector } from "../../../api/validation/meta.ts";
 import { compile, type Scope } from "../model/expressions.ts";
 import { checkConditions, checkRule } from "../webhooks/check.ts";
 import { compileMutation, composed, type PolicySpec } from "./policy.ts";
@@ -160,7 +160,7 @@ function checkMatch(match: MatchResources, errors: Errors, at: string): void {
   const { matchPolicy } = match;
   if (matchPolicy !== undefined && !["Equivalent", "Exact"].includes(matchPolicy))
     errors.notSupported(`${at}.matchPolicy`, matchPolicy, ["Equivalent", "Exact"]);
-  for (const field of ["namespaceSelector", "objectSelector"] as const) labelSelector(match[field], `${at}.${field}`, errors);
+  for (const field of ["namespaceSelector", "objectSelector"] as const) validateLabelSelector(match[field], `${at}.${field}`, errors);
   for (const field of ["resourceRules", "excludeResourceRules"] as const)
     for (const [i, rule] of (match[field] ?? []).entries()) {
       const names = rule.resourceNames ?? [];
@@ -210,7 +210,7 @@ function checkParamRef({ name, selector, parameterNotFoundAction: action }: Para
   const both = "name and selector are mutually exclusive";
   if (name) errors.names(`${at}.name`, name, pathSegment(name));
   if (name && selector) errors.forbidden(`${at}.name`, both);
-  labelSelector(selector, `${at}.selector`, errors);
+  validateLabelSelector(selector, `${at}.selector`, errors);
   if (name && selector) errors.forbidden(`${at}.selector`, both);
   if (!name && !selector) errors.required(at, "one of name or selector must be specified");
   if (!action) errors.required(`${at}.parameterNotFoundAction`);

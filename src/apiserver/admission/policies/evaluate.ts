@@ -5,9 +5,9 @@ import { forbidden, StatusError } from "../../../api/status.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
 import type { AdmissionSource } from "../model/admission.ts";
 import { Decisions } from "../model/decisions.ts";
-import { areMet, Budget, OutOfBudget, variablesOf } from "../model/expressions.ts";
+import { Budget, evaluateMatchConditions, OutOfBudget, variablesOf } from "../model/expressions.ts";
 import { buildAdmissionRequest } from "../model/review.ts";
-import { namespaceOf, POLICY_BUDGET, type PolicySet, usesOf, withBindings } from "./bound.ts";
+import { matchPolicy, namespaceOf, POLICY_BUDGET, type PolicySet, withBindings } from "./bound.ts";
 import { type Policy, withComposed } from "./policy.ts";
 
 const MAX_MESSAGE_LENGTH = 5 * 1024;
@@ -16,7 +16,7 @@ const MAX_ANNOTATION_LENGTH = 10 * 1024;
 
 interface Failure {
   readonly message: string;
-  /** Which of the policy's validations it is. */
+  /** The index of the failed validation in the policy. */
   readonly index: number;
   readonly reason?: string;
   /** Set if the expression had no result. */
@@ -34,11 +34,11 @@ function refusal({ kind, object }: AdmissionRequest, message: string, reason = "
 export async function evaluate(request: AdmissionRequest, sets: readonly PolicySet[], source: AdmissionSource): Promise<void> {
   const denied: StatusError[] = [];
   for (const [policy, own] of withBindings<ValidatingAdmissionPolicyBinding>(sets))
-    denied.push(...(await refusalsOf(policy, own, request, source)));
+    denied.push(...(await denialsOf(policy, own, request, source)));
   if (denied[0]) throw denied[0];
 }
 
-async function refusalsOf(
+async function denialsOf(
   policy: Policy,
   bindings: readonly ValidatingAdmissionPolicyBinding[],
   request: AdmissionRequest,
@@ -50,7 +50,7 @@ async function refusalsOf(
     const by = `ValidatingAdmissionPolicy '${name}'${binding ? ` with binding '${binding.metadata.name}'` : ""}`;
     denied.push(refusal(request, `${by} denied request: ${message}`, reason));
   };
-  const found = await usesOf(policy, bindings, request, source, deny);
+  const found = await matchPolicy(policy, bindings, request, source, deny);
   if (!found) return denied;
   const admissionRequest = await buildAdmissionRequest(request, found.as, false);
   const namespace = await namespaceOf(request, source);
@@ -77,7 +77,7 @@ async function refusalsOf(
         request.context.warn?.(`Validation failed for ValidatingAdmissionPolicy '${name}' with binding '${bound}': ${message}`);
     }
     for (const [key, value] of result.annotations) annotations.set(key, (annotations.get(key) ?? new Set()).add(value));
-    for (const message of result.broken) deny(message, binding);
+    for (const message of result.annotationErrors) deny(message, binding);
   }
   for (const [key, values] of annotations) request.context.audit?.annotate(`${name}/${key}`, [...values].join(", "));
   return denied;
@@ -88,34 +88,38 @@ interface PolicyResult {
   /** Audit annotations. */
   readonly annotations: readonly (readonly [key: string, value: string])[];
   /** Errors in audit annotations. They deny the request, unless failurePolicy is Ignore. */
-  readonly broken: readonly string[];
+  readonly annotationErrors: readonly string[];
 }
 
 function evaluatePolicy(policy: Policy, request: Variables): PolicyResult {
   const { conditions, spec } = policy;
-  const met = areMet(conditions, request, spec.failurePolicy);
+  const met = evaluateMatchConditions(conditions, request, spec.failurePolicy);
   if (met !== true)
-    return { failures: met === false ? [] : [{ message: met.error, index: 0, errorType: "invalid_error" }], annotations: [], broken: [] };
+    return {
+      failures: met === false ? [] : [{ message: met.error, index: 0, errorType: "invalid_error" }],
+      annotations: [],
+      annotationErrors: [],
+    };
   return { failures: failures(policy, request), ...annotationsOf(policy, request) };
 }
 
 function annotationsOf(policy: Policy, request: Variables): Omit<PolicyResult, "failures"> {
   const annotations: [string, string][] = [];
-  const broken: string[] = [];
-  if (policy.annotations.length === 0) return { annotations, broken };
+  const annotationErrors: string[] = [];
+  if (policy.annotations.length === 0) return { annotations, annotationErrors };
   const budget = new Budget(POLICY_BUDGET);
   const variables = withComposed(policy, request, budget);
   try {
     for (const { key, value } of policy.annotations) {
       const result = budget.evaluate(value, variables);
-      if ("error" in result) broken.push(result.error);
+      if ("error" in result) annotationErrors.push(result.error);
       else if (typeof result.value === "string" && result.value.trim()) annotations.push([key, shortened(result.value.trim())]);
     }
   } catch (error) {
     if (!(error instanceof OutOfBudget)) throw error;
-    broken.push(error.message);
+    annotationErrors.push(error.message);
   }
-  return { annotations, broken: policy.spec.failurePolicy === "Ignore" ? [] : broken };
+  return { annotations, annotationErrors: policy.spec.failurePolicy === "Ignore" ? [] : annotationErrors };
 }
 
 const shortened = (text: string) => Buffer.from(text).subarray(0, MAX_ANNOTATION_LENGTH).toString();
@@ -126,15 +130,15 @@ function failures(policy: Policy, request: Variables): Failure[] {
   const variables = withComposed(policy, request, budget);
   const found: Failure[] = [];
   try {
-    for (const [index, { validation, holds, message }] of policy.validations.entries()) {
-      const result = budget.evaluate(holds, variables);
+    for (const [index, { validation, condition, message }] of policy.validations.entries()) {
+      const result = budget.evaluate(condition, variables);
       if ("error" in result) {
         found.push({ message: result.error, index, errorType: "invalid_error" });
       } else if (result.value !== true) {
         const messageResult = message && budget.evaluate(message, variables);
         const text = messageResult && "value" in messageResult && typeof messageResult.value === "string" ? messageResult.value.trim() : "";
-        const isFit = text !== "" && Buffer.byteLength(text) <= MAX_MESSAGE_LENGTH && !text.includes("\n");
-        const why = (isFit && text) || validation.message?.trim() || `failed expression: ${validation.expression.trim()}`;
+        const isValidMessage = text !== "" && Buffer.byteLength(text) <= MAX_MESSAGE_LENGTH && !text.includes("\n");
+        const why = (isValidMessage && text) || validation.message?.trim() || `failed expression: ${validation.expression.trim()}`;
         found.push({ message: why, index, ...(validation.reason && { reason: validation.reason }) });
       }
     }

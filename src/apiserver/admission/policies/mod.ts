@@ -10,7 +10,8 @@ const GROUP = "admissionregistration.k8s.io";
 
 /** Returns a function that lists a request's policies: static manifests first, then those in the API. */
 function policySets(kind: string, source: AdmissionSource, manifests: Manifests | undefined): (request: AdmissionRequest) => PolicySet[] {
-  const watchCacheOf = (name: string) => (source.ofKind(`${GROUP}/v1`, name) ?? source.ofKind(`${GROUP}/v1beta1`, name))?.watchCache;
+  const watchCacheOf = (name: string) =>
+    (source.resourceForKind(`${GROUP}/v1`, name) ?? source.resourceForKind(`${GROUP}/v1beta1`, name))?.watchCache;
   const objects = (watchCache: WatchCache): KubeObject[] => watchCache.all().map(({ object }) => object);
   const [policies, bindings] = [watchCacheOf(kind), watchCacheOf(`${kind}Binding`)];
   return (request) => {

@@ -3,12 +3,12 @@ import type { MutatingAdmissionPolicyBinding } from "../../../api/gen/admissionr
 import type { KubeObject } from "../../../api/object.ts";
 import { forbidden, StatusError } from "../../../api/status.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
-import type { AdmissionSource, Admitted } from "../model/admission.ts";
+import type { AdmissionSource, AdmitResult } from "../model/admission.ts";
 import { Decisions } from "../model/decisions.ts";
-import { areMet, Budget, OutOfBudget, variablesOf } from "../model/expressions.ts";
-import { ReinvocationContext, replaceObject, shownKind } from "../model/mutation.ts";
+import { Budget, evaluateMatchConditions, OutOfBudget, variablesOf } from "../model/expressions.ts";
+import { matchedKind, ReinvocationContext, replaceObject } from "../model/mutation.ts";
 import { buildAdmissionRequest } from "../model/review.ts";
-import { namespaceOf, POLICY_BUDGET, type PolicySet, type Use, usesOf, withBindings } from "./bound.ts";
+import { matchPolicy, namespaceOf, POLICY_BUDGET, type PolicySet, type Use, withBindings } from "./bound.ts";
 import { applied, MutationError, patched } from "./patches.ts";
 import { type Policy, withComposed } from "./policy.ts";
 
@@ -38,19 +38,19 @@ function refusal({ kind, object }: AdmissionRequest, failures: readonly Failure[
   });
 }
 
-const rounds = new WeakMap<AdmissionRequest, ReinvocationContext<string>>();
+const reinvocationContexts = new WeakMap<AdmissionRequest, ReinvocationContext<string>>();
 
 /** Runs all policies, then throws a StatusError if one with failurePolicy Fail has failed. */
-export async function mutate(request: AdmissionRequest, sets: readonly PolicySet[], source: AdmissionSource): Promise<Admitted> {
-  const before = rounds.get(request);
+export async function mutate(request: AdmissionRequest, sets: readonly PolicySet[], source: AdmissionSource): Promise<AdmitResult> {
+  const before = reinvocationContexts.get(request);
   const round = before ?? new ReinvocationContext<string>();
   before?.resume(request.object);
-  rounds.set(request, round);
+  reinvocationContexts.set(request, round);
   const failures: Failure[] = [];
   // Policies are matched against the object before any mutation.
   const invocations: Invocation[] = [];
   for (const [policy, own] of withBindings<MutatingAdmissionPolicyBinding>(sets)) {
-    const found = await usesOf(policy, own, request, source, (why, binding) => failures.push(failure(policy, binding, why)));
+    const found = await matchPolicy(policy, own, request, source, (why, binding) => failures.push(failure(policy, binding, why)));
     for (const use of found?.uses ?? []) invocations.push({ ...use, policy, as: found!.as });
   }
   let again = false;
@@ -65,13 +65,13 @@ export async function mutate(request: AdmissionRequest, sets: readonly PolicySet
   }
   // Unlike a webhook, a policy is also reinvoked for its own mutation, even one that changed nothing.
   if (again) round.changed();
-  round.leave(request.object);
+  round.saveSnapshot(request.object);
   if (failures.length > 0) throw refusal(request, failures);
   return again ? "again" : undefined;
 }
 
-/** @param isDue otherwise only its match conditions are evaluated */
-async function invoke({ policy, as, param }: Invocation, request: AdmissionRequest, source: AdmissionSource, isDue: boolean) {
+/** @param shouldMutate if false, only the policy's match conditions are evaluated */
+async function invoke({ policy, as, param }: Invocation, request: AdmissionRequest, source: AdmissionSource, shouldMutate: boolean) {
   const namespace = await namespaceOf(request, source);
   const decisions = new Decisions(source.allowed);
   const buildVariables = async () => {
@@ -79,8 +79,13 @@ async function invoke({ policy, as, param }: Invocation, request: AdmissionReque
     return { object: review.object, variables: variablesOf(review, request.context.user, decisions.allowed, { params: param, namespace }) };
   };
   let seen = await buildVariables();
-  const met = await decisions.evaluate(() => areMet(policy.conditions, seen.variables, policy.spec.failurePolicy));
-  const outcome = { isMet: met === true && isDue, isApplied: false, changed: false, errors: typeof met === "object" ? [met.error] : [] };
+  const met = await decisions.evaluate(() => evaluateMatchConditions(policy.conditions, seen.variables, policy.spec.failurePolicy));
+  const outcome = {
+    isMet: met === true && shouldMutate,
+    isApplied: false,
+    changed: false,
+    errors: typeof met === "object" ? [met.error] : [],
+  };
   for (const { type, patch } of outcome.isMet && seen.object ? policy.mutations : []) {
     try {
       const result = await decisions.evaluate(() => {
@@ -88,7 +93,7 @@ async function invoke({ policy, as, param }: Invocation, request: AdmissionReque
         return budget.evaluate(patch, withComposed(policy, seen.variables, budget));
       });
       if ("error" in result) throw new MutationError(result.error);
-      const next = (type === "JSONPatch" ? patched : applied)(shownKind(request, as), seen.object!, result.value);
+      const next = (type === "JSONPatch" ? patched : applied)(matchedKind(request, as), seen.object!, result.value);
       outcome.isApplied = true;
       if (!(await replaceObject(request, as, seen.object, next))) continue;
       outcome.changed = true;

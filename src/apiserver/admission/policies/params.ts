@@ -2,7 +2,7 @@
 import type { ParamKind, ParamRef } from "../../../api/gen/admissionregistration/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { labelSelectorAsSelector } from "../../../api/rules/selectors.ts";
-import { viewed } from "../../registry/view.ts";
+import { loadView } from "../../registry/view.ts";
 import { spanOf } from "../../storage/watch-cache.ts";
 import type { AdmissionSource } from "../model/admission.ts";
 
@@ -13,7 +13,7 @@ export class Misconfigured extends Error {
 
 /** The resource of a policy's paramKind. Throws Misconfigured if it is not served. */
 export function paramResource({ apiVersion = "", kind = "" }: ParamKind, source: AdmissionSource) {
-  const found = source.ofKind(apiVersion, kind);
+  const found = source.resourceForKind(apiVersion, kind);
   if (!found) throw new Misconfigured(`failed to find resource referenced by paramKind: '${apiVersion}, Kind=${kind}'`);
   return found;
 }
@@ -36,10 +36,10 @@ export async function paramsOf(
     throw new Misconfigured("cannot use namespaced paramRef in policy binding that matches cluster-scoped resources");
   watchCache.checkDecrypted(spanOf(info.namespaced ? where : undefined));
   const selector = labelSelectorAsSelector(ref.selector ?? {});
-  const found = (info.namespaced ? watchCache.within(where!) : watchCache.all()).filter(({ object: { metadata } }) =>
+  const found = (info.namespaced ? watchCache.inNamespace(where!) : watchCache.all()).filter(({ object: { metadata } }) =>
     ref.name ? metadata.name === ref.name : selector.matches(metadata.labels),
   );
   if (found.length === 0 && ref.parameterNotFoundAction === "Deny")
     throw new Misconfigured("no params found for policy binding with `Deny` parameterNotFoundAction");
-  return (await Promise.all(found.map((entry) => viewed(resource, entry)))).map((entry) => entry.object);
+  return (await Promise.all(found.map((entry) => loadView(resource, entry)))).map((entry) => entry.object);
 }

@@ -23,7 +23,7 @@ export interface Policy {
   readonly conditions: readonly Expression[];
   readonly variables: ReadonlyMap<string, Expression>;
   readonly annotations: readonly { readonly key: string; readonly value: Expression }[];
-  readonly validations: readonly { readonly validation: Validation; readonly holds: Expression; readonly message?: Expression }[];
+  readonly validations: readonly { readonly validation: Validation; readonly condition: Expression; readonly message?: Expression }[];
   readonly mutations: readonly { readonly type: Mutation["patchType"]; readonly patch: Expression }[];
 }
 
@@ -72,7 +72,7 @@ function compiled(policy: PolicyObject): Policy {
     })),
     validations: (spec.validations ?? []).map((validation) => ({
       validation,
-      holds: compile(validation.expression, "bool", scope),
+      condition: compile(validation.expression, "bool", scope),
       ...(validation.messageExpression && {
         message: compile(validation.messageExpression, "string", { ...scope, withoutAuthorizer: true }),
       }),

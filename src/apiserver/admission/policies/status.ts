@@ -13,7 +13,7 @@ export class PolicyStatus {
 
   constructor(resources: Resources) {
     this.#resources = resources;
-    this.#policies = resources.need("admissionregistration.k8s.io", "v1", "validatingadmissionpolicies");
+    this.#policies = resources.mustFind("admissionregistration.k8s.io", "v1", "validatingadmissionpolicies");
     this.#queue = new WorkQueue("validatingadmissionpolicy-status", (name) => this.#check(name), { log: logger("kube-apiserver") });
   }
 

@@ -54,7 +54,7 @@ function kindsOf({ matchConstraints }: ValidatingAdmissionPolicy["spec"], resour
 }
 
 function typeOf(kind: Kind, resources: Resources) {
-  const definitions = resources.need("apiextensions.k8s.io", "v1", "customresourcedefinitions").watchCache;
+  const definitions = resources.mustFind("apiextensions.k8s.io", "v1", "customresourcedefinitions").watchCache;
   const definition = definitions.get(`${kind.plural}.${kind.group}`)?.object as apiextensions.CustomResourceDefinition | undefined;
   const own = definition?.spec.versions.find((v) => v.name === kind.version)?.schema?.openAPIV3Schema as Schema | undefined;
   return typeOfKind(kind.schema, messageSchema("k8s.io.apimachinery.pkg.apis.meta.v1.ObjectMeta"), own);

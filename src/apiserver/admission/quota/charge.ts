@@ -5,7 +5,7 @@ import { formatQuantity, parseQuantity, sumOf } from "../../../api/quantity.ts";
 import { type Evaluator, inScopes } from "../../../api/rules/quota/mod.ts";
 import type { Quantities } from "../../../api/rules/resources.ts";
 
-export interface Charged {
+export interface QuotaRequest {
   readonly evaluator: Evaluator;
   readonly object: KubeObject;
   /** The stored object; absent on create. */
@@ -16,7 +16,7 @@ export interface Charged {
 }
 
 /** The write would exceed a quota. */
-export class Exceeded extends Error {
+export class QuotaExceeded extends Error {
   override name = "Exceeded";
 }
 
@@ -24,15 +24,15 @@ const formatUsage = (names: readonly string[], value: (name: string) => string):
   names.map((name) => `${name}=${value(name)}`).join(",");
 
 /** The usage including the write, or undefined if the quota does not apply. Throws Exceeded. */
-export function charge({ metadata, spec, status }: core.ResourceQuota, write: Charged): Record<string, string> | undefined {
+export function charge({ metadata, spec, status }: core.ResourceQuota, write: QuotaRequest): Record<string, string> | undefined {
   const { evaluator, object, old, subresource, now } = write;
   const { hard = {}, used = {} } = status ?? {};
   const names = Object.keys(hard).filter(evaluator.counts).sort();
   if (names.length === 0 || !inScopes(evaluator, spec, object)) return undefined;
   const missing = evaluator.missing?.(names, object);
-  if (missing) throw new Exceeded(`failed quota: ${metadata.name}: ${missing}`);
+  if (missing) throw new QuotaExceeded(`failed quota: ${metadata.name}: ${missing}`);
   if (names.some((name) => used[name] === undefined))
-    throw new Exceeded(`status unknown for quota: ${metadata.name}, resources: ${names.join(",")}`);
+    throw new QuotaExceeded(`status unknown for quota: ${metadata.name}, resources: ${names.join(",")}`);
 
   const before = old && inScopes(evaluator, spec, old) ? evaluator.usage(old, now) : undefined;
   const added = usageIncrease(evaluator.usage(object, now), before);
@@ -42,8 +42,8 @@ export function charge({ metadata, spec, status }: core.ResourceQuota, write: Ch
   const over = subresource === "status" ? [] : increased.filter((name) => next.get(name)!.nano > parseQuantity(hard[name]!).nano);
   if (over.length > 0) {
     const requested = formatUsage(over, (name) => formatQuantity(added.get(name)!));
-    const [is, most] = [formatUsage(over, (name) => used[name]!), formatUsage(over, (name) => hard[name]!)];
-    throw new Exceeded(`exceeded quota: ${metadata.name}, requested: ${requested}, used: ${is}, limited: ${most}`);
+    const [usedText, limitedText] = [formatUsage(over, (name) => used[name]!), formatUsage(over, (name) => hard[name]!)];
+    throw new QuotaExceeded(`exceeded quota: ${metadata.name}, requested: ${requested}, used: ${usedText}, limited: ${limitedText}`);
   }
   return { ...used, ...Object.fromEntries([...next].map(([name, quantity]) => [name, formatQuantity(quantity)])) };
 }
@@ -52,7 +52,7 @@ export function charge({ metadata, spec, status }: core.ResourceQuota, write: Ch
 function usageIncrease(usage: Quantities, before: Quantities | undefined): Quantities {
   const added: Quantities = new Map();
   for (const [name, quantity] of usage) {
-    if (quantity.nano < 0n) throw new Exceeded(`quota usage is negative for resource(s): ${name}`);
+    if (quantity.nano < 0n) throw new QuotaExceeded(`quota usage is negative for resource(s): ${name}`);
     const was = before?.get(name);
     const rest = was ? { ...quantity, nano: quantity.nano - was.nano } : quantity;
     if (rest.nano > 0n) added.set(name, rest);

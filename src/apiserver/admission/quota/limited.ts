@@ -29,7 +29,7 @@ export function uncovered(
   const covering = quotas.filter(({ spec }) => inScopes(evaluator, spec, object)).flatMap(({ status }) => Object.keys(status?.hard ?? {}));
   const missing = names.filter((name) => !covering.includes(name)).sort();
   if (missing.length) return `insufficient quota to consume: ${missing.join(",")}`;
-  const scopes = limited.flatMap(({ matchScopes = [] }) => matchScopes).filter((scope) => evaluator.isIn?.(scope, object));
+  const scopes = limited.flatMap(({ matchScopes = [] }) => matchScopes).filter((scope) => evaluator.matchesScope?.(scope, object));
   const covered = quotas.flatMap(scopesOf);
   const open = scopes.filter((scope) => !covered.some((c) => deepEqual(c, scope)));
   return open.length ? `insufficient quota to match these scopes: [${open.map(formatScope).join(" ")}]` : undefined;

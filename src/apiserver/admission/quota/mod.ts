@@ -6,7 +6,7 @@ import { forbidden } from "../../../api/status.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
 import { joinParts, noPart } from "../../storage/txn-part.ts";
 import type { AdmissionSource, MakePlugin } from "../model/admission.ts";
-import { type Charged, charge, Exceeded } from "./charge.ts";
+import { charge, QuotaExceeded, type QuotaRequest } from "./charge.ts";
 import { uncovered } from "./limited.ts";
 
 function devicesOf(source: AdmissionSource): DeviceLookup | undefined {
@@ -20,7 +20,10 @@ function devicesOf(source: AdmissionSource): DeviceLookup | undefined {
 }
 
 /** Describes the write for quota evaluation. Returns undefined if it cannot increase usage. */
-function chargedFor({ operation, kind, subresource, object, old }: AdmissionRequest, source: AdmissionSource): Charged | undefined {
+function quotaRequestOf(
+  { operation, kind, subresource, object, old }: AdmissionRequest,
+  source: AdmissionSource,
+): QuotaRequest | undefined {
   const evaluator = kind.namespaced ? evaluatorOf({ group: kind.group, resource: kind.plural }, devicesOf(source)) : undefined;
   if (!evaluator) return undefined;
   const mayGrow =
@@ -34,13 +37,14 @@ function chargedFor({ operation, kind, subresource, object, old }: AdmissionRequ
  */
 export const resourceQuota: MakePlugin = (source, _settings, { ResourceQuota: limited = [] }) => ({
   validate(request) {
-    const { kind, resource, object, ending, context } = request;
+    const { kind, resource, object, attempt, context } = request;
     const { name = "", namespace = "" } = object.metadata;
     const quotas = () => [...source.list("", "resourcequotas", namespace)];
-    const here = limited.filter((l) => l.resource === kind.plural && (l.apiGroup ?? "") === kind.group);
-    const write = quotas().length + here.length > 0 ? chargedFor(request, source) : undefined;
+    const limitedResources = limited.filter((l) => l.resource === kind.plural && (l.apiGroup ?? "") === kind.group);
+    const write = quotas().length + limitedResources.length > 0 ? quotaRequestOf(request, source) : undefined;
     if (!write) return;
-    const why = here.length && uncovered(here, write.evaluator, object, quotas() as core.ResourceQuota[], write.now);
+    const why =
+      limitedResources.length && uncovered(limitedResources, write.evaluator, object, quotas() as core.ResourceQuota[], write.now);
     if (why) throw forbidden({ group: kind.group, resource: kind.plural }, name, why);
     if (quotas().length === 0) return;
     const withUsage = (quota: KubeObject): KubeObject | undefined => {
@@ -49,17 +53,17 @@ export const resourceQuota: MakePlugin = (source, _settings, { ResourceQuota: li
         const used = charge(quota as core.ResourceQuota, write);
         return used && ({ ...quota, status: { ...status, used } } as KubeObject);
       } catch (error) {
-        throw error instanceof Exceeded ? forbidden({ group: kind.group, resource: kind.plural }, name, error.message) : error;
+        throw error instanceof QuotaExceeded ? forbidden({ group: kind.group, resource: kind.plural }, name, error.message) : error;
       }
     };
-    ending.with(async (attempt) => {
+    attempt.addToTxn(async (attempt) => {
       if (context.dryRun) {
         quotas().forEach(withUsage);
         return noPart;
       }
-      const links = await source.along(resource, "", "resourcequotas", quotas(), withUsage);
-      for (const { settle } of links) attempt.on(settle);
-      return joinParts(links.map(({ along }) => along));
+      const links = await source.updateInTxn(resource, "", "resourcequotas", quotas(), withUsage);
+      for (const { settle } of links) attempt.onFinish(settle);
+      return joinParts(links.map(({ txnPart }) => txnPart));
     });
   },
 });

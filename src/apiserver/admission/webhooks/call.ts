@@ -29,7 +29,7 @@ export async function call(
   try {
     const apiVersion = reviewVersion(admissionReviewVersions ?? []);
     const review = { kind: "AdmissionReview", apiVersion, request: admissionRequest };
-    const answer = await source.ask(clientConfig, review, timeoutSeconds).catch((error: Error) => {
+    const answer = await source.callWebhook(clientConfig, review, timeoutSeconds).catch((error: Error) => {
       throw new Error(`failed to call webhook: ${error.message}`);
     });
     response = verifyResponse(answer, apiVersion, admissionRequest.uid, isMutating);

@@ -6,7 +6,7 @@ import type { MatchCondition, MutatingWebhook, RuleWithOperations, ValidatingWeb
 import { dns1035Label, dns1123Subdomain, qualifiedName } from "../../../api/names.ts";
 import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
-import { labelSelector } from "../../../api/validation/meta.ts";
+import { validateLabelSelector } from "../../../api/validation/meta.ts";
 import { checkService, checkUrl } from "../../webhooks/address.ts";
 import { compile } from "../model/expressions.ts";
 
@@ -32,7 +32,7 @@ const hasKnownReviewVersion = ({ admissionReviewVersions: versions = [] }: Webho
 function validationOptions(webhooks: readonly Webhook[], old: readonly Webhook[] | undefined): ValidationOptions {
   if (!old) return { conditions: true, noSideEffects: true, knownReview: true, uniqueNames: true, validSelectors: true };
   const selectors = new Errors();
-  for (const w of old) for (const s of [w.namespaceSelector, w.objectSelector]) labelSelector(s, "", selectors);
+  for (const w of old) for (const s of [w.namespaceSelector, w.objectSelector]) validateLabelSelector(s, "", selectors);
   return {
     conditions: webhooks.length !== old.length || old.some((w, i) => !deepEqual(w.matchConditions, webhooks[i]!.matchConditions)),
     noSideEffects: old.every(hasNoSideEffects),
@@ -72,7 +72,7 @@ function checkWebhook(webhook: Webhook, options: ValidationOptions, errors: Erro
   if (timeoutSeconds < 1 || timeoutSeconds > 30)
     errors.invalid(`${at}.timeoutSeconds`, timeoutSeconds, "the timeout value must be between 1 and 30 seconds");
   if (options.validSelectors)
-    for (const field of ["namespaceSelector", "objectSelector"] as const) labelSelector(webhook[field], `${at}.${field}`, errors);
+    for (const field of ["namespaceSelector", "objectSelector"] as const) validateLabelSelector(webhook[field], `${at}.${field}`, errors);
   oneOf("reinvocationPolicy", "IfNeeded", "Never");
   const { url, service } = clientConfig ?? {};
   if ((url === undefined) === (service === undefined)) errors.required(`${at}.clientConfig`, "exactly one of url or service is required");
@@ -101,17 +101,17 @@ function checkReviewVersions(versions: readonly string[], { knownReview }: Valid
 const operations = ["*", "CONNECT", "CREATE", "DELETE", "UPDATE"];
 
 export function checkRule(rule: RuleWithOperations, errors: Errors, at: string): void {
-  const alone = (field: "operations" | "apiGroups" | "apiVersions", others: string) => {
+  const checkWildcardList = (field: "operations" | "apiGroups" | "apiVersions", others: string) => {
     const values: readonly string[] = rule[field] ?? [];
     if (values.length === 0) errors.required(`${at}.${field}`);
     if (values.length > 1 && values.includes("*"))
       errors.invalid(`${at}.${field}`, values, `if '*' is present, must not specify other ${others}`);
   };
-  alone("operations", "operations");
+  checkWildcardList("operations", "operations");
   for (const [i, operation] of (rule.operations ?? []).entries())
     if (!operations.includes(operation)) errors.notSupported(`${at}.operations[${i}]`, operation, operations);
-  alone("apiGroups", "API groups");
-  alone("apiVersions", "API versions");
+  checkWildcardList("apiGroups", "API groups");
+  checkWildcardList("apiVersions", "API versions");
   for (const [i, version] of (rule.apiVersions ?? []).entries()) if (version === "") errors.required(`${at}.apiVersions[${i}]`);
   checkResources(rule.resources ?? [], errors, `${at}.resources`);
   const scopes = ["*", "Cluster", "Namespaced"];

@@ -6,7 +6,7 @@ import { forbidden } from "../../../api/status.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
 import type { AdmissionSource } from "../model/admission.ts";
 import { Decisions } from "../model/decisions.ts";
-import { areMet, compile, type Expression, variablesOf } from "../model/expressions.ts";
+import { compile, type Expression, evaluateMatchConditions, variablesOf } from "../model/expressions.ts";
 import { type Criteria, criteriaOf, versionFor } from "../model/matching.ts";
 import { buildAdmissionRequest } from "../model/review.ts";
 
@@ -38,7 +38,7 @@ function compiled(configuration: KubeObject): readonly Hook[] {
 /** A matched webhook, and the request to send to it. */
 export interface Invocation {
   readonly hook: Hook;
-  /** The API version that its rules matched. */
+  /** The API version that the webhook's rules matched. */
   readonly as: Resource;
   readonly admissionRequest: admission.AdmissionRequest;
 }
@@ -55,7 +55,7 @@ export async function invocationOf(
   const admissionRequest = await buildAdmissionRequest(request, as, isMutating);
   const decisions = new Decisions(source.allowed);
   const variables = variablesOf(admissionRequest, request.context.user, decisions.allowed);
-  const met = await decisions.evaluate(() => areMet(hook.conditions, variables, hook.webhook.failurePolicy));
+  const met = await decisions.evaluate(() => evaluateMatchConditions(hook.conditions, variables, hook.webhook.failurePolicy));
   if (typeof met === "boolean") return met ? { hook, as, admissionRequest } : undefined;
   const { kind, object } = request;
   throw forbidden({ group: kind.group, resource: kind.plural }, object.metadata.name ?? "", met.error);

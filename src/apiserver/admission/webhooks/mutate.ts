@@ -6,14 +6,18 @@ import { applyJsonPatch } from "../../../api/patch/json.ts";
 import { internalError } from "../../../api/status.ts";
 import { Undecodable } from "../../registry/body.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
-import type { AdmissionSource, Admitted } from "../model/admission.ts";
+import type { AdmissionSource, AdmitResult } from "../model/admission.ts";
 import { ReinvocationContext, replaceObject } from "../model/mutation.ts";
 import { call } from "./call.ts";
 import { type Hook, hooksOf, type Invocation, invocationOf } from "./hooks.ts";
 
 const rounds = new WeakMap<AdmissionRequest, ReinvocationContext<Hook>>();
 
-export async function mutate(request: AdmissionRequest, configurations: readonly KubeObject[], source: AdmissionSource): Promise<Admitted> {
+export async function mutate(
+  request: AdmissionRequest,
+  configurations: readonly KubeObject[],
+  source: AdmissionSource,
+): Promise<AdmitResult> {
   const before = rounds.get(request);
   const round = before ?? new ReinvocationContext<Hook>();
   before?.resume(request.object);
@@ -23,35 +27,40 @@ export async function mutate(request: AdmissionRequest, configurations: readonly
     if (before && !round.shouldReinvoke(hook)) continue;
     const invocation = await invocationOf(hook, request, source, true);
     if (!invocation) continue;
-    if (await changes(request, invocation, `round_${before ? 1 : 0}_index_${i}`, source)) {
+    if (await callMutatingHook(request, invocation, `round_${before ? 1 : 0}_index_${i}`, source)) {
       round.changed();
       again = true;
     }
     round.recordInvocation(hook, hook.webhook.reinvocationPolicy);
   }
-  round.leave(request.object);
+  round.saveSnapshot(request.object);
   return again ? "again" : undefined;
 }
 
-/** Calls a webhook, and resolves with whether it changed the object. `turn` is part of the audit annotation keys. */
-async function changes(request: AdmissionRequest, invocation: Invocation, turn: string, source: AdmissionSource): Promise<boolean> {
+/** Calls a webhook, and resolves with whether it changed the object. `auditKeySuffix` is part of the audit annotation keys. */
+async function callMutatingHook(
+  request: AdmissionRequest,
+  invocation: Invocation,
+  auditKeySuffix: string,
+  source: AdmissionSource,
+): Promise<boolean> {
   const { configuration, webhook } = invocation.hook;
   const { audit } = request.context;
   const by = { configuration, webhook: webhook.name };
   let mutated = false;
   try {
     const response = await call(invocation, true, request.context, source);
-    if (!response) audit?.annotate(`failed-open.mutation.webhook.admission.k8s.io/${turn}`, webhook.name);
+    if (!response) audit?.annotate(`failed-open.mutation.webhook.admission.k8s.io/${auditKeySuffix}`, webhook.name);
     if (!response?.patch) return false;
     mutated = await patch(request, invocation, response.patch);
-    if (audit?.keeps("Request")) {
+    if (audit?.hasLevel("Request")) {
       const operations = JSON.parse(Buffer.from(response.patch, "base64").toString());
       const annotation = { ...by, patch: operations, patchType: "JSONPatch" };
-      if (operations.length > 0) audit.annotate(`patch.webhook.admission.k8s.io/${turn}`, JSON.stringify(annotation));
+      if (operations.length > 0) audit.annotate(`patch.webhook.admission.k8s.io/${auditKeySuffix}`, JSON.stringify(annotation));
     }
     return mutated;
   } finally {
-    audit?.annotate(`mutation.webhook.admission.k8s.io/${turn}`, JSON.stringify({ ...by, mutated }));
+    audit?.annotate(`mutation.webhook.admission.k8s.io/${auditKeySuffix}`, JSON.stringify({ ...by, mutated }));
   }
 }
 

@@ -15,7 +15,7 @@ let s: TestApiServer;
 let hooks: Bun.Server<undefined>;
 let caBundle: string;
 const received: { path: string; request: AdmissionRequest }[] = [];
-/** What each path answers. */
+/** The webhook's response for each path. */
 const answers: Record<string, (request: AdmissionRequest) => Partial<AdmissionResponse> | Response | Promise<Response>> = {};
 const made: string[] = [];
 const directory = mkdtempSync(join(tmpdir(), "kubun-webhooks-"));

@@ -2,10 +2,10 @@
 import { timingSafeEqual } from "node:crypto";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
-import { BOOTSTRAP_PREFIX, BOOTSTRAP_TOKEN, bootstrapEnd, bootstrapField } from "../../../api/rules/bootstrap-tokens.ts";
+import { BOOTSTRAP_PREFIX, BOOTSTRAP_TOKEN, bootstrapField, bootstrapTokenExpiration } from "../../../api/rules/bootstrap-tokens.ts";
 import type { TokenSource } from "./source.ts";
 
-const FORM = /^([a-z0-9]{6})\.([a-z0-9]{16})$/;
+const TOKEN_PATTERN = /^([a-z0-9]{6})\.([a-z0-9]{16})$/;
 const GROUP = /^system:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]$/;
 const DEFAULT_GROUP = "system:bootstrappers";
 
@@ -17,7 +17,7 @@ function rejectionReason(secret: core.Secret, id: string, tokenSecret: string, n
   if (secret.type !== BOOTSTRAP_TOKEN) return "it has an invalid type";
   if (!isSame(bootstrapField(secret, "token-secret"), tokenSecret)) return "it has an invalid value for token-secret";
   if (bootstrapField(secret, "token-id") !== id) return "it has an invalid value for token-id";
-  if (bootstrapEnd(secret) <= now) return "it is expired";
+  if (bootstrapTokenExpiration(secret) <= now) return "it is expired";
   return bootstrapField(secret, "usage-bootstrap-authentication") === "true"
     ? undefined
     : "it is not marked usage-bootstrap-authentication";
@@ -27,7 +27,7 @@ function rejectionReason(secret: core.Secret, id: string, tokenSecret: string, n
 export function bootstrapTokens(secret: (name: string) => KubeObject | undefined, now: () => number): TokenSource {
   return {
     async authenticateToken(token) {
-      const [, id = "", tokenSecret = ""] = FORM.exec(token) ?? [];
+      const [, id = "", tokenSecret = ""] = TOKEN_PATTERN.exec(token) ?? [];
       const found = id ? (secret(`${BOOTSTRAP_PREFIX}${id}`) as core.Secret | undefined) : undefined;
       if (!found) return undefined;
       const why = rejectionReason(found, id, tokenSecret, now());

@@ -80,8 +80,8 @@ export function claimReader(config: JwtConfig, at: string, errors: Errors): Clai
       const compiled = compile(expression, `${field}[${i}].expression`, over, true);
       return compiled ? [{ compiled, source: expression, message }] : [];
     });
-  const ofClaims = rules(config.claimValidationRules, "claimValidationRules", "claims");
-  const ofUser = rules(config.userValidationRules, "userValidationRules", "user");
+  const claimRules = rules(config.claimValidationRules, "claimValidationRules", "claims");
+  const userRules = rules(config.userValidationRules, "userValidationRules", "user");
   return {
     userOf(claims) {
       const value = claimValue(claims);
@@ -89,22 +89,22 @@ export function claimReader(config: JwtConfig, at: string, errors: Errors): Clai
         name: name ? nameFrom(run(name, "claims", value)) : nameOf(claims, username!),
         groups: groupList ? textsOf(run(groupList, "claims", value)) : groupsOf(claims, groups),
       };
-      const itsUid = id ? run(id, "claims", value) : uid?.claim ? textClaim(claims, uid.claim) : "";
-      if (typeof itsUid !== "string") throw new Error("uid claim expression must return a string");
-      const itsExtra: Record<string, string[]> = {};
-      if (typeof claims.jti === "string" && claims.jti) itsExtra[CREDENTIAL_ID_KEY] = [`JTI=${claims.jti}`];
+      const mappedUid = id ? run(id, "claims", value) : uid?.claim ? textClaim(claims, uid.claim) : "";
+      if (typeof mappedUid !== "string") throw new Error("uid claim expression must return a string");
+      const mappedExtra: Record<string, string[]> = {};
+      if (typeof claims.jti === "string" && claims.jti) mappedExtra[CREDENTIAL_ID_KEY] = [`JTI=${claims.jti}`];
       for (const { key, compiled } of more) {
         const texts = textsOf(run(compiled, "claims", value));
-        if (texts.length > 0) itsExtra[key] = texts;
+        if (texts.length > 0) mappedExtra[key] = texts;
       }
       for (const { claim, requiredValue = "" } of config.claimValidationRules ?? [])
         if (claim && textClaim(claims, claim) !== requiredValue)
           throw new Error(`required claim ${claim} value does not match. Got = ${claims[claim]}, want = ${requiredValue}`);
-      enforceRules(ofClaims, "claims", value);
-      const whole = { ...known, ...(itsUid && { uid: itsUid }), ...(Object.keys(itsExtra).length > 0 && { extra: itsExtra }) };
-      if (ofUser.length > 0) {
-        const { name: shown, groups: list, uid: shownId = "", extra: shownExtra = {} } = whole as UserInfo;
-        enforceRules(ofUser, "user", claimValue({ username: shown, uid: shownId, groups: list, extra: shownExtra }));
+      enforceRules(claimRules, "claims", value);
+      const whole = { ...known, ...(mappedUid && { uid: mappedUid }), ...(Object.keys(mappedExtra).length > 0 && { extra: mappedExtra }) };
+      if (userRules.length > 0) {
+        const { name: shown, groups: list, uid: userUid = "", extra: userExtra = {} } = whole as UserInfo;
+        enforceRules(userRules, "user", claimValue({ username: shown, uid: userUid, groups: list, extra: userExtra }));
       }
       return whole;
     },

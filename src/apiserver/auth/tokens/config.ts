@@ -47,7 +47,7 @@ export interface JwtConfig {
 
 export interface AnonymousConfig {
   readonly enabled: boolean;
-  /** The only paths where requests without credentials are served; all where it is empty. */
+  /** The paths that allow anonymous requests. An empty list allows all paths. */
   readonly conditions?: readonly { readonly path: string }[];
 }
 

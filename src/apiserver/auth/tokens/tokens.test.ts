@@ -14,7 +14,7 @@ import { TokenWebhook } from "./webhook.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-authentication-"));
 const keys = generateKeyPairSync("ec", { namedCurve: "P-256" });
-const strange = generateKeyPairSync("ec", { namedCurve: "P-256" });
+const untrusted = generateKeyPairSync("ec", { namedCurve: "P-256" });
 let issuer: Bun.Server<undefined>;
 let pki: TestPki;
 let api: TestApiServer;
@@ -106,7 +106,7 @@ test("a JWT with a wrong audience, expiry, signature or claim is rejected", asyn
   const refused = [
     tokenOf({}, { audience: "other" }),
     tokenOf({}, { ends: "-5m" }),
-    tokenOf({}, { key: strange.privateKey }),
+    tokenOf({}, { key: untrusted.privateKey }),
     tokenOf({ hd: "evil.io" }),
     tokenOf({ sub: "system:admin" }),
   ];

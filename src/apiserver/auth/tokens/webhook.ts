@@ -7,7 +7,7 @@ import type { ReviewClient } from "../webhooks/review-client.ts";
 import type { TokenIdentity, TokenSource } from "./source.ts";
 
 export interface TokenWebhookOptions {
-  readonly client: Pick<ReviewClient, "ask">;
+  readonly client: Pick<ReviewClient, "review">;
   /** The TokenReview API version. */
   readonly version: string;
   /** Milliseconds for which a response is cached. */
@@ -47,7 +47,7 @@ export class TokenWebhook implements TokenSource {
   async #review(token: string, audiences: readonly string[]): Promise<TokenIdentity | undefined> {
     const { client, version } = this.#options;
     const review = { apiVersion: `authentication.k8s.io/${version}`, kind: "TokenReview", spec: { token, audiences } };
-    const status = await client.ask<authentication.TokenReviewStatus>(review);
+    const status = await client.review<authentication.TokenReviewStatus>(review);
     if (!status.authenticated) {
       if (status.error) throw new Error(status.error);
       return undefined;

@@ -51,7 +51,7 @@ export class ReviewClient {
   }
 
   /** Sends a review, with retries, and returns the response's status field. */
-  async ask<S>(review: object): Promise<S> {
+  async review<S>(review: object): Promise<S> {
     const response = await this.send(JSON.stringify(review));
     return ((await response.json()) as { status?: S }).status ?? ({} as S);
   }

@@ -11,7 +11,7 @@ const MAX_CACHED = 8192;
 
 export interface AuthorizationWebhookOptions {
   readonly name: string;
-  readonly client: Pick<ReviewClient, "ask">;
+  readonly client: Pick<ReviewClient, "review">;
   /** The SubjectAccessReview API version. */
   readonly version: string;
   /** Milliseconds for which allowed and denied decisions are cached. */
@@ -85,7 +85,7 @@ export class AuthorizationWebhook {
     const versionedSpec = version === "v1" ? spec : { ...rest, group: groups };
     try {
       const review = { apiVersion: `authorization.k8s.io/${version}`, kind: "SubjectAccessReview", spec: versionedSpec };
-      const { allowed = false, denied = false, reason = "" } = await client.ask<authorization.SubjectAccessReviewStatus>(review);
+      const { allowed = false, denied = false, reason = "" } = await client.review<authorization.SubjectAccessReviewStatus>(review);
       if (allowed && denied) {
         const error = "webhook subject access review returned both allow and deny response";
         return { decision: { allowed: false, denied, reason, error }, until: 0 };

@@ -12,15 +12,15 @@ const SCHEMA_LIMIT = 100_000_000;
 const MAX_REQUEST_BYTES = 3 * 1024 * 1024;
 const MAX_COST = 2 ** 64;
 
-interface Expensive {
+interface RuleCost {
   readonly at: string;
   readonly cost: number;
 }
 
 /** The total cost of a schema's rules. */
-class Total {
+class TotalCost {
   cost = 0;
-  readonly #mostExpensive: Expensive[] = [];
+  readonly #mostExpensive: RuleCost[] = [];
 
   add(at: string, cost: number): void {
     this.cost = Math.min(this.cost + cost, MAX_COST);
@@ -29,8 +29,8 @@ class Total {
 
   report(errors: Errors, at: string): void {
     if (this.cost <= SCHEMA_LIMIT) return;
-    const most = this.#mostExpensive.sort((a, b) => b.cost - a.cost).slice(0, 4);
-    for (const rule of most)
+    const costliest = this.#mostExpensive.sort((a, b) => b.cost - a.cost).slice(0, 4);
+    for (const rule of costliest)
       errors.forbidden(rule.at, "contributed to estimated rule cost total exceeding cost limit for entire OpenAPIv3 schema");
     errors.forbidden(
       at,
@@ -52,7 +52,7 @@ const MAX_NAME_LENGTH = 253;
 function withBoundedNames(schema: Schema): Schema {
   if (asResource(schema) === schema) return schema;
   const given = schema.properties?.metadata?.properties;
-  const text = (field: string, most: number): Schema => ({ type: "string", maxLength: Math.min(given?.[field]?.maxLength ?? most, most) });
+  const text = (field: string, max: number): Schema => ({ type: "string", maxLength: Math.min(given?.[field]?.maxLength ?? max, max) });
   const properties = { name: text("name", MAX_NAME_LENGTH), generateName: text("generateName", MAX_NAME_LENGTH - 1) };
   return { ...schema, properties: { ...asResource(schema).properties, metadata: { type: "object", properties } } };
 }
@@ -63,33 +63,33 @@ export class Scope {
   readonly #parent: Scope | undefined;
   /** Derives this node's type from its parent's. */
   readonly #from: ((parent: types.Type) => types.Type | undefined) | undefined;
-  readonly #total: Total;
+  readonly #total: TotalCost;
   readonly #gates: FeatureGates;
   /** The node's maximum cardinality, or undefined if it is unbounded. */
-  readonly #occurs: number | undefined;
+  readonly #maxCardinality: number | undefined;
   /** Whether this node or an ancestor has rules. */
   readonly hasRules: boolean;
   #type: { readonly found: types.Type | undefined } | undefined;
 
   private constructor(
     schema: JSONSchemaProps,
-    total: Total,
+    total: TotalCost,
     gates: FeatureGates,
-    occurs: number | undefined,
+    cardinality: number | undefined,
     parent?: Scope,
     from?: (parent: types.Type) => types.Type | undefined,
   ) {
     this.#schema = schema;
     this.#total = total;
     this.#gates = gates;
-    this.#occurs = occurs;
+    this.#maxCardinality = cardinality;
     this.#parent = parent;
     this.#from = from;
     this.hasRules = (schema["x-kubernetes-validations"]?.length ?? 0) > 0 || (parent?.hasRules ?? false);
   }
 
   static root(schema: JSONSchemaProps, gates: FeatureGates): Scope {
-    return new Scope(schema, new Total(), gates, 1);
+    return new Scope(schema, new TotalCost(), gates, 1);
   }
 
   property(schema: JSONSchemaProps, name: string): Scope {
@@ -102,9 +102,10 @@ export class Scope {
   values = (schema: JSONSchemaProps): Scope => this.#below(schema, (parent) => parent.params[1]);
 
   #below(schema: JSONSchemaProps, from: (parent: types.Type) => types.Type | undefined): Scope {
-    const most = maxElements(this.#schema);
-    const occurs = this.#occurs === undefined || most === undefined ? undefined : Math.min(this.#occurs * most, MAX_COST);
-    return new Scope(schema, this.#total, this.#gates, occurs, this, from);
+    const max = maxElements(this.#schema);
+    const cardinality =
+      this.#maxCardinality === undefined || max === undefined ? undefined : Math.min(this.#maxCardinality * max, MAX_COST);
+    return new Scope(schema, this.#total, this.#gates, cardinality, this, from);
   }
 
   get type(): types.Type | undefined {
@@ -130,16 +131,16 @@ export class Scope {
       errors.list.push({ reason: "InternalError", field: `${at}.x-kubernetes-validations`, message: `Internal error: ${why}` });
       return;
     }
-    const occurs = this.#occurs ?? Math.floor(MAX_REQUEST_BYTES / (type.minSerializedSize! + 1));
+    const cardinality = this.#maxCardinality ?? Math.floor(MAX_REQUEST_BYTES / (type.minSerializedSize! + 1));
     const self = lenient ? type : types.withTypeNames(type, "selfType");
     for (const [i, rule] of rules.entries())
-      this.#rule(rule, self, occurs, errors, `${at}.x-kubernetes-validations[${i}]`, uncorrelated, lenient);
+      this.#rule(rule, self, cardinality, errors, `${at}.x-kubernetes-validations[${i}]`, uncorrelated, lenient);
   }
 
   #rule(
     rule: ValidationRule,
     type: types.Type,
-    occurs: number,
+    cardinality: number,
     errors: Errors,
     at: string,
     uncorrelated: string | undefined,
@@ -154,7 +155,7 @@ export class Scope {
       if (!lenient && cost > RULE_LIMIT) errors.forbidden(`${at}.${name}`, exceeds(`estimated ${what} cost`, cost, RULE_LIMIT));
       this.#total.add(`${at}.${name}`, cost);
     };
-    charge("rule", "rule", "error" in compiled || error ? 0 : Math.min(compiled.mostCost * occurs, MAX_COST));
+    charge("rule", "rule", "error" in compiled || error ? 0 : Math.min(compiled.maxCost * cardinality, MAX_COST));
     if (error) errors.invalid(`${at}.rule`, asGo(rule), error);
     else if (rule.messageExpression) {
       const message = compileExpression(rule.messageExpression, environment);
@@ -162,7 +163,7 @@ export class Scope {
         errors.invalid(`${at}.messageExpression`, asGo(rule), `messageExpression ${message.error.replace(/^program /, "")}`);
       else if (message.type.kind !== "string")
         errors.invalid(`${at}.messageExpression`, asGo(rule), "messageExpression must evaluate to a string");
-      else charge("messageExpression", "messageExpression", message.mostCost);
+      else charge("messageExpression", "messageExpression", message.maxCost);
     }
     if (!error && !("error" in compiled) && compiled.uses.has("oldSelf")) {
       if (uncorrelated !== undefined)
@@ -181,7 +182,7 @@ export class Scope {
   }
 }
 
-/** The most children that a value can have, or undefined if that is unbounded. */
+/** The maximum number of children that a value can have, or undefined if that is unbounded. */
 function maxElements({ type, additionalProperties, maxProperties, maxItems }: JSONSchemaProps): number | undefined {
   if (type === "array") return maxItems === undefined ? undefined : Math.max(0, maxItems);
   if (type !== "object" || additionalProperties === undefined) return 1;

@@ -71,7 +71,7 @@ const rootFields = (
   "Description Type Format Title Maximum ExclusiveMaximum Minimum ExclusiveMinimum MaxLength MinLength Pattern MaxItems MinItems UniqueItems " +
   "MultipleOf Required Items Properties ExternalDocs Example XPreserveUnknownFields XValidations"
 ).split(" ");
-const atRoot: ReadonlySet<string> = new Set(
+const allowedAtRoot: ReadonlySet<string> = new Set(
   rootFields.map(
     (name) =>
       ({ XPreserveUnknownFields: "x-kubernetes-preserve-unknown-fields", XValidations: "x-kubernetes-validations" })[name] ??
@@ -86,7 +86,7 @@ function checkRoot(schema: JSONSchemaProps, errors: Errors, at: string): void {
   const setFields = Object.entries(schema).filter(
     ([name, value]) => value !== undefined && ((value !== "" && value !== false) || SET_WHEN_EMPTY.test(name)),
   );
-  const disallowed = setFields.map(([name]) => name).filter((name) => !atRoot.has(name));
+  const disallowed = setFields.map(([name]) => name).filter((name) => !allowedAtRoot.has(name));
   const { type = "" } = schema;
   if (type !== "" && type !== "object" && !disallowed.some((name) => beforeType.has(name)))
     errors.invalid(
@@ -154,28 +154,28 @@ class Checker {
     this.#lenient = lenient;
   }
 
-  check(schema: JSONSchemaProps, at: string, place: NodeContext): Findings {
+  check(schema: JSONSchemaProps, at: string, context: NodeContext): Findings {
     const found: Findings = { schema: new Errors(), rules: new Errors() };
     const errors = found.schema;
-    this.#fields(schema, errors, at, place);
+    this.#fields(schema, errors, at, context);
     const below = (nested: JSONSchemaProps, path: string, within: NodeContext) => {
       const { schema: s, rules } = this.check(nested, path, { ...within, isRoot: false });
       errors.list.push(...s.list);
       found.rules.list.push(...rules.list);
     };
-    this.#structure(schema, at, place, below);
-    const alone = { ...place, scope: undefined };
-    if (schema.not) below(schema.not, `${at}.not`, alone);
+    this.#structure(schema, at, context, below);
+    const withoutScope = { ...context, scope: undefined };
+    if (schema.not) below(schema.not, `${at}.not`, withoutScope);
     for (const name of ["allOf", "oneOf", "anyOf"] as const)
-      for (const [i, nested] of (schema[name] ?? []).entries()) below(nested, `${at}.${name}[${i}]`, alone);
+      for (const [i, nested] of (schema[name] ?? []).entries()) below(nested, `${at}.${name}[${i}]`, withoutScope);
     for (const name of ["definitions", "dependencies"] as const)
       for (const [key, nested] of Object.entries(schema[name] ?? {}))
-        if (!Array.isArray(nested)) below(nested as JSONSchemaProps, `${at}.${name}[${key}]`, alone);
+        if (!Array.isArray(nested)) below(nested as JSONSchemaProps, `${at}.${name}[${key}]`, withoutScope);
     if (schema["x-kubernetes-preserve-unknown-fields"] === false)
       errors.invalid(`${at}.x-kubernetes-preserve-unknown-fields`, false, "must be true or undefined");
     checkListTypes(schema, errors, at, this.#lenient);
     checkTexts(schema, errors, at);
-    if (errors.list.length === 0) place.scope?.check(found.rules, at, place.uncorrelated, this.#lenient.costs);
+    if (errors.list.length === 0) context.scope?.check(found.rules, at, context.uncorrelated, this.#lenient.costs);
     return found;
   }
 
@@ -205,29 +205,29 @@ class Checker {
   #structure(
     schema: JSONSchemaProps,
     at: string,
-    place: NodeContext,
-    below: (schema: JSONSchemaProps, at: string, place: NodeContext) => void,
+    context: NodeContext,
+    below: (schema: JSONSchemaProps, at: string, context: NodeContext) => void,
   ): void {
     const { additionalProperties, properties = {} } = schema;
-    const { scope, isRoot } = place;
+    const { scope, isRoot } = context;
     if (typeof additionalProperties === "object")
       below(additionalProperties, `${at}.additionalProperties`, {
-        ...place,
-        ...(place.inMeta ? { noDefaults: "inside additionalProperties applying to object metadata" } : {}),
+        ...context,
+        ...(context.inMeta ? { noDefaults: "inside additionalProperties applying to object metadata" } : {}),
         scope: scope?.values(additionalProperties),
       });
-    const apart = { uncorrelated: place.uncorrelated ?? at };
+    const asUncorrelated = { uncorrelated: context.uncorrelated ?? at };
     const { "x-kubernetes-map-type": mapType = "granular" } = schema;
     for (const [name, property] of Object.entries(properties)) {
       const meta = (isRoot || schema["x-kubernetes-embedded-resource"]) && metaFields.has(name);
       below(property, `${at}.properties[${name}]`, {
-        ...place,
-        ...(mapType !== "granular" && mapType !== "atomic" ? apart : {}),
+        ...context,
+        ...(mapType !== "granular" && mapType !== "atomic" ? asUncorrelated : {}),
         ...(meta ? { inMeta: true, ...(isRoot ? { noDefaults: `in top-level ${name}` } : {}) } : {}),
         scope: scope?.property(property, name),
       });
     }
-    const listed = { ...place, ...(schema["x-kubernetes-list-type"] === "map" ? {} : apart) };
+    const listed = { ...context, ...(schema["x-kubernetes-list-type"] === "map" ? {} : asUncorrelated) };
     const items = itemsOf(schema);
     if (items) below(items, `${at}.items`, { ...listed, scope: scope?.items(items) });
     else if (Array.isArray(schema.items))
@@ -239,10 +239,10 @@ const reasons = ["FieldValueRequired", "FieldValueForbidden", "FieldValueInvalid
 const hasLines = (text: string) => /[\n\r]/.test(text);
 
 /** Validates a rule's fields other than its expressions. */
-function checkTexts(schema: JSONSchemaProps, errors: Errors, place: string): void {
+function checkTexts(schema: JSONSchemaProps, errors: Errors, path: string): void {
   for (const [i, given] of (schema["x-kubernetes-validations"] ?? []).entries()) {
     const { rule, message = "", messageExpression = "", reason, fieldPath = "" } = given;
-    const at = `${place}.x-kubernetes-validations[${i}]`;
+    const at = `${path}.x-kubernetes-validations[${i}]`;
     const trimmedMessage = message.trim();
     if (rule.trim() === "") errors.required(`${at}.rule`, "rule is not specified");
     else if (message !== "" && trimmedMessage === "") errors.invalid(`${at}.message`, message, "must be non-empty if specified");

@@ -134,7 +134,7 @@ function checkChanges({ spec }: CustomResourceDefinition, old: CustomResourceDef
 function checkStored(stored: readonly string[], versions: readonly CustomResourceDefinitionVersion[], errors: Errors): void {
   const at = "status.storedVersions";
   if (stored.length === 0) return errors.invalid(at, stored, "must have at least one stored version");
-  // A stored version counts for the first of the versions that have its name.
+  // If several versions have the same name, a stored version matches only the first.
   const unclaimed = new Set(stored);
   for (const v of versions)
     if (!unclaimed.delete(v.name) && v.storage) errors.invalid(at, stored, `must have the storage version ${v.name}`);
@@ -221,9 +221,9 @@ function checkDeprecation({ deprecated, deprecationWarning: text }: CustomResour
   if (!deprecated) return errors.invalid(at, text, "can only be set for deprecated versions");
   if (Buffer.byteLength(text) > 256) errors.invalid(at, text, "must be <= 256 characters long");
   if (text === "") errors.invalid(at, text, "must not be an empty string");
-  const strange = /[^\p{L}\p{M}\p{N}\p{P}\p{S} ]/u.exec(text);
-  if (strange) {
-    const index = Buffer.byteLength(text.slice(0, strange.index));
+  const unprintable = /[^\p{L}\p{M}\p{N}\p{P}\p{S} ]/u.exec(text);
+  if (unprintable) {
+    const index = Buffer.byteLength(text.slice(0, unprintable.index));
     errors.invalid(at, text, `must only contain printable UTF-8 characters; non-printable character found at index ${index}`);
   }
 }
@@ -298,8 +298,8 @@ function checkSelectable(
       : "may only be set when `version.schema.openAPIV3Schema` is not included";
     return errors.invalid(at, "", why);
   }
-  const strange = schema && unconvertible(schema);
-  if (strange) errors.invalid(`${place}schema.openAPIV3Schema`, "", strange);
+  const problem = schema && unconvertible(schema);
+  if (problem) errors.invalid(`${place}schema.openAPIV3Schema`, "", problem);
   const seen = new Set<string>();
   for (const [i, { jsonPath }] of fields.entries()) {
     const field = `${at}[${i}].jsonPath`;

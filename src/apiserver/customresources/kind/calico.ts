@@ -13,7 +13,7 @@ import {
   V1_GROUP,
   V3_GROUP,
 } from "../../../api/rules/calico-groups.ts";
-import type { Fresh } from "../../model/object.ts";
+import type { MutableObject } from "../../model/object.ts";
 import type { Strategy } from "../../registry/registry.ts";
 import { dropNulls, fillDefaults, type Json, prune } from "../schema/fields.ts";
 
@@ -52,7 +52,7 @@ function prepare(object: KubeObject): void {
 
 export function sharedStrategy(definition: CustomResourceDefinition, schema: JSONSchemaProps | undefined): Strategy {
   const { group } = definition.spec;
-  const show = (stored: KubeObject): KubeObject => {
+  const convertLocally = (stored: KubeObject): KubeObject => {
     // Objects from before the groups were joined still have their labels packed.
     const object = copy({ ...objectIn(group, stored), metadata: unpackMetadata(stored.metadata) }) as KubeObject;
     object.metadata.generation ??= 1;
@@ -64,7 +64,7 @@ export function sharedStrategy(definition: CustomResourceDefinition, schema: JSO
     return deepEqual(object, stored) ? stored : deepFreeze(object);
   };
   return {
-    versions: { show, store: (object) => objectIn(storageGroupOf(definition), object) as Fresh },
+    versions: { convertLocally, toStorage: (object) => objectIn(storageGroupOf(definition), object) as MutableObject },
     prepareCreate: prepare,
     prepareUpdate: prepare,
   };

@@ -5,7 +5,7 @@ import type { ConversionReview, CustomResourceDefinition, WebhookConversion } fr
 import { type KubeObject, parseApiVersion } from "../../../api/object.ts";
 import { unknown } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
-import { annotations, labels } from "../../../api/validation/meta.ts";
+import { validateAnnotations, validateLabels } from "../../../api/validation/meta.ts";
 
 /** Sends a ConversionReview to the webhook, and resolves with the response. */
 export type SendReview = (webhook: WebhookConversion, review: ConversionReview) => Promise<unknown>;
@@ -79,8 +79,8 @@ function verifyConverted(original: KubeObject, converted: KubeObject, apiVersion
   same("UID", original.metadata.uid, metadata.uid);
   const next = { ...original.metadata };
   for (const [field, check] of [
-    ["labels", labels],
-    ["annotations", annotations],
+    ["labels", validateLabels],
+    ["annotations", validateAnnotations],
   ] as const) {
     const map = metadata[field];
     if (!map) {

@@ -37,7 +37,7 @@ export interface CustomKind {
 export interface Host {
   /** Whether the CRD is being deleted. */
   isTerminating(): boolean;
-  readonly ask: SendReview;
+  readonly sendReview: SendReview;
   readonly gates: FeatureGates;
 }
 
@@ -47,15 +47,15 @@ export function kindsOf(definition: CustomResourceDefinition, host: Host): Custo
   const served = versions.filter((v) => v.served);
   // A CRD without served versions needs a hidden kind for cleanup when it is deleted.
   const isHidden = served.length === 0 && definition.metadata.deletionTimestamp !== undefined;
-  const made = new Map<string, CustomKind>();
+  const byVersion = new Map<string, CustomKind>();
   const named = (name: string): CustomKind | undefined => {
     const version = versions.find((v) => v.name === name);
-    if (version && !made.has(name))
-      made.set(
+    if (version && !byVersion.has(name))
+      byVersion.set(
         name,
         kindOf(definition, version, host, (other) => named(other)?.info),
       );
-    return made.get(name);
+    return byVersion.get(name);
   };
   return (isHidden ? versions.filter((v) => v.storage) : served).map(({ name }) => named(name)!);
 }
@@ -117,7 +117,7 @@ function kindOf(
     },
   );
   const strategy: Strategy = {
-    versions: versionsOf(definition, version.name, host.ask),
+    versions: versionsOf(definition, version.name, host.sendReview),
     ...(shared ? sharedStrategy(definition, schema) : {}),
     validate(object, old, subresource, context, gates) {
       const { errors, warnings } = checkObject(checks, object, old, subresource, gates);

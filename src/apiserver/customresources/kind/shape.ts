@@ -64,15 +64,15 @@ function decode(
   return { object, unknown, duplicates: duplicates.map((p) => `duplicate field "${p}"`) };
 }
 
-const LARGEST_KEPT = Number.MAX_SAFE_INTEGER;
-const LARGEST_WHOLE = 2 ** 63;
+const MAX_EXACT_INTEGER = Number.MAX_SAFE_INTEGER;
+const INT64_LIMIT = 2 ** 63;
 
 /** Throws a DecodeError for an integer that has already lost precision. */
 function refuseInexact(value: Json | undefined, schema: JSONSchemaProps | undefined, at: string): void {
   if (typeof value === "number") {
     const size = Math.abs(value);
-    if (size <= LARGEST_KEPT || size >= LARGEST_WHOLE || !Number.isInteger(value) || schema?.type === "number") return;
-    throw new DecodeError(`number in field ${at} exceeds ${LARGEST_KEPT} and cannot be stored exactly; use a string`);
+    if (size <= MAX_EXACT_INTEGER || size >= INT64_LIMIT || !Number.isInteger(value) || schema?.type === "number") return;
+    throw new DecodeError(`number in field ${at} exceeds ${MAX_EXACT_INTEGER} and cannot be stored exactly; use a string`);
   }
   if (Array.isArray(value)) for (const [i, item] of value.entries()) refuseInexact(item, itemsOf(schema), `${at}[${i}]`);
   else if (isObject(value))

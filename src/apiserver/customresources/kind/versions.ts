@@ -2,7 +2,7 @@
 import { copy, deepEqual, deepFreeze } from "../../../api/equal.ts";
 import type { CustomResourceDefinition, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
-import type { Fresh } from "../../model/object.ts";
+import type { MutableObject } from "../../model/object.ts";
 import type { Versions } from "../../registry/versions.ts";
 import { dropNulls, fillDefaults, fits, type Json, prune } from "../schema/fields.ts";
 import { Converter, type SendReview } from "./conversion.ts";
@@ -25,29 +25,29 @@ export function versionsOf(definition: CustomResourceDefinition, version: string
   };
   const frozen = (object: KubeObject, stored: KubeObject) => (deepEqual(object, stored) ? stored : deepFreeze(object as KubeObject));
   /** Adapts a converted object to its new version's schema. */
-  const toVersion = (object: KubeObject, apiVersion: string): Fresh => {
+  const toVersion = (object: KubeObject, apiVersion: string): MutableObject => {
     const next = { ...(copy(object) as KubeObject), apiVersion };
     fit(next, schemas.get(apiVersion));
     return next;
   };
   if (spec.conversion?.strategy !== "Webhook")
     return {
-      show: (stored) => frozen(stored.apiVersion === served ? current(stored) : toVersion(current(stored), served), stored),
-      store: (object) => (served === storage ? object : toVersion(object, storage)),
+      convertLocally: (stored) => frozen(stored.apiVersion === served ? current(stored) : toVersion(current(stored), served), stored),
+      toStorage: (object) => (served === storage ? object : toVersion(object, storage)),
     };
   const converter = new Converter(definition, ask);
   return {
-    show: (stored) => (stored.apiVersion === served ? frozen(current(stored), stored) : undefined),
-    async ask(stored) {
+    convertLocally: (stored) => (stored.apiVersion === served ? frozen(current(stored), stored) : undefined),
+    async convertByWebhook(stored) {
       const converted = await converter.convert(stored.map(current), served);
       return converted.map((object) => deepFreeze(toVersion(object, served)));
     },
     async convert(object, apiVersion) {
-      // As upstream, through the request's version.
+      // As upstream, convert through the request's version.
       for (const to of [served, apiVersion]) if (object.apiVersion !== to) object = (await converter.convert([object], to))[0]!;
       return object;
     },
-    async store(object) {
+    async toStorage(object) {
       if (served === storage) return object;
       const [converted] = await converter.convert([object], storage);
       return toVersion(converted!, storage);

@@ -38,7 +38,7 @@ class Result {
     if (this.found.length <= MAX_CAUSES && !this.found.some((f) => f.message === found.message)) this.found.push(found);
   }
   /** Adds an error whose path upstream includes only in the message. */
-  addWhole(message: string): void {
+  addWithoutPath(message: string): void {
     this.add("", message, (errors, at) => errors.invalid(at || "<nil>", "", message));
   }
   merge({ found, matches }: Result): void {
@@ -121,7 +121,7 @@ class Checker {
 
   #enum(value: Json, { enum: allowed }: JSONSchemaProps, path: string, result: Result): void {
     result.matches++;
-    // Upstream compares a fraction with a whole number by its whole part.
+    // Upstream truncates a fraction before comparing it with an integer.
     const whole = typeof value === "number" ? Math.trunc(value) : value;
     if (!allowed || allowed.some((v) => deepEqual(v, value) || (numeric(v as Json) && v === whole))) return;
     const values = allowed.map((v) => (typeof v === "string" ? v : JSON.stringify(v)));
@@ -165,7 +165,7 @@ class Checker {
         "Maximum boundary": maximum,
       }))
         if (n !== undefined && !isInRange(n, schema.type, format))
-          result.addWhole(`${what} value must be of type ${schema.type} with format ${format} in ${path}`);
+          result.addWithoutPath(`${what} value must be of type ${schema.type} with format ${format} in ${path}`);
     if (multipleOf !== undefined && !isMultiple(Number(value), multipleOf))
       invalid(`${path} in body should be a multiple of ${multipleOf}`);
     if (minimum !== undefined && (exclusiveMinimum ? value <= minimum : value < minimum))
@@ -174,10 +174,10 @@ class Checker {
       invalid(`${path} in body should be less than ${exclusiveMaximum ? "" : "or equal to "}${maximum}`);
   }
 
-  #tooFew(size: number, least: number, what: "items" | "properties", path: string, result: Result): void {
-    const message = `${path} in body should have at least ${least} ${what}`;
+  #tooFew(size: number, min: number, what: "items" | "properties", path: string, result: Result): void {
+    const message = `${path} in body should have at least ${min} ${what}`;
     result.add(path, message, (errors, at) =>
-      this.#gates.has("CRDTooShortErrors") ? errors.tooFew(at, size, least) : errors.invalid(at, size, message.replace(/^\./, "")),
+      this.#gates.has("CRDTooShortErrors") ? errors.tooFew(at, size, min) : errors.invalid(at, size, message.replace(/^\./, "")),
     );
   }
 
@@ -228,7 +228,7 @@ class Checker {
     if (anyOf.length > 0) {
       const results = anyOf.map(check);
       const fitting = results.find((r) => r.valid);
-      if (!fitting) result.addWhole(`${name} must validate at least one schema (anyOf)`);
+      if (!fitting) result.addWithoutPath(`${name} must validate at least one schema (anyOf)`);
       result.merge(fitting ?? best(results));
     }
     if (oneOf.length > 0) {
@@ -237,7 +237,7 @@ class Checker {
       if (fitting.length === 1) result.merge(fitting[0]!);
       else {
         const why = fitting.length === 0 ? "Found none valid" : `Found ${fitting.length} valid alternatives`;
-        result.addWhole(`${name} must validate one and only one schema (oneOf). ${why}`);
+        result.addWithoutPath(`${name} must validate one and only one schema (oneOf). ${why}`);
         if (fitting.length === 0) result.merge(best(results));
       }
     }
@@ -246,9 +246,9 @@ class Checker {
       for (const r of results) result.merge(r);
       const fitting = results.filter((r) => r.valid).length;
       if (fitting < results.length)
-        result.addWhole(`${name} must validate all the schemas (allOf)${fitting === 0 ? ". None validated" : ""}`);
+        result.addWithoutPath(`${name} must validate all the schemas (allOf)${fitting === 0 ? ". None validated" : ""}`);
     }
-    if (not && check(not).valid) result.addWhole(`${name} must not validate the schema (not)`);
+    if (not && check(not).valid) result.addWithoutPath(`${name} must not validate the schema (not)`);
     return result;
   }
 }

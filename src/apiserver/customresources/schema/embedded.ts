@@ -5,7 +5,7 @@ import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { dns1035Label, pathSegment } from "../../../api/names.ts";
 import { parseApiVersion } from "../../../api/object.ts";
 import { Errors } from "../../../api/validation/errors.ts";
-import { objectMeta } from "../../../api/validation/meta.ts";
+import { validateObjectMeta } from "../../../api/validation/meta.ts";
 import { itemsOf, type Json, schemaOf } from "./fields.ts";
 
 /** An embedded resource needs a valid apiVersion, kind and metadata. */
@@ -49,6 +49,6 @@ function checkResource(value: { [name: string]: Json }, errors: Errors, at: stri
   if (!isObject(metadata)) return;
   const own = new Errors(errors.gates);
   const rules = { namespaced: !!metadata.namespace, anyFinalizer: true, nameErrors: pathSegment };
-  objectMeta(rules, { ...metadata, name: (metadata.name as string) || "unnamed" }, own);
+  validateObjectMeta(rules, { ...metadata, name: (metadata.name as string) || "unnamed" }, own);
   for (const error of own.list) errors.list.push({ ...error, field: `${at}.${error.field}` });
 }

@@ -12,7 +12,7 @@ const { defaults } = rules;
 type Definition = apiextensions.CustomResourceDefinition;
 
 /** Adds the storage version to status.storedVersions. Only an administrator removes entries. */
-function noteStorage({ spec, status }: Definition): Definition["status"] {
+function recordStoredVersion({ spec, status }: Definition): Definition["status"] {
   const stored = spec.versions?.find((v) => v.storage)?.name;
   const before = status?.storedVersions ?? [];
   return stored === undefined || before.includes(stored) ? status : { ...status, storedVersions: [...before, stored] };
@@ -39,18 +39,18 @@ function sharedStorage(definition: Definition, twin: Definition | undefined): st
 export const customResourceDefinition: Strategy<Definition> = {
   versions: {
     // Earlier releases stored CRDs without defaults.
-    show(stored) {
+    convertLocally(stored) {
       const definition = copy(stored) as Definition;
       defaults?.(definition, defaultGates);
       return deepEqual(definition, stored) ? stored : deepFreeze(definition);
     },
-    store: (definition) => definition,
+    toStorage: (definition) => definition,
   },
   prepareCreate(definition) {
-    definition.status = noteStorage(definition);
+    definition.status = recordStoredVersion(definition);
   },
   prepareUpdate(next, old) {
-    next.status = noteStorage(next);
+    next.status = recordStoredVersion(next);
     setStoredIn(next, old.metadata.annotations?.[STORED_IN]);
   },
   hook: (parts) => ({
@@ -71,7 +71,7 @@ export const customResourceDefinition: Strategy<Definition> = {
     if (warn && errors.length === 0) for (const text of schemaWarnings(definition, old, gates)) warn(text);
     return errors;
   },
-  cleanup: "customresourcecleanup.apiextensions.k8s.io",
+  cleanupFinalizer: "customresourcecleanup.apiextensions.k8s.io",
   markDeleted(definition) {
     const terminating = {
       type: "Terminating",

@@ -14,7 +14,7 @@ function setTemplateGeneration(set: apps.DaemonSet, count: number): void {
 export const daemonSet: Strategy<apps.DaemonSet> = {
   prepareCreate: (set) => setTemplateGeneration(set, Math.max(1, templateGeneration(set))),
   prepareUpdate(next, old, _context, gates) {
-    // Fields that will not be stored are no change of the template.
+    // Fields that will be dropped do not count as a template change.
     dropDisabled(kindNamed("apps/v1/DaemonSet").schema, gates, next, old);
     setTemplateGeneration(next, templateGeneration(old) + (deepEqual(next.spec.template, old.spec.template) ? 0 : 1));
   },

@@ -6,7 +6,7 @@ import { whole } from "../../subresources/subresource.ts";
 type Request = certificates.CertificateSigningRequest;
 
 /** Fills in missing lastUpdateTime and lastTransitionTime values. */
-function dated(conditions: certificates.CertificateSigningRequestCondition[] | undefined, old: Request) {
+function withTimestamps(conditions: certificates.CertificateSigningRequestCondition[] | undefined, old: Request) {
   const now = timestamp(Date.now());
   return conditions?.map((condition) => {
     const before = old.status?.conditions?.find((c) => c.type === condition.type && c.status === condition.status);
@@ -34,14 +34,14 @@ export const certificateSigningRequest: Strategy<certificates.CertificateSigning
   prepareStatus(next, old) {
     const decided = old.status?.conditions?.find(({ type }) => type === "Approved" || type === "Denied");
     const conditions = next.status?.conditions?.map((c) => (c.type === decided?.type ? decided : c));
-    next.status = { ...next.status, conditions: dated(conditions, old) };
+    next.status = { ...next.status, conditions: withTimestamps(conditions, old) };
   },
   subresources: {
     approval: {
       read: whole,
       prepare(next: Request, old: Request) {
         next.spec = old.spec;
-        next.status = { ...old.status, conditions: dated(next.status?.conditions, old) };
+        next.status = { ...old.status, conditions: withTimestamps(next.status?.conditions, old) };
       },
     },
   },

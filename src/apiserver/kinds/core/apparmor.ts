@@ -4,7 +4,7 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import { APP_ARMOR_ANNOTATION, APP_ARMOR_DEPRECATION, profileOf } from "../../../api/rules/apparmor.ts";
 import type { RequestContext } from "../../model/request.ts";
 
-export function takeAppArmorAnnotations({ metadata: { annotations }, spec }: core.Pod, { warn }: RequestContext): void {
+export function copyAppArmorAnnotations({ metadata: { annotations }, spec }: core.Pod, { warn }: RequestContext): void {
   if (!annotations || spec.os?.name === "windows") return;
   for (const list of ["initContainers", "containers"] as const)
     spec[list]?.forEach((container, i) => {

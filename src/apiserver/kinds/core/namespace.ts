@@ -15,7 +15,7 @@ export const namespace: Strategy<core.Namespace> = {
     next.metadata.labels = withName(next.metadata);
   },
   // The first deletion only marks a Namespace, even one without finalizers.
-  heldBack: (ns) => !ns.metadata.deletionTimestamp || (ns.spec?.finalizers?.length ?? 0) > 0,
+  blocksDeletion: (ns) => !ns.metadata.deletionTimestamp || (ns.spec?.finalizers?.length ?? 0) > 0,
   markDeleted(ns) {
     delete ns.metadata.deletionGracePeriodSeconds;
     ns.status = { ...ns.status, phase: "Terminating" };

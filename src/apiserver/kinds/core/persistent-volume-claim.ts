@@ -9,7 +9,7 @@ const sources = new Set(["/PersistentVolumeClaim", "snapshot.storage.k8s.io/Volu
 
 /** Keeps dataSource and dataSourceRef equal, and drops an unsupported dataSource (KEP-1495). */
 function normalizeDataSources(claim: core.PersistentVolumeClaim, gates: FeatureGates, old?: core.PersistentVolumeClaim): void {
-  // A reference that will not be stored must not decide what becomes of the other field.
+  // A reference that will be dropped must not affect the other field.
   dropDisabled(kindNamed("v1/PersistentVolumeClaim").schema, gates, claim, old);
   const { spec } = claim;
   const { dataSource: older, dataSourceRef: newer } = spec ?? {};

@@ -8,8 +8,8 @@ import { assignedQosClass } from "../../../api/rules/qos.ts";
 import type { Strategy } from "../../registry/registry.ts";
 import { binding } from "../../subresources/binding.ts";
 import { eviction } from "../../subresources/eviction.ts";
-import { only, whole } from "../../subresources/subresource.ts";
-import { takeAppArmorAnnotations } from "./apparmor.ts";
+import { updateOnly, whole } from "../../subresources/subresource.ts";
+import { copyAppArmorAnnotations } from "./apparmor.ts";
 import { defaultHttpProtocols, keepHttpProtocols } from "./http-protocol.ts";
 import { mergeLabelKeys } from "./label-keys.ts";
 
@@ -55,7 +55,7 @@ function keepObserved(next: core.PodStatus, old: core.PodStatus): void {
 
 export const pod: Strategy<core.Pod> = {
   prepareCreate(p, context, gates) {
-    takeAppArmorAnnotations(p, context);
+    copyAppArmorAnnotations(p, context);
     mergeLabelKeys(p, gates);
     if (gates.enabled("H2CContainerProbe")) defaultHttpProtocols(p.spec);
     if (p.spec && gates.enabled("PodLevelResourcesFixDefaulting")) defaultPodResources(p.spec, gates);
@@ -95,11 +95,11 @@ export const pod: Strategy<core.Pod> = {
     eviction,
     ephemeralcontainers: {
       read: whole,
-      prepare: only<core.Pod>((next, old) => ({ spec: { ...old.spec, ephemeralContainers: next.spec?.ephemeralContainers } })),
+      prepare: updateOnly<core.Pod>((next, old) => ({ spec: { ...old.spec, ephemeralContainers: next.spec?.ephemeralContainers } })),
     },
     resize: {
       read: whole,
-      prepare: only<core.Pod>((next, old, gates) => ({ spec: resizedSpec(next.spec, old.spec, gates) })),
+      prepare: updateOnly<core.Pod>((next, old, gates) => ({ spec: resizedSpec(next.spec, old.spec, gates) })),
     },
   },
 };

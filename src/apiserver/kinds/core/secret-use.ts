@@ -4,7 +4,7 @@ import type { KubeObject } from "../../../api/object.ts";
 import { LAST_USED, TOKEN_TRACKING } from "../../../api/rules/account-secrets.ts";
 import { isNotFound, notFound } from "../../../api/status.ts";
 import { logger } from "../../../platform/log.ts";
-import type { Fresh } from "../../model/object.ts";
+import type { MutableObject } from "../../model/object.ts";
 import { loopback } from "../../model/request.ts";
 import type { Registry } from "../../registry/registry.ts";
 import { update } from "../../registry/write.ts";
@@ -30,9 +30,9 @@ export function secretUse(registry: () => Registry): (secret: KubeObject) => voi
     written.set(uid, day);
     const labelled = (current: KubeObject | undefined) => {
       if (current?.metadata.uid !== uid) throw notFound({ resource: "secrets" }, name);
-      return { ...current, metadata: { ...current.metadata, labels: { ...current.metadata.labels, [LAST_USED]: day } } } as Fresh;
+      return { ...current, metadata: { ...current.metadata, labels: { ...current.metadata.labels, [LAST_USED]: day } } } as MutableObject;
     };
-    update(registry(), registry().resources.need("", "v1", "secrets"), context, namespace, name, labelled).catch((error: Error) => {
+    update(registry(), registry().resources.mustFind("", "v1", "secrets"), context, namespace, name, labelled).catch((error: Error) => {
       if (!isNotFound(error))
         log.warn("Failed to label the legacy service account token with its last-used date", {
           secret: `${namespace}/${name}`,

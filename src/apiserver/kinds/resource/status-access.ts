@@ -11,7 +11,8 @@ type Status = resource.ResourceClaimStatus;
 const GROUP = "resource.k8s.io";
 
 function changedDrivers({ devices: next = [] }: Status, { devices: old = [] }: Status): string[] {
-  const onlyIn = (these: typeof next, those: typeof next) => these.filter((device) => !those.some((other) => deepEqual(device, other)));
+  const onlyIn = (devices: typeof next, others: typeof next) =>
+    devices.filter((device) => !others.some((other) => deepEqual(device, other)));
   return [...new Set([...onlyIn(next, old), ...onlyIn(old, next)].map(({ driver }) => driver))].sort();
 }
 

@@ -90,7 +90,7 @@ export async function auditOptions(
     policy,
     path: path ?? "",
     webhook: webhook ? await webhookOptions(o, webhook) : undefined,
-    largest: {
+    maxEventSize: {
       log: o["audit-log-truncate-enabled"] ? o["audit-log-truncate-max-event-size"] : undefined,
       webhook: o["audit-webhook-truncate-enabled"] ? o["audit-webhook-truncate-max-event-size"] : undefined,
     },

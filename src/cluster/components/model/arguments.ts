@@ -100,7 +100,7 @@ export async function expandConfig(c: ComponentFlags, args: readonly string[], i
   const kind = { ...c.config, flags: { ...c.config.flags, ...flagsByField(c.settings) } };
   const read = inline ? flagsOfConfig(inline, kind, table, `${c.name}.config`) : await readConfig(file, kind, table, dir);
   read.warnings.forEach(warn);
-  const fields = [...read.values].filter(([name]) => !(name in values) || table[name]!.addsUp);
+  const fields = [...read.values].filter(([name]) => !(name in values) || table[name]!.mergesWithConfig);
   return [...fields.map((field) => field.join("=")), ...args.filter((arg) => !/^config(-dir)?$/.test(splitArgument(arg)[0]))];
 }
 
