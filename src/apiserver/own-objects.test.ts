@@ -11,7 +11,7 @@ import { ApiServer, type ApiServerOptions } from "./mod.ts";
 
 const DAY = 86_400_000;
 const newCa = (commonName: string, days = 1) =>
-  issue({ commonName, authority: true, notBefore: new Date(Date.now() - 2 * DAY), notAfter: new Date(Date.now() + days * DAY) }).cert;
+  issue({ commonName, isCa: true, notBefore: new Date(Date.now() - 2 * DAY), notAfter: new Date(Date.now() + days * DAY) }).cert;
 
 async function started(options: Partial<ApiServerOptions> = {}) {
   const api = new ApiServer({

@@ -6,7 +6,7 @@ import { deepFreeze } from "../api/equal.ts";
 import { apiVersion, type KubeList, type KubeObject } from "../api/object.ts";
 import { type Status, StatusError } from "../api/status.ts";
 import { userAgentOf } from "../api/version.ts";
-import { trusting } from "../platform/crypto/trust.ts";
+import { tlsTrustOptions } from "../platform/crypto/trust.ts";
 import { fetchWith } from "../platform/runtime/direct-fetch.ts";
 import { FETCH_BUDGET } from "../platform/runtime/fetch-budget.ts";
 import { isBun } from "../platform/runtime/runtime.ts";
@@ -114,7 +114,7 @@ export class HttpTransport implements ApiTransport {
     if (this.#base.startsWith("https:")) {
       if (!options.http1 && !config.proxyUrl) this.#protocol = "http2";
       this.#tls = {
-        ...trusting(config.ca, config.insecureSkipTlsVerify),
+        ...tlsTrustOptions(config.ca, config.insecureSkipTlsVerify),
         ...(config.cert ? { cert: config.cert } : {}),
         ...(config.key ? { key: config.key } : {}),
         ...(config.tlsServerName ? { serverName: config.tlsServerName } : {}),

@@ -38,7 +38,7 @@ export function checkFewerNodes(dir: DataDir, cluster: ClusterFile, nodes: numbe
   }
 }
 
-export const leaveFirst = (dir: DataDir): string => `run ${remedy("leave", dir)} first`;
+export const leaveAdvice = (dir: DataDir): string => `run ${remedy("leave", dir)} first`;
 
 /** The names of the PersistentVolumes in a data directory. */
 export const localVolumes = (dir: DataDir, cluster: ClusterFile): string[] =>
@@ -52,7 +52,7 @@ export async function lossOf(dir: DataDir, cluster: ClusterFile): Promise<Loss> 
   return { machine: nodeName(cluster, 0), peers, volumes: isLast ? [] : localVolumes(dir, cluster) };
 }
 
-export const removeThere = (cluster: ClusterFile): string =>
+export const removeMachineAdvice = (cluster: ClusterFile): string =>
   `run 'kubun machines remove ${nodeName(cluster, 0)}' on a control plane machine`;
 
 /** Describes the target of a command that stops or deletes it. */

@@ -42,7 +42,7 @@ const PLAN_VARIABLE = "KUBUN_START_PLAN";
 const ANSWER_TIMEOUT = 10_000;
 
 /** Whether the running cluster answers; false once its process, which may be dying, has ended. */
-export async function answers(cluster: ClusterFile): Promise<boolean> {
+export async function isResponding(cluster: ClusterFile): Promise<boolean> {
   const deadline = performance.now() + ANSWER_TIMEOUT;
   // A process that has re-executed itself finds its own PID in cluster.json.
   while (isRunning(cluster) && cluster.pid !== process.pid) {

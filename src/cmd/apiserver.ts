@@ -107,8 +107,8 @@ export default componentCommand({
       import("../client/etcd-grpc.ts"),
       servingCertificate(o, bind, "apiserver"),
     ]);
-    const wrong = checkNetworks(o["service-cluster-ip-range"]);
-    if (wrong) throw new UsageError(`--service-cluster-ip-range: ${wrong}`);
+    const cidrError = checkNetworks(o["service-cluster-ip-range"]);
+    if (cidrError) throw new UsageError(`--service-cluster-ip-range: ${cidrError}`);
     const keyFiles = o["service-account-key-file"];
     const warn = (text: string) => logger("kube-apiserver").warn(text);
     const gates = gatesOf(settingsOf(apiServerOptions, o));

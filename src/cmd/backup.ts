@@ -1,5 +1,5 @@
 import { encodeArchive } from "../cluster/backup/archive.ts";
-import { backupName, openLocation, surplus } from "../cluster/backup/location.ts";
+import { backupName, backupsToPrune, openLocation } from "../cluster/backup/location.ts";
 import { readState } from "../cluster/backup/read-state.ts";
 import { Summary } from "../cluster/backup/summary.ts";
 import { s3Config } from "../cluster/model/backup-settings.ts";
@@ -16,7 +16,7 @@ const note = (line: string): void => void process.stderr.write(`${line}\n`);
 
 export default command({
   name: "backup",
-  working: "backing up the cluster",
+  progressMessage: "backing up the cluster",
   summary: "Saves a running or stopped cluster's objects, keys and settings in one file",
   usage: "FILE",
   description:
@@ -53,7 +53,7 @@ export default command({
       const name = given ?? backupName(cluster, new Date());
       await location.write(name, content);
       process.stdout.write(`Saved ${summary.describe()} to ${location.describe(name)}\n`);
-      if (values.keep > 0) for (const old of surplus(await location.list(), cluster, name, values.keep)) await location.delete(old);
+      if (values.keep > 0) for (const old of backupsToPrune(await location.list(), cluster, name, values.keep)) await location.delete(old);
     }
     for (const line of summary.backupNotes(isRunning(cluster))) note(line);
     return 0;

@@ -5,7 +5,7 @@ import { Balancer } from "../cluster/control-plane/balancer.ts";
 import { type BalancerFile, balancerFile, balancerRunDir } from "../cluster/control-plane/balancer-process.ts";
 import { processesOf } from "../cluster/processes/process-group.ts";
 import { componentRows, serveControl } from "../cluster/processes/status-socket.ts";
-import { trusting } from "../platform/crypto/trust.ts";
+import { tlsTrustOptions } from "../platform/crypto/trust.ts";
 import { isBusy } from "../platform/process.ts";
 import { directFetch } from "../platform/runtime/direct-fetch.ts";
 import { subprocessCommand } from "./subprocess.ts";
@@ -24,7 +24,7 @@ export default subprocessCommand({
       isBusy: ({ name }) =>
         processesOf(dir, "control-plane").some(({ index, process }) => backends[index]?.name === name && isBusy(process)),
       async probe({ host, port }, signal) {
-        const response = await directFetch(`https://${host}:${port}/readyz`, { signal, tls: trusting(ca) });
+        const response = await directFetch(`https://${host}:${port}/readyz`, { signal, tls: tlsTrustOptions(ca) });
         if (!response.ok) throw new Error(`${response.status}: ${(await response.text()).trim()}`);
         await response.arrayBuffer();
       },

@@ -81,7 +81,7 @@ export default command({
       port: o["metrics-port"],
       notReady: () => felix.notReady(),
       metrics: () => felix.metrics.text(),
-      withheld: () => felix.metricsWithheld(),
+      metricsForbidden: () => felix.metricsWithheld(),
     });
     try {
       return await runComponent(felix);

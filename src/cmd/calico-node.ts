@@ -103,7 +103,7 @@ export default command({
       ...{ flag: "metrics-port", host: o["metrics-host"], port: o["metrics-port"] },
       notReady: () => both.notReady(),
       metrics: () => routes.metrics() + felix.metrics.text(),
-      withheld: () => felix.metricsWithheld(),
+      metricsForbidden: () => felix.metricsWithheld(),
     });
     try {
       return await runComponent(both);

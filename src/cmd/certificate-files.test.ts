@@ -55,7 +55,7 @@ test.skipIf(lacks("kubectl"))("a server reloads a renewed certificate once its k
 });
 
 const times = { notBefore: new Date(Date.now() - 3_600_000), notAfter: new Date(Date.now() + 3_600_000) };
-const authority = () => issue({ commonName: crypto.randomUUID(), authority: true, ...times });
+const authority = () => issue({ commonName: crypto.randomUUID(), isCa: true, ...times });
 const masterOf = (ca: KeyPair) => issue({ commonName: "zoe", organizations: ["system:masters"], usages: ["clientAuth"], ...times }, ca);
 const PUBLISHED = "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication";
 const begins = (pem: string) => pem.slice(0, 200);

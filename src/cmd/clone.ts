@@ -59,7 +59,7 @@ export async function cloneInto(
 
 export default command({
   name: "clone",
-  working: "cloning the cluster",
+  progressMessage: "cloning the cluster",
   summary: "Starts an independent copy of a running or stopped cluster, with its images and volumes",
   usage: "SOURCE NAME",
   description:

@@ -18,7 +18,7 @@ import { bool, optionalText, UsageError, verbosity } from "./model/flags.ts";
 import { clientFlags } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";
 import { secureFlags, serveSecurePort } from "./secure-port.ts";
-import { authorityOf, signingFlags } from "./signing-flags.ts";
+import { signerCaLookup, signingFlags } from "./signing-flags.ts";
 
 export default componentCommand({
   name: "controller-manager",
@@ -64,7 +64,7 @@ export default componentCommand({
       controllers,
       rootCaPem: rootCaPem || config.ca,
       tokenKeyPem,
-      authorityOf: authorityOf(o),
+      authorityOf: signerCaLookup(o),
       ...settings,
       clusterCidr: o["allocate-node-cidrs"] ? settings.clusterCidr : "",
     });

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { settingsOf } from "../api/options/settings.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
 import type { Component } from "../platform/component.ts";
-import { shareNewFiles } from "../platform/files.ts";
+import { setDefaultUmask } from "../platform/files.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
 import { realPath } from "../platform/real-path.ts";
 import { runtimeOptions } from "../runtime/settings.ts";
@@ -39,8 +39,8 @@ const id: Flag<string> = {
 async function stopPods(runtime: Component): Promise<void> {
   try {
     await runtime.start();
-    const { endPods } = await import("../kubelet/mod.ts");
-    await endPods({ runtimeEndpoint: runtime.address! });
+    const { terminatePods } = await import("../kubelet/mod.ts");
+    await terminatePods({ runtimeEndpoint: runtime.address! });
   } catch (error) {
     logger("kubun").warn("Failed to stop pods gracefully; killing them", { err: error });
   } finally {
@@ -71,7 +71,7 @@ export default command({
     setVerbosity(o.v);
     if (process.getuid?.() !== 0) throw needsRoot("the container runtime needs root: it makes namespaces and cgroups");
     if (o.purge && !o.cleanup) throw new UsageError("--purge requires --cleanup");
-    shareNewFiles();
+    setDefaultUmask();
     const { EmbeddedRuntime, removeAll, removeImages, storedSettings } = await import("../runtime/mod.ts");
     const paths = { root: realPath(o.root), runDir: realPath(o.state) };
     const stored = storedSettings(paths);

@@ -1,8 +1,8 @@
 // `kubun down`: undoes all that `up` did to the machine.
 
 import { hasData, reviveDataDir } from "../cluster/catalog/orphan.ts";
-import { checkDeletion, describe, leaveFirst, lossOf, removeThere } from "../cluster/deletion.ts";
-import { leaveKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
+import { checkDeletion, describe, leaveAdvice, lossOf, removeMachineAdvice } from "../cluster/deletion.ts";
+import { removeFromKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { nodeHomes } from "../cluster/model/node-layout.ts";
 import { checkMayChange } from "../cluster/model/sudo.ts";
@@ -16,7 +16,8 @@ import { bool, command, integer, UsageError } from "./model/flags.ts";
 
 /** Returns the rest of the sentence that begins with "stopped". */
 async function purge(dir: DataDir): Promise<string> {
-  for (const problem of await leaveKubeconfigs(dir)) process.stderr.write(`failed to remove the cluster from a kubeconfig: ${problem}\n`);
+  for (const problem of await removeFromKubeconfigs(dir))
+    process.stderr.write(`failed to remove the cluster from a kubeconfig: ${problem}\n`);
   const cluster = dir.read();
   if (cluster?.rootless) {
     await removeAsMappedRoot(nodeHomes(dir, cluster).map((home) => home.dir));
@@ -27,7 +28,7 @@ async function purge(dir: DataDir): Promise<string> {
 
 export default command({
   name: "down",
-  working: "stopping the cluster",
+  progressMessage: "stopping the cluster",
   summary: "Stops a cluster and undoes its changes to the machine",
   suggestions: { "-v": "--purge", "--volumes": "--purge", "--timeout": "--grace-period" },
   examples: [
@@ -55,7 +56,7 @@ export default command({
     if (values.purge && inferred)
       throw new UsageError(`--purge deletes only a cluster that you name; to delete ${clusterTitle(located.dir)}, add ${inferred}`);
     checkMayChange(cluster);
-    if (values.purge && !orphan) checkDeletion(await lossOf(located.dir, cluster), { peers: leaveFirst(located.dir) });
+    if (values.purge && !orphan) checkDeletion(await lossOf(located.dir, cluster), { peers: leaveAdvice(located.dir) });
     process.stdout.write(`stopping ${describe(located.dir, cluster)}\n`);
     using revived = orphan && (await reviveDataDir(located.dir.path, orphan));
     const { dir } = revived ?? located;
@@ -72,6 +73,6 @@ export default command({
     process.stdout.write(
       `stopped${outcome}${etcd ? `; the objects stay in the etcd at ${etcd.servers.join(",")} below ${etcd.prefix}` : ""}\n`,
     );
-    if (values.purge && cluster.worker) process.stdout.write(`The Node is still in its cluster: ${removeThere(cluster)}\n`);
+    if (values.purge && cluster.worker) process.stdout.write(`The Node is still in its cluster: ${removeMachineAdvice(cluster)}\n`);
   },
 });

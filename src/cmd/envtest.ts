@@ -5,7 +5,7 @@ import { join, resolve } from "node:path";
 import { kubernetesVersion } from "../api/features/option.ts";
 import { releaseOf } from "../api/version.ts";
 import { environmentVersion } from "../cluster/model/default-version.ts";
-import { giveIfUsersDirectory, invokingHome, makeDirectories, sudoUser } from "../cluster/model/owner.ts";
+import { chownInUsersDirectory, invokingHome, makeDirectories, sudoUser } from "../cluster/model/owner.ts";
 import { readText, writeAtomic } from "../platform/files.ts";
 import { launcher } from "../platform/program.ts";
 import { shellWord } from "../platform/shell-word.ts";
@@ -49,7 +49,7 @@ export default command({
     if (foreign) throw new UsageError(`${join(dir, foreign[0])} exists and was not written by kubun: choose another --dir`);
     makeDirectories(dir, sudoUser());
     for (const [name, text] of scripts)
-      if (readText(join(dir, name)) !== text) writeAtomic(join(dir, name), text, 0o755, giveIfUsersDirectory(dir));
+      if (readText(join(dir, name)) !== text) writeAtomic(join(dir, name), text, 0o755, chownInUsersDirectory(dir));
     process.stderr.write(`kubun: these programs run Kubernetes ${releaseOf(version)}\n`);
     process.stdout.write(`${dir}\n`);
   },

@@ -40,7 +40,7 @@ function formatExplanation(e: Explanation): string {
   const feasible = e.nodes.filter((n) => n.total !== undefined);
   const best = feasible[0]?.total;
   const ties = feasible.filter((n) => n.total === best).map((n) => n.name);
-  const about = e.nowhere
+  const summary = e.nowhere
     ? `fits no node: ${e.nowhere}`
     : feasible.length === 0
       ? `fits none of ${e.nodes.length} nodes`
@@ -53,7 +53,7 @@ function formatExplanation(e: Explanation): string {
     ...plugins.map((plugin) => String(n.scores[plugin] ?? "-")),
     n.refused.map((r) => `${r.plugin}: ${r.reason}`).join("; "),
   ]);
-  return `${e.pod}: ${about}\n\n${columns([["NODE", "SCORE", ...heads, "REJECTED BY"], ...rows])}\n`;
+  return `${e.pod}: ${summary}\n\n${columns([["NODE", "SCORE", ...heads, "REJECTED BY"], ...rows])}\n`;
 }
 
 export default command({
@@ -79,11 +79,11 @@ export default command({
   },
   async run(o, [word]) {
     // Accept NAMESPACE/NAME, the form that this command and `status` print.
-    const [, ofPod, name = word] = /^([^/]+)\/([^/]+)$/.exec(word ?? "") ?? [];
+    const [, podNamespace, name = word] = /^([^/]+)\/([^/]+)$/.exec(word ?? "") ?? [];
     if (name === undefined && !o.filename) throw new UsageError("explain-scheduling needs a pod: kubun explain-scheduling web, or -f FILE");
     const config = await anyClusterConfig(o.kubeconfig, o);
     const api = new HttpTransport(config);
-    const namespace = ofPod ?? o.namespace ?? (config.namespace || "default");
+    const namespace = podNamespace ?? o.namespace ?? (config.namespace || "default");
     const pod = o.filename
       ? await fromFile(api, o.filename, name, namespace)
       : await api.get<coreV1.Pod>({ ...pods, namespace, name: name! }).catch((error: unknown) => {

@@ -3,7 +3,7 @@
 import { flagsOf, settingsOf } from "../api/options/settings.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
-import { checkUnused, tunes, unusedFlags } from "../cluster/components/model/unused-flags.ts";
+import { checkUnused, ignoredFlag, unusedFlags } from "../cluster/components/model/unused-flags.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
 import type { SubnetManager } from "../flannel/model/types.ts";
 import { flannelOptions } from "../flannel/settings.ts";
@@ -27,8 +27,8 @@ const repeated = (placeholder: string, help: string): Flag<readonly string[]> =>
 
 /** klog's flags. */
 const unused = {
-  vmodule: tunes("-v sets the verbosity for the whole process"),
-  "log-backtrace-at": tunes("there are no Go stack traces to log", ":0"),
+  vmodule: ignoredFlag("-v sets the verbosity for the whole process"),
+  "log-backtrace-at": ignoredFlag("there are no Go stack traces to log", ":0"),
 };
 
 const flags = {
@@ -173,7 +173,7 @@ export default command({
       flag: "healthz-port",
       host: o["healthz-ip"],
       port: o["healthz-port"],
-      alive: ["/healthz", "/livez"],
+      livenessPaths: ["/healthz", "/livez"],
       notReady: () => flannel.notReady(),
       metrics: () => flannel.metrics(),
     });

@@ -86,11 +86,11 @@ export default command({
   async run(o, [word = ""], given) {
     // Accept NAMESPACE/NAME, the form that this command prints.
     const [, namespace = o.namespace, name = word] = /^([^/]+)\/([^/]+)$/.exec(word) ?? [];
-    const narrowing = name
+    const filterFlag = name
       ? "a name"
       : (["namespace", "port", "verdict", "follow"] as const).map((f) => given.has(f) && `--${f}`).find(Boolean);
     if (o.suggest === "") throw new UsageError("--suggest needs a namespace");
-    if (o.suggest && narrowing) throw new UsageError(`--suggest covers a whole namespace, and cannot be used with ${narrowing}`);
+    if (o.suggest && filterFlag) throw new UsageError(`--suggest covers a whole namespace, and cannot be used with ${filterFlag}`);
     const config = await userConfig(o.kubeconfig, o);
     using services = servicesOf(config);
     const since = BigInt(Math.max(0, o.since ?? 0));

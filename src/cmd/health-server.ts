@@ -31,7 +31,7 @@ export function serveHealth(o: HealthOptions): { stop(): Promise<void> } {
   const endpoints = healthEndpoints(o);
   const answer = async ({ url, headers }: Request): Promise<Response> => {
     const { pathname: path } = new URL(url);
-    if (path === "/metrics" && o.metrics && !o.withheld?.())
+    if (path === "/metrics" && o.metrics && !o.metricsForbidden?.())
       return scrapeResponse({ text: o.metrics, native: o.nativeHistograms?.() }, headers.get("accept"));
     return endpoints(path);
   };

@@ -16,7 +16,7 @@ import { Checklist } from "../cluster/progress/checklist.ts";
 import { inits, runningInit } from "../cluster/service/init.ts";
 import { checkUnit, install, linkProgram, type Unit } from "../cluster/service/install.ts";
 import { at, hasDataDir, installed, LINK, PROGRAM, SETTINGS, settingsOf, unitOf, workingDirOf } from "../cluster/service/service.ts";
-import { shareNewFiles } from "../platform/files.ts";
+import { setDefaultUmask } from "../platform/files.ts";
 import { shellWord } from "../platform/shell-word.ts";
 import { readTextFile } from "../platform/text-file.ts";
 import { copySelf } from "./executable/compile.ts";
@@ -135,12 +135,12 @@ export default command({
     start: bool(true, "start or restart the service now; pods keep running during a restart"),
   },
   maxArguments: Number.POSITIVE_INFINITY,
-  passesOn: true,
+  forwardsArguments: true,
   words: () => services.map(({ name }) => displayName(name)).filter((name) => !name.includes(" ")),
   async run({ root, init: wanted, start }, words) {
     if (root === "" && process.getuid?.() !== 0) throw needsRoot("managing services needs root");
     // Other users have to reach the program, and the owner the kubeconfig.
-    shareNewFiles();
+    setDefaultUmask();
     const init = wanted === "auto" ? runningInit() : inits[wanted];
     const before = installed(services, root, init.file);
     const requested = words.length > 0 ? split(words) : before.length === 0 ? split(["up"]) : undefined;

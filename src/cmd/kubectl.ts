@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { releaseOf } from "../api/version.ts";
 import { isCurrentCluster, readableKubeconfig } from "../cluster/kubeconfig/admin.ts";
 import { currentContext, userKubeconfigs } from "../cluster/kubeconfig/user-config.ts";
-import { giveIfUsersDirectory, makeDirectories } from "../cluster/model/owner.ts";
+import { chownInUsersDirectory, makeDirectories } from "../cluster/model/owner.ts";
 import { versionOf } from "../cluster/model/upgrade.ts";
 import { writeAtomic } from "../platform/files.ts";
 import { kubectlCandidates } from "./kubectl/complete.ts";
@@ -24,7 +24,7 @@ async function kubeconfigList({ dir, cluster }: Awaited<ReturnType<typeof findCl
     selector,
     JSON.stringify({ apiVersion: "v1", kind: "Config", "current-context": context }),
     0o644,
-    giveIfUsersDirectory(cacheDir()),
+    chownInUsersDirectory(cacheDir()),
   );
   return `${selector}:${path}`;
 }
@@ -68,7 +68,7 @@ export default command({
   ],
   flags: clusterFlags,
   maxArguments: Number.POSITIVE_INFINITY,
-  passesOn: "flags too",
+  forwardsArguments: "flags too",
   async complete(values, args) {
     const { version, env } = await select(values, args.slice(0, -1));
     const kubectl = await installedKubectl(version);

@@ -16,7 +16,7 @@ import { ClientCertificate, type ClientCertificateOptions } from "../kubelet/cer
 import { ServingCertificate } from "../kubelet/certificates/serving-certificate.ts";
 import type { RemoveAllOptions } from "../kubelet/mod.ts";
 import { kubeletOptions } from "../kubelet/settings.ts";
-import { shareNewFiles } from "../platform/files.ts";
+import { setDefaultUmask } from "../platform/files.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
 import { followCaBundle, followCertificateFiles } from "./certificate-files.ts";
 import { componentCommand } from "./component-command.ts";
@@ -37,10 +37,10 @@ const readPem = (flag: string, file: string): string => {
 
 /** Stops and removes the node's pods. This also works without the runtime, which may have stopped first. */
 async function removePods(o: Required<Omit<RemoveAllOptions, "runtimeEndpoint">> & { containerRuntimeEndpoint: string }): Promise<void> {
-  const { endPods, removeAllPods } = await import("../kubelet/mod.ts");
+  const { terminatePods, removeAllPods } = await import("../kubelet/mod.ts");
   let runtimeEndpoint: string | undefined = o.containerRuntimeEndpoint;
   try {
-    await endPods({ rootDir: o.rootDir, runtimeEndpoint });
+    await terminatePods({ rootDir: o.rootDir, runtimeEndpoint });
   } catch (error) {
     logger("kubelet").warn("Failed to stop pods through the container runtime; its containers and sandboxes are not removed", {
       runtimeEndpoint,
@@ -111,7 +111,7 @@ export default componentCommand({
     if (o["rotate-server-certificates"] && o["tls-cert-file"])
       logger("kubelet").warn("Ignoring --rotate-server-certificates because --tls-cert-file is set");
     const credentialProviders = credentialProvidersOf(o);
-    shareNewFiles();
+    setDefaultUmask();
     const [{ Kubelet }, tls] = await Promise.all([
       import("../kubelet/mod.ts"),
       servingCertificate(o, o["hostname-override"] || nodeNameOf(), "kubelet"),

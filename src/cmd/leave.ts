@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { knownClusters } from "../cluster/catalog/catalog.ts";
 import { findSuccessor } from "../cluster/control-plane/machines/fence.ts";
 import { MEMBERSHIP_FILE } from "../cluster/control-plane/machines/membership.ts";
-import { checkDeletion, describe, localVolumes, removeThere } from "../cluster/deletion.ts";
+import { checkDeletion, describe, localVolumes, removeMachineAdvice } from "../cluster/deletion.ts";
 import { deregister, isConnected } from "../cluster/join/leave.ts";
 import { isWorker, type WorkerFile } from "../cluster/join/worker-dir.ts";
-import { leaveKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
+import { removeFromKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
 import { type ClusterFile, roleOf } from "../cluster/model/cluster-file.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
 import { remedy, setSubject } from "../cluster/model/remedy.ts";
@@ -56,7 +56,8 @@ async function leaveAsControlPlane(dir: DataDir, cluster: ClusterFile, force: bo
   const others = isMember ? await otherMachines(dir, cluster).catch(withoutQuorum) : undefined;
   const stop = () => takeDown(dir, interactiveStop());
   await (others ? leaveControlPlane(dir, cluster, others, stop) : stop());
-  for (const problem of await leaveKubeconfigs(dir)) process.stderr.write(`failed to remove the cluster from a kubeconfig: ${problem}\n`);
+  for (const problem of await removeFromKubeconfigs(dir))
+    process.stderr.write(`failed to remove the cluster from a kubeconfig: ${problem}\n`);
   // Record this before the keys are deleted, so that a killed `leave` can be repeated without them.
   if (roleOf(cluster) !== "first") rmSync(dir.file(MEMBERSHIP_FILE), { force: true });
   return others !== undefined;
@@ -64,7 +65,7 @@ async function leaveAsControlPlane(dir: DataDir, cluster: ClusterFile, force: bo
 
 export default command({
   name: "leave",
-  working: "leaving the cluster",
+  progressMessage: "leaving the cluster",
   summary: "Takes this machine out of the cluster that it joined, and deletes its node's data",
   examples: [
     ["kubun leave", "Stop this node's pods, remove it from the cluster, and undo its changes to the machine"],
@@ -103,7 +104,7 @@ export default command({
       : leaveAsControlPlane(dir, cluster, values.force));
     await dir.purge({ keepsVolumes });
     const { nodeName } = cluster;
-    process.stdout.write(`node ${nodeName} ${connected ? "has left the cluster" : `is stopped: ${removeThere(cluster)}`}\n`);
+    process.stdout.write(`node ${nodeName} ${connected ? "has left the cluster" : `is stopped: ${removeMachineAdvice(cluster)}`}\n`);
     if (keepsVolumes && volumes.length > 0)
       process.stdout.write(`Its volumes stay in ${dir.path}. A join with this --data-dir and the node name ${nodeName} uses them again.\n`);
     if (isInstalled(dir)) process.stdout.write("'kubun uninstall join' removes its service\n");

@@ -82,7 +82,7 @@ async function run(words: readonly string[]): Promise<number> {
   compileSoon();
   if (row.isLarge) shrinkWhenIdle();
   const work = () => found.run(parsed.values, parsed.args, parsed.given);
-  return (await (found.working ? whileWorking(found.working, work) : work())) ?? 0;
+  return (await (found.progressMessage ? whileWorking(found.progressMessage, work) : work())) ?? 0;
 }
 
 /** Prints why a command failed, and returns its exit code. */

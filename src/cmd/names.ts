@@ -38,7 +38,7 @@ function subcommandFirst(words: string[]): string[] {
 }
 
 /** "kubun help up" is "kubun up --help", and "kubun --version" is "kubun version", as with kubectl and kind. */
-function spelledOut([first, ...rest]: readonly string[]): string[] {
+function expandShorthands([first, ...rest]: readonly string[]): string[] {
   if (first === "help" && rest.length > 0 && !rest[0]!.startsWith("-")) return [...rest, "--help"];
   return first === undefined ? [] : [first === "--version" ? "version" : first, ...rest];
 }
@@ -55,5 +55,5 @@ function calledAs(): string | undefined {
 export function wordsOfProcess(): string[] {
   const called = calledAs();
   const argv = process.argv.slice(2);
-  return called ? [...called.split(" "), ...argv] : subcommandFirst(spelledOut(argv));
+  return called ? [...called.split(" "), ...argv] : subcommandFirst(expandShorthands(argv));
 }

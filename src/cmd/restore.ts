@@ -55,7 +55,7 @@ function accept({ cluster }: Header): void {
 
 export default command({
   name: "restore",
-  working: "restoring the cluster",
+  progressMessage: "restoring the cluster",
   summary: "Creates a cluster from a backup, on this machine or another",
   usage: "FILE",
   description: "FILE may be an s3:// URL, - for standard input, or an etcd snapshot. An existing cluster is never overwritten.",

@@ -30,7 +30,7 @@ By default the cluster has one simulated node, and needs neither root nor Linux.
   ],
   flags: runFlags,
   maxArguments: Number.POSITIVE_INFINITY,
-  passesOn: true,
+  forwardsArguments: true,
   async run(values, [name, ...args], given) {
     if (values.keeper) return keep();
     if (name === undefined) throw new UsageError("name the command to run: kubun run -- COMMAND");
@@ -45,10 +45,10 @@ By default the cluster has one simulated node, and needs neither root nor Linux.
     const underSudo = ["run", ...(values["as-user"] ? [] : ["--as-user"]), ...written];
     const artifacts = values["keep-on-failure"];
     // `given` is not used, because it has a flag file's flags in place of --config.
-    const hasShape = values.from !== undefined || written.slice(0, -args.length - 1).some((word) => /^--config(=|$)/.test(word));
+    const hasTopology = values.from !== undefined || written.slice(0, -args.length - 1).some((word) => /^--config(=|$)/.test(word));
     const request = await withRequest({ values, given }, async (asked) => {
       // A file from `kubun config` has the port of a cluster that may be running.
-      const all = withRunDefaults(given.has("port") ? asked : { ...asked, port: 0 }, hasShape);
+      const all = withRunDefaults(given.has("port") ? asked : { ...asked, port: 0 }, hasTopology);
       // Validate the spec in this process, where an error can name the line of the file.
       if (values.from === undefined)
         resolveSpec(undefined, withEnvironmentVersion(all), { path: "", state: "stopped", nodeName: nodeNameOf() });

@@ -45,8 +45,8 @@ export function unknownCommand(group: readonly string[], rest: readonly string[]
   const prefix = group.map((word) => `${word} `).join("");
   const names = commands.filter((c) => c.name.startsWith(prefix)).map((c) => c.name.slice(prefix.length).split(" ")[0]!);
   const near = nearest(rest[0]!, group.length > 0 ? names : [...names, ...Object.keys(aliases)]);
-  const meant = equivalentOf([...group, ...rest]) ?? (near && displayName(prefix + near));
-  const hint = meant ? `did you mean '${meant}'? ` : "";
+  const suggestion = equivalentOf([...group, ...rest]) ?? (near && displayName(prefix + near));
+  const hint = suggestion ? `did you mean '${suggestion}'? ` : "";
   const list = `'kubun help ${displayName(prefix).trim() || "--all"}' lists the commands`;
   return new UsageError(`unknown command ${JSON.stringify(displayName(prefix) + rest[0])}; ${hint}${list}`);
 }

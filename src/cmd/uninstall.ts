@@ -1,9 +1,9 @@
 // `kubun uninstall`: removes what `install` created, and nothing else.
 
 import { existsSync, lstatSync, readlinkSync, rmSync } from "node:fs";
-import { checkDeletion, leaveFirst, lossOf } from "../cluster/deletion.ts";
+import { checkDeletion, leaveAdvice, lossOf } from "../cluster/deletion.ts";
 import { readBackupRecord } from "../cluster/health/backups.ts";
-import { leaveKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
+import { removeFromKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
 import { displayName, shortName } from "../cluster/model/component-names.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
 import { remedy } from "../cluster/model/remedy.ts";
@@ -33,7 +33,7 @@ async function removeData(root: string, name: string): Promise<string[]> {
       if (cluster.worker && root === "") left.push(...(await (await import("../cluster/join/leave.ts")).tryDeregister(dir)));
       const backups = readBackupRecord(dir);
       if (backups?.lastSuccess) left.push(`the scheduled backups in ${backups.to} were kept`);
-      left.push(...(await leaveKubeconfigs(dir)));
+      left.push(...(await removeFromKubeconfigs(dir)));
       left.push(...(await dir.purge()).map((file) => `${dir.file(file)} does not belong to the cluster and was kept`));
     }
     removeEmpty(at(root, workingDirOf(name)));
@@ -46,7 +46,7 @@ async function checkData(dir: DataDir): Promise<void> {
   const cluster = dir.read();
   if (!cluster) return;
   const volumes = `add --keep-data, and then run ${remedy("leave --keep-volumes", dir)} or ${remedy("leave --purge", dir)}`;
-  checkDeletion(await lossOf(dir, cluster), { peers: leaveFirst(dir), volumes });
+  checkDeletion(await lossOf(dir, cluster), { peers: leaveAdvice(dir), volumes });
 }
 
 /** Makes a component undo its changes to the machine, such as rules, mounts and cgroups. */
@@ -92,12 +92,12 @@ export default command({
     if (root === "" && process.getuid?.() !== 0) throw needsRoot("managing services needs root");
     const init = o.init === "auto" ? runningInit() : inits[o.init];
     const found = installed(services, root, init.file);
-    const there = found.map(({ name }) => name);
+    const installedNames = found.map(({ name }) => name);
     const isRequested = (name: string) => args.map(shortName).includes(name) || args.join(" ") === name || args.includes(unitOf(name));
-    const names = args.length === 0 ? there : there.filter(isRequested);
+    const names = args.length === 0 ? installedNames : installedNames.filter(isRequested);
     if (args.length > 0 && names.length === 0)
       throw new UsageError(
-        `${args.join(" ")} is not installed; ${there.length > 0 ? `installed: ${there.map(displayName).join(", ")}` : "nothing is"}`,
+        `${args.join(" ")} is not installed; ${installedNames.length > 0 ? `installed: ${installedNames.map(displayName).join(", ")}` : "nothing is"}`,
       );
     if (root === "" && !o["keep-data"])
       for (const name of names) if (hasDataDir.includes(name)) await checkData(new DataDir(await installedDataDir(root, name)));
@@ -117,7 +117,7 @@ export default command({
       });
     progress.close();
     if (root === "") init.reload();
-    if (names.length === there.length) removeProgram(root);
+    if (names.length === installedNames.length) removeProgram(root);
     removeEmpty(at(root, SETTINGS));
     for (const line of left) process.stdout.write(`${line}\n`);
     process.stdout.write(names.length > 0 ? `uninstalled: ${names.map(unitOf).join(", ")}\n` : "nothing is installed\n");

@@ -5,7 +5,7 @@ import { formatNetwork, type Network } from "../api/rules/ip.ts";
 import { Resync } from "../network/resync.ts";
 import { StaticTables } from "../network/static-tables.ts";
 import type { Component } from "../platform/component.ts";
-import { endLostConnections } from "../platform/linux/lost-connections.ts";
+import { closeLostConnections } from "../platform/linux/lost-connections.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { MetricSet } from "../platform/metrics.ts";
 import { type Clock, realClock, wait } from "../platform/time/clock.ts";
@@ -186,7 +186,7 @@ export class Flannel implements Component {
       }
       this.#log.warn("External interface changed; selecting it again", { interface: session.external.name });
       // Connections to etcd or the API server may use the old address, and the new one must be published.
-      endLostConnections();
+      closeLostConnections();
       ending.abort();
       return [];
     };

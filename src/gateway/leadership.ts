@@ -32,10 +32,10 @@ export class Leadership {
    * @param apiServers the EndpointSlices of the Service "kubernetes"
    */
   update(apiServers: readonly discovery.EndpointSlice[]): void {
-    const hasRivals = apiServers.some(({ endpoints }) => (endpoints?.length ?? 0) > 1);
-    if (hasRivals === (this.#election !== undefined)) return;
+    const hasOtherCandidates = apiServers.some(({ endpoints }) => (endpoints?.length ?? 0) > 1);
+    if (hasOtherCandidates === (this.#election !== undefined)) return;
     this.#election?.abort();
-    const election = hasRivals ? new AbortController() : undefined;
+    const election = hasOtherCandidates ? new AbortController() : undefined;
     this.#election = election;
     if (election) this.#running = this.#running.then(() => this.#campaign(election.signal));
     this.#onChange();

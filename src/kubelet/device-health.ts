@@ -17,7 +17,7 @@ const usesPlugins = ({ resources }: coreV1.Container) => Object.keys(resources?.
 
 export const usesDevices = ({ spec }: coreV1.Pod): boolean => Boolean(spec.resourceClaims?.length) || spec.containers.some(usesPlugins);
 
-function ofPlugins(pod: coreV1.Pod, container: coreV1.Container, { devices }: HealthSources): coreV1.ResourceStatus[] {
+function pluginDeviceHealth(pod: coreV1.Pod, container: coreV1.Container, { devices }: HealthSources): coreV1.ResourceStatus[] {
   if (!usesPlugins(container)) return [];
   const byResource = Map.groupBy(devices.heldBy(pod.metadata.uid!, container.name), ({ resource }) => resource);
   return Array.from(byResource, ([name, held]) => ({
@@ -26,7 +26,11 @@ function ofPlugins(pod: coreV1.Pod, container: coreV1.Container, { devices }: He
   }));
 }
 
-function ofClaim(pod: coreV1.Pod, claim: coreV1.ResourceClaim, { claims, drivers, gates }: HealthSources): coreV1.ResourceStatus[] {
+function claimDeviceHealth(
+  pod: coreV1.Pod,
+  claim: coreV1.ResourceClaim,
+  { claims, drivers, gates }: HealthSources,
+): coreV1.ResourceStatus[] {
   const { name, request } = claim;
   const resources = new Map<string, coreV1.ResourceHealth>();
   for (const { DriverState } of claims.preparedFor(pod, { name: "", resources: { claims: [claim] } }))
@@ -42,5 +46,8 @@ function ofClaim(pod: coreV1.Pod, claim: coreV1.ResourceClaim, { claims, drivers
 
 export function deviceHealth(pod: coreV1.Pod, container: coreV1.Container, sources: HealthSources): coreV1.ResourceStatus[] {
   if (!sources.gates.enabled("ResourceHealthStatus")) return [];
-  return [...ofPlugins(pod, container, sources), ...(container.resources?.claims ?? []).flatMap((claim) => ofClaim(pod, claim, sources))];
+  return [
+    ...pluginDeviceHealth(pod, container, sources),
+    ...(container.resources?.claims ?? []).flatMap((claim) => claimDeviceHealth(pod, claim, sources)),
+  ];
 }

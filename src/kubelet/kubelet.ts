@@ -39,7 +39,7 @@ import { NodePaths } from "./model/node-paths.ts";
 import { type Threshold, thresholdsOf, withAllocatable } from "./model/thresholds.ts";
 import { NodeAgent } from "./node/agent.ts";
 import { defaultIP, fileSystem, type Machine, machine } from "./node/machine.ts";
-import { allocatable, forPods, reservations } from "./node/reserved.ts";
+import { allocatable, reservations, unreservedCapacity } from "./node/reserved.ts";
 import { capacity } from "./node/status.ts";
 import type { KubeletOptions } from "./options.ts";
 import { CsiDrivers } from "./plugins/csi-drivers.ts";
@@ -58,7 +58,7 @@ import type { TopologyManager } from "./topology/manager.ts";
 import { isManaged } from "./topology/settings.ts";
 import { staged } from "./volumes/csi-data.ts";
 import { uniqueName } from "./volumes/csi-names.ts";
-import { VolumeUpkeep } from "./volumes/upkeep.ts";
+import { VolumeReconciler } from "./volumes/reconciler.ts";
 
 /** Milliseconds between attempts to connect to a runtime that is starting. */
 const DIAL_PERIOD = 20;
@@ -168,15 +168,15 @@ export class Kubelet implements Component {
       changed: (uid) => this.#pods?.runtimeChanged(uid),
       // An external runtime may have pods of other kubelets.
       observed: (pod) => (pod.owner === undefined || pod.owner === o.rootDir) && links.update(pod),
-      trouble: (text) => this.#runtimeState(text),
+      onRuntimeError: (text) => this.#runtimeState(text),
     });
     this.#pleg = pleg;
     const given = reservations([o.systemReserved, o.kubeReserved], o.reservedSystemCPUs);
     const whole = capacity({ machine: this.#machine, storage: fileSystem(o.rootDir).total, maxPods: o.maxPods });
-    const memoryForPods = toBytes(forPods(whole, given).memory!);
+    const memoryForPods = toBytes(unreservedCapacity(whole, given).memory!);
     const isEnforced = o.enforceNodeAllocatable.length > 0;
     const memoryLimit = isEnforced && memoryForPods < toBytes(whole.memory!) ? memoryForPods : undefined;
-    const room = allocatable(whole, given, this.#thresholds);
+    const nodeAllocatable = allocatable(whole, given, this.#thresholds);
     const context = podContext(o, {
       machine: this.#machine,
       log: this.#log,
@@ -193,12 +193,12 @@ export class Kubelet implements Component {
       events,
       hostIPs,
       serviceInformer,
-      room,
+      allocatable: nodeAllocatable,
       memoryLimit,
-      cpuForPods: toMilli((isEnforced ? forPods(whole, given) : whole).cpu!),
+      cpuForPods: toMilli((isEnforced ? unreservedCapacity(whole, given) : whole).cpu!),
       cgroupDriver: await cgroupDriverOf(cri, o.cgroupDriver),
       selinux: !this.#machine.selinux ? "absent" : (await labelsContainers(cri, version.runtimeName)) ? "used" : "unused",
-      topology: isManaged(o) ? await this.#topology(cri, pleg, room) : undefined,
+      topology: isManaged(o) ? await this.#topology(cri, pleg, nodeAllocatable) : undefined,
     });
     this.#statuses = context.statuses;
     this.#probes = context.probes;
@@ -223,7 +223,7 @@ export class Kubelet implements Component {
       port: () => this.#server?.port ?? 10250,
       runtimeVersion: `${version.runtimeName}://${version.runtimeVersion}`,
       declaredFeatures: declaredFeatures(gates, version.runtimeName === "kubun"),
-      allocatable: room,
+      allocatable: nodeAllocatable,
       pressure: () => this.#eviction?.conditions ?? [],
       devices: () => this.#devices.resources(),
       volumesInUse: async () => (await staged(o.rootDir)).map((v) => uniqueName(v.driverName, v.volumeHandle)).sort(),
@@ -233,8 +233,8 @@ export class Kubelet implements Component {
     const manager = new PodManager({
       context,
       rootDir: o.rootDir,
-      place: {
-        room: { ...room, ...context.allocatable(), pods: o.maxPods },
+      admission: {
+        allocatable: { ...nodeAllocatable, ...context.allocatable(), pods: o.maxPods },
         sysctls,
         hasDevicePlugin: (resource) => this.#devices.manages(resource),
         declaredFeatures: gates.enabled("NodeDeclaredFeatures") ? declaredFeatures(gates) : undefined,
@@ -283,7 +283,7 @@ export class Kubelet implements Component {
       storageLimits: o.localStorageCapacityIsolation,
       memoryForPods,
       active: () => manager.active,
-      end: (pod, why) => manager.end(pod, why),
+      killPod: (pod, why) => manager.terminate(pod, why),
       reclaimDisk: () => collector.removeUnused(),
       changed: () => void node.update(),
       warn: (reason, message) => node.warn(reason, message),
@@ -302,10 +302,10 @@ export class Kubelet implements Component {
       handlers: { CSIPlugin: this.#drivers, DevicePlugin: this.#devices, DRAPlugin: this.#deviceDrivers },
       log: this.#log,
     });
-    const upkeep = new VolumeUpkeep(context.volumes, this.#drivers, this.#log);
-    this.#background.push(plugins, upkeep);
+    const volumeReconciler = new VolumeReconciler(context.volumes, this.#drivers, this.#log);
+    this.#background.push(plugins, volumeReconciler);
     if (this.#stopped) return;
-    upkeep.start();
+    volumeReconciler.start();
     this.#drivers.ensureCsiNode().catch((err: unknown) => this.#log.warn("Failed to create the CSINode; will retry", { err }));
     this.#deviceDrivers.start();
     const { claims, topology } = context;
@@ -323,12 +323,12 @@ export class Kubelet implements Component {
     return this.#pods?.isActive(uid) ?? false;
   }
 
-  async #topology(cri: Cri, pleg: Pleg, room: Record<string, string>): Promise<TopologyManager> {
+  async #topology(cri: Cri, pleg: Pleg, nodeAllocatable: Record<string, string>): Promise<TopologyManager> {
     const { TopologyManager } = await import("./topology/manager.ts");
     const { memory, hugePages } = this.#machine;
     return new TopologyManager({
       ...{ ...this.#options, cri, pleg, log: this.#log },
-      keptMemory: Object.values(hugePages).reduce((left, bytes) => left - bytes, memory - toBytes(room.memory!)),
+      keptMemory: Object.values(hugePages).reduce((left, bytes) => left - bytes, memory - toBytes(nodeAllocatable.memory!)),
       devices: () => this.#devices.byNodes(),
       isActive: (uid) => this.#isActive(uid),
     });
@@ -339,8 +339,8 @@ export class Kubelet implements Component {
       groups: this.#shutdownGroups,
       rootDir: this.#options.rootDir,
       active: () => manager.active,
-      end: (pod, why) => {
-        manager.end(pod, why);
+      killPod: (pod, why) => {
+        manager.terminate(pod, why);
         return manager.cleaned(pod);
       },
       changed: () => void node.update(),
@@ -361,8 +361,15 @@ export class Kubelet implements Component {
   async #staticPods(manager: PodManager, context: PodContext, node: NodeAgent) {
     const { staticPodPath: path, transport, nodeName } = this.#options;
     if (!path) return undefined;
-    const [{ MirrorPods, StaticPods }, { MirrorKeeper }] = await Promise.all([import("./config/static-pods.ts"), import("./mirrors.ts")]);
-    const keeper = new MirrorKeeper(new MirrorPods(transport, () => node.node?.metadata.uid, this.#log), context.statuses, nodeName);
+    const [{ MirrorPods, StaticPods }, { MirrorPodReconciler }] = await Promise.all([
+      import("./config/static-pods.ts"),
+      import("./mirrors.ts"),
+    ]);
+    const reconciler = new MirrorPodReconciler(
+      new MirrorPods(transport, () => node.node?.metadata.uid, this.#log),
+      context.statuses,
+      nodeName,
+    );
     const files = new StaticPods({
       path,
       nodeName,
@@ -370,16 +377,16 @@ export class Kubelet implements Component {
       log: this.#log,
       put: (pod) => {
         manager.put(pod);
-        keeper.putStatic(pod);
+        reconciler.putStatic(pod);
       },
       delete: (pod) => {
         manager.delete(pod);
-        keeper.deleteStatic(pod);
+        reconciler.deleteStatic(pod);
       },
     });
     await files.start();
-    this.#background.push(files, keeper);
-    return keeper;
+    this.#background.push(files, reconciler);
+    return reconciler;
   }
 
   /** Connects to the runtime, with retries, because it may still be starting. */
@@ -421,11 +428,11 @@ export class Kubelet implements Component {
       imageCalls: this.#options.imageCalls,
       componentLogs: this.#options.componentLogs,
       listFlows: this.#options.listFlows,
-      figures: () => ({
+      nodeMetrics: () => ({
         evictions: this.#eviction?.evictions ?? new Map(),
         shutdown: this.#shutdown?.times ?? { start: 0, end: 0 },
       }),
-      trouble: () => this.#runtimeError,
+      healthError: () => this.#runtimeError,
       log: this.#log,
     });
   }
@@ -436,8 +443,8 @@ export class Kubelet implements Component {
   }
 
   /** Hints that a container or sandbox is exiting, so that its pod is refreshed before the next relist. */
-  expectEnd(containerId: string): void {
-    this.#pleg?.expectEnd(containerId);
+  expectExit(containerId: string): void {
+    this.#pleg?.expectExit(containerId);
   }
 
   /** Stops the kubelet. Containers keep running. */

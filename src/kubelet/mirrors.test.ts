@@ -5,7 +5,7 @@ import { pods } from "../client/resources.ts";
 import { logger } from "../platform/log.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { MirrorPods, staticPod } from "./config/static-pods.ts";
-import { MirrorKeeper } from "./mirrors.ts";
+import { MirrorPodReconciler } from "./mirrors.ts";
 import { StatusManager } from "./pod/status-manager.ts";
 
 const log = logger("mirrors-test");
@@ -29,7 +29,7 @@ async function eventually<T>(probe: () => Promise<T | undefined>): Promise<T> {
 test("a failed create or delete of a mirror pod is retried", async () => {
   const api = new MemoryApi();
   const statuses = new StatusManager(api, log);
-  const keeper = new MirrorKeeper(new MirrorPods(api, () => undefined, log), statuses, "n1");
+  const keeper = new MirrorPodReconciler(new MirrorPods(api, () => undefined, log), statuses, "n1");
   const refusals: string[] = [];
   api.refuse = (verb) => {
     if (refusals.includes(verb)) return;

@@ -11,7 +11,7 @@ const retries: BackoffOptions = { initial: 500, max: 30_000, factor: 2, jitter: 
 
 const nameOf = (pod: coreV1.Pod) => `${pod.metadata.namespace}/${pod.metadata.name}`;
 
-export class MirrorKeeper {
+export class MirrorPodReconciler {
   readonly #api: MirrorPods;
   readonly #statuses: StatusManager;
   readonly #nodeName: string;

@@ -7,10 +7,10 @@ import type { ComponentLogs } from "./server/logs.ts";
 import type { Serving } from "./server/serving.ts";
 import type { KubeletSettings } from "./settings.ts";
 
-type Needed = "containerRuntimeEndpoint" | "rootDir";
+type RequiredSetting = "containerRuntimeEndpoint" | "rootDir";
 
 /** Options of a kubelet. Omitted settings have upstream's defaults. */
-export interface KubeletOptions extends Partial<Omit<KubeletSettings, Needed>>, Pick<KubeletSettings, Needed> {
+export interface KubeletOptions extends Partial<Omit<KubeletSettings, RequiredSetting>>, Pick<KubeletSettings, RequiredSetting> {
   transport: ApiTransport;
   /** What /flagz shows; by default the settings. */
   flags?: FlagValues;

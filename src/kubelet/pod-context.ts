@@ -63,7 +63,7 @@ export interface Parts {
   hostIPs: string[];
   serviceInformer: Informer<coreV1.Service>;
   /** Node allocatable. */
-  room: Record<string, string>;
+  allocatable: Record<string, string>;
   /** Bytes that all pods may use together; undefined where nothing limits that. */
   memoryLimit: number | undefined;
   /** Milli-CPUs that are not reserved. */
@@ -75,10 +75,10 @@ export interface Parts {
 
 export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): PodContext {
   const { cri, runtimeName, runtimeVersion, pleg, objects, events, hostIPs } = parts;
-  const { serviceInformer, room, memoryLimit, topology, machine, log } = parts;
+  const { serviceInformer, allocatable, memoryLimit, topology, machine, log } = parts;
   const tokens = new TokenManager(o.transport);
   const statuses = new StatusManager(o.transport, log);
-  const resources = { cpu: room.cpu!, memory: room.memory!, "ephemeral-storage": room["ephemeral-storage"]! };
+  const resources = { cpu: allocatable.cpu!, memory: allocatable.memory!, "ephemeral-storage": allocatable["ephemeral-storage"]! };
   const gates = gatesOf(o);
   const probes = new ProbeManager({
     run: (probe, target) =>

@@ -34,7 +34,7 @@ const device = ({ resource, id, node }: PlacedDevice) => ({
 /** Per-NUMA amounts include devices as well as memory. */
 const isMemory = (resource: string) => resource === "memory" || resource.startsWith("hugepages-");
 
-function ofContainer(o: PodResourcesOptions, pod: coreV1.Pod, container: coreV1.Container) {
+function containerResources(o: PodResourcesOptions, pod: coreV1.Pod, container: coreV1.Container) {
   const uid = pod.metadata.uid!;
   const { cpus = [], memoryNodes = [], holds = {} } = o.topology?.shareOf(uid, container.name) ?? {};
   const claims = o.gates.enabled("KubeletPodResourcesDynamicResources") ? o.claims.preparedFor(pod, container) : [];
@@ -58,11 +58,11 @@ function ofContainer(o: PodResourcesOptions, pod: coreV1.Pod, container: coreV1.
   };
 }
 
-function ofPods(o: PodResourcesOptions, pods: readonly coreV1.Pod[]) {
+function listPodResources(o: PodResourcesOptions, pods: readonly coreV1.Pod[]) {
   return pods.map((pod) => ({
     name: pod.metadata.name,
     namespace: pod.metadata.namespace,
-    containers: lasting(pod.spec).map((container) => ofContainer(o, pod, container)),
+    containers: lasting(pod.spec).map((container) => containerResources(o, pod, container)),
   }));
 }
 
@@ -84,13 +84,13 @@ function allocatable({ devices, topology }: PodResourcesOptions) {
 export async function servePodResources(o: PodResourcesOptions): Promise<RpcListener | undefined> {
   const { createRpcServer, service } = await import("../rpc/server.ts");
   const lister = service(PodResourcesLister, {
-    list: () => ({ podResources: ofPods(o, o.active()) }),
+    list: () => ({ podResources: listPodResources(o, o.active()) }),
     getAllocatableResources: () => allocatable(o),
     get({ podName, podNamespace }) {
       if (!o.gates.enabled("KubeletPodResourcesGet")) throw new RpcError(Code.Unknown, "PodResources API Get method disabled");
       const pod = o.active().find(({ metadata }) => metadata.name === podName && metadata.namespace === podNamespace);
       if (!pod) throw new RpcError(Code.Unknown, `pod ${podName} in namespace ${podNamespace} not found`);
-      return { podResources: ofPods(o, [pod])[0] };
+      return { podResources: listPodResources(o, [pod])[0] };
     },
   });
   const directory = join(o.rootDir, "pod-resources");

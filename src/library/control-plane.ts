@@ -27,7 +27,7 @@ function newPki(): PlanePki {
   const keys = newKeys();
   const validity = { notBefore: new Date(Date.now() - DAY), notAfter: new Date(Date.now() + 3650 * DAY) };
   return {
-    ca: issue({ commonName: "kubun-library", authority: true, ...validity }),
+    ca: issue({ commonName: "kubun-library", isCa: true, ...validity }),
     serviceAccountKeys: { privateKey: privatePem(keys.privateKey), publicKey: publicPem(keys.publicKey) },
   };
 }

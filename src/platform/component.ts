@@ -9,7 +9,7 @@ export interface Component {
   /** The component's URL, such as "https://127.0.0.1:6443". */
   readonly address?: string;
   /** Set for an external component, to the version that it reports. */
-  readonly elsewhere?: string;
+  readonly externalVersion?: string;
   /** Updates the cached state that notReady reports. */
   refresh?(): Promise<void>;
   /** For a component that supervises other processes: their rows, which `status` shows instead of its own. */

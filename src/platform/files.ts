@@ -117,7 +117,7 @@ export function readJson<T>(path: string): T | undefined {
 }
 
 /** Sets the umask to 022. The stricter umask of a hardened machine would lock non-root containers out of their own root directory. */
-export function shareNewFiles(): void {
+export function setDefaultUmask(): void {
   process.umask(0o022);
 }
 

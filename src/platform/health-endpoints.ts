@@ -4,13 +4,13 @@ import { type Histogram, METRICS_CONTENT_TYPE } from "./metrics.ts";
 
 export interface Monitored {
   /** Paths that report only that the process runs. Default /livez. */
-  alive?: readonly string[];
+  livenessPaths?: readonly string[];
   /** Why the component is not ready. */
   notReady(): string | undefined;
   /** Prometheus text format. */
   metrics?(): string;
   /** Why the configuration forbids serving metrics here, if it does. */
-  withheld?(): string | undefined;
+  metricsForbidden?(): string | undefined;
   /** The histograms in `metrics` that have native buckets. */
   nativeHistograms?(): readonly Histogram[] | undefined;
 }
@@ -23,14 +23,14 @@ const metricsResponse = (text: string): Response => new Response(text, { headers
 export function healthEndpoints(component: Monitored): (path: string) => Response {
   const results = new HealthResults();
   const check = (path: string): string | undefined => {
-    const isPing = (component.alive ?? ["/livez"]).includes(path);
+    const isPing = (component.livenessPaths ?? ["/livez"]).includes(path);
     const problem = isPing ? undefined : component.notReady();
     results.add(isPing ? "ping" : "ready", path.slice(1), problem === undefined);
     return problem;
   };
   return (path) => {
-    const withheld = path.startsWith("/metrics") && component.withheld?.();
-    if (withheld) return new Response(`${withheld}\n`, { status: 403 });
+    const metricsForbidden = path.startsWith("/metrics") && component.metricsForbidden?.();
+    if (metricsForbidden) return new Response(`${metricsForbidden}\n`, { status: 403 });
     if (path === "/metrics" && component.metrics) return metricsResponse(component.metrics());
     if (path === "/metrics/slis" && component.metrics) {
       // Upstream has results only because the kubelet probes its pods. Nothing may be probing this process, so the checks run here.

@@ -2,7 +2,7 @@
 // (golang.org/x/net/http/httpproxy), as containerd does.
 import { BlockList, isIP } from "node:net";
 import { domainToASCII } from "node:url";
-import { certificatesIn, systemCAs, trusting } from "./crypto/trust.ts";
+import { certificatesIn, systemCAs, tlsTrustOptions } from "./crypto/trust.ts";
 import { fetchByAddress } from "./runtime/direct-fetch.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -83,7 +83,7 @@ export interface OutsideTls {
 }
 
 function tlsOptions({ ca = [], roots, rejectUnauthorized, ...client }: OutsideTls = {}): BunFetchRequestInitTLS {
-  return { ...client, ...trusting([roots || systemCAs(), ...certificatesIn(ca)].join("\n"), rejectUnauthorized === false) };
+  return { ...client, ...tlsTrustOptions([roots || systemCAs(), ...certificatesIn(ca)].join("\n"), rejectUnauthorized === false) };
 }
 
 /** The settings for one URL in a redirect chain. */

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { lacks } from "../testing/needs.ts";
 import { until } from "../testing/until.ts";
-import { alive, identify, notices, run } from "./process.ts";
+import { alive, identify, reactsToSignal, run } from "./process.ts";
 
 const stateOf = (pid: number) => /^.*\) (\S)/s.exec(readFileSync(`/proc/${pid}/stat`, "latin1"))![1];
 
@@ -48,10 +48,10 @@ test.skipIf(lacks("root"))("PID 1 of a namespace notices only signals that it ha
     const child = Bun.spawn(["unshare", ...flags, "sh", "-c", `${script}; echo up; read end`], { stdin: "pipe", stdout: "pipe" });
     await child.stdout.getReader().read();
     const pid = Number(readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, "utf8"));
-    const results = [notices(child.pid, 15), notices(pid, 15)];
+    const results = [reactsToSignal(child.pid, 15), reactsToSignal(pid, 15)];
     child.stdin.end();
     await child.exited;
-    return [...results, notices(pid, 15)];
+    return [...results, reactsToSignal(pid, 15)];
   };
   // A process outside the namespace, or one that is gone, always counts as noticing.
   expect(await inside("true")).toEqual([true, false, true]);

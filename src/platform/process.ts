@@ -65,7 +65,7 @@ export async function killAfter(processes: readonly ProcessId[], grace: number):
  * Whether a terminating signal has any effect on a process. PID 1 of a namespace gets only the signals that it handles
  * (pid_namespaces(7)). Also true if the process is gone.
  */
-export function notices(pid: number, signal: number): boolean {
+export function reactsToSignal(pid: number, signal: number): boolean {
   let status: string;
   try {
     status = readFileSync(`/proc/${pid}/status`, "utf8");

@@ -1,6 +1,6 @@
 // Callback-based UDP and TCP sockets, without streams.
 
-import { trusting } from "./crypto/trust.ts";
+import { tlsTrustOptions } from "./crypto/trust.ts";
 import { runtime } from "./runtime/runtime.ts";
 
 export interface HostPort {
@@ -93,7 +93,7 @@ export const connectTls = <T>({ host, port }: HostPort, tls: ClientTls, { open, 
   runtime.connect<T>({
     hostname: host,
     port,
-    tls: { ...tls, ...trusting(tls.ca) },
+    tls: { ...tls, ...tlsTrustOptions(tls.ca) },
     socket: {
       ...handler,
       open() {},

@@ -2,9 +2,9 @@ import { describe, expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { restartsAfter } from "../api/rules/restarts.ts";
 import { computePodActions, type PodActions } from "./actions.ts";
+import type { ProbeResults } from "./probe-results.ts";
 import type { RuntimePod } from "./runtime-pod.ts";
-import { container, exited, makePod, runtimePod, sandbox, verdicts } from "./testing.ts";
-import type { Verdicts } from "./verdicts.ts";
+import { container, exited, makePod, probeResults, runtimePod, sandbox } from "./testing.ts";
 
 /** Summarizes the actions in one line, so that a table of cases is readable. */
 function summary(a: PodActions): string {
@@ -39,7 +39,7 @@ const sidecar: Partial<coreV1.PodSpec> = {
 };
 const up = [sandbox()];
 
-const cases: [title: string, spec: Partial<coreV1.PodSpec>, rt: RuntimePod, expected: string, verdicts?: Partial<Verdicts>][] = [
+const cases: [title: string, spec: Partial<coreV1.PodSpec>, rt: RuntimePod, expected: string, verdicts?: Partial<ProbeResults>][] = [
   ["a new pod gets its sandbox and containers", two, runtimePod([], []), "kill pod, sandbox 0, start a, start b"],
   ["a running pod is left alone", two, runtimePod(up, [container("a"), container("b")]), "nothing"],
   ["a missing container is started", two, runtimePod(up, [container("a")]), "start b"],
@@ -150,13 +150,13 @@ const cases: [title: string, spec: Partial<coreV1.PodSpec>, rt: RuntimePod, expe
 describe("computePodActions", () => {
   for (const [title, spec, rt, expected, v] of cases) {
     test(title, () => {
-      expect(summary(computePodActions(makePod(spec), rt, verdicts(v)))).toBe(expected);
+      expect(summary(computePodActions(makePod(spec), rt, probeResults(v)))).toBe(expected);
     });
   }
 
   test("a pod that is being deleted starts nothing", () => {
     const pod = makePod(two, { deletionTimestamp: "2026-01-01T00:00:00Z" });
-    expect(summary(computePodActions(pod, runtimePod(up, [container("a")]), verdicts()))).toBe("nothing");
+    expect(summary(computePodActions(pod, runtimePod(up, [container("a")]), probeResults()))).toBe("nothing");
   });
 
   test("restart rules of a container win over the policies", () => {
@@ -172,6 +172,6 @@ describe("computePodActions", () => {
 
 test("after a reboot, a container with a restart policy of its own gets a new sandbox in a pod that never restarts", () => {
   const pod = makePod({ restartPolicy: "Never", containers: [{ name: "a", restartPolicy: "Always" }] });
-  const actions = computePodActions(pod, runtimePod([sandbox({ ready: false })], [exited("a", 255)]), verdicts());
+  const actions = computePodActions(pod, runtimePod([sandbox({ ready: false })], [exited("a", 255)]), probeResults());
   expect(actions).toMatchObject({ createSandbox: true, containers: [{ name: "a" }] });
 });

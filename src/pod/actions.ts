@@ -4,10 +4,10 @@
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { isSidecar } from "../api/rules/pods.ts";
 import { restartsAfter } from "../api/rules/restarts.ts";
-import { isMadeFrom } from "./labels.ts";
+import { matchesHash } from "./labels.ts";
+import type { ProbeResults } from "./probe-results.ts";
 import { containersToRemove } from "./restart-all.ts";
 import { findContainer, isLive, type RuntimeContainer, type RuntimePod } from "./runtime-pod.ts";
-import type { Verdicts } from "./verdicts.ts";
 
 export type KillReason = "LivenessProbe" | "StartupProbe" | "Changed" | "Unknown";
 
@@ -74,7 +74,7 @@ function sandboxDecision(pod: coreV1.Pod, rt: RuntimePod): SandboxDecision {
 }
 
 /** Whether the runtime's state shows that every init container has run. */
-export function hasInitialized(pod: coreV1.Pod, rt: RuntimePod, verdicts: Verdicts): boolean {
+export function hasInitialized(pod: coreV1.Pod, rt: RuntimePod, probeResults: ProbeResults): boolean {
   const inits = pod.spec.initContainers ?? [];
   // An existing regular container proves it, even after the init containers were garbage collected.
   if (pod.spec.containers.some((c) => findContainer(rt, c.name))) return true;
@@ -82,21 +82,21 @@ export function hasInitialized(pod: coreV1.Pod, rt: RuntimePod, verdicts: Verdic
     const status = findContainer(rt, c.name);
     if (!status) return false;
     if (isSidecar(c)) {
-      if (status.state !== "running" || !verdicts.started(status.id)) return false;
+      if (status.state !== "running" || !probeResults.started(status.id)) return false;
     } else if (status.state !== "exited" || status.exitCode !== 0) return false;
   }
   return true;
 }
 
-function initActions(pod: coreV1.Pod, rt: RuntimePod, verdicts: Verdicts, actions: PodActions): boolean {
+function initActions(pod: coreV1.Pod, rt: RuntimePod, probeResults: ProbeResults, actions: PodActions): boolean {
   const inits = pod.spec.initContainers ?? [];
   if (inits.length === 0) return true;
-  const mainsExist = pod.spec.containers.some((c) => {
+  const hasRegularContainers = pod.spec.containers.some((c) => {
     const status = findContainer(rt, c.name);
     return status !== undefined && status.sandboxId === actions.sandboxId;
   });
-  if (mainsExist) {
-    for (const c of inits) if (isSidecar(c)) sidecarActions(c, pod, rt, verdicts, actions);
+  if (hasRegularContainers) {
+    for (const c of inits) if (isSidecar(c)) sidecarActions(c, pod, rt, probeResults, actions);
     return true;
   }
   // Init containers run in order: each must complete, or start if it is a sidecar, before the next.
@@ -104,7 +104,7 @@ function initActions(pod: coreV1.Pod, rt: RuntimePod, verdicts: Verdicts, action
     const found = findContainer(rt, c.name);
     const status = found?.sandboxId === actions.sandboxId ? found : undefined;
     if (isSidecar(c)) {
-      if (!sidecarActions(c, pod, rt, verdicts, actions)) return false;
+      if (!sidecarActions(c, pod, rt, probeResults, actions)) return false;
       continue;
     }
     if (!status || status.state === "created") {
@@ -134,7 +134,7 @@ function initActions(pod: coreV1.Pod, rt: RuntimePod, verdicts: Verdicts, action
 }
 
 /** Starts or restarts a sidecar if needed. Returns true once it has started, so that the next init container may start. */
-function sidecarActions(c: coreV1.Container, pod: coreV1.Pod, rt: RuntimePod, verdicts: Verdicts, actions: PodActions): boolean {
+function sidecarActions(c: coreV1.Container, pod: coreV1.Pod, rt: RuntimePod, probeResults: ProbeResults, actions: PodActions): boolean {
   const found = findContainer(rt, c.name);
   const status = found?.sandboxId === actions.sandboxId ? found : undefined;
   if (!status || status.state === "created" || status.state === "exited") {
@@ -151,29 +151,29 @@ function sidecarActions(c: coreV1.Container, pod: coreV1.Pod, rt: RuntimePod, ve
     actions.initContainers.push(c);
     return false;
   }
-  const verdict = runningVerdict(c, status, verdicts, "Init container");
+  const verdict = runningVerdict(c, status, probeResults, "Init container");
   if (verdict) {
     actions.kill.push({ container: status, spec: c, message: `${verdict.message}, will be restarted`, reason: verdict.reason });
     actions.initContainers.push(c);
     return false;
   }
-  return verdicts.started(status.id);
+  return probeResults.started(status.id);
 }
 
 function runningVerdict(
   c: coreV1.Container,
   status: RuntimeContainer,
-  verdicts: Verdicts,
+  probeResults: ProbeResults,
   kind: string,
 ): { message: string; reason: KillReason } | undefined {
-  if (!isMadeFrom(status.hash, c)) return { message: `${kind} ${c.name} definition changed`, reason: "Changed" };
-  if (verdicts.livenessFailed(status.id)) return { message: `${kind} ${c.name} failed liveness probe`, reason: "LivenessProbe" };
-  if (verdicts.startupFailed(status.id)) return { message: `${kind} ${c.name} failed startup probe`, reason: "StartupProbe" };
+  if (!matchesHash(status.hash, c)) return { message: `${kind} ${c.name} definition changed`, reason: "Changed" };
+  if (probeResults.livenessFailed(status.id)) return { message: `${kind} ${c.name} failed liveness probe`, reason: "LivenessProbe" };
+  if (probeResults.startupFailed(status.id)) return { message: `${kind} ${c.name} failed startup probe`, reason: "StartupProbe" };
   return undefined;
 }
 
 /** Computes the actions for one sync of a pod. */
-export function computePodActions(pod: coreV1.Pod, rt: RuntimePod, verdicts: Verdicts): PodActions {
+export function computePodActions(pod: coreV1.Pod, rt: RuntimePod, probeResults: ProbeResults): PodActions {
   const sandbox = sandboxDecision(pod, rt);
   const actions: PodActions = {
     killPod: sandbox.create,
@@ -208,7 +208,7 @@ export function computePodActions(pod: coreV1.Pod, rt: RuntimePod, verdicts: Ver
 
   for (const c of pod.spec.ephemeralContainers ?? []) if (!findContainer(rt, c.name)) actions.ephemeralContainers.push(c);
 
-  if (!initActions(pod, rt, verdicts, actions) || actions.killPod) return actions;
+  if (!initActions(pod, rt, probeResults, actions) || actions.killPod) return actions;
 
   let keep = 0;
   for (const c of pod.spec.containers) {
@@ -226,7 +226,7 @@ export function computePodActions(pod: coreV1.Pod, rt: RuntimePod, verdicts: Ver
       }
       continue;
     }
-    const verdict = runningVerdict(c, status, verdicts, "Container");
+    const verdict = runningVerdict(c, status, probeResults, "Container");
     if (!verdict) {
       keep++;
       continue;

@@ -20,34 +20,34 @@ const changes = (before: Resources, after: Resources): string[] =>
   ["cpu", "memory"].filter((name) => before.limits?.[name] !== after.limits?.[name] || before.requests?.[name] !== after.requests?.[name]);
 
 /** The resources applied to a container. */
-interface Given {
+interface AppliedResources {
   readonly own: Resources;
   readonly podLimits: Resources["limits"];
 }
 
-const wantedBy = (pod: coreV1.Pod, container: coreV1.Container): Given => ({
+const desiredResources = (pod: coreV1.Pod, container: coreV1.Container): AppliedResources => ({
   own: container.resources ?? {},
   podLimits: pod.spec.resources?.limits,
 });
 
 /** A container without a CPU or memory limit has that of its pod. */
-function effective({ own, podLimits = {} }: Given): Resources {
+function effective({ own, podLimits = {} }: AppliedResources): Resources {
   const inherited = Object.entries(podLimits).filter(([name]) => name === "cpu" || name === "memory");
   return inherited.length === 0 ? own : { ...own, limits: { ...Object.fromEntries(inherited), ...own.limits } };
 }
 
 export class ActuatedResources {
   /** By container ID. */
-  readonly #actuated = new Map<string, Given>();
+  readonly #actuated = new Map<string, AppliedResources>();
 
   /** The spec whose totals the pod's cgroup has. Undefined until the worker's first sync. */
-  ofPod: coreV1.PodSpec | undefined;
+  podSpec: coreV1.PodSpec | undefined;
 
   /** By name, the last container that was stopped for a resize. */
   readonly #restarting = new Map<string, string>();
 
   /** Returns a running container's actual resources for its status, if known. */
-  has({ id, resources, podLimits, state }: RuntimeContainer): Resources | undefined {
+  resourcesOf({ id, resources, podLimits, state }: RuntimeContainer): Resources | undefined {
     if (state !== "running") return undefined;
     const given = this.#actuated.get(id) ?? (resources && { own: resources, podLimits });
     if (!given) return undefined;
@@ -62,7 +62,7 @@ export class ActuatedResources {
     return initAndRegularContainers(pod.spec).flatMap((spec) => {
       const container = findContainer(rt, spec.name);
       if (container?.state !== "running") return [];
-      const wanted = wantedBy(pod, spec);
+      const wanted = desiredResources(pod, spec);
       // A container without the annotation was created by another kubelet. Assume that it matches the spec.
       const given = this.#actuated.get(container.id) ?? {
         own: container.resources ?? wanted.own,
@@ -76,7 +76,7 @@ export class ActuatedResources {
 
   /** Whether the pod's cgroup does not have the totals of the pod yet. */
   isPodDue({ spec }: coreV1.Pod): boolean {
-    return this.ofPod !== undefined && this.ofPod !== spec && !deepEqual(podTotals(this.ofPod), podTotals(spec));
+    return this.podSpec !== undefined && this.podSpec !== spec && !deepEqual(podTotals(this.podSpec), podTotals(spec));
   }
 
   /** Adds the restarts that a resize requires to the pod's actions. */
@@ -94,7 +94,7 @@ export class ActuatedResources {
 
   /** Records that a running container now has the resources of its spec. */
   applied(pod: coreV1.Pod, container: RuntimeContainer, spec: coreV1.Container): void {
-    this.#actuated.set(container.id, wantedBy(pod, spec));
+    this.#actuated.set(container.id, desiredResources(pod, spec));
   }
 
   /** Whether a container does not yet have the resources that the pod was granted. */

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { type Place, refusal } from "./admission.ts";
+import { type AdmissionContext, admissionFailure } from "./admission.ts";
 import { CONFIG_SOURCE_ANNOTATION } from "./labels.ts";
 import { SysctlAllowlist } from "./sysctls.ts";
 import { makePod as anyPod } from "./testing.ts";
 
-const place: Place = {
-  room: { pods: 3, cpu: "2", memory: "1Gi", "ephemeral-storage": "10Gi" },
+const place: AdmissionContext = {
+  allocatable: { pods: 3, cpu: "2", memory: "1Gi", "ephemeral-storage": "10Gi" },
   node: {
     metadata: { name: "n1", labels: { disk: "ssd" } },
     spec: {
@@ -143,7 +143,7 @@ describe("a pod is refused", () => {
   ];
   for (const [title, pod, others, reason, message] of cases)
     test(title, () => {
-      const answer = refusal(pod, others, place);
+      const answer = admissionFailure(pod, others, place);
       expect(answer?.reason).toBe(reason);
       if (message) expect(answer?.message).toBe(message);
     });

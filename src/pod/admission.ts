@@ -16,7 +16,7 @@ import { isCritical, isStaticPod } from "./labels.ts";
 import type { SysctlAllowlist } from "./sysctls.ts";
 
 /** Node allocatable. */
-export interface Room {
+export interface NodeAllocatable {
   pods: number;
   cpu: string;
   memory: string;
@@ -25,8 +25,8 @@ export interface Room {
 }
 
 /** The node as admission sees it. */
-export interface Place {
-  room: Room;
+export interface AdmissionContext {
+  allocatable: NodeAllocatable;
   node: coreV1.Node;
   sysctls: SysctlAllowlist;
   /** Whether a device plugin provides the resource. The device manager then checks its availability. */
@@ -44,11 +44,11 @@ export interface Place {
   /** The active pressure conditions. */
   pressure(): readonly coreV1.NodeConditionType[];
   /** Returns a reason if the node rejects all pods. */
-  closed?(): Refusal | undefined;
+  closed?(): AdmissionFailure | undefined;
 }
 
 /** Why a pod is rejected, as its status and event report it. */
-export interface Refusal {
+export interface AdmissionFailure {
   reason: string;
   message: string;
 }
@@ -58,12 +58,15 @@ const resources = ["cpu", "memory", "ephemeral-storage"] as const;
 /** The message prefix of an admission failure for insufficient resources. */
 export const SHORTAGE = "Node didn't have enough resource";
 
-const outOf = (resource: string, want: number, used: number, capacity: number): Refusal => ({
+const outOf = (resource: string, want: number, used: number, capacity: number): AdmissionFailure => ({
   reason: `OutOf${resource}`,
   message: `${SHORTAGE}: ${resource}, requested: ${want}, used: ${used}, capacity: ${capacity}`,
 });
 
-const failed = (predicate: string, text: string): Refusal => ({ reason: predicate, message: `Predicate ${predicate} failed: ${text}` });
+const failed = (predicate: string, text: string): AdmissionFailure => ({
+  reason: predicate,
+  message: `Predicate ${predicate} failed: ${text}`,
+});
 
 const OS_LABEL = "kubernetes.io/os";
 
@@ -73,7 +76,10 @@ const wantsAppArmor = (spec: coreV1.PodSpec): boolean =>
   );
 
 /** Runs the checks that do not depend on other pods. */
-function unfit({ metadata, spec }: coreV1.Pod, { node, sysctls, apparmor, declaredFeatures }: Place): Refusal | undefined {
+function checkNodePredicates(
+  { metadata, spec }: coreV1.Pod,
+  { node, sysctls, apparmor, declaredFeatures }: AdmissionContext,
+): AdmissionFailure | undefined {
   const forbidden = sysctls.refusal(spec);
   if (forbidden) return { reason: "SysctlForbidden", message: forbidden };
   if (!apparmor && wantsAppArmor(spec))
@@ -92,15 +98,21 @@ function unfit({ metadata, spec }: coreV1.Pod, { node, sysctls, apparmor, declar
   return undefined;
 }
 
-function insufficientResource(pod: coreV1.Pod, others: readonly coreV1.Pod[], { room, node, hasDevicePlugin }: Place): Refusal | undefined {
-  if (others.length + 1 > room.pods) return outOf("pods", 1, others.length, room.pods);
+function insufficientResource(
+  pod: coreV1.Pod,
+  others: readonly coreV1.Pod[],
+  { allocatable, node, hasDevicePlugin }: AdmissionContext,
+): AdmissionFailure | undefined {
+  if (others.length + 1 > allocatable.pods) return outOf("pods", 1, others.length, allocatable.pods);
   const wants = podRequests(pod.spec);
   const held = others.map((p) => podRequests(p.spec));
   // As upstream, an extended resource that the node does not advertise is left to the scheduler.
   const extended = Object.entries(node.status?.allocatable ?? {}).filter(
     ([name]) => !isNative(name) && !hasDevicePlugin?.(name) && !comesFromClaim(pod, name),
   );
-  const native = [...resources, ...(hugePagesOf(pod.spec) as `hugepages-${string}`[])].map((name) => [name, room[name] ?? 0] as const);
+  const native = [...resources, ...(hugePagesOf(pod.spec) as `hugepages-${string}`[])].map(
+    (name) => [name, allocatable[name] ?? 0] as const,
+  );
   // Messages give CPUs in thousandths, the rest in bytes.
   for (const [name, quantity] of [...native, ...extended]) {
     const want = wants.get(name) ?? 0;
@@ -113,7 +125,7 @@ function insufficientResource(pod: coreV1.Pod, others: readonly coreV1.Pod[], { 
 }
 
 /** A node under pressure rejects non-critical pods. Memory pressure alone affects only BestEffort pods. */
-function pressureRefusal(pod: coreV1.Pod, conditions: readonly coreV1.NodeConditionType[]): Refusal | undefined {
+function checkPressure(pod: coreV1.Pod, conditions: readonly coreV1.NodeConditionType[]): AdmissionFailure | undefined {
   if (conditions.length === 0 || isCritical(pod)) return undefined;
   const onlyMemory = conditions.every((type) => type === "MemoryPressure");
   const taint: coreV1.Taint = { key: nodeTaints.memory, effect: "NoSchedule" };
@@ -122,13 +134,13 @@ function pressureRefusal(pod: coreV1.Pod, conditions: readonly coreV1.NodeCondit
 }
 
 /** Whether a refusal follows from the Node's labels, taints or extended resources, which others change. */
-export const dependsOnNode = ({ reason }: Refusal): boolean => /^(NodeAffinity|TaintToleration|OutOf.*\/.*)$/.test(reason);
+export const dependsOnNode = ({ reason }: AdmissionFailure): boolean => /^(NodeAffinity|TaintToleration|OutOf.*\/.*)$/.test(reason);
 
 /** Returns the reason to reject a pod, or undefined to admit it. */
-export function refusal(pod: coreV1.Pod, others: readonly coreV1.Pod[], place: Place): Refusal | undefined {
+export function admissionFailure(pod: coreV1.Pod, others: readonly coreV1.Pod[], place: AdmissionContext): AdmissionFailure | undefined {
   const { node } = place;
   const refused =
-    pressureRefusal(pod, place.pressure()) ?? unfit(pod, place) ?? insufficientResource(pod, others, place) ?? place.closed?.();
+    checkPressure(pod, place.pressure()) ?? checkNodePredicates(pod, place) ?? insufficientResource(pod, others, place) ?? place.closed?.();
   if (refused) return refused;
   if (!matchesRequired(pod.spec, node)) return failed("NodeAffinity", "node(s) didn't match Pod's node affinity/selector");
   if (pod.spec.nodeName && pod.spec.nodeName !== node.metadata.name)

@@ -2,13 +2,13 @@ import { describe, expect, test } from "bun:test";
 import { FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { evaluatedCondition } from "../api/rules/deferred-resize.ts";
-import type { Place } from "./admission.ts";
+import type { AdmissionContext } from "./admission.ts";
 import { Allocations, resizeMessage } from "./allocations.ts";
 import { SysctlAllowlist } from "./sysctls.ts";
 import { makePod } from "./testing.ts";
 
-const place: Place = {
-  room: { pods: 10, cpu: "2", memory: "1Gi", "ephemeral-storage": "10Gi" },
+const place: AdmissionContext = {
+  allocatable: { pods: 10, cpu: "2", memory: "1Gi", "ephemeral-storage": "10Gi" },
   node: { metadata: { name: "n1" }, spec: {} },
   sysctls: new SysctlAllowlist(),
   apparmor: false,
@@ -41,24 +41,24 @@ describe("a pod that is resized to more resources", () => {
   for (const [title, cpu, others, has, pending] of cases)
     test(title, () => {
       const allocations = new Allocations();
-      allocations.take(podRequesting("1"));
-      const settled = allocations.settle(podRequesting(cpu), others, place);
+      allocations.add(podRequesting("1"));
+      const settled = allocations.allocate(podRequesting(cpu), others, place);
       expect([given(settled.pod), settled.pending as unknown]).toEqual([has, pending]);
     });
 
   test("gets them once the other pods are gone", () => {
     const allocations = new Allocations();
-    allocations.take(podRequesting("1"));
-    expect(allocations.settle(podRequesting("2"), [podRequesting("1")], place).pending?.reason).toBe("Deferred");
-    expect(allocations.settle(podRequesting("2"), [], place)).toEqual({ pod: podRequesting("2"), resized: true });
-    expect(allocations.settle(podRequesting("2"), [podRequesting("1")], place)).toEqual({ pod: podRequesting("2") });
+    allocations.add(podRequesting("1"));
+    expect(allocations.allocate(podRequesting("2"), [podRequesting("1")], place).pending?.reason).toBe("Deferred");
+    expect(allocations.allocate(podRequesting("2"), [], place)).toEqual({ pod: podRequesting("2"), resized: true });
+    expect(allocations.allocate(podRequesting("2"), [podRequesting("1")], place)).toEqual({ pod: podRequesting("2") });
   });
 
   test("has its allocation restored from its status after a kubelet restart", () => {
     const conditions = [{ type: "PodResizePending", status: "True", reason: "Deferred", message: "full" } as const];
     const resources = { requests: { cpu: "1" } };
     const containerStatuses = [{ name: "a", ready: true, restartCount: 0, image: "i", imageID: "", resources }];
-    const taken = new Allocations().take(podRequesting("2", { conditions, containerStatuses }));
+    const taken = new Allocations().add(podRequesting("2", { conditions, containerStatuses }));
     expect([given(taken.pod), taken.pending]).toEqual(["1", { reason: "Deferred", message: "full" }]);
   });
 });
@@ -79,7 +79,7 @@ test("pending resizes are ordered by growth, priority, QoS class and age", () =>
       const resources = limited ? { requests, limits: requests } : { requests };
       return { ...makePod({ priority, containers: [{ name: "a", image: "i", resources }] }), metadata: { uid } };
     };
-    allocations.take(sized("1"));
+    allocations.add(sized("1"));
     return sized(cpu);
   };
   const waiting = [
@@ -89,7 +89,7 @@ test("pending resizes are ordered by growth, priority, QoS class and age", () =>
     waits("late", "2"),
     waits("smaller", "500m"),
   ];
-  const order = (preempts: boolean) => allocations.inTurn(waiting, preempts).map((pod) => pod.metadata.uid);
+  const order = (preempts: boolean) => allocations.sortPendingResizes(waiting, preempts).map((pod) => pod.metadata.uid);
   waiting[1]!.spec.preemptionPolicy = "Never";
   expect(order(false)).toEqual(["smaller", "important", "guaranteed", "early", "late"]);
   expect(order(true)).toEqual(["smaller", "important", "early", "late", "guaranteed"]);
@@ -97,9 +97,9 @@ test("pending resizes are ordered by growth, priority, QoS class and age", () =>
 
 test("the scheduler is asked again once for each shortage that it did not see", () => {
   const allocations = new Allocations();
-  allocations.take(podRequesting("1"));
+  allocations.add(podRequesting("1"));
   const pod = podRequesting("2", { conditions: [evaluatedCondition] });
-  const beside = (cpu: string) => allocations.settle(pod, [podRequesting(cpu)], place).pending!;
+  const beside = (cpu: string) => allocations.allocate(pod, [podRequesting(cpu)], place).pending!;
   expect(allocations.disputes(podRequesting("2"), beside("1"))).toBe(false);
   expect(["1", "1", "500m", "500m"].map((cpu) => allocations.disputes(pod, beside(cpu)))).toEqual([true, false, true, false]);
   allocations.forgetDisputes();
@@ -113,8 +113,8 @@ test("a container with swap gets other memory only by a restart", () => {
     });
   const pending = (policy: "NotRequired" | "RestartContainer") => {
     const allocations = new Allocations();
-    allocations.take(pod("1Mi", policy));
-    return allocations.settle(pod("2Mi", policy), [], { ...place, swaps: () => true }).pending;
+    allocations.add(pod("1Mi", policy));
+    return allocations.allocate(pod("2Mi", policy), [], { ...place, swaps: () => true }).pending;
   };
   expect(pending("NotRequired")).toEqual({ reason: "Infeasible", message: "In-place resize of containers with swap is not supported." });
   expect(pending("RestartContainer")).toBeUndefined();
@@ -127,10 +127,10 @@ describe("a new sizeLimit of a memory-backed volume", () => {
     spec: { ...podRequesting(cpu).spec, volumes: [{ name: "v", emptyDir: { medium: "Memory", sizeLimit } }] },
   });
   const limit = (pod: coreV1.Pod) => pod.spec.volumes![0]!.emptyDir!.sizeLimit;
-  function settle(next: coreV1.Pod, more: Partial<Place> = {}) {
+  function settle(next: coreV1.Pod, more: Partial<AdmissionContext> = {}) {
     const allocations = new Allocations();
-    allocations.take(sized("1Mi"));
-    const { pod, pending, resized } = allocations.settle(next, [podRequesting("600m")], { ...place, ...more });
+    allocations.add(sized("1Mi"));
+    const { pod, pending, resized } = allocations.allocate(next, [podRequesting("600m")], { ...place, ...more });
     return [limit(pod), resized ?? pending?.reason, pending?.message];
   }
 
@@ -147,7 +147,7 @@ describe("a new sizeLimit of a memory-backed volume", () => {
 
   test("still waits after a restart of the kubelet", () => {
     const status = { conditions: [{ type: "PodResizePending", status: "True", reason: "Deferred" }] };
-    const { pod, pending } = new Allocations().take({ ...sized("2Mi"), status }, { due: () => [{ name: "v", from: 4096, to: 2 ** 21 }] });
+    const { pod, pending } = new Allocations().add({ ...sized("2Mi"), status }, { due: () => [{ name: "v", from: 4096, to: 2 ** 21 }] });
     expect([limit(pod), pending?.reason]).toEqual(["4096", "Deferred"]);
   });
 

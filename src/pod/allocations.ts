@@ -8,11 +8,11 @@ import { memoryVolumesOf, resizesMemoryVolume } from "../api/rules/memory-volume
 import { initAndRegularContainers, lasting } from "../api/rules/pods.ts";
 import { podQos } from "../api/rules/qos.ts";
 import { amount, podRequests } from "../api/rules/resources.ts";
-import { type Place, refusal, SHORTAGE } from "./admission.ts";
+import { type AdmissionContext, admissionFailure, SHORTAGE } from "./admission.ts";
 import { isStaticPod } from "./labels.ts";
 
 /** Resources by container name, with pod-level resources under POD_LEVEL. */
-type Given = ReadonlyMap<string, coreV1.ResourceRequirements>;
+type PodAllocation = ReadonlyMap<string, coreV1.ResourceRequirements>;
 
 export const POD_LEVEL = "";
 
@@ -24,20 +24,20 @@ export interface PendingResize {
 
 const PENDING = "PodResizePending";
 
-const allocationOf = ({ spec }: coreV1.Pod): Given =>
+const allocationOf = ({ spec }: coreV1.Pod): PodAllocation =>
   new Map([[POD_LEVEL, spec.resources ?? {}], ...initAndRegularContainers(spec).map((c) => [c.name, c.resources ?? {}] as const)]);
 
 /** Returns the pod with its allocated resources in the spec, or the same object if they match. */
-export function withAllocation(pod: coreV1.Pod, given: Given): coreV1.Pod {
+export function withAllocation(pod: coreV1.Pod, given: PodAllocation): coreV1.Pod {
   const differs = (c: Pick<coreV1.Container, "name" | "resources">) =>
     given.has(c.name) && !deepEqual(given.get(c.name), c.resources ?? {});
-  const differsAsWhole = differs({ name: POD_LEVEL, resources: pod.spec.resources });
-  if (!differsAsWhole && !initAndRegularContainers(pod.spec).some(differs)) return pod;
+  const podLevelDiffers = differs({ name: POD_LEVEL, resources: pod.spec.resources });
+  if (!podLevelDiffers && !initAndRegularContainers(pod.spec).some(differs)) return pod;
   const held = (c: coreV1.Container) => (differs(c) ? { ...c, resources: given.get(c.name)! } : c);
   const { initContainers } = pod.spec;
   const spec = {
     ...pod.spec,
-    ...(differsAsWhole ? { resources: given.get(POD_LEVEL)! } : {}),
+    ...(podLevelDiffers ? { resources: given.get(POD_LEVEL)! } : {}),
     containers: pod.spec.containers.map(held),
     ...(initContainers ? { initContainers: initContainers.map(held) } : {}),
   };
@@ -60,7 +60,7 @@ function withSizeLimits(pod: coreV1.Pod, limits: SizeLimits): coreV1.Pod {
 }
 
 /** Whether a resize would change a running container's swap limit, which is derived from its memory request. */
-function changesSwap(pod: coreV1.Pod, held: coreV1.Pod, { swaps }: Place): boolean {
+function changesSwap(pod: coreV1.Pod, held: coreV1.Pod, { swaps }: AdmissionContext): boolean {
   const before = lasting(held.spec);
   return lasting(pod.spec).some((c, i) => {
     const restarts = c.resizePolicy?.some((p) => p.resourceName === "memory" && p.restartPolicy === "RestartContainer");
@@ -72,7 +72,12 @@ function changesSwap(pod: coreV1.Pod, held: coreV1.Pod, { swaps }: Place): boole
   });
 }
 
-function resizeRefusal(pod: coreV1.Pod, held: coreV1.Pod, others: readonly coreV1.Pod[], place: Place): PendingResize | undefined {
+function resizeRefusal(
+  pod: coreV1.Pod,
+  held: coreV1.Pod,
+  others: readonly coreV1.Pod[],
+  place: AdmissionContext,
+): PendingResize | undefined {
   if (isStaticPod(pod)) return { reason: "Infeasible", message: "In-place resize of static-pods is not supported" };
   if (place.noVolumeResize && resizesMemoryVolume(held.spec, pod.spec))
     return { reason: "Infeasible", message: `Memory-backed emptyDir volume resize ${place.noVolumeResize}` };
@@ -81,15 +86,15 @@ function resizeRefusal(pod: coreV1.Pod, held: coreV1.Pod, others: readonly coreV
   if (changesSwap(pod, held, place)) return { reason: "Infeasible", message: "In-place resize of containers with swap is not supported." };
   const wants = podRequests(pod.spec);
   for (const name of ["memory", "cpu"] as const) {
-    const [requested, capacity] = [wants.get(name) ?? 0, amount(name, place.room[name])];
+    const [requested, capacity] = [wants.get(name) ?? 0, amount(name, place.allocatable[name])];
     if (requested <= capacity) continue;
     return { reason: "Infeasible", message: `Node didn't have enough capacity: ${name}, requested: ${requested}, capacity: ${capacity}` };
   }
-  const refused = refusal(pod, others, place);
+  const refused = admissionFailure(pod, others, place);
   return refused && { reason: "Deferred", message: refused.message };
 }
 
-export interface Settled {
+export interface AllocationResult {
   /** The pod with its allocated resources. */
   pod: coreV1.Pod;
   pending?: PendingResize;
@@ -98,13 +103,13 @@ export interface Settled {
 }
 
 export class Allocations {
-  readonly #allocated = new Map<string, Given>();
+  readonly #allocated = new Map<string, PodAllocation>();
   /** For each pod, the shortage about which the scheduler was last asked again. */
   readonly #disputed = new Map<string, string>();
   readonly #sizeLimits = new Map<string, SizeLimits>();
 
   /** Adds a pod. If a resize was pending before a kubelet restart, the allocation is restored from the pod's status and mounts. */
-  take(pod: coreV1.Pod, volumes?: { due(pod: coreV1.Pod): readonly { name: string; from: number }[] }): Settled {
+  add(pod: coreV1.Pod, volumes?: { due(pod: coreV1.Pod): readonly { name: string; from: number }[] }): AllocationResult {
     const condition = pod.status?.conditions?.find((c) => c.type === PENDING);
     const statuses = [...(pod.status?.containerStatuses ?? []), ...(pod.status?.initContainerStatuses ?? [])];
     const given = new Map(allocationOf(pod));
@@ -123,7 +128,7 @@ export class Allocations {
   }
 
   /** Allocates an updated pod's resources if they fit beside the other pods. */
-  settle(pod: coreV1.Pod, others: readonly coreV1.Pod[], place: Place): Settled {
+  allocate(pod: coreV1.Pod, others: readonly coreV1.Pod[], place: AdmissionContext): AllocationResult {
     const held = this.#held(pod);
     if (held === pod) return { pod };
     const pending = resizeRefusal(pod, held, others, place);
@@ -153,7 +158,7 @@ export class Allocations {
    * Orders pending resizes: those that do not grow first, then by priority, Guaranteed QoS and arrival. If the
    * scheduler `preempts` for resizes, a pod that may have preempted precedes its equals that never do.
    */
-  inTurn(waiting: Iterable<coreV1.Pod>, preempts: boolean): coreV1.Pod[] {
+  sortPendingResizes(waiting: Iterable<coreV1.Pod>, preempts: boolean): coreV1.Pod[] {
     const grows = (pod: coreV1.Pod) => {
       const [wants, has] = [podRequests(pod.spec), podRequests(this.#held(pod).spec)];
       return Number([...wants].some(([name, requested]) => requested > (has.get(name) ?? 0)));

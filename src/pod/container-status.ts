@@ -68,27 +68,27 @@ function stateOf(view: ContainerView, c: RuntimeContainer, waiting: WaitReason):
         },
       };
     default:
-      return { waiting: clean(waiting) };
+      return { waiting: waitingState(waiting) };
   }
 }
 
-const clean = (w: WaitReason): coreV1.ContainerStateWaiting =>
+const waitingState = (w: WaitReason): coreV1.ContainerStateWaiting =>
   w.message ? { reason: w.reason, message: w.message } : { reason: w.reason };
 
-function one(
+function containerStatus(
   c: coreV1.Container,
   kind: "init" | "regular" | "ephemeral",
   pod: coreV1.Pod,
   rt: RuntimePod,
   old: coreV1.ContainerStatus | undefined,
   view: ContainerView,
-  over: boolean,
+  isPodTerminating: boolean,
 ): coreV1.ContainerStatus {
   const newest = findContainer(rt, c.name);
   const ended = rt.containers.filter((x) => x.name === c.name && x.id !== newest?.id && x.state === "exited");
   // A restart counts only once the container has started, because clients attribute a waiting container's last state to
   // the counted run.
-  const isRestarting = newest?.state === "created" && ended.length > 0 && !over;
+  const isRestarting = newest?.state === "created" && ended.length > 0 && !isPodTerminating;
   const [current, previous] = isRestarting ? ended : [newest, ended[0]];
   const waitDefault: WaitReason = {
     reason: (pod.spec.initContainers?.length ?? 0) > 0 ? "PodInitializing" : "ContainerCreating",
@@ -96,7 +96,7 @@ function one(
   };
   const status: coreV1.ContainerStatus = {
     name: c.name,
-    state: { waiting: clean(waitDefault) },
+    state: { waiting: waitingState(waitDefault) },
     lastState: {},
     ready: false,
     restartCount: old?.restartCount ?? 0,
@@ -115,7 +115,7 @@ function one(
     const last = old?.restartCount === current.restartCount ? old.lastState?.terminated : undefined;
     if (previous) status.lastState = { terminated: terminated(view, previous) };
     else if (last && (keepsCurrent || last.containerID !== status.containerID)) status.lastState = { terminated: last };
-  } else if (old?.containerID && kind !== "ephemeral" && !over && isRestartingAll(pod, rt)) {
+  } else if (old?.containerID && kind !== "ephemeral" && !isPodTerminating && isRestartingAll(pod, rt)) {
     status.state = { waiting: removedForRestart };
     status.lastState = { terminated: { exitCode: 137, ...removedForRestart } };
     status.restartCount = old.restartCount + 1;
@@ -123,7 +123,7 @@ function one(
     // The runtime no longer has the container, so keep its last status.
     if (old.state?.terminated) Object.assign(status, old);
     else if (old.lastState?.terminated) status.lastState = old.lastState;
-    if (old.state?.running && over) {
+    if (old.state?.running && isPodTerminating) {
       status.state = {
         terminated: {
           ...notLocated,
@@ -139,9 +139,14 @@ function one(
   const isReplaced = current?.state === "exited" && view.replacing?.includes(c.name) && !restartsAfter(c, pod.spec, current.exitCode);
   const reason = view.reasons.get(c.name) ?? (isRestarting || isReplaced ? waitDefault : undefined);
   const dead = !current || current.state === "exited" || current.state === "created";
-  if (reason && dead && !over && (!current || isReplaced || newest?.state === "created" || restartsAfter(c, pod.spec, current.exitCode))) {
+  if (
+    reason &&
+    dead &&
+    !isPodTerminating &&
+    (!current || isReplaced || newest?.state === "created" || restartsAfter(c, pod.spec, current.exitCode))
+  ) {
     if (status.state?.terminated) status.lastState = { terminated: status.state.terminated };
-    status.state = { waiting: clean(reason) };
+    status.state = { waiting: waitingState(reason) };
   }
 
   const started = current?.state === "running" && view.started(current.id);
@@ -192,17 +197,19 @@ export interface ContainerStatuses {
 }
 
 /** @param isPodTerminating no container will be restarted */
-export function containerStatuses(pod: coreV1.Pod, rt: RuntimePod, view: ContainerView, over: boolean): ContainerStatuses {
+export function containerStatuses(pod: coreV1.Pod, rt: RuntimePod, view: ContainerView, isPodTerminating: boolean): ContainerStatuses {
   const old = pod.status;
   const find = (list: coreV1.ContainerStatus[] | undefined, name: string) => list?.find((s) => s.name === name);
   const initStarted = (pod.spec.initContainers ?? []).findIndex((c) => !findContainer(rt, c.name));
   const statuses: ContainerStatuses = {
-    init: (pod.spec.initContainers ?? []).map((c) => one(c, "init", pod, rt, find(old?.initContainerStatuses, c.name), view, over)),
+    init: (pod.spec.initContainers ?? []).map((c) =>
+      containerStatus(c, "init", pod, rt, find(old?.initContainerStatuses, c.name), view, isPodTerminating),
+    ),
     regular: pod.spec.containers
-      .map((c) => one(c, "regular", pod, rt, find(old?.containerStatuses, c.name), view, over))
+      .map((c) => containerStatus(c, "regular", pod, rt, find(old?.containerStatuses, c.name), view, isPodTerminating))
       .sort((a, b) => (a.name < b.name ? -1 : 1)),
     ephemeral: (pod.spec.ephemeralContainers ?? [])
-      .map((c) => one(c, "ephemeral", pod, rt, find(old?.ephemeralContainerStatuses, c.name), view, over))
+      .map((c) => containerStatus(c, "ephemeral", pod, rt, find(old?.ephemeralContainerStatuses, c.name), view, isPodTerminating))
       .sort((a, b) => (a.name < b.name ? -1 : 1)),
   };
   // Garbage-collected init containers count as succeeded once a later container exists.

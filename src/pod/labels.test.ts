@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
-import { containerAnnotations, containerHash, isMadeFrom } from "./labels.ts";
+import { containerAnnotations, containerHash, matchesHash } from "./labels.ts";
 import { makePod } from "./testing.ts";
 
 test("a container's hash matches upstream's, and earlier versions' hashes are recognized", () => {
   const container = { name: "c", image: "kubun.dev/bun" };
   expect(containerHash(container)).toBe("3a03367");
-  expect(["3a03367", "ecf90c86", "", "1"].map((hash) => isMadeFrom(hash, container))).toEqual([true, true, true, false]);
+  expect(["3a03367", "ecf90c86", "", "1"].map((hash) => matchesHash(hash, container))).toEqual([true, true, true, false]);
 });
 
 test("the ports annotation has upstream's order of fields", () => {

@@ -105,10 +105,10 @@ export interface ContainerInfo {
   podLimits?: Record<string, string>;
   devices?: DeviceIds;
   /** The data needed to terminate the container after its pod spec is gone. */
-  ending: ContainerEnding;
+  termination: TerminationInfo;
 }
 
-export interface ContainerEnding {
+export interface TerminationInfo {
   /** The pod's termination grace period, in seconds. */
   grace?: number;
   preStop?: coreV1.LifecycleHandler;
@@ -137,7 +137,7 @@ export function containerInfo(annotations: Record<string, string>): ContainerInf
     resources: parsed(annotations[RESOURCES_ANNOTATION]),
     podLimits: parsed(annotations[POD_LIMITS_ANNOTATION]),
     devices: parsed(annotations[DEVICES_ANNOTATION]),
-    ending: {
+    termination: {
       grace: parsed(annotations[POD_GRACE_ANNOTATION]),
       preStop: parsed(annotations[PRE_STOP_ANNOTATION]),
       ports: parsed(annotations[PORTS_ANNOTATION]),
@@ -159,5 +159,5 @@ export const containerHash = (c: { name: string; image?: string }): string =>
   hashOf(`([]uint8)[${new TextEncoder().encode(identity(c)).join(" ")}]`);
 
 /** Whether a container's hash matches this spec. Earlier kubun versions hashed the JSON text itself. */
-export const isMadeFrom = (hash: string, c: { name: string; image?: string }): boolean =>
+export const matchesHash = (hash: string, c: { name: string; image?: string }): boolean =>
   hash === "" || hash === containerHash(c) || hash === hashOf(identity(c));

@@ -1,16 +1,16 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { type Seen, type Stage, step, timeLeft } from "./lifecycle.ts";
+import { type ObservedState, type Stage, step, timeLeft } from "./lifecycle.ts";
 import { makePod } from "./testing.ts";
 
 const pod = makePod();
 const deleted: coreV1.Pod = { ...pod, metadata: { ...pod.metadata, deletionTimestamp: "2026-01-01T00:00:00Z" } };
 const ofFile: coreV1.Pod = { ...deleted, metadata: { ...deleted.metadata, annotations: { "kubernetes.io/config.source": "file" } } };
 const evicted = { reason: "Evicted", message: "The node was low on memory" };
-const plain: Seen = { pod, removed: false, ended: undefined, phase: "Running" };
+const plain: ObservedState = { pod, removed: false, termination: undefined, phase: "Running" };
 
 /** Runs the state machine without failures until it waits. */
-function runUntilWaiting(from: Stage, seen: Partial<Seen>): string[] {
+function runUntilWaiting(from: Stage, seen: Partial<ObservedState>): string[] {
   const trace: string[] = [];
   for (let stage = from; ; ) {
     const next = step(stage, { ...plain, ...seen });
@@ -20,7 +20,7 @@ function runUntilWaiting(from: Stage, seen: Partial<Seen>): string[] {
   }
 }
 
-test.each<[what: string, from: Stage, seen: Partial<Seen>, runUntilWaiting: string[]]>([
+test.each<[what: string, from: Stage, seen: Partial<ObservedState>, runUntilWaiting: string[]]>([
   ["runs", "running", {}, ["sync", "running"]],
   [
     "is deleted in the API",
@@ -41,7 +41,7 @@ test.each<[what: string, from: Stage, seen: Partial<Seen>, runUntilWaiting: stri
     ["end containers", "tell the end", "clean up", "remove what is left", "finished"],
   ],
   ["has run to its end", "running", { phase: "Succeeded" }, ["end containers", "tell the end", "clean up, keeping data", "cleaned"]],
-  ["had to leave the node", "running", { ended: evicted }, ["end containers", "tell the end", "clean up, keeping data", "cleaned"]],
+  ["had to leave the node", "running", { termination: evicted }, ["end containers", "tell the end", "clean up, keeping data", "cleaned"]],
   [
     "had ended, and is deleted later",
     "cleaned",

@@ -13,7 +13,7 @@ import { isStaticPod } from "./labels.ts";
 export type Stage = "running" | "terminating" | "terminated" | "cleaned" | "finished";
 
 /** Why the kubelet terminated or rejected a pod. */
-export interface Ended {
+export interface TerminationCause {
   readonly reason: string;
   readonly message: string;
   readonly rejected?: boolean;
@@ -23,11 +23,11 @@ export interface Ended {
   readonly disruption?: boolean;
 }
 
-export interface Seen {
+export interface ObservedState {
   readonly pod: coreV1.Pod;
   /** Whether the pod was removed from the API server, or its static manifest was deleted. */
   readonly removed: boolean;
-  readonly ended: Ended | undefined;
+  readonly termination: TerminationCause | undefined;
   /** The phase of the latest status. */
   readonly phase: coreV1.PodStatus["phase"] | undefined;
 }
@@ -53,11 +53,11 @@ export interface Step {
   readonly next: Stage;
 }
 
-export function step(stage: Stage, { pod, removed, ended, phase }: Seen): Step {
+export function step(stage: Stage, { pod, removed, termination, phase }: ObservedState): Step {
   const deleted = removed || Boolean(pod.metadata.deletionTimestamp);
   switch (stage) {
     case "running":
-      if (!deleted && !ended && !isTerminalPhase(phase)) return { stage, effects: ["sync"], next: stage };
+      if (!deleted && !termination && !isTerminalPhase(phase)) return { stage, effects: ["sync"], next: stage };
       return { stage: "terminating", effects: ["end containers"], next: "terminated" };
     case "terminating":
       return { stage, effects: ["end containers"], next: "terminated" };

@@ -47,8 +47,8 @@ export function oomScoreAdj(pod: coreV1.Pod, container: coreV1.Container, nodeMe
   if (qos === "BestEffort") return 1000;
   const adjust = (request: number) => 1000 - Math.trunc((1000 * (request + share(spec))) / nodeMemory);
   // A sidecar must not be OOM-killed before the regular containers.
-  const served = isSidecar(container) ? adjust(Math.min(...spec.containers.map(memoryRequest))) : 1000;
-  return Math.min(999, Math.max(3, Math.min(adjust(memoryRequest(container)), served)));
+  const regularScore = isSidecar(container) ? adjust(Math.min(...spec.containers.map(memoryRequest))) : 1000;
+  return Math.min(999, Math.max(3, Math.min(adjust(memoryRequest(container)), regularScore)));
 }
 
 export interface LinuxResources {

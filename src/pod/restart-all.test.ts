@@ -4,7 +4,7 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import { computePodActions } from "./actions.ts";
 import type { RuntimeContainer } from "./runtime-pod.ts";
 import { podStatus } from "./status.ts";
-import { container, exited, makePod, runtimePod, sandbox, verdicts } from "./testing.ts";
+import { container, exited, makePod, probeResults, runtimePod, sandbox } from "./testing.ts";
 
 const restartPolicyRules: coreV1.ContainerRestartRule[] = [{ action: "RestartAllContainers", exitCodes: { operator: "In", values: [42] } }];
 const watched = makePod({
@@ -20,10 +20,10 @@ const inputs = { runtimeName: "r", reasons: new Map(), started: () => true, read
 /** Runs one sync. Returns the pod with its new status, and the actions. */
 function sync(pod: coreV1.Pod, ...containers: RuntimeContainer[]) {
   const rt = runtimePod([sandbox()], containers);
-  const status = podStatus(pod, rt, { ...inputs, verdicts: verdicts(), gates: new FeatureGates({}, "1.36") });
+  const status = podStatus(pod, rt, { ...inputs, probeResults: probeResults(), gates: new FeatureGates({}, "1.36") });
   const condition = (type: string) => status.conditions?.find((c) => c.type === type)?.status;
   const next = { ...pod, status };
-  return { pod: next, status, condition, actions: computePodActions(next, rt, verdicts()) };
+  return { pod: next, status, condition, actions: computePodActions(next, rt, probeResults()) };
 }
 
 test("an exit that matches the rule removes all containers, its own last, and the pod starts over", () => {

@@ -1,6 +1,6 @@
 // The runtime state of a pod (upstream's kubecontainer.PodStatus).
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import type { ContainerEnding, DeviceIds } from "./labels.ts";
+import type { DeviceIds, TerminationInfo } from "./labels.ts";
 
 export type RuntimeContainerState = "created" | "running" | "exited" | "unknown";
 
@@ -21,7 +21,7 @@ export interface RuntimeContainer {
   hash: string;
   restartCount: number;
   logPath: string;
-  ending?: ContainerEnding;
+  termination?: TerminationInfo;
   /** The resources that the container was created with. */
   resources?: coreV1.ResourceRequirements;
   /** The pod-level limits at that time. */
@@ -71,13 +71,15 @@ export const isLive = (c: RuntimeContainer): boolean => c.state === "running" ||
 /** Reconstructs enough of an orphaned pod's spec to terminate it gracefully. */
 export function restoredPod(rt: RuntimePod): coreV1.Pod {
   const newest = [...new Set(rt.containers.map((c) => c.name))].map((name) => findContainer(rt, name)!);
-  const graces = newest.flatMap((c) => c.ending?.grace ?? []);
-  const spec = ({ name, ending: { preStop, ports } = {} }: RuntimeContainer): coreV1.Container => ({
+  const graces = newest.flatMap((c) => c.termination?.grace ?? []);
+  const spec = ({ name, termination: { preStop, ports } = {} }: RuntimeContainer): coreV1.Container => ({
     name,
     ...(preStop ? { lifecycle: { preStop } } : {}),
     ...(ports ? { ports } : {}),
   });
-  const sidecars = newest.filter((c) => c.ending?.sidecar !== undefined).sort((a, b) => a.ending!.sidecar! - b.ending!.sidecar!);
+  const sidecars = newest
+    .filter((c) => c.termination?.sidecar !== undefined)
+    .sort((a, b) => a.termination!.sidecar! - b.termination!.sidecar!);
   return {
     metadata: { name: rt.name, namespace: rt.namespace, uid: rt.uid },
     spec: {

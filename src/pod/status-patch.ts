@@ -52,7 +52,7 @@ export function statusPatch(
  * A permanently terminated container can run again, in a new sandbox or on a node that lost its containers. The
  * apiserver would refuse the whole status.
  */
-export function withEndsKept(spec: coreV1.PodSpec, sent: coreV1.PodStatus, wanted: coreV1.PodStatus): coreV1.PodStatus {
+export function preserveTerminatedStates(spec: coreV1.PodSpec, sent: coreV1.PodStatus, wanted: coreV1.PodStatus): coreV1.PodStatus {
   let status = wanted;
   for (const list of statusLists) {
     const ended = illegallyRestarted(spec, list, sent, wanted);

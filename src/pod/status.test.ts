@@ -6,7 +6,7 @@ import type { WaitReason } from "./container-status.ts";
 import { podResourcesStatus } from "./pod-resources-status.ts";
 import type { RuntimePod } from "./runtime-pod.ts";
 import { podStatus, type StatusInput } from "./status.ts";
-import { container, exited, makePod, runtimePod, sandbox, verdicts } from "./testing.ts";
+import { container, exited, makePod, probeResults, runtimePod, sandbox } from "./testing.ts";
 
 const now = Date.UTC(2026, 0, 2);
 const input = (overrides: Partial<StatusInput> = {}): StatusInput => ({
@@ -15,7 +15,7 @@ const input = (overrides: Partial<StatusInput> = {}): StatusInput => ({
   started: () => true,
   ready: () => true,
   gates: defaultGates,
-  verdicts: verdicts(),
+  probeResults: probeResults(),
   now,
   hostIPs: ["192.0.2.1"],
   terminal: false,
@@ -224,7 +224,7 @@ test("a pod that the kubelet ends is Failed with the reason", () => {
   const status = podStatus(
     makePod(),
     runtimePod(up, [container("a")]),
-    input({ ended: { reason: "DeadlineExceeded", message: "too long" } }),
+    input({ termination: { reason: "DeadlineExceeded", message: "too long" } }),
   );
   expect(status).toMatchObject({ phase: "Failed", reason: "DeadlineExceeded", message: "too long" });
 });
@@ -318,7 +318,7 @@ describe("the last status of a pod", () => {
   });
 
   test("a rejected pod has no conditions and no addresses", () => {
-    const status = podStatus(makePod(), runtimePod([], []), input({ ended: { reason: "OutOfcpu", message: "why", rejected: true } }));
+    const status = podStatus(makePod(), runtimePod([], []), input({ termination: { reason: "OutOfcpu", message: "why", rejected: true } }));
     expect(status).toEqual({
       phase: "Failed",
       reason: "OutOfcpu",

@@ -10,14 +10,14 @@ import { hasInitialized, sandboxProblem } from "./actions.ts";
 import type { PendingResize } from "./allocations.ts";
 import { type ContainerView, containerStatuses, finalStatuses } from "./container-status.ts";
 import { isStaticPod } from "./labels.ts";
-import type { Ended } from "./lifecycle.ts";
+import type { TerminationCause } from "./lifecycle.ts";
 import { podResourcesStatus } from "./pod-resources-status.ts";
+import type { ProbeResults } from "./probe-results.ts";
 import { containersToRemove, RESTARTING_CONDITION, removedForRestart } from "./restart-all.ts";
 import type { RuntimePod } from "./runtime-pod.ts";
-import type { Verdicts } from "./verdicts.ts";
 
 export interface StatusInput extends ContainerView {
-  verdicts: Verdicts;
+  probeResults: ProbeResults;
   /** Milliseconds since the epoch. */
   now: number;
   hostIPs: string[];
@@ -32,9 +32,9 @@ export interface StatusInput extends ContainerView {
   /** The error from applying the resize. */
   failedResize?: string;
   /** Why the kubelet ended the pod: DeadlineExceeded, Evicted, … */
-  ended?: Ended;
+  termination?: TerminationCause;
   /** The pod is terminating, so no container will restart. */
-  ending?: boolean;
+  terminating?: boolean;
   statusAtDeletion?: coreV1.PodStatus | undefined;
 }
 
@@ -185,7 +185,7 @@ const BY_KUBELET = "TerminationByKubelet";
 export const isOwn = ({ type, reason }: Pick<coreV1.PodCondition, "type" | "reason">): boolean =>
   ownedConditions.has(type) || (type === "DisruptionTarget" && reason === BY_KUBELET);
 
-function dated(draft: Draft, before: coreV1.PodCondition | undefined, pod: coreV1.Pod, now: number): coreV1.PodCondition {
+function withTransitionTime(draft: Draft, before: coreV1.PodCondition | undefined, pod: coreV1.Pod, now: number): coreV1.PodCondition {
   // PodResizePending is always True, so a new reason counts as a transition.
   const isSame = before?.status === draft.status && (draft.type !== PENDING || before.reason === draft.reason);
   return {
@@ -201,32 +201,34 @@ function dated(draft: Draft, before: coreV1.PodCondition | undefined, pod: coreV
 /** The whole status of a pod. `pod.status` is the last one known. */
 export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): coreV1.PodStatus {
   const old = pod.status ?? {};
-  const ended = input.ended ?? (old.phase === "Failed" && old.reason ? { reason: old.reason, message: old.message ?? "" } : undefined);
+  const termination =
+    input.termination ?? (old.phase === "Failed" && old.reason ? { reason: old.reason, message: old.message ?? "" } : undefined);
   const common = {
     ...(pod.metadata.generation ? { observedGeneration: pod.metadata.generation } : {}),
-    ...(ended?.message ? { message: ended.message } : {}),
-    ...(ended ? { reason: ended.reason } : {}),
+    ...(termination?.message ? { message: termination.message } : {}),
+    ...(termination ? { reason: termination.reason } : {}),
     startTime: old.startTime ?? timestamp(input.now),
     qosClass: old.qosClass ?? qosClass(pod.spec),
   };
   // A pod that failed admission has no containers, and so no container conditions.
-  if (input.ended?.rejected ?? (old.phase === "Failed" && old.reason !== undefined && !old.containerStatuses))
+  if (input.termination?.rejected ?? (old.phase === "Failed" && old.reason !== undefined && !old.containerStatuses))
     return { ...common, phase: "Failed", conditions: (old.conditions ?? []).filter((c) => !ownedConditions.has(c.type)) };
 
   // Once its containers are removed, the last status of a pod that has ended is all that is known of it.
   const isGone = rt.sandboxes.length === 0 && rt.containers.length === 0;
   if (isGone && isTerminalPhase(old.phase) && old.containerStatuses?.every(({ state }) => !state?.running)) return old;
 
-  const over = input.terminal || input.ending || input.ended !== undefined || Boolean(pod.metadata.deletionTimestamp);
-  const statuses = containerStatuses(pod, rt, input, over);
-  const initialized = hasInitialized(pod, rt, input.verdicts);
+  const isPodTerminating =
+    input.terminal || input.terminating || input.termination !== undefined || Boolean(pod.metadata.deletionTimestamp);
+  const statuses = containerStatuses(pod, rt, input, isPodTerminating);
+  const initialized = hasInitialized(pod, rt, input.probeResults);
   let phase = podPhase(pod, statuses.init, statuses.regular, input.terminal, initialized);
-  const isRestarting = !over && containersToRemove(pod, rt).length > 0;
+  const isRestarting = !isPodTerminating && containersToRemove(pod, rt).length > 0;
   // Containers that are killed for a restart look as if they had terminated permanently.
   if ((isRestarting || input.replacing?.length) && isTerminalPhase(phase)) phase = old.phase ?? "Pending";
   // A terminal phase never changes.
   if (isTerminalPhase(old.phase)) phase = old.phase;
-  if (input.ended) phase = "Failed";
+  if (input.termination) phase = "Failed";
 
   const sandbox = rt.sandboxes[0];
   const sandboxUp = sandbox?.ready === true && (sandbox.hostNetwork || sandbox.ips.length > 0);
@@ -247,12 +249,12 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
       : input.resizing
         ? [ok(IN_PROGRESS)]
         : []),
-    ...(input.ended?.disruption ? [{ ...ok("DisruptionTarget"), reason: BY_KUBELET, message: input.ended.message }] : []),
+    ...(input.termination?.disruption ? [{ ...ok("DisruptionTarget"), reason: BY_KUBELET, message: input.termination.message }] : []),
   ];
   const before = old.conditions ?? [];
   const conditions = [
     ...drafts.map((d) =>
-      dated(
+      withTransitionTime(
         d,
         before.find((c) => c.type === d.type),
         pod,
@@ -264,7 +266,7 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
 
   const hostIP = input.hostIPs[0];
   // A pod that waits for a new sandbox must not claim an IP that another pod may have by now.
-  const lastIPs = over || isTerminalPhase(phase) ? (old.podIPs ?? []).map((p) => p.ip) : [];
+  const lastIPs = isPodTerminating || isTerminalPhase(phase) ? (old.podIPs ?? []).map((p) => p.ip) : [];
   const ips = pod.spec.hostNetwork ? input.hostIPs : sandboxUp ? sandbox.ips : lastIPs;
   const { init, regular, ephemeral } = input.terminal
     ? finalStatuses(pod, statuses, wasInitialized || lastSidecarRan(pod, input.statusAtDeletion))

@@ -4,8 +4,8 @@ import { defaultGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { kindNamed } from "../api/kinds/mod.ts";
 import { containerHash } from "./labels.ts";
+import type { ProbeResults } from "./probe-results.ts";
 import type { RuntimeContainer, RuntimePod, RuntimeSandbox } from "./runtime-pod.ts";
-import type { Verdicts } from "./verdicts.ts";
 
 /** Returns a pod as the API server would serve it. */
 export function makePod(spec: Partial<coreV1.PodSpec> = {}, metadata: Partial<coreV1.Pod["metadata"]> = {}): coreV1.Pod {
@@ -60,7 +60,7 @@ export const runtimePod = (sandboxes: RuntimeSandbox[], containers: RuntimeConta
   containers,
 });
 
-export const verdicts = (overrides: Partial<Verdicts> = {}): Verdicts => ({
+export const probeResults = (overrides: Partial<ProbeResults> = {}): ProbeResults => ({
   livenessFailed: () => false,
   startupFailed: () => false,
   started: () => true,

@@ -20,7 +20,7 @@ import { conmonPidFile } from "./container/conmon.ts";
 import { message } from "./model/errors.ts";
 import * as layout from "./model/layout.ts";
 import { profileName, removeProfile } from "./oci/apparmor.ts";
-import { closeRoot } from "./oci/open-root.ts";
+import { removeExposedRoot } from "./oci/expose-root.ts";
 import { findOciRuntime, OciRuntime } from "./oci/runtime.ts";
 import { decodeSandbox } from "./sandbox/record.ts";
 import { releaseKernelState } from "./sandbox/sandboxes.ts";
@@ -133,7 +133,7 @@ export async function removeAll(given: RemoveAllOptions): Promise<void> {
     await Promise.all(known.map((id) => oci.delete(id)));
   }
   await killAfter(conmons, CONMON_EXIT_TIMEOUT);
-  for (const id of [...entries(layout.containers(options)), ...entries(layout.sandboxes(options))]) closeRoot(id);
+  for (const id of [...entries(layout.containers(options)), ...entries(layout.sandboxes(options))]) removeExposedRoot(id);
   const sandboxes = new Set([...entries(layout.sandboxes(options)), ...entries(join(options.runDir, "ns"))]);
   for (const id of entries(layout.sandboxes(options))) await leaveNetwork(options, id, binDirs);
   for (const id of entries(join(options.runDir, "ns"))) await releaseKernelState(options, id);

@@ -57,7 +57,7 @@ async function register(group: string, port: number, ca: KeyPair): Promise<void>
 
 beforeAll(async () => {
   const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
-  const ca = await issue({ commonName: "ca", authority: true, ...times });
+  const ca = await issue({ commonName: "ca", isCa: true, ...times });
   const serving = await issue({ commonName: "adapter", hosts: ["adapter.default.svc"], usages: ["serverAuth"], ...times }, ca);
   server = await startApiServer({ disabledAdmission: ["ServiceAccount"] });
   const tls = { ...serving, clientCa: ca.cert };

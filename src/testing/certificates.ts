@@ -10,7 +10,7 @@ export interface TestPki {
 
 export function testPki(): TestPki {
   const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
-  const ca = issue({ commonName: "test-ca", authority: true, ...times });
+  const ca = issue({ commonName: "test-ca", isCa: true, ...times });
   return {
     ca: ca.cert,
     issue: (commonName, organization) =>

@@ -12,7 +12,7 @@ import { containers, lacks } from "./needs.ts";
 const NAMESPACE = "default";
 const DAY = 86_400_000;
 const certificate = (commonName: string) =>
-  issue({ commonName, authority: true, notBefore: new Date(), notAfter: new Date(Date.now() + DAY) }).cert;
+  issue({ commonName, isCa: true, notBefore: new Date(), notAfter: new Date(Date.now() + DAY) }).cert;
 
 describe.skipIf(lacks(...containers))("as Kubernetes 1.37", () => {
   let runtime: TestRuntime;

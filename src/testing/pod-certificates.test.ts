@@ -24,7 +24,7 @@ const SIGNER = "example.com/signer";
 const clusterRoleBindings = { ...clusterRoles, resource: "clusterrolebindings" };
 const NAMESPACE = "default";
 const validity = { notBefore: new Date(Date.now() - HOUR), notAfter: new Date(Date.now() + 100 * HOUR) };
-const [first, second] = ["first", "second"].map((commonName) => issue({ commonName, authority: true, ...validity })) as [
+const [first, second] = ["first", "second"].map((commonName) => issue({ commonName, isCa: true, ...validity })) as [
   ReturnType<typeof issue>,
   ReturnType<typeof issue>,
 ];

@@ -113,7 +113,7 @@ test.skipIf(lacks("root"))(
 
     await claims.patch("data", "merge", { spec: requesting("2Gi") });
     await until("a larger volume", async () => (await resource(admin, persistentVolumes).get(id)).spec.capacity?.storage === "2Gi");
-    expect(await volumes.upkeep()).toEqual([]);
+    expect(await volumes.reconcile()).toEqual([]);
     const { status } = await claims.get("data");
     expect([status?.capacity, status?.conditions ?? []]).toEqual([{ storage: "2Gi" }, []]);
 

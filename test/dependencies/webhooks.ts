@@ -30,7 +30,7 @@ const webhookStarter =
     /** Serves with a new CA, and a new token for clients that have a kubeconfig. */
     const serve = (): string => {
       const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
-      const ca = issue({ commonName: "ca", authority: true, ...times });
+      const ca = issue({ commonName: "ca", isCa: true, ...times });
       const token = crypto.randomUUID();
       const server = Bun.serve({
         hostname: "127.0.0.1",

@@ -152,7 +152,7 @@ for (const { title, needs, ...options } of runs) {
 
     test("the API server and the kubelet trust a CA while --client-ca-file has it", async () => {
       const times = { notBefore: new Date(Date.now() - 3_600_000), notAfter: new Date(Date.now() + 3_600_000) };
-      const authority = issue({ commonName: "another authority", authority: true, ...times });
+      const authority = issue({ commonName: "another authority", isCa: true, ...times });
       const client = issue({ commonName: "zoe", organizations: ["system:masters"], usages: ["clientAuth"], ...times }, authority);
       const kubelet = cluster.process("kubelet").spec.probes.find((p) => p.url.startsWith("https:"))!;
       const urls = [`${cluster.server}/api`, new URL("/pods", kubelet.url)];

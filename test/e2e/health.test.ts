@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Examined } from "../../src/cluster/health/examine.ts";
+import type { HealthReport } from "../../src/cluster/health/examine.ts";
 import { TestCluster, until } from "./support/cluster.ts";
 import { BOX, buildBox } from "./support/images.ts";
 
@@ -11,7 +11,7 @@ test("damage is reported with a code, and its remedy works", async () => {
   const kubun = (...args: string[]) => cluster.kubun([...args, `--data-dir=${cluster.dataDir}`]);
   const status = async () => {
     const { code, stdout } = await kubun("status", "-o", "json");
-    const { problems } = JSON.parse(stdout) as Examined;
+    const { problems } = JSON.parse(stdout) as HealthReport;
     // The disk is the machine's.
     return [code, ...problems.map((p) => p.code).filter((c) => c !== "DiskNearlyFull")];
   };

@@ -100,7 +100,7 @@ test("behind NAT, the join names the overlay's and the kubelet's ports, and logs
 
 test("the API server calls a webhook behind NAT", async () => {
   const validity = { notBefore: new Date(Date.now() - 3_600_000), notAfter: new Date(Date.now() + 3_600_000) };
-  const ca = issue({ commonName: "hook-ca", authority: true, ...validity });
+  const ca = issue({ commonName: "hook-ca", isCa: true, ...validity });
   const tls = issue({ commonName: "hook", hosts: ["hook.default.svc"], usages: ["serverAuth"], ...validity }, ca);
   const server = `Bun.serve({ port: 8443, tls: ${JSON.stringify(tls)}, async fetch(request) {
     const { request: { uid }, ...review } = await request.json();

@@ -73,7 +73,7 @@ const headersOf = (name: string) => seen.at(-1)!.request.headerValues(name);
 
 beforeAll(async () => {
   const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
-  ca = issue({ commonName: "ca", authority: true, ...times });
+  ca = issue({ commonName: "ca", isCa: true, ...times });
   const serving = issue({ commonName: "other", hosts: ["other.default.svc"], usages: ["serverAuth"], ...times }, ca);
   const proxyClient = issue({ commonName: "front-proxy-client", usages: ["clientAuth"], ...times }, ca);
   const policy = { rules: [{ level: "Metadata" }] } as const;

@@ -23,7 +23,7 @@ async function discovered(accept = AGGREGATED): Promise<string[]> {
 
 beforeAll(async () => {
   const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
-  const ca = issue({ commonName: "front-proxy-ca", authority: true, ...times });
+  const ca = issue({ commonName: "front-proxy-ca", isCa: true, ...times });
   const shared = {
     store: new MemoryStore(),
     advertiseAddress: "127.0.0.1",

@@ -2,7 +2,7 @@
 
 import type { KubeObject } from "../../api/object.ts";
 import { certificatesIn } from "../../platform/crypto/certificate.ts";
-import { endOf } from "../../platform/crypto/certificate-request.ts";
+import { notAfterOf } from "../../platform/crypto/certificate-request.ts";
 import type { RequestHeaders } from "../model/request-headers.ts";
 
 /** The headers that this server's proxy sends. */
@@ -21,7 +21,7 @@ type Data = Readonly<Record<string, string | undefined>>;
 /** Merges PEM bundles, without expired and duplicate certificates. */
 function bundle(pems: readonly (string | undefined)[], now: number): string {
   const all = new Map(pems.flatMap((pem) => certificatesIn(pem ?? "")).map((pem) => [pem.replace(/\s/g, ""), pem]));
-  const holds = (pem: string) => (endOf(pem)?.getTime() ?? 0) > now - CLOCK_SKEW;
+  const holds = (pem: string) => (notAfterOf(pem)?.getTime() ?? 0) > now - CLOCK_SKEW;
   return [...all.values().filter(holds)].map((pem) => `${pem}\n`).join("");
 }
 

@@ -7,7 +7,7 @@ import { Incoming } from "./incoming.ts";
 
 const HOUR = 3_600_000;
 const times = { notBefore: new Date(Date.now() - 2 * HOUR), notAfter: new Date(Date.now() + HOUR) };
-const newCa = () => issue({ commonName: "proxies", authority: true, ...times });
+const newCa = () => issue({ commonName: "proxies", isCa: true, ...times });
 const ca = newCa();
 const signed = (spec: Partial<CertificateSpec> = {}, by = ca) =>
   issue({ commonName: "proxy", usages: ["clientAuth"], ...times, ...spec }, by);

@@ -1,7 +1,7 @@
 // The API server's HTTPS client for kubelets.
 
 import { internalError, serviceUnavailable, spoken } from "../../api/status.ts";
-import { trusting } from "../../platform/crypto/trust.ts";
+import { tlsTrustOptions } from "../../platform/crypto/trust.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import type { Upgrade } from "../../rpc/remotecommand/mod.ts";
@@ -55,7 +55,7 @@ export class KubeletClient {
       return await directFetch(url, {
         ...init,
         redirect: "manual",
-        tls: { ...trusting(ca, insecureSkipVerify || insecure), cert, key, ...(serverName ? { serverName } : {}) },
+        tls: { ...tlsTrustOptions(ca, insecureSkipVerify || insecure), cert, key, ...(serverName ? { serverName } : {}) },
       });
     } catch (e) {
       if ((e as Error).name === "AbortError") throw e;

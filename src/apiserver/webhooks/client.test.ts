@@ -12,7 +12,7 @@ const received: string[] = [];
 
 beforeAll(async () => {
   const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
-  const ca = issue({ commonName: "ca", authority: true, ...times });
+  const ca = issue({ commonName: "ca", isCa: true, ...times });
   const { cert, key } = issue({ commonName: "hook", hosts: ["hook.tools.svc"], usages: ["serverAuth"], ...times }, ca);
   caBundle = Buffer.from(ca.cert).toString("base64");
   pinned = Buffer.from(cert).toString("base64");

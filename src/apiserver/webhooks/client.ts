@@ -4,7 +4,7 @@ import { parseExact } from "../../api/codec/exact.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
 import { serviceOf } from "../../api/rules/endpoint-slices.ts";
-import { trusting } from "../../platform/crypto/trust.ts";
+import { tlsTrustOptions } from "../../platform/crypto/trust.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import type { NodeTunnels } from "../model/tunnels.ts";
 import type { Resource } from "../registry/registry.ts";
@@ -43,7 +43,7 @@ export async function callWebhook(collections: Collections, address: WebhookAddr
   requestUrl.searchParams.set("timeout", `${seconds}s`);
   const endpoint = service && (await endpointOf(collections, service));
   const target = endpoint ? endpoint.origin + requestUrl.pathname + requestUrl.search : requestUrl;
-  const tls = { ...trusting(ca), ...(endpoint ? { serverName: endpoint.serverName } : {}) };
+  const tls = { ...tlsTrustOptions(ca), ...(endpoint ? { serverName: endpoint.serverName } : {}) };
   let response: Response;
   try {
     response = await directFetch(target, {

@@ -9,7 +9,7 @@ import { type addonNames, type ClusterSpec, isEnabled } from "../model/spec.ts";
 import type { Addon, NodeContext } from "./addon.ts";
 
 const classes = () => import("./classes.ts");
-const usual = () => import("./usual-objects.ts");
+const standard = () => import("./standard-objects.ts");
 const images = () => import("./images.ts");
 const withdrawRegistry: NonNullable<Addon["uninstall"]> = async (api) => (await import("./registry-hosting.ts")).withdraw(api);
 const removeSystemPods: NonNullable<Addon["uninstall"]> = async (api) =>
@@ -22,9 +22,9 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
     async afterNodes(context) {
       const { api, cluster, nodeIp, setup } = context;
       if (roleOf(cluster) === "control-plane") await (await import("./dns.ts")).startJoinedDns(context, firstNodeAddress(cluster));
-      else if (nodeIp) await setup("dns-objects", async () => (await usual()).createDnsObjects(api, cluster.clusterDomain));
+      else if (nodeIp) await setup("dns-objects", async () => (await standard()).createDnsObjects(api, cluster.clusterDomain));
     },
-    uninstall: async (api) => Promise.all([(await import("./dns.ts")).removeDns(api), (await usual()).removeCorefile(api)]),
+    uninstall: async (api) => Promise.all([(await import("./dns.ts")).removeDns(api), (await standard()).removeCorefile(api)]),
   },
   provisioner: {
     withControlPlane: async ({ api, nodeIp, setup }) =>
@@ -43,17 +43,17 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
   // The control plane and each node's proxy open the ports.
   "metrics-endpoints": {
     withControlPlane: async ({ api, nodeIp, setup }) =>
-      nodeIp && setup("metrics-services", async () => (await usual()).createMetricsServices(api)),
-    uninstall: async (api) => (await usual()).removeMetricsServices(api),
+      nodeIp && setup("metrics-services", async () => (await standard()).createMetricsServices(api)),
+    uninstall: async (api) => (await standard()).removeMetricsServices(api),
   },
   "role-label": {
     afterNodes: async ({ api, cluster, nodeIp, setup, keep }) => {
       if (!nodeIp) return;
-      const { keepRoleLabel, labelControlPlane } = await usual();
+      const { keepRoleLabel, labelControlPlane } = await standard();
       await setup("role-label", () => labelControlPlane(api, nodeName(cluster, 0)));
       keep(keepRoleLabel(api, nodeName(cluster, 0)));
     },
-    uninstall: async (api) => (await usual()).unlabelControlPlane(api),
+    uninstall: async (api) => (await standard()).unlabelControlPlane(api),
   },
   gateway: {
     withControlPlane: async (context) =>

@@ -14,7 +14,7 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir } from "../model/data-dir.ts";
 import { decodeArchive, encodeArchive } from "./archive.ts";
 import { stateOfSnapshot } from "./from-snapshot.ts";
-import { surplus } from "./location.ts";
+import { backupsToPrune } from "./location.ts";
 import { readPages } from "./read-objects.ts";
 import { headerOf, readState } from "./read-state.ts";
 import { renumber, swapPodCidrs } from "./renumber.ts";
@@ -275,7 +275,7 @@ test("retention deletes only this cluster's oldest backups, and its leftovers", 
   const name = (id: string, day: number) => `dev-${id}-2030010${day}T000000Z.backup`;
   const names = [3, 1, 4, 2].map((day) => name("0000000a", day));
   const others = [name("0000000b", 1), "notes.backup", `${names[1]}.0123abcd.partial`];
-  expect(surplus([...names, ...others], settings, name("0000000a", 4), 2)).toEqual([names[3], names[1], others[2]] as string[]);
+  expect(backupsToPrune([...names, ...others], settings, name("0000000a", 4), 2)).toEqual([names[3], names[1], others[2]] as string[]);
 });
 
 describe("with several members", () => {

@@ -11,7 +11,7 @@ import { readTextFile } from "../../platform/text-file.ts";
 import { isS3, parseBackupLocation } from "../model/backup-settings.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { explainFullDisk } from "../model/full-disk.ts";
-import { giveToSudoUser, makeDirectories, sudoUser } from "../model/owner.ts";
+import { chownToSudoUser, makeDirectories, sudoUser } from "../model/owner.ts";
 import { SYSTEM_STATE_DIR } from "../model/state-dir.ts";
 
 export interface Location {
@@ -32,7 +32,7 @@ function directory(dir: string): Location {
       if (existsSync(path) && !statSync(path).isFile()) throw new UsageError(`${path} is not a regular file; use - for standard output`);
       await writeDurableStream(path, 0o600, async (file) => {
         // Scheduled backups in root's state directory stay owned by root.
-        if (!path.startsWith(`${SYSTEM_STATE_DIR}/`)) giveToSudoUser(file.fd);
+        if (!path.startsWith(`${SYSTEM_STATE_DIR}/`)) chownToSudoUser(file.fd);
         for await (const piece of content) await file.writeFile(piece);
       }).catch((error: unknown) => {
         throw explainFullDisk(error, path);
@@ -105,7 +105,7 @@ export const backupName = ({ name = "kubun", id }: ClusterFile, now: Date): stri
   `${name}-${id}-${now.toISOString().replace(/[-:]|\.\d+/g, "")}.backup`;
 
 /** Returns the backups to delete so that `keep` of this cluster remain. It never returns `newest`, or another cluster's. */
-export function surplus(names: readonly string[], { id }: Pick<ClusterFile, "id">, newest: string, keep: number): string[] {
+export function backupsToPrune(names: readonly string[], { id }: Pick<ClusterFile, "id">, newest: string, keep: number): string[] {
   const timeOf = (name: string) => new RegExp(`^[^/]+-${id}-(\\d{8}T\\d{6}Z)\\.backup$`).exec(name)?.[1] ?? "";
   const others = names.filter((name) => name !== newest && timeOf(name) !== "").sort((a, b) => timeOf(b).localeCompare(timeOf(a)));
   // Partial files are left by backups that were killed.

@@ -3,7 +3,7 @@ import { type BigIntStats, closeSync, constants, fstatSync, lstatSync, openSync,
 import { Errno, errno, getXattr, libc, listXattrs } from "../../platform/ffi.ts";
 import { pathOfOpen } from "../../platform/files.ts";
 import { readAt } from "../../store/wal/files.ts";
-import { type Data, type Entry, type EntryContent, isForeign } from "./state.ts";
+import { type Data, type Entry, type EntryContent, isInVolumeOrLayer } from "./state.ts";
 
 const { O_RDONLY, O_NOFOLLOW, O_NONBLOCK, O_NOCTTY } = constants;
 const SEEK_DATA = 3;
@@ -40,8 +40,8 @@ function xattrsOf(path: Uint8Array): Entry["xattrs"] {
 }
 
 /** Describes a symlink, FIFO or device. Returns undefined for a socket, which is useless without its server. */
-function specialContent(place: Buffer, stats: BigIntStats): EntryContent | undefined {
-  if (stats.isSymbolicLink()) return { kind: "symlink", target: readlinkSync(place, "buffer") };
+function specialContent(hostPath: Buffer, stats: BigIntStats): EntryContent | undefined {
+  if (stats.isSymbolicLink()) return { kind: "symlink", target: readlinkSync(hostPath, "buffer") };
   if (stats.isFIFO()) return { kind: "fifo" };
   if (!stats.isCharacterDevice() && !stats.isBlockDevice()) return undefined;
   const { rdev } = stats;
@@ -57,7 +57,7 @@ export interface Shortcuts {
   /** Reflinks the last entry's file instead of copying its data. */
   reflink(fd: number): boolean;
   /** Hard-links a file instead of copying its entry and data. It is also called for directories. */
-  link(place: Buffer, path: Buffer): boolean;
+  link(hostPath: Buffer, path: Buffer): boolean;
 }
 
 export class TreeReader {
@@ -73,28 +73,28 @@ export class TreeReader {
   }
 
   /**
-   * @param place the file's path on this machine
+   * @param hostPath the file's path on this machine
    * @param path the name of its entry
    */
-  *read(place: Buffer, path: Buffer): Generator<Entry | Data> {
+  *read(hostPath: Buffer, path: Buffer): Generator<Entry | Data> {
     if (!this.#includes(path.toString("latin1"))) return;
     let fd: number | undefined;
     try {
       // Symbolic links above a volume were made by the administrator, for example to a larger disk, and are followed.
-      const follows = !isForeign(path.toString("latin1"));
-      let stats = (follows ? statSync : lstatSync)(place, { bigint: true });
+      const follows = !isInVolumeOrLayer(path.toString("latin1"));
+      let stats = (follows ? statSync : lstatSync)(hostPath, { bigint: true });
       if (stats.isFile() || stats.isDirectory()) {
-        fd = openSync(place, O_RDONLY | O_NONBLOCK | O_NOCTTY | (follows ? 0 : O_NOFOLLOW));
+        fd = openSync(hostPath, O_RDONLY | O_NONBLOCK | O_NOCTTY | (follows ? 0 : O_NOFOLLOW));
         stats = fstatSync(fd, { bigint: true });
       }
-      const content = this.#contentOf(place, stats);
+      const content = this.#contentOf(hostPath, stats);
       if (!content) return;
       const owner = { mode: Number(stats.mode & 0o7777n), uid: Number(stats.uid), gid: Number(stats.gid) };
-      yield { type: "entry", path, ...content, ...owner, modified: stats.mtimeNs, xattrs: xattrsOf(place) };
+      yield { type: "entry", path, ...content, ...owner, modified: stats.mtimeNs, xattrs: xattrsOf(hostPath) };
       if (content.kind === "file" && stats.nlink > 1n) this.#linked.set(`${stats.dev}:${stats.ino}`, path);
       if (content.kind === "file" && !this.#shortcuts?.reflink(fd!)) yield* readData(fd!, content.size);
       if (content.kind !== "directory") return;
-      const dir = pathOfOpen(fd!, place);
+      const dir = pathOfOpen(fd!, hostPath);
       for (const name of readdirSync(dir, "buffer").sort(Buffer.compare)) {
         const [from, to] = [below(dir, name), below(path, name)];
         if (this.#includes(to.toString("latin1")) && !this.#shortcuts?.link(from, to)) yield* this.read(from, to);
@@ -106,9 +106,9 @@ export class TreeReader {
     }
   }
 
-  #contentOf(place: Buffer, stats: BigIntStats): EntryContent | undefined {
+  #contentOf(hostPath: Buffer, stats: BigIntStats): EntryContent | undefined {
     if (stats.isDirectory()) return { kind: "directory" };
-    if (!stats.isFile()) return specialContent(place, stats);
+    if (!stats.isFile()) return specialContent(hostPath, stats);
     const target = stats.nlink > 1n ? this.#linked.get(`${stats.dev}:${stats.ino}`) : undefined;
     return target ? { kind: "hardlink", target } : { kind: "file", size: Number(stats.size) };
   }

@@ -17,7 +17,7 @@ import { settingsBeside } from "./beside.ts";
 import { editEncrypted, isEncrypted } from "./encryption.ts";
 import { jsonOf } from "./renumber.ts";
 import { disconnectMachines, refersToStorage, retainSharedData } from "./separate.ts";
-import { type Header, isOfControlPlanes, pathOf, prefixOf, type StoredObject } from "./state.ts";
+import { type Header, isControlPlaneKey, pathOf, prefixOf, type StoredObject } from "./state.ts";
 
 type Note = (line: string) => void;
 
@@ -78,7 +78,7 @@ export async function restoredObjects(
   const prefix = prefixOf(cluster);
   const separate = (objects: readonly StoredObject[]) =>
     disconnectMachines(retainSharedData(objects, prefix), prefix, nodeName(cluster, 0));
-  const kept = all.filter((object) => !isOfControlPlanes(pathOf(object, prefix)));
+  const kept = all.filter((object) => !isControlPlaneKey(pathOf(object, prefix)));
   const isAffected = (path: string): boolean => refersToStorage(path) || path.startsWith("minions/");
   const encrypted = kept.filter((object) => isAffected(pathOf(object, prefix)) && isEncrypted(object));
   // A KMS that is down must not prevent a restore.

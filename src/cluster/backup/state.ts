@@ -72,13 +72,13 @@ const inLayer = new RegExp(`^${NODE_DIR}/runtime/images/layers/[^/]+/`);
 export const isInVolume = (path: string): boolean => inVolume.test(path);
 
 /** Whether the path is inside a volume or an image layer. Such files keep their owner, and their links are not followed. */
-export const isForeign = (path: string): boolean => isInVolume(path) || inLayer.test(path);
+export const isInVolumeOrLayer = (path: string): boolean => isInVolume(path) || inLayer.test(path);
 
 /**
  * Whether a key, without its prefix, holds history or identifies the running control planes, which would lead a copy's
  * clients to the original.
  */
-export const isOfControlPlanes = (path: string): boolean =>
+export const isControlPlaneKey = (path: string): boolean =>
   path === AUTHOR_KEY ||
   path.startsWith(TOMBSTONE_PREFIX) ||
   /^(masterleases\/|peerserverleases\/|configmaps\/kube-system\/kubun-control-planes$|endpointslices\/kube-system\/kube-dns-|leases\/kube-system\/kube-(controller-manager|scheduler)$)/.test(

@@ -2,7 +2,7 @@
 import { chmodSync, closeSync, ftruncateSync, lchownSync, linkSync, mkdirSync, openSync, symlinkSync, writeSync } from "node:fs";
 import { cstring, libc, mkfifo, mknod, ptr, setTime, setXattr } from "../../platform/ffi.ts";
 import { isNodeDir } from "../model/layout.ts";
-import { type Data, type Entry, isCopied, isForeign } from "./state.ts";
+import { type Data, type Entry, isCopied, isInVolumeOrLayer } from "./state.ts";
 
 const FICLONE = 0x4004_9409n;
 
@@ -34,29 +34,29 @@ export class TreeWriter implements Disposable {
     const hasParent = slash < 0 || this.#directories.length > 0;
     if (!hasParent || !this.#accepts(path) || /^\.{0,2}$/.test(path.slice(slash + 1)))
       throw new Error(`the backup has an unexpected path: ${JSON.stringify(path)}`);
-    const place = this.#absolutePath(entry.path);
+    const hostPath = this.#absolutePath(entry.path);
     switch (entry.kind) {
       case "directory":
         // A clone writes a node's volumes and its images one after the other.
-        mkdirSync(place, { mode: 0o700, recursive: isNodeDir(path) });
+        mkdirSync(hostPath, { mode: 0o700, recursive: isNodeDir(path) });
         return void this.#directories.push(entry);
       case "file":
-        this.#file = { entry, fd: openSync(place, "wx", 0o600) };
+        this.#file = { entry, fd: openSync(hostPath, "wx", 0o600) };
         this.#files.add(path);
         return ftruncateSync(this.#file.fd, entry.size);
       case "hardlink":
         if (!this.#files.has(latin1(entry.target))) throw new Error(`the backup has an unexpected link: ${JSON.stringify(path)}`);
-        return linkSync(this.#absolutePath(entry.target), place);
+        return linkSync(this.#absolutePath(entry.target), hostPath);
       case "symlink":
         // Symlinks are allowed only in volumes and image layers, because root reads and writes the other files.
-        if (!isForeign(path)) throw new Error(`the backup has an unexpected link: ${JSON.stringify(path)}`);
-        symlinkSync(Buffer.from(entry.target), place);
+        if (!isInVolumeOrLayer(path)) throw new Error(`the backup has an unexpected link: ${JSON.stringify(path)}`);
+        symlinkSync(Buffer.from(entry.target), hostPath);
         break;
       case "fifo":
-        mkfifo(place, 0o600);
+        mkfifo(hostPath, 0o600);
         break;
       default:
-        mknod(place, entry.kind, 0o600, entry.major, entry.minor);
+        mknod(hostPath, entry.kind, 0o600, entry.major, entry.minor);
     }
     this.#setMetadata(entry);
   }
@@ -101,18 +101,18 @@ export class TreeWriter implements Disposable {
 
   /** Sets the owner before the mode and extended attributes, because chown clears setuid bits and file capabilities. */
   #setMetadata({ path, kind, uid, gid, mode, modified, xattrs }: Entry): void {
-    const place = this.#absolutePath(path);
+    const hostPath = this.#absolutePath(path);
     // Keys and settings belong to whoever restores them.
-    if (/\/(volumes|layers)\//.test(latin1(path))) lchownSync(place, uid, gid);
-    if (kind !== "symlink") chmodSync(place, mode);
+    if (/\/(volumes|layers)\//.test(latin1(path))) lchownSync(hostPath, uid, gid);
+    if (kind !== "symlink") chmodSync(hostPath, mode);
     for (const [name, value] of xattrs) {
       try {
-        setXattr(place, name, value);
+        setXattr(hostPath, name, value);
       } catch (error) {
         if (!["ENOTSUP", "EPERM"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
         this.lostXattrs.add(name);
       }
     }
-    setTime(place, BigInt(modified));
+    setTime(hostPath, BigInt(modified));
   }
 }

@@ -58,7 +58,7 @@ const lifetime = (days: number) => ({ notBefore: new Date(Date.now() - DAY), not
 /** Linux allows any bytes in a hostname, and Go clients reject a whole certificate for one name that is not valid. */
 export const isCertificateHost = (host: string): boolean => isIP(host) !== 0 || /^(\*\.)?[\w-]{1,63}(\.[\w-]{1,63})*$/.test(host);
 
-export const caSpec = (commonName: string): CertificateSpec => ({ commonName, authority: true, hosts: [commonName], ...lifetime(3650) });
+export const caSpec = (commonName: string): CertificateSpec => ({ commonName, isCa: true, hosts: [commonName], ...lifetime(3650) });
 
 /** Whether the certificate and the key are intact and match. */
 export function isPair({ cert, key }: KeyPair): boolean {

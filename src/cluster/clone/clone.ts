@@ -85,8 +85,8 @@ export async function cloneCluster(source: DataDir, original: ClusterFile, dir: 
     const files = await copyNodeFiles(source, original, dir, note);
     noteOutsideVolumes(snapshot, dir, cluster, note);
     const ownNodes = new Set(nodeHomes(source, original).map(({ index }) => nodeName(original, index)));
-    const alone = disconnectMachines(asFirstMachine(original, snapshot.objects), prefix, nodeName(original, 0));
-    const objects = withoutIdentity(alone, prefix, ownNodes);
+    const disconnected = disconnectMachines(asFirstMachine(original, snapshot.objects), prefix, nodeName(original, 0));
+    const objects = withoutIdentity(disconnected, prefix, ownNodes);
     copied = [plural(objects.length, "object"), ...files.copied];
     return {
       cluster,

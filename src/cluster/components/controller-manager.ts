@@ -10,7 +10,7 @@ import { managerOptions } from "../../controllers/framework/settings.ts";
 import { enabledControllers, unimplementedWarnings } from "../../controllers/table.ts";
 import { portOptions } from "../model/port-settings.ts";
 import { type ComponentFlags, managed, resolveArguments, type Warn, withFieldInErrors } from "./model/arguments.ts";
-import { ofOwnProcess } from "./model/shared-process.ts";
+import { standaloneOnlyFlags } from "./model/shared-process.ts";
 import { each } from "./model/unused-flags.ts";
 import { unusedManagerFlags } from "./upstream/controller-manager.ts";
 
@@ -33,7 +33,7 @@ export const managerFlags = {
   settings: managerOptions,
   unused: unusedManagerFlags,
   managed: {
-    ...ofOwnProcess,
+    ...standaloneOnlyFlags,
     "allocate-node-cidrs": managed("nodes always get their pod CIDRs from --pod-cidr", "true"),
     "cluster-cidr": managed("use --pod-cidr of 'kubun up'"),
     "service-cluster-ip-range": managed("use --service-cidr of 'kubun up'"),

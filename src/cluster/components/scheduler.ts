@@ -9,7 +9,7 @@ import { schedulerOptions } from "../../scheduler/settings.ts";
 import { portOptions } from "../model/port-settings.ts";
 import { type ComponentFlags, expandConfig, resolveArguments, splitArgument, type Warn, withFieldInErrors } from "./model/arguments.ts";
 import { parseConfig } from "./model/component-config.ts";
-import { ofOwnProcess } from "./model/shared-process.ts";
+import { standaloneOnlyFlags } from "./model/shared-process.ts";
 import { loadPlugins, pluginFlag } from "./scheduler-plugins.ts";
 import { schedulerConfig, unusedSchedulerFlags } from "./upstream/scheduler.ts";
 
@@ -18,7 +18,7 @@ export const schedulerFlags = {
   flags: { plugin: pluginFlag, ...flagsOf(portOptions), "emulated-version": emulatedVersion },
   settings: schedulerOptions,
   unused: unusedSchedulerFlags,
-  managed: ofOwnProcess,
+  managed: standaloneOnlyFlags,
   config: schedulerConfig,
 } satisfies ComponentFlags;
 

@@ -6,7 +6,7 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { ProcessGroup, readSettings } from "../processes/process-group.ts";
 import type { Backend } from "./balancer.ts";
-import { inUse } from "./single.ts";
+import { explainPortInUse } from "./single.ts";
 
 /** The process's settings. */
 export interface BalancerFile {
@@ -75,7 +75,7 @@ export class BalancerProcess implements Component {
     if (this.#port !== 0 && (await this.group.adopt(0))) return;
     const { host } = this.#file().listen;
     this.#port = await freePort(host, this.#port).catch((error: unknown) => {
-      if (!this.#takesAnyPort || (error as NodeJS.ErrnoException).code !== "EADDRINUSE") throw inUse(error, this.#port);
+      if (!this.#takesAnyPort || (error as NodeJS.ErrnoException).code !== "EADDRINUSE") throw explainPortInUse(error, this.#port);
       return freePort(host, 0);
     });
   }

@@ -59,7 +59,7 @@ export interface RunningPlane {
   /** Returns an in-process transport that acts as this user. */
   transport(user: string, ...groups: string[]): ApiTransport;
   /** Enables leader election on a control plane that started without it. The controllers and the scheduler then run only as leaders. */
-  standForElection(identity: string): Promise<void>;
+  enableLeaderElection(identity: string): Promise<void>;
 }
 
 /** Loaded only for a spec with arguments. */
@@ -95,8 +95,8 @@ export async function controlPlane(spec: ClusterSpec, pki: PlanePki, store: Stor
     group.adopt(port);
     await port.start();
   }
-  const standForElection = async (identity: string) => void (await Promise.all(elected.map((c) => c.standForElection(identity))));
-  return { api, transport, standForElection };
+  const enableLeaderElection = async (identity: string) => void (await Promise.all(elected.map((c) => c.enableLeaderElection(identity))));
+  return { api, transport, enableLeaderElection };
 }
 
 /** Describes the cluster for the web console. A library cluster has no ID and no data directory. */

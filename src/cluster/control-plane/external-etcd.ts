@@ -29,7 +29,7 @@ export class ExternalEtcd implements Component {
     this.address = settings.servers.join(",");
   }
 
-  get elsewhere(): string {
+  get externalVersion(): string {
     return this.#version;
   }
 

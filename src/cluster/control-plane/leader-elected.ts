@@ -11,7 +11,7 @@ export interface LeaderElectedOptions {
   name: string;
   /** The name of the Lease in kube-system. */
   lease: string;
-  /** Unique among the candidates. Without it, the component runs unconditionally until `standForElection`. */
+  /** Unique among the candidates. Without it, the component runs unconditionally until `enableLeaderElection`. */
   identity?: string | undefined;
   transport: ApiTransport;
   /** Creates a new instance for each term as leader, because the previous one's caches are stale. */
@@ -40,14 +40,14 @@ export class LeaderElected implements Component {
   /** Starts the component. With leader election, resolves without waiting for the lease. */
   async start(): Promise<void> {
     const { identity, make } = this.#options;
-    if (identity !== undefined) return this.standForElection(identity);
+    if (identity !== undefined) return this.enableLeaderElection(identity);
     this.#component = make();
     this.#leading = true;
     await this.#component.start();
   }
 
   /** Enables leader election. Resolves once the component runs only while it holds the lease. */
-  async standForElection(identity: string): Promise<void> {
+  async enableLeaderElection(identity: string): Promise<void> {
     if (this.#running) return;
     this.#leading = false;
     await this.#component?.stop();

@@ -19,7 +19,7 @@ export async function memberAddress(dir: DataDir, cluster: ClusterFile, before: 
   return cluster.nodeIp ?? (await chooseAddress(peer, familyOf(cluster.podCidr), before)) ?? before;
 }
 
-export interface Followed {
+export interface FollowAddressOptions {
   /** The machine's address when it started. */
   address: string;
   /** The addresses that the API server's certificate needs now. */
@@ -35,7 +35,7 @@ export interface Followed {
  */
 export function followAddress(
   { dir, cluster, renewal }: PlaneStart,
-  { address, ips, plane, syncListeners }: Followed,
+  { address, ips, plane, syncListeners }: FollowAddressOptions,
 ): () => Promise<void> {
   const family = familyOf(cluster.podCidr);
   const isFixed = (boundAddress(cluster) ?? cluster.nodeIp) !== undefined;

@@ -15,7 +15,7 @@ export interface Measured extends Component {
   readonly described: Described;
 }
 
-interface Place {
+interface MonitoringOptions {
   /** False for the library, whose clusters must not take the machine's well-known ports. */
   monitored?: boolean;
   dataDir?: string | undefined;
@@ -24,11 +24,11 @@ interface Place {
 }
 
 /** The address at which pods reach this control plane, if it listens there. */
-const podFacingAddress = ({ monitored, listen, advertiseAddress }: Place): string | undefined =>
+const podFacingAddress = ({ monitored, listen, advertiseAddress }: MonitoringOptions): string | undefined =>
   monitored && listen.some(({ host }) => isWildcard(host) || host === advertiseAddress) ? advertiseAddress : undefined;
 
 /** The components that pods can scrape. */
-export function monitoredComponents(spec: ClusterSpec, place: Place): MonitoredComponent[] {
+export function monitoredComponents(spec: ClusterSpec, place: MonitoringOptions): MonitoredComponent[] {
   if (podFacingAddress(place) === undefined) return [];
   const others = ["kube-controller-manager", "kube-scheduler", "kube-proxy"] as const;
   return ["kube-dns", ...(isEnabled(spec, "metrics-endpoints") ? others : [])];
@@ -53,7 +53,7 @@ export class Monitoring {
   async ports(
     spec: ClusterSpec,
     { serving, ca, trusted = ca.cert }: PlanePki,
-    place: Place,
+    place: MonitoringOptions,
     members: readonly Component[],
     transport: (user: string) => ApiTransport,
   ): Promise<Component[]> {

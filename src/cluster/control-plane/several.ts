@@ -12,7 +12,7 @@ import { Pki } from "../certificates/pki.ts";
 import type { Renewal } from "../certificates/renewal.ts";
 import type { HostNetwork } from "../hosts/addresses.ts";
 import { FIRST_PLANE, insideHost, makeHosts } from "../hosts/namespaces.ts";
-import { keepKubeconfigs } from "../kubeconfig/kubeconfig.ts";
+import { maintainKubeconfigs } from "../kubeconfig/kubeconfig.ts";
 import { planeLogFile } from "../logs/files.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
@@ -170,7 +170,7 @@ export async function startControlPlanes(
       ),
     ]);
     const server = balancer.address;
-    await keepKubeconfigs(dir, kubeconfig, { server, caPem: pki.trusted }, admin);
+    await maintainKubeconfigs(dir, kubeconfig, { server, caPem: pki.trusted }, admin);
     // Nodes and add-ons have their own certificates, so this process always acts as the administrator.
     const api = transportWith(admin, server, pki.trusted);
     return { pki, server, components, transport: () => api };

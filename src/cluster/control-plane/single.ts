@@ -8,7 +8,7 @@ import type { Clock } from "../../platform/time/clock.ts";
 import { ADMIN, adminSpec, issueApiServerCertificates } from "../certificates/api-server.ts";
 import { Pki } from "../certificates/pki.ts";
 import type { Renewal } from "../certificates/renewal.ts";
-import { keepKubeconfigs } from "../kubeconfig/kubeconfig.ts";
+import { maintainKubeconfigs } from "../kubeconfig/kubeconfig.ts";
 import type { ClusterFile, ResolvedCluster } from "../model/cluster-file.ts";
 import { roleOf } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
@@ -22,7 +22,7 @@ import { controlPlane } from "./control-plane.ts";
 import { Fence } from "./machines/fence.ts";
 import { ControlPlaneMachine, type MachineOptions } from "./machines/machine.ts";
 import { electionIdentity, readMembership } from "./machines/membership.ts";
-import type { MemberPlace } from "./machines/store-member.ts";
+import type { StoreMemberOptions } from "./machines/store-member.ts";
 import { testParts } from "./test-controls.ts";
 
 export interface ControlPlane {
@@ -39,14 +39,14 @@ export interface ControlPlane {
   listenAlso?(host: string): Promise<() => Promise<void>>;
 }
 
-export function inUse(e: unknown, port: number): unknown {
+export function explainPortInUse(e: unknown, port: number): unknown {
   if ((e as NodeJS.ErrnoException).code !== "EADDRINUSE") return e;
   return new SpecError(`{apiServer.port} ${port} is in use by another process: choose another port, or 0 for a free one`);
 }
 
 type OpenStore = MachineOptions["store"] & { component: Component & { client(): StoreClient } };
 
-async function openStore(cluster: ClusterFile, place: MemberPlace, isMember: boolean): Promise<OpenStore> {
+async function openStore(cluster: ClusterFile, place: StoreMemberOptions, isMember: boolean): Promise<OpenStore> {
   if (cluster.etcd) return { component: new (await import("./external-etcd.ts")).ExternalEtcd(cluster.etcd) };
   if (isMember) {
     const member = new (await import("./machines/store-member.ts")).StoreMember(place);
@@ -109,7 +109,7 @@ export async function startControlPlane(
     const client = store.component.client();
     group.adopt(serveStore(cluster.runDir, client));
     const test = cluster.testing ? testParts(client, { hasRealNodes: cluster.runtime !== "none" }) : undefined;
-    const { api, transport, standForElection } = await controlPlane(cluster, certificates, test?.store ?? client, {
+    const { api, transport, enableLeaderElection } = await controlPlane(cluster, certificates, test?.store ?? client, {
       group,
       clock: test?.clock,
       testing: test?.testing,
@@ -119,9 +119,9 @@ export async function startControlPlane(
       advertiseAddress: ips[0],
       monitored: true,
       candidate: membership && electionIdentity(place.name, membership),
-      serving: async (api) => keepKubeconfigs(dir, kubeconfig, { server: api.address!, caPem: pki.trusted }, await admin),
+      serving: async (api) => maintainKubeconfigs(dir, kubeconfig, { server: api.address!, caPem: pki.trusted }, await admin),
     }).catch((e: unknown) => {
-      throw inUse(e, cluster.port);
+      throw explainPortInUse(e, cluster.port);
     });
     const machine = new ControlPlaneMachine({
       ...place,
@@ -134,7 +134,7 @@ export async function startControlPlane(
       store,
       fence,
       version: versionOf(cluster),
-      standForElection,
+      enableLeaderElection,
     });
     return {
       pki,

@@ -45,8 +45,9 @@ class DnsOnKeptPort extends DnsServer {
   }
 
   #serveMetrics(): void {
-    const withheld = (): string | undefined => (this.hasLocalMetrics ? "the Corefile limits prometheus to a loopback address" : undefined);
-    const answer = healthEndpoints({ notReady: () => this.notReady(), metrics: () => this.metrics.text(), withheld });
+    const metricsForbidden = (): string | undefined =>
+      this.hasLocalMetrics ? "the Corefile limits prometheus to a loopback address" : undefined;
+    const answer = healthEndpoints({ notReady: () => this.notReady(), metrics: () => this.metrics.text(), metricsForbidden });
     const [host, port] = [this.#ip, metricsPorts["kube-dns"]];
     try {
       this.#metrics = serveHttp({ host, port }, ({ url }) => answer(new URL(url).pathname));

@@ -76,10 +76,10 @@ const rules: readonly Rule<Facts>[] = [
       // kubectl may be one minor version older or newer than the cluster, by upstream's policy.
       const served = (kubernetesVersion ? [kubernetesVersion] : kubernetesVersions).map(minorOf);
       const [oldest, newest] = [served[0]! - 1, served.at(-1)! + 1];
-      const fitting = `1.${oldest} to 1.${newest} are supported`;
-      if (kubectl === undefined) return warning(`not found on PATH; ${fitting}`);
+      const supportedRange = `1.${oldest} to 1.${newest} are supported`;
+      if (kubectl === undefined) return warning(`not found on PATH; ${supportedRange}`);
       return kubectl < oldest || kubectl > newest
-        ? warning(`1.${kubectl} is on PATH, and ${fitting}: most commands work, but newer fields may be lost`)
+        ? warning(`1.${kubectl} is on PATH, and ${supportedRange}: most commands work, but newer fields may be lost`)
         : ok(`1.${kubectl} is supported`);
     },
   },

@@ -21,7 +21,7 @@ import { certificateProblems, diskProblems, stateProblems } from "./data-dir.ts"
 /** The timeout in milliseconds for the API server, and for the main process, which waits for unreachable machines. */
 const TIMEOUT = 10_000;
 
-export type Examined = ClusterStatus & { problems: Problem[] };
+export type HealthReport = ClusterStatus & { problems: Problem[] };
 
 /** Makes a request that needs authentication, with the entry that `up` wrote to a kubeconfig. */
 async function clientProblems(dir: DataDir, { name, kubeconfig: file }: ClusterFile & RunState): Promise<Problem[]> {
@@ -52,7 +52,7 @@ async function clientProblems(dir: DataDir, { name, kubeconfig: file }: ClusterF
 }
 
 /** The cluster's own report, and whether a client can use it. Undefined if its process does not respond. */
-export async function examineRunning(dir: DataDir, cluster: ClusterFile & RunState): Promise<Examined | undefined> {
+export async function examineRunning(dir: DataDir, cluster: ClusterFile & RunState): Promise<HealthReport | undefined> {
   const status = await fetchStatus(cluster.runDir, TIMEOUT).catch(() => undefined);
   if (!status) return undefined;
   const problems = [...(status.problems ?? []), ...(status.starting || cluster.worker ? [] : await clientProblems(dir, cluster))];

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { describeFaults, type Faults, faultChains, forget, formatRate, isNone, none, partition, queueCommands, shape } from "./faults.ts";
+import { describeFaults, type Faults, faultChains, forget, formatRate, isNone, none, partition, qdiscCommands, shape } from "./faults.ts";
 
 const names = (host: number) => ["one", "two", "three", "four"][host]!;
 const descriptions = (faults: Faults) => [0, 1, 2, 3].map((host) => describeFaults(faults, host, names).join("; "));
@@ -66,7 +66,7 @@ test.each([
   [{ delay: 50, jitter: 5 }, ["qdisc add dev eth0 root netem limit 1000000 delay 50ms 5ms"]],
   [{ delay: 50, rate: 1000 }, ["qdisc add dev eth0 root netem limit 1000000 delay 50ms rate 1000bit"]],
 ])("%p is implemented by the qdiscs %p", (shaping, commands) => {
-  expect(queueCommands("eth0", shaping)).toEqual(commands);
+  expect(qdiscCommands("eth0", shaping)).toEqual(commands);
 });
 
 test("rates are formatted as tc does", () => {

@@ -75,7 +75,7 @@ export function faultChains({ cuts, shaped }: Faults, linkOf: (host: number) => 
 }
 
 /** `tc` commands that add delay or limit the rate. The link must have its default qdisc. */
-export function queueCommands(link: string, { delay = 0, jitter = 0, rate = 0 }: Shaping): string[] {
+export function qdiscCommands(link: string, { delay = 0, jitter = 0, rate = 0 }: Shaping): string[] {
   // The limit fits the packets in flight at 10 Gbit/s.
   if (delay > 0)
     return [

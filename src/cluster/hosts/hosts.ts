@@ -9,7 +9,7 @@ import { readJson, writeAtomic } from "../../platform/files.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { hostNetwork } from "./addresses.ts";
-import { type Faults, faultChains, faultsFile, forget, isNone, none, queueCommands, type Shaping } from "./faults.ts";
+import { type Faults, faultChains, faultsFile, forget, isNone, none, qdiscCommands, type Shaping } from "./faults.ts";
 import { FIRST_PLANE, insideHost, namespaceHostIndexes, outsideLink, uplinkOf } from "./namespaces.ts";
 
 export interface ClusterHost {
@@ -45,7 +45,7 @@ export function hostCalled(name: string, hosts: readonly ClusterHost[]): Cluster
 
 /** Checks in a temporary network namespace that the kernel supports this shaping. */
 async function checkShaping(shaping: Shaping): Promise<void> {
-  const [tried] = await new IpRoute(["unshare", "--net", "--"]).apply("tc", queueCommands("lo", shaping));
+  const [tried] = await new IpRoute(["unshare", "--net", "--"]).apply("tc", qdiscCommands("lo", shaping));
   if (tried?.failed === undefined) return;
   const [flag, kind] = shaping.delay ? ["--delay", "netem"] : ["--rate", "tbf"];
   throw new UsageError(`${flag}: the kernel can't do this (${tried.failed}): it needs the module sch_${kind}, try 'modprobe sch_${kind}'`);
@@ -76,7 +76,7 @@ export async function changeFaults(cluster: Cluster, change: (before: Faults) =>
     const ip = new IpRoute(host === 0 ? [] : insideHost(cluster.id, host));
     const link = uplinkOf(cluster.id, host);
     await ip.apply("tc", [`qdisc del dev ${link} root`]);
-    await ip.must("tc", queueCommands(link, after.shaped[host] ?? {}));
+    await ip.must("tc", qdiscCommands(link, after.shaped[host] ?? {}));
   }
   if (!isNone(after)) return;
   await new Nft().delete(tableOf(cluster));

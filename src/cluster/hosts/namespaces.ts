@@ -60,7 +60,7 @@ export async function makeHosts(
     throw new Error("nsenter not found, which --nodes and --control-planes need: install the package util-linux");
   const bridge = hostBridge(clusterId);
   const nets = net.v6 ? [net, net.v6] : [net];
-  const there = new Set(links());
+  const existingLinks = new Set(links());
   const routesTo = (others: readonly NamespaceHost[]) => {
     const withPods = others.flatMap(({ index, podCidr, podCidrV6 }) => [
       ...(podCidr ? [{ podCidr, address: net.address(index) }] : []),
@@ -69,14 +69,14 @@ export async function makeHosts(
     return network?.routes(withPods).map(({ to, via }) => ({ dst: to, via })) ?? [];
   };
   const routes = routesTo(hosts).map((route) => ({ ...route, dev: bridge }));
-  const fresh = hosts.filter(({ index }) => !there.has(outsideLink(clusterId, index)));
+  const fresh = hosts.filter(({ index }) => !existingLinks.has(outsideLink(clusterId, index)));
   for (const { index } of hosts) {
     const ns = hostNamespace(clusterId, index);
     if (!namespaceExists(ns)) await mustRun(["ip", "netns", "add", ns]);
   }
   setSysctl("net/ipv4/ip_forward", "1");
   await new IpRoute().must("ip", [
-    ...(there.has(bridge) ? [] : [`link add ${bridge} address ${macAddress(clusterId, 0)} type bridge`]),
+    ...(existingLinks.has(bridge) ? [] : [`link add ${bridge} address ${macAddress(clusterId, 0)} type bridge`]),
     `link set ${bridge} mtu ${linkMtu}`,
     ...nets.map(({ gateway }) => addressCommand(gateway, bridge)),
     `link set ${bridge} up`,
@@ -122,10 +122,10 @@ export async function removeHost(clusterId: string, index: number, net: HostNetw
   for (const ip of [new IpRoute(), ...others.map((ns) => new IpRoute(inside(ns)))]) {
     // In a batch, `route flush` knows only IPv4.
     const [routes] = await ip.list<{ dst: string; gateway?: string }>("ip", ["route show table all"]);
-    const through = routes!.rows.filter(({ gateway = "" }) => gateways.includes(gateway));
+    const routesViaHost = routes!.rows.filter(({ gateway = "" }) => gateways.includes(gateway));
     await ip.apply(
       "ip",
-      through.map(({ dst, gateway }) => `route del ${dst} via ${gateway}`),
+      routesViaHost.map(({ dst, gateway }) => `route del ${dst} via ${gateway}`),
     );
   }
   await new IpRoute().apply("ip", [`link del ${outsideLink(clusterId, index)}`, `netns del ${own}`]);

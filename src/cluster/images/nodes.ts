@@ -11,7 +11,7 @@ export interface Nodes extends ImageTarget {
 }
 
 /** Combines nodes into one target. Writes go to every node, and reads to the first. */
-export function onEvery(first: ImageTarget, others: readonly NodeImages[]): Nodes {
+export function combineNodes(first: ImageTarget, others: readonly NodeImages[]): Nodes {
   const each = <T>(call: (node: NodeImages) => Promise<T>) => Promise.all([first, ...others].map(call));
   /** Throws if the first node cannot pull the image. Returns the other nodes on which the pull failed. */
   async function pullWherePossible(name: string): Promise<NodeImages[]> {
@@ -51,14 +51,14 @@ export function onEvery(first: ImageTarget, others: readonly NodeImages[]): Node
   };
 }
 
-export interface PlacedImage extends ListedImage {
+export interface ImageOnNodes extends ListedImage {
   /** The names of the nodes that have the image. */
   nodes: string[];
 }
 
 /** Lists the images of all nodes. Images with the same ID and names are merged. */
-export async function listEvery(targets: ReadonlyMap<string, NodeImages>): Promise<PlacedImage[]> {
-  const found = new Map<string, PlacedImage>();
+export async function listNodeImages(targets: ReadonlyMap<string, NodeImages>): Promise<ImageOnNodes[]> {
+  const found = new Map<string, ImageOnNodes>();
   for (const [node, target] of targets) {
     for (const image of await target.list()) {
       const key = JSON.stringify([image.id, [...image.names].sort()]);

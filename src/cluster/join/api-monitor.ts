@@ -6,7 +6,7 @@ import { StatusError } from "../../api/status.ts";
 import type { ServerPool } from "../../client/failover.ts";
 import { retryNow } from "../../client/retry-now.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { endConnectionsTo } from "../../platform/linux/lost-connections.ts";
+import { closeConnectionsTo } from "../../platform/linux/lost-connections.ts";
 import { logger } from "../../platform/log.ts";
 import { canConnect } from "../../platform/runtime/can-connect.ts";
 import { pollUntil, waitAtMost } from "../../platform/time/wait.ts";
@@ -62,7 +62,7 @@ export class ApiMonitor {
     } else if (!signal.aborted && server === this.#pool.current) {
       if (!this.isDown) log.warn("The API server is unreachable; keeping the last known network state", { server });
       const ips = (await lookup(host, { all: true }).catch(() => [])).map(({ address }) => address);
-      endConnectionsTo(ips, port);
+      closeConnectionsTo(ips, port);
       this.#successes = 0;
       this.#down.resolve(undefined);
     }

@@ -28,9 +28,9 @@ import {
   checkKubeconfig,
   contextName,
   kubeconfigText,
-  leaveKubeconfig,
-  leaveKubeconfigs,
-  noteKubeconfig,
+  recordKubeconfig,
+  removeFromKubeconfig,
+  removeFromKubeconfigs,
   renewKubeconfig,
   writeKubeconfig,
 } from "./kubeconfig.ts";
@@ -48,7 +48,7 @@ beforeAll(async () => {
     const { cert, key } = issue(admin, by);
     return { name, server: `https://127.0.0.1:6443`, caPem: by.cert, certPem: cert, keyPem: key };
   };
-  const authority = () => issue({ commonName: "kubernetes", authority: true, ...times });
+  const authority = () => issue({ commonName: "kubernetes", isCa: true, ...times });
   ca = await authority();
   one = await access("kubun-one-0000", ca);
   two = await access("kubun-two-0000", await authority());
@@ -113,8 +113,8 @@ test("a user's file keeps its entries, and the new cluster becomes the current c
   expect(readdirSync(join(file, ".."))).toEqual(["config"]);
   expect(await loadKubeconfig(file, { context: one.name })).toMatchObject({ ca: one.caPem, cert: one.certPem, key: one.keyPem });
 
-  await leaveKubeconfig(file, one.caPem);
-  await leaveKubeconfig(file, two.caPem);
+  await removeFromKubeconfig(file, one.caPem);
+  await removeFromKubeconfig(file, two.caPem);
   expect(readFileSync(file, "utf8")).toBe(THEIRS.replace("current-context: prod", 'current-context: ""'));
 });
 
@@ -123,11 +123,11 @@ test("a file that only kubun wrote is deleted with its cluster, and a missing on
   await writeKubeconfig(file, one);
   expect(readFileSync(file, "utf8")).toBe(kubeconfigText(one));
   expect(statSync(file).mode & 0o777).toBe(0o600);
-  await leaveKubeconfig(file, two.caPem);
+  await removeFromKubeconfig(file, two.caPem);
   expect(existsSync(file)).toBe(true);
-  await leaveKubeconfig(file, one.caPem);
+  await removeFromKubeconfig(file, one.caPem);
   expect(existsSync(file)).toBe(false);
-  await leaveKubeconfig(join(dir, "none", "config"), one.caPem);
+  await removeFromKubeconfig(join(dir, "none", "config"), one.caPem);
   expect(existsSync(join(dir, "none"))).toBe(false);
 });
 
@@ -201,13 +201,13 @@ test("a deleted cluster is removed from all its kubeconfigs, and failures are re
   for (const [name, pem] of Object.entries({ "ca.crt": one.caPem, "admin.crt": one.certPem, "admin.key": one.keyPem }))
     writeFileSync(data.file("pki", name), pem);
   const [first, later, broken] = [fresh(THEIRS), fresh(), fresh("a: [1\n")];
-  const kubeconfigs = noteKubeconfig({ kubeconfig: first, kubeconfigs: [broken] }, first);
+  const kubeconfigs = recordKubeconfig({ kubeconfig: first, kubeconfigs: [broken] }, first);
   const running = { format: 1, id: "00000000", podCidr: "10.244.0.0/16", ...kubeconfigs, server: one.server } as ClusterFile & RunState;
   await writeKubeconfig(first, one);
   await addKubeconfig(data, running, later);
   expect(await loadKubeconfig(later)).toMatchObject({ server: one.server, key: one.keyPem });
   writeFileSync(broken, `a: [${Buffer.from(one.caPem).toString("base64")}`);
-  expect(await leaveKubeconfigs(data)).toEqual([expect.stringContaining(`${broken} is not a kubeconfig`)]);
+  expect(await removeFromKubeconfigs(data)).toEqual([expect.stringContaining(`${broken} is not a kubeconfig`)]);
   expect([names(read(first).clusters), existsSync(later)]).toEqual([["prod"], false]);
 });
 
@@ -237,7 +237,7 @@ test.each([
   link(file, `${file}.link`);
   await writeKubeconfig(`${file}.link`, one);
   expect(readFileSync(file, "utf8")).toBe(kubeconfigText(one));
-  await leaveKubeconfig(`${file}.link`, one.caPem);
+  await removeFromKubeconfig(`${file}.link`, one.caPem);
   expect(readFileSync(file, "utf8")).toEndWith("users: []\n");
   expect([statSync(`${file}.link`).ino, statSync(file).mode & 0o777]).toEqual([statSync(file).ino, 0o640]);
 });

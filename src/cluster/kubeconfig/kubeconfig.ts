@@ -86,7 +86,7 @@ export function renewKubeconfig(file: string, credentials: Credentials): Promise
 }
 
 /** Writes the admin kubeconfig, and from now on keeps the certificate current in every kubeconfig that the cluster has written. */
-export async function keepKubeconfigs(
+export async function maintainKubeconfigs(
   dir: DataDir,
   file: string,
   { server, caPem }: Pick<ClusterAccess, "server" | "caPem">,
@@ -114,7 +114,7 @@ export async function keepKubeconfigs(
 }
 
 /** Records that `file` holds the cluster's credentials. */
-export function noteKubeconfig<C extends Pick<ClusterFile, "kubeconfig" | "kubeconfigs">>(cluster: C, file: string): C {
+export function recordKubeconfig<C extends Pick<ClusterFile, "kubeconfig" | "kubeconfigs">>(cluster: C, file: string): C {
   const files = new Set([...(cluster.kubeconfigs ?? []), ...(cluster.kubeconfig ? [cluster.kubeconfig] : []), file]);
   return { ...cluster, kubeconfigs: [...files] };
 }
@@ -129,16 +129,16 @@ export function adminAccess(dir: DataDir, cluster: ClusterFile & Pick<RunState, 
 /** Writes the administrator's credentials of a running cluster to one more file. */
 export async function addKubeconfig(dir: DataDir, cluster: ClusterFile & RunState, file: string, check?: Check): Promise<void> {
   await writeKubeconfig(file, adminAccess(dir, cluster), cluster.owner, check);
-  dir.write(noteKubeconfig(dir.read() ?? cluster, file));
+  dir.write(recordKubeconfig(dir.read() ?? cluster, file));
 }
 
 /** Removes a cluster from all of its kubeconfigs. Returns the messages of any failures. */
-export async function leaveKubeconfigs(dir: DataDir): Promise<string[]> {
+export async function removeFromKubeconfigs(dir: DataDir): Promise<string[]> {
   const [cluster, caPem] = [dir.read(), readText(dir.file("pki/ca.crt"))];
   if (!cluster || !caPem) return [];
   const problems: string[] = [];
   for (const file of cluster.kubeconfigs ?? [cluster.kubeconfig ?? ""]) {
-    if (file) await leaveKubeconfig(file, caPem, copyIdOf(cluster)).catch((error: Error) => problems.push(error.message));
+    if (file) await removeFromKubeconfig(file, caPem, copyIdOf(cluster)).catch((error: Error) => problems.push(error.message));
   }
   return problems;
 }
@@ -163,7 +163,7 @@ export async function checkKubeconfig(file: string): Promise<void> {
 }
 
 /** Removes the cluster with this CA from a file. Deletes a file that kubun created if it becomes empty. */
-export async function leaveKubeconfig(file: string, caPem: string, copyId?: string): Promise<void> {
+export async function removeFromKubeconfig(file: string, caPem: string, copyId?: string): Promise<void> {
   if (!existsSync(file)) return;
   const remove = async (before: string | undefined) => {
     if (!before?.includes(base64(caPem))) return before;

@@ -73,7 +73,7 @@ export async function runDetached(
 }
 
 /** Appends a line to the error's message. */
-export function withLine(error: unknown, line: string): unknown {
+export function appendToError(error: unknown, line: string): unknown {
   if (error instanceof SpecError) return new SpecError(`${error.template}\n${line}`);
   if (error instanceof Error) error.message += `\n${line}`;
   return error;
@@ -117,6 +117,6 @@ export async function launch(
       process.stderr.write(`kubun: failed to start with the earlier settings: ${(second as Error).message}\n`);
     }
     const now = dir.read();
-    throw now ? withLine(error, describeState(dir, stored, now)) : error;
+    throw now ? appendToError(error, describeState(dir, stored, now)) : error;
   }
 }

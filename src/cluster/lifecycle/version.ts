@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import type { KubernetesVersion } from "../../api/version.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
-import { answers } from "../main-process.ts";
+import { isResponding } from "../main-process.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { type DataDir, isRunning, startFileOf } from "../model/data-dir.ts";
 import { SpecError } from "../model/spec-error.ts";
@@ -20,7 +20,7 @@ export async function peersOf(dir: DataDir, cluster: ClusterFile): Promise<PeerV
 
 /** Whether the main process is running and responds. If it is stopping, as after `kill PID`, waits for its exit and returns false. */
 export const keepsRunning = async (cluster: ClusterFile): Promise<boolean> =>
-  isRunning(cluster) && !isRestarting(cluster) && (await answers(cluster));
+  isRunning(cluster) && !isRestarting(cluster) && (await isResponding(cluster));
 
 /** Reads cluster.json after waiting for a start in progress, such as that of a killed command. The spec is saved only when a start ends. */
 export async function readAfterStart(dir: DataDir): Promise<ClusterFile | undefined> {

@@ -7,14 +7,14 @@ import { writeAtomic } from "../../platform/files.ts";
 export const SHARED_DIR = "/run/kubun";
 
 /** A file that records the original value of each changed setting. */
-export interface Notes {
+export interface OriginalValues {
   read(): Record<string, string>;
   /** Never overwrites a recorded value, since the first is the original. */
   add(before: Readonly<Record<string, string>>): void;
   forget(): void;
 }
 
-export function notes(name: string): Notes {
+export function originalValues(name: string): OriginalValues {
   const file = join(SHARED_DIR, name);
   const read = () => (existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as Record<string, string>) : {});
   return {
@@ -46,7 +46,7 @@ export const isUsed = (): boolean =>
   readdirSync(SHARED_DIR, { withFileTypes: true }).some((entry) => entry.isDirectory() || entry.name.endsWith(MARKER_SUFFIX));
 
 /** Removes the shared directory, unless another cluster has just started using it. */
-export function removeNotes(): void {
+export function removeSharedDir(): void {
   try {
     rmdirSync(SHARED_DIR);
   } catch (error) {

@@ -1,6 +1,6 @@
 // Changes machine-wide settings for nodes, and restores them.
 
-import { isUsed, removeNotes, setNeeded } from "./changes.ts";
+import { isUsed, removeSharedDir, setNeeded } from "./changes.ts";
 import { removeMountPoints } from "./mount-points.ts";
 import { restoreMounts } from "./shared-mounts.ts";
 import { ensureSysctl, restoreSysctls, setSysctl } from "./sysctls.ts";
@@ -13,7 +13,7 @@ export function restoreMachine(): void {
   removeTransitTables();
   restoreMounts();
   removeMountPoints();
-  removeNotes();
+  removeSharedDir();
 }
 
 /** Sets a sysctl for a standalone component, if the kernel has it. */

@@ -3,9 +3,9 @@
 import { Errno, SystemError } from "../../platform/ffi.ts";
 import { MountFlag, mount } from "../../platform/linux/mount.ts";
 import { mountTable } from "../../platform/linux/mount-table.ts";
-import { notes } from "./changes.ts";
+import { originalValues } from "./changes.ts";
 
-const originals = notes("mounts.json");
+const originals = originalValues("mounts.json");
 const flags: Readonly<Record<string, number>> = { private: MountFlag.PRIVATE, slave: MountFlag.SLAVE };
 
 /** Ignores a mount that is gone or hidden by another. */

@@ -3,12 +3,12 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { readText } from "../../platform/files.ts";
-import { notes } from "./changes.ts";
+import { originalValues } from "./changes.ts";
 import { loadModule } from "./modules.ts";
 
 export type Sysctls = Readonly<Record<string, string>>;
 
-const originals = notes("sysctls.json");
+const originals = originalValues("sysctls.json");
 export const procFile = (key: string) => join("/proc/sys", key);
 
 /** The forwarding sysctls that every host needs, even one without pods. */

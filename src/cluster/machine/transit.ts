@@ -9,13 +9,13 @@ import type { NftBase } from "../../network/table.ts";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
-import { notes } from "./changes.ts";
+import { originalValues } from "./changes.ts";
 import { valueBeforeKubun } from "./sysctls.ts";
 
 const TABLE = "kubun-transit";
 
 /** The guarded interfaces by table family, separated by spaces. The first cluster chooses them. */
-const guarded = notes("transit.json");
+const guarded = originalValues("transit.json");
 
 const switches = { ip: "net/ipv4/ip_forward", ip6: "net/ipv6/conf/all/forwarding" } as const;
 

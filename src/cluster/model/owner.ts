@@ -58,7 +58,7 @@ export function makeDirectories(path: string, user?: Owner): void {
 }
 
 /** Under sudo, makes the invoking user the owner of a file that this process has just created. */
-export function giveToSudoUser(fd: number): void {
+export function chownToSudoUser(fd: number): void {
   const user = sudoUser();
   try {
     if (user) fchownSync(fd, user.uid, user.gid);
@@ -69,14 +69,14 @@ export function giveToSudoUser(fd: number): void {
 }
 
 /** Gives a directory that root has filled to a user. Follows no symbolic link. */
-export async function giveTree(dir: string, user: Owner | undefined): Promise<void> {
+export async function chownTree(dir: string, user: Owner | undefined): Promise<void> {
   if (user) await mustRun(["chown", "-hR", `${user.uid}:${user.gid}`, "--", dir]);
 }
 
-/** Calls `giveToSudoUser` only in directories that the user can write to. Programs and caches in root's directories must stay root's. */
-export const giveIfUsersDirectory =
+/** Calls `chownToSudoUser` only in directories that the user can write to. Programs and caches in root's directories must stay root's. */
+export const chownInUsersDirectory =
   (dir: string) =>
   (fd: number): void => {
     const { uid, mode } = statSync(dir);
-    if (uid === sudoUser()?.uid || mode & 0o002) giveToSudoUser(fd);
+    if (uid === sudoUser()?.uid || mode & 0o002) chownToSudoUser(fd);
   };

@@ -19,11 +19,11 @@ export interface PodStopOptions {
 }
 
 /** Stops one node's pods. The node's runtime exited with the cluster's process, so this starts it temporarily. */
-async function stopNodePods(home: NodeHome, cluster: ClusterFile, ending: PodStopOptions): Promise<void> {
+async function stopNodePods(home: NodeHome, cluster: ClusterFile, options: PodStopOptions): Promise<void> {
   const rootDir = join(home.dir, "kubelet");
   const pods = join(rootDir, "pods");
   if (!existsSync(pods) || readdirSync(pods).length === 0) return;
-  const { endPods } = await import("../../kubelet/mod.ts");
+  const { terminatePods } = await import("../../kubelet/mod.ts");
   const { endpoint, component } = await makeRuntime(
     {
       ...home,
@@ -37,20 +37,20 @@ async function stopNodePods(home: NodeHome, cluster: ClusterFile, ending: PodSto
     () => {},
   );
   const waiting = (names: string[], seconds: number) =>
-    ending.waiting?.(`waiting up to ${seconds} s for pods to stop: ${names.join(", ")}`);
+    options.waiting?.(`waiting up to ${seconds} s for pods to stop: ${names.join(", ")}`);
   try {
     await component?.start();
-    await endPods({ rootDir, runtimeEndpoint: endpoint, limit: ending.gracePeriod, skipWait: ending.skipWait, waiting });
+    await terminatePods({ rootDir, runtimeEndpoint: endpoint, limit: options.gracePeriod, skipWait: options.skipWait, waiting });
   } finally {
     await component?.stop();
   }
 }
 
 /** Stops the pods of these nodes concurrently. After a failure they are killed when their containers are removed. */
-export async function stopPods(homes: readonly NodeHome[], cluster: ClusterFile, ending: PodStopOptions = {}): Promise<void> {
-  if (ending.gracePeriod === 0) return;
-  const ends = await Promise.allSettled(homes.map((home) => stopNodePods(home, cluster, ending)));
-  for (const [i, end] of ends.entries())
+export async function stopPods(homes: readonly NodeHome[], cluster: ClusterFile, options: PodStopOptions = {}): Promise<void> {
+  if (options.gracePeriod === 0) return;
+  const results = await Promise.allSettled(homes.map((home) => stopNodePods(home, cluster, options)));
+  for (const [i, end] of results.entries())
     if (end.status === "rejected")
       log.warn("Failed to stop a node's pods gracefully; killing them", { node: homes[i]!.dir, err: end.reason });
 }

@@ -11,7 +11,7 @@ import type { Uplink } from "../../network/pod-network.ts";
 import { PortClaims } from "../../network/port-claims.ts";
 import { type Component, running } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
-import { shareNewFiles } from "../../platform/files.ts";
+import { setDefaultUmask } from "../../platform/files.ts";
 import { makePrivateDirectory } from "../../platform/linux/private-directory.ts";
 import { logger } from "../../platform/log.ts";
 import { realPath } from "../../platform/real-path.ts";
@@ -33,10 +33,10 @@ import type { Progress } from "../progress/progress.ts";
 import type { NodeCredentials } from "./credentials.ts";
 import type { Host } from "./host.ts";
 import { imageHooks } from "./image-hooks.ts";
-import { KernelKeeper } from "./kernel-keeper.ts";
+import { KernelReconciler } from "./kernel-reconciler.ts";
 import { MachineLinks } from "./machine-links.ts";
 import { NetworkDaemon } from "./network-daemon.ts";
-import { NodeKeeper } from "./node-keeper.ts";
+import { NodeReconciler } from "./node-reconciler.ts";
 import { kubeletPaths } from "./paths.ts";
 import { canChangePodCidr, isPodCidrFree, obtainPodCidrs } from "./registration.ts";
 import { makeRuntime } from "./runtime.ts";
@@ -62,7 +62,7 @@ export async function startNode(
   progress: Progress,
   interrupt?: AbortSignal,
 ): Promise<RunningNode> {
-  shareNewFiles();
+  setDefaultUmask();
   for (const dir of new Set([host.dir, host.runtimeDir])) makePrivateDirectory(dir);
   const group = new ComponentGroup(progress);
   // This group's members are not shown as steps of the start, and `status` lists them only if they fail.
@@ -98,10 +98,10 @@ async function startComponents(
   const [podCidr = "", podCidrV6] = podCidrs;
   const isMovable = canChangePodCidr(host, settings);
   const podNet = await podNetwork(cluster);
-  const kernel = await background.start(new KernelKeeper(host.setSysctl, hasIPv6(cluster)));
+  const kernel = await background.start(new KernelReconciler(host.setSysctl, hasIPv6(cluster)));
   for (const [key, value] of Object.entries({ ...forwarding, ...podNet.sysctls, ...(hasIPv6(cluster) ? forwardingV6() : {}) }))
     kernel.setSysctl(key, value);
-  const keepers = await host.prepare({ name: nodeName, podCidrs, network: podNet });
+  const reconcilers = await host.prepare({ name: nodeName, podCidrs, network: podNet });
   const network = await podNet.join({
     name: nodeName,
     clusterId: host.id,
@@ -135,7 +135,7 @@ async function startComponents(
       { ...host, clusterId: host.id, cniConfDir, runtime: settings.runtime, externalEndpoint: settings.runtimeEndpoint },
       network.programs,
       // The kubelet is created before the runtime starts, and so before any pod.
-      (containerId) => kubelet.expectEnd(containerId),
+      (containerId) => kubelet.expectExit(containerId),
     ),
   ]);
   const podLinks = network.podLinks ?? bridgeName(host.id);
@@ -221,9 +221,9 @@ async function startComponents(
     new MachineLinks({
       ...{ transport: agent, nodeName, podCidrs, host, cluster, between, network, kubeletPort },
       mayBlockProbes: () => felix.hasHostEndpoints,
-      synced: () => nodeKeeper.syncNow(),
+      synced: () => nodeReconciler.syncNow(),
     });
-  const nodeKeeper = new NodeKeeper({
+  const nodeReconciler = new NodeReconciler({
     transport: agent,
     nodeName,
     dir: host.dir,
@@ -232,7 +232,7 @@ async function startComponents(
     syncNode: () => kubelet.syncNode(),
     assigned: (cidrs) => isMovable && cidrs.join() !== podCidrs.join() && requestRestart(`the node now has the pod CIDR ${cidrs}`),
   });
-  await background.startTogether([nodeKeeper, ...(links ? [links] : [])]);
+  await background.startTogether([nodeReconciler, ...(links ? [links] : [])]);
   const follow = links?.followUplink.bind(links);
   // New pods get the uplink's current MTU.
   if (!network.daemon) void follow?.(connectPods);
@@ -247,7 +247,7 @@ async function startComponents(
   };
   await Promise.all([
     startRuntime().then(() => group.start(kubelet)),
-    ...[...keepers, proxy, ...(isBuiltInNetwork ? [felix] : []), ...addons].map((component) => group.start(component)),
+    ...[...reconcilers, proxy, ...(isBuiltInNetwork ? [felix] : []), ...addons].map((component) => group.start(component)),
     // This waits for the Node that the kubelet registers.
     daemon && group.start(daemon),
   ]);

@@ -57,13 +57,13 @@ export function componentRows(components: readonly Component[], node: string): C
   const [memory, proportionalMemory] = [process.memoryUsage.rss(), proportionalSetSize()];
   return components.map((c) => {
     const why = c.notReady();
-    const here = c.elsewhere === undefined;
+    const here = c.externalVersion === undefined;
     return {
       name: c.name,
       node,
       healthy: why === undefined,
       message: why ?? "",
-      version: c.elsewhere ?? VERSION,
+      version: c.externalVersion ?? VERSION,
       address: c.address ?? "",
       pid: here ? process.pid : 0,
       memory: here ? memory : 0,

@@ -136,13 +136,13 @@ async function killSupervisors(cluster: Cluster): Promise<boolean> {
 }
 
 /** Keeps the load balancer of an earlier release, which supervised the main process, from restarting it. */
-function markEnding({ runDir }: Cluster): void {
+function markStopping({ runDir }: Cluster): void {
   if (existsSync(runDir)) writeFileSync(join(runDir, "ending"), "");
 }
 
 /** Stops the main process, unless it is this one, so that nothing restarts it. */
 export async function endMainProcess(dir: DataDir, cluster: Cluster): Promise<void> {
-  markEnding(cluster);
+  markStopping(cluster);
   // Repeat, because the supervisor and the main process can each restart the other just before exiting.
   for (let again = true; again; ) {
     again = await killSupervisors(cluster);
@@ -157,6 +157,6 @@ export async function endMainProcess(dir: DataDir, cluster: Cluster): Promise<vo
 /** Cancels the supervisor's restart when a user runs `up` after a crash. */
 export async function cancelRestart(dir: DataDir, cluster: ClusterFile): Promise<void> {
   if (cluster.pid === undefined) return;
-  markEnding(cluster);
+  markStopping(cluster);
   if (supervisorsOf(cluster).length > 0) await endMainProcess(dir, cluster);
 }

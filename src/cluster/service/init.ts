@@ -21,9 +21,9 @@ export interface Init {
   restart(unit: string): Promise<void>;
   stop(unit: string): void;
   /** Whether the unit is running. False if its program has exited since the unit was started. */
-  runs(unit: string): boolean;
+  isRunning(unit: string): boolean;
   /** The unit's last error, and the command that prints its log. */
-  why(unit: string): string;
+  describeFailure(unit: string): string;
   /** Files that the init system leaves behind when a unit is removed. */
   leftovers(unit: string): string[];
 }
@@ -64,7 +64,7 @@ const systemd: Init = {
     const isActive = (): boolean => {
       const state = call("systemctl", "show", "--property=ActiveState,SubState,NRestarts,Job", unit);
       if (/^ActiveState=active$/m.test(state) && !/^Job=[1-9]/m.test(state)) return true;
-      if (/^ActiveState=failed$/m.test(state) || /^NRestarts=[1-9]/m.test(state)) throw new Error(systemd.why(unit));
+      if (/^ActiveState=failed$/m.test(state) || /^NRestarts=[1-9]/m.test(state)) throw new Error(systemd.describeFailure(unit));
       return false;
     };
     await delay(POLL_INTERVAL);
@@ -72,8 +72,8 @@ const systemd: Init = {
   },
   stop: (unit) => void call("systemctl", "stop", unit),
   // A unit that waits for the network or a control plane counts as running.
-  runs: (unit) => /^(SubState=(running|start)|Job=[1-9]\d*)$/m.test(call("systemctl", "show", "--property=SubState,Job", unit)),
-  why: (unit) =>
+  isRunning: (unit) => /^(SubState=(running|start)|Job=[1-9]\d*)$/m.test(call("systemctl", "show", "--property=SubState,Job", unit)),
+  describeFailure: (unit) =>
     exitMessage(unit, call("journalctl", "-u", unit, "-t", "kubun", "-n", String(LOG_LINES), "-o", "cat"), `journalctl -u ${unit}`),
   leftovers: () => [],
 };
@@ -89,15 +89,15 @@ const openrc: Init = {
     call("rc-service", unit, "restart");
     // rc-service returns before the program can fail.
     await delay(EARLY_EXIT);
-    if (!openrc.runs(unit)) throw new Error(openrc.why(unit));
+    if (!openrc.isRunning(unit)) throw new Error(openrc.describeFailure(unit));
   },
   stop: (unit) => void call("rc-service", unit, "stop"),
-  runs(unit) {
+  isRunning(unit) {
     // The service stays "started" while supervise-daemon restarts a program that keeps exiting.
     const [pid, restarts] = ["child_pid", "start_count"].map((name) => Number(readText(`/run/openrc/options/${unit}/${name}`) ?? 0));
     return existsSync(`/run/openrc/started/${unit}`) && restarts === 0 && (!pid || identify(pid) !== undefined);
   },
-  why: (unit) => exitMessage(unit, readText(`/var/log/${unit}.log`) ?? "", `tail /var/log/${unit}.log`),
+  describeFailure: (unit) => exitMessage(unit, readText(`/var/log/${unit}.log`) ?? "", `tail /var/log/${unit}.log`),
   leftovers: (unit) => [`/var/log/${unit}.log`],
 };
 

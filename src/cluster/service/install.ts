@@ -8,7 +8,7 @@ import { isExecutable } from "../../platform/program.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { QUORUM_STEP } from "../control-plane/machines/membership.ts";
-import { startSaved, withLine } from "../lifecycle/launch.ts";
+import { appendToError, startSaved } from "../lifecycle/launch.ts";
 import { roleOf } from "../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { editFile } from "../model/edit-file.ts";
@@ -103,7 +103,7 @@ async function restart(init: Init, { name, dir }: Unit): Promise<void> {
   await init.restart(unit);
   if (!dir) return;
   const hasStarted = async (): Promise<boolean> => {
-    if (!init.runs(unit)) throw new Error(init.why(unit));
+    if (!init.isRunning(unit)) throw new Error(init.describeFailure(unit));
     const cluster = dir.read();
     const status = isRunning(cluster) ? await fetchStatus(cluster.runDir).catch(() => undefined) : undefined;
     // Do not wait for `ready`: a node may be waiting for its control plane or a pod network, which the service cannot change.
@@ -171,7 +171,7 @@ export async function install(installation: Installation, progress: Progress): P
     }
   } catch (error) {
     const failed = (second: Error) => `The previous installation did not start either: ${second.message}`;
-    throw withLine(error, await rollBack(installation, started, undo).catch(failed));
+    throw appendToError(error, await rollBack(installation, started, undo).catch(failed));
   }
   rmSync(at(root, `${PROGRAM}.previous`), { force: true });
 }

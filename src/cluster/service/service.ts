@@ -19,7 +19,7 @@ export const LINK = "/usr/local/bin/kubun";
 export const SETTINGS = "/etc/kubun";
 
 /** Whether containers and namespaces outlive the command, for its next start to adopt. */
-export const leavesPrograms = (command: string): boolean => ["up", "join", "kubelet", "cri"].includes(command);
+export const leavesContainersRunning = (command: string): boolean => ["up", "join", "kubelet", "cri"].includes(command);
 
 /** Commands that run a cluster, or a node of one, from a data directory. */
 export const hasDataDir: readonly string[] = ["up", "join"];

@@ -1,6 +1,6 @@
 // The texts of systemd's units and OpenRC's scripts.
 import type { Service } from "./service.ts";
-import { leavesPrograms, MARK, PROGRAM, settingsOf, unitOf, workingDirOf } from "./service.ts";
+import { leavesContainersRunning, MARK, PROGRAM, settingsOf, unitOf, workingDirOf } from "./service.ts";
 
 /** Seconds that a component may take to stop. `up` stops its components one after another. */
 const STOP_TIMEOUT = 90;
@@ -29,7 +29,7 @@ LimitNOFILE=1048576
 LimitNPROC=infinity
 LimitCORE=infinity
 TasksMax=infinity
-${leavesPrograms(command) ? "# Containers keep running while the service is stopped, and the next start adopts them.\nKillMode=process\nDelegate=yes\n" : ""}
+${leavesContainersRunning(command) ? "# Containers keep running while the service is stopped, and the next start adopts them.\nKillMode=process\nDelegate=yes\n" : ""}
 [Install]
 WantedBy=multi-user.target
 `;

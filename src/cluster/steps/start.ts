@@ -6,7 +6,7 @@ import { Renewal } from "../certificates/renewal.ts";
 import type { NodeArguments } from "../components/node.ts";
 import { memberAddress } from "../control-plane/machine-address.ts";
 import type { PlaneStart } from "../control-plane/single.ts";
-import { noteKubeconfig } from "../kubeconfig/kubeconfig.ts";
+import { recordKubeconfig } from "../kubeconfig/kubeconfig.ts";
 import { prepareLinkMtu } from "../machine/mtu.ts";
 import { claimNetworks } from "../machine/neighbours.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
@@ -46,7 +46,7 @@ export async function beginStart(dir: DataDir, previous: ClusterFile, { spec, ..
     : {};
   const cluster = beginRun(dir, wanted, {
     encryptionKey: prepareEncryption(spec, dir),
-    kubeconfigs: noteKubeconfig(previous, plan.kubeconfig).kubeconfigs,
+    kubeconfigs: recordKubeconfig(previous, plan.kubeconfig).kubeconfigs,
     linkMtu: await prepareLinkMtu(dir, wanted),
     joinedControlPlane: await currentAddress(dir, wanted),
   });

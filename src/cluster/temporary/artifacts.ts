@@ -13,7 +13,7 @@ import { connectServices } from "../../client/services.ts";
 import type { ApiTransport, Target } from "../../client/transport.ts";
 import { columns } from "../../platform/text-table.ts";
 import { withTimeout } from "../../platform/time/wait.ts";
-import { giveTree, makeDirectories, sudoUser } from "../model/owner.ts";
+import { chownTree, makeDirectories, sudoUser } from "../model/owner.ts";
 import type { Started } from "./protocol.ts";
 
 /** Milliseconds. A cluster that has stopped responding may be why the command failed. */
@@ -104,6 +104,6 @@ export async function saveArtifacts(cluster: Started, parent: string, isRunning:
   if (isRunning) await withTimeout(saveState(cluster, dir, note), TIMEOUT, timedOut).catch(note("API server"));
   cpSync(logs, join(dir, "logs"), { recursive: true });
   if (problems.length > 0) writeFileSync(join(dir, "errors.txt"), problems.join(""));
-  await giveTree(dir, sudoUser());
+  await chownTree(dir, sudoUser());
   process.stderr.write(`kubun: saved the cluster's ${isRunning ? "logs, events and objects" : "logs"} in ${dir}\n`);
 }

@@ -4,7 +4,7 @@ import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
 import { identify } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
-import type { Order, Outcome, Started, ToKeeper } from "./protocol.ts";
+import type { ClusterRequest, Outcome, Started, ToKeeper } from "./protocol.ts";
 
 export class Keeper {
   /** Resolves with an exit code if the cluster did not start. The keeper has printed the reason. */
@@ -12,7 +12,7 @@ export class Keeper {
   readonly #child: ChildProcessByStdio<Writable, Readable, null>;
   readonly #exited: Promise<number>;
 
-  constructor(order: Order) {
+  constructor(order: ClusterRequest) {
     const [program, ...args] = selfCommand("run", "--keeper");
     // The keeper gets its own session, so that it outlives Ctrl-C and the end of this process group.
     this.#child = spawn(program!, args, { detached: true, stdio: ["pipe", "pipe", "inherit"] });

@@ -8,7 +8,7 @@ import { waitAtMost } from "../../platform/time/wait.ts";
 import { upCommand } from "../lifecycle/launch-options.ts";
 import { decodeValues } from "../model/spec-values.ts";
 import { stepEnvironment } from "../model/typed-words.ts";
-import type { Order, Outcome, Started, ToKeeper } from "./protocol.ts";
+import type { ClusterRequest, Outcome, Started, ToKeeper } from "./protocol.ts";
 import { Scratch } from "./scratch.ts";
 
 /** Milliseconds between two attempts to stop a cluster that is still starting. */
@@ -17,8 +17,8 @@ const STOP_INTERVAL = 200;
 const warn = (error: unknown): void => void process.stderr.write(`kubun: ${error instanceof Error ? error.message : String(error)}\n`);
 
 /** Reads the input to its end. `order` is undefined if there was none. */
-function readInput(): { order: Promise<Order | undefined>; outcome: Promise<Outcome> } {
-  const [order, outcome] = [Promise.withResolvers<Order | undefined>(), Promise.withResolvers<Outcome>()];
+function readInput(): { order: Promise<ClusterRequest | undefined>; outcome: Promise<Outcome> } {
+  const [order, outcome] = [Promise.withResolvers<ClusterRequest | undefined>(), Promise.withResolvers<Outcome>()];
   let command: ProcessId | undefined;
   const abandon = () => {
     if (command) signal(command, "SIGTERM");
@@ -39,7 +39,7 @@ function readInput(): { order: Promise<Order | undefined>; outcome: Promise<Outc
 }
 
 /** Resolves with the exit code of the step that failed, or 0. */
-async function start({ request, options, from, underSudo }: Order, { dataDir }: Scratch): Promise<number> {
+async function start({ request, options, from, underSudo }: ClusterRequest, { dataDir }: Scratch): Promise<number> {
   const steps = [
     ...(from === undefined ? [] : [selfCommand("clone", "--start=false", "--", from, dataDir)]),
     upCommand(dataDir, decodeValues(request), options),

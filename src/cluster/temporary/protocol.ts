@@ -2,7 +2,7 @@
 import type { ProcessId } from "../../platform/process.ts";
 import type { LaunchOptions } from "../lifecycle/launch-options.ts";
 
-export interface Order {
+export interface ClusterRequest {
   /** The requested settings, from `encodeValues`. */
   request: string;
   options: LaunchOptions;
@@ -16,7 +16,7 @@ export interface Order {
 export type Outcome = "passed" | "failed" | "interrupted";
 
 /** The request comes first. If the input ends without an outcome, `kubun run` was killed. */
-export type ToKeeper = Order | { command: ProcessId } | { outcome: Outcome };
+export type ToKeeper = ClusterRequest | { command: ProcessId } | { outcome: Outcome };
 
 /** The keeper's only message. */
 export interface Started {

@@ -19,16 +19,16 @@ export const filename = { ...text("FILE", "", "YAML or JSON file with Calico res
 export const openCluster = async (choice: ApiChoice): Promise<ApiTransport> =>
   datastoreTransport(new HttpTransport(await selectedConfig(choice), { userAgent: "calicoctl" }));
 
-export interface Named {
+export interface CalicoResource {
   kind: CalicoKind;
   object: KubeObject;
 }
 
 /** Reads all resources in a file, including those in lists. Throws an Error that names any non-Calico resource. */
-export async function readResources(file: string): Promise<Named[]> {
+export async function readResources(file: string): Promise<CalicoResource[]> {
   if (file === "") throw new UsageError("--filename FILE is required");
   const { parseDocuments } = await import("../../api/config/documents.ts");
-  const found: Named[] = [];
+  const found: CalicoResource[] = [];
   const add = (item: (KubeObject & { items?: KubeObject[] }) | null): void => {
     if (item === null) return;
     if (item.items) {
@@ -59,7 +59,7 @@ export async function readResources(file: string): Promise<Named[]> {
 }
 
 /** The resource, namespace and name of an object. */
-export const placeOf = ({ of }: CalicoKind, name: string, namespace: string): Target & { name: string } => ({
+export const targetOf = ({ of }: CalicoKind, name: string, namespace: string): Target & { name: string } => ({
   ...{ group: of.group, version: of.version, resource: of.resource, name },
   ...(of.namespaced ? { namespace } : {}),
 });
@@ -67,14 +67,14 @@ export const placeOf = ({ of }: CalicoKind, name: string, namespace: string): Ta
 /** Without strict validation, the cluster would silently drop unknown fields. */
 export const strict = { fieldValidation: "Strict" } as const;
 
-export async function createResource(api: ApiTransport, { kind, object }: Named, namespace: string): Promise<void> {
-  const { name: _, ...collection } = placeOf(kind, object.metadata.name!, object.metadata.namespace ?? namespace);
+export async function createResource(api: ApiTransport, { kind, object }: CalicoResource, namespace: string): Promise<void> {
+  const { name: _, ...collection } = targetOf(kind, object.metadata.name!, object.metadata.namespace ?? namespace);
   await api.create(collection, object, strict);
 }
 
-export async function replaceResource(api: ApiTransport, { kind, object }: Named, namespace: string): Promise<void> {
-  const place = placeOf(kind, object.metadata.name!, object.metadata.namespace ?? namespace);
-  const { metadata } = await api.get<KubeObject>(place);
+export async function replaceResource(api: ApiTransport, { kind, object }: CalicoResource, namespace: string): Promise<void> {
+  const target = targetOf(kind, object.metadata.name!, object.metadata.namespace ?? namespace);
+  const { metadata } = await api.get<KubeObject>(target);
   const { labels, annotations } = { ...metadata, ...object.metadata };
   const resourceVersion = object.metadata.resourceVersion ?? metadata.resourceVersion;
   const next = {
@@ -83,7 +83,7 @@ export async function replaceResource(api: ApiTransport, { kind, object }: Named
     ...(annotations ? { annotations } : {}),
     ...(resourceVersion ? { resourceVersion } : {}),
   };
-  await api.update(place, { ...object, metadata: next }, strict);
+  await api.update(target, { ...object, metadata: next }, strict);
 }
 
 /** "Successfully applied 2 'IPPool' resource(s)" */

@@ -1,7 +1,7 @@
 // `kubun calicoctl delete KIND NAME…` or `-f FILE`
 import { kindNamed } from "../../calico/ctl/kinds.ts";
 import { command, UsageError } from "../model/flags.ts";
-import { clusterFlags, filename, openCluster, placeOf, readResources, success } from "./common.ts";
+import { clusterFlags, filename, openCluster, readResources, success, targetOf } from "./common.ts";
 
 export default command({
   name: "calicoctl delete",
@@ -25,7 +25,7 @@ export default command({
           }))
         : names.map((name) => ({ kind: kindNamed(word), name, namespace: undefined }));
     const api = await openCluster(o);
-    for (const { kind, name, namespace } of found) await api.delete(placeOf(kind, name, namespace ?? o.namespace));
+    for (const { kind, name, namespace } of found) await api.delete(targetOf(kind, name, namespace ?? o.namespace));
     process.stdout.write(
       success(
         "deleted",

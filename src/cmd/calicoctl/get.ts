@@ -4,7 +4,7 @@ import { kindNamed, rowsOf } from "../../calico/ctl/kinds.ts";
 import { resource } from "../../client/resources.ts";
 import { columns } from "../../platform/text-table.ts";
 import { bool, choice, command, UsageError } from "../model/flags.ts";
-import { clusterFlags, openCluster, placeOf } from "./common.ts";
+import { clusterFlags, openCluster, targetOf } from "./common.ts";
 
 export default command({
   name: "calicoctl get",
@@ -27,7 +27,7 @@ export default command({
     const all = !kind.of.namespaced || o["all-namespaces"];
     const found: readonly KubeObject[] =
       names.length > 0
-        ? await Promise.all(names.map((name) => api.get<KubeObject>(placeOf(kind, name, o.namespace))))
+        ? await Promise.all(names.map((name) => api.get<KubeObject>(targetOf(kind, name, o.namespace))))
         : (await resource(api, kind.of, all ? undefined : o.namespace).list()).items;
     const items = found.map((object) => ({ ...object, apiVersion: `${kind.of.group}/${kind.of.version}`, kind: kind.of.kind }));
     const shown = names.length === 1 ? items[0] : { apiVersion: "projectcalico.org/v3", kind: `${kind.of.kind}List`, items };

@@ -3,7 +3,17 @@ import type { KubeObject } from "../../api/object.ts";
 import { isAlreadyExists } from "../../api/status.ts";
 import { kindNamed } from "../../calico/ctl/kinds.ts";
 import { bool, choice, command, text, UsageError } from "../model/flags.ts";
-import { clusterFlags, createResource, filename, openCluster, placeOf, readResources, replaceResource, strict, success } from "./common.ts";
+import {
+  clusterFlags,
+  createResource,
+  filename,
+  openCluster,
+  readResources,
+  replaceResource,
+  strict,
+  success,
+  targetOf,
+} from "./common.ts";
 
 export const create = command({
   name: "calicoctl create",
@@ -65,7 +75,7 @@ export const patch = command({
       throw new UsageError(`--patch is not JSON: ${(error as Error).message}`);
     }
     const kind = kindNamed(word);
-    await (await openCluster(o)).patch(placeOf(kind, name, o.namespace), o.type === "json" ? "json" : "merge", body, strict);
+    await (await openCluster(o)).patch(targetOf(kind, name, o.namespace), o.type === "json" ? "json" : "merge", body, strict);
     process.stdout.write(`Successfully patched 1 '${kind.of.kind}' resource\n`);
     return 0;
   },
@@ -88,7 +98,7 @@ export const label = command({
       throw new UsageError("calicoctl label needs a kind, a name, and KEY=VALUE or KEY --remove");
     const kind = kindNamed(word);
     const api = await openCluster(o);
-    const place = placeOf(kind, name, o.namespace);
+    const place = targetOf(kind, name, o.namespace);
     const object = await api.get<KubeObject>(place);
     const { [key]: before, ...labels } = object.metadata.labels ?? {};
     if (o.remove && before === undefined) throw new Error(`${kind.of.kind} ${name} has no label ${key}`);

@@ -25,7 +25,7 @@ export async function candidates(commands: readonly Row[], words: readonly strin
   // "store" is both a command and the prefix of others.
   const next = nextWords(accepted, before);
   if (!found || (next.length > 0 && before.length > length)) return { list: next };
-  const own = await ofCommand(commands, withConfigFlag(await found.load()), before.slice(length), typed);
+  const own = await commandCandidates(commands, withConfigFlag(await found.load()), before.slice(length), typed);
   return { ...own, list: [...(typed.startsWith("-") ? [] : next), ...own.list] };
 }
 
@@ -42,10 +42,10 @@ function nextWords(commands: readonly Row[], before: readonly string[]): Candida
   return [...found].map(([text, help]) => ({ text, help }));
 }
 
-async function ofCommand(commands: readonly Row[], c: AnyCommand, before: readonly string[], typed: string): Promise<Candidates> {
+async function commandCandidates(commands: readonly Row[], c: AnyCommand, before: readonly string[], typed: string): Promise<Candidates> {
   const previous = before.at(-1);
   const parsed = parseSoFar(c, before);
-  if (c.passesOn && parsed?.args.length) {
+  if (c.forwardsArguments && parsed?.args.length) {
     const args = [...parsed.args, typed];
     if (c.complete) return ignoringErrors(() => c.complete!(parsed.values, args));
     // The arguments of `install` are a command of kubun, and those of `run` another program's.

@@ -8,7 +8,7 @@ import { type BaseSources, openBase } from "../../cluster/images/builders/bases.
 import type { BuildFlag } from "../../cluster/images/builders/builder.ts";
 import { buildWith } from "../../cluster/images/builders/external.ts";
 import type { Nodes } from "../../cluster/images/nodes.ts";
-import { giveToSudoUser } from "../../cluster/model/owner.ts";
+import { chownToSudoUser } from "../../cluster/model/owner.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { standardInput } from "../../platform/runtime/stdin.ts";
 import type { BuildArgs } from "../../runtime/build/arguments.ts";
@@ -114,7 +114,7 @@ async function save(archive: string, names: readonly string[], file: string, scr
   const renamed = await renamedArchive(archive, names, join(scratch, "renamed"));
   if (!existsSync(file)) {
     await using created = await open(realPath(file), "wx");
-    giveToSudoUser(created.fd);
+    chownToSudoUser(created.fd);
   }
   await withProgress("writing", () => "", saveArchive(renamed, resolve(file)));
 }

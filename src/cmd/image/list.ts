@@ -1,5 +1,5 @@
 // `kubun image list`
-import { listEvery } from "../../cluster/images/nodes.ts";
+import { listNodeImages } from "../../cluster/images/nodes.ts";
 import { columns } from "../../platform/text-table.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
@@ -9,7 +9,7 @@ import { openTarget } from "./targets.ts";
 
 export default command({
   name: "image list",
-  working: "listing the images",
+  progressMessage: "listing the images",
   summary: "Lists the images on the nodes",
   examples: [
     ["kubun image list", "Show the name, ID and size of each image"],
@@ -22,7 +22,7 @@ export default command({
   async run(values) {
     await using nodes = await openTarget(values);
     const targets = nodes.byName;
-    const images = await listEvery(targets);
+    const images = await listNodeImages(targets);
     if (values.output === "json") {
       process.stdout.write(`${JSON.stringify(images, null, 2)}\n`);
       return;
@@ -36,7 +36,7 @@ export default command({
     process.stdout.write(`${columns(table)}\n`);
     // The runtime of an older version has no such call.
     const transfers = await nodes.transfers().catch(() => []);
-    for (const [name, ofImage] of Map.groupBy(transfers, (transfer) => transfer.name))
-      process.stderr.write(`in progress: ${name} ${describeTransfers(ofImage)}\n`);
+    for (const [name, imageTransfers] of Map.groupBy(transfers, (transfer) => transfer.name))
+      process.stderr.write(`in progress: ${name} ${describeTransfers(imageTransfers)}\n`);
   },
 });

@@ -6,7 +6,7 @@ import { openFirstNode, openTarget } from "./targets.ts";
 
 export default command({
   name: "image rm",
-  working: "removing the images",
+  progressMessage: "removing the images",
   summary: "Removes images from every node",
   usage: "NAME...",
   examples: [["kubun image rm app:1 3f57d9401f8d", "Remove one image by name and one by ID"]],

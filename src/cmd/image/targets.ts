@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { parseKubeconfig } from "../../client/kubeconfig.ts";
-import { type Nodes, onEvery } from "../../cluster/images/nodes.ts";
+import { combineNodes, type Nodes } from "../../cluster/images/nodes.ts";
 import type { OtherMachines } from "../../cluster/images/other-machines.ts";
 import { adminKubeconfig } from "../../cluster/kubeconfig/admin.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
@@ -12,7 +12,7 @@ import { type NodeHome, nodeHome, nodeHomes, nodeName } from "../../cluster/mode
 import { startRemedy } from "../../cluster/model/remedy.ts";
 import { clusterTitle } from "../../cluster/model/title.ts";
 import { embeddedPaths, runtimeSocket } from "../../cluster/node/runtime.ts";
-import { shareNewFiles } from "../../platform/files.ts";
+import { setDefaultUmask } from "../../platform/files.ts";
 import type { ImageTarget, NodeImages } from "../../runtime/targets/target.ts";
 import { type ClusterChoice, findCluster } from "../model/find-cluster.ts";
 import { UsageError } from "../model/flags.ts";
@@ -35,7 +35,7 @@ async function openNode(dir: DataDir, cluster: ClusterFile, home: NodeHome): Pro
   if (isStoreClosed || (cluster.runtime !== undefined && cluster.runtime !== "embedded")) {
     throw new UsageError(`${clusterTitle(dir)} is not running; start it with ${startRemedy(dir)}`);
   }
-  shareNewFiles();
+  setDefaultUmask();
   return await localTarget(embeddedPaths(home).root);
 }
 
@@ -73,7 +73,7 @@ export async function openTarget(choice: ClusterChoice): Promise<OpenNodes> {
   for (const [name, images] of remote?.byName ?? []) byName.set(name, images);
   const opened = stack.move();
   return {
-    ...onEvery(first, [...byName.values()].slice(1)),
+    ...combineNodes(first, [...byName.values()].slice(1)),
     byName,
     isComplete: !remote?.problems.length,
     [Symbol.asyncDispose]: () => opened.disposeAsync(),

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, isAbsolute, join, resolve } from "node:path";
-import { giveIfUsersDirectory, makeDirectories } from "../../cluster/model/owner.ts";
+import { chownInUsersDirectory, makeDirectories } from "../../cluster/model/owner.ts";
 import { writeDurableStream } from "../../platform/files.ts";
 import { outsideFetch } from "../../platform/outside-fetch.ts";
 import { run } from "../../platform/process.ts";
@@ -69,7 +69,7 @@ async function download(url: string, file: string): Promise<void> {
   if (!expected) throw new Error(`${withoutPassword(url)}.sha256 does not contain a SHA-256 checksum`);
   makeDirectories(dirname(file));
   await writeDurableStream(file, 0o755, async (output) => {
-    giveIfUsersDirectory(dirname(file))(output.fd);
+    chownInUsersDirectory(dirname(file))(output.fd);
     const hash = createHash("sha256");
     for await (const chunk of fetchBytes(url)) {
       hash.update(chunk);

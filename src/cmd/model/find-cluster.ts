@@ -110,8 +110,8 @@ export async function locateCluster(choice: ClusterChoice, { stops = false, dele
   if (path !== undefined || chosen.orphan || chosen.dir.read()) return chosen;
   const known = knownClusters();
   if (name !== undefined) {
-    const ofContext = deletes ? undefined : byContextName(known, name);
-    return ofContext ? selected(locatedAt(ofContext), name !== choice.name) : chosen;
+    const contextCluster = deletes ? undefined : byContextName(known, name);
+    return contextCluster ? selected(locatedAt(contextCluster), name !== choice.name) : chosen;
   }
   if (known.length === 0) return chosen;
   const found = (stops ? inferToStop : infer)(known, await currentContext(), realPath(INSTALLED_CLUSTER));

@@ -48,9 +48,9 @@ export interface Command<F extends FlagTable> {
   readonly usage?: string;
   readonly maxArguments?: number;
   /** Everything from the first argument on is passed to another command. With "flags too", an unknown flag counts as that argument. */
-  readonly passesOn?: true | "flags too";
+  readonly forwardsArguments?: true | "flags too";
   /** The progress message: "stopping the cluster". */
-  readonly working?: string;
+  readonly progressMessage?: string;
   /** Shell completions for the argument after `args`, given the flags that were typed so far. */
   words?(values: FlagValues<F>, args: readonly string[]): readonly string[] | Promise<readonly string[]>;
   /** Shell completions from the program that gets its arguments. The last of `args` is being typed. */
@@ -77,8 +77,8 @@ export const command = <F extends FlagTable>({ settings, ...c }: Command<F>): An
 /** Merges a command's flags with its component's settings. Throws if both declare the same flag. */
 export function withSettings(command: string, flags: FlagTable, settings: Options = {}): FlagTable {
   const options = flagsOf(settings);
-  const twice = Object.keys(flags).filter((name) => name in options);
-  if (twice.length > 0) throw new Error(`kubun ${command} declares --${twice.join(", --")}, which its system declares already`);
+  const duplicates = Object.keys(flags).filter((name) => name in options);
+  if (duplicates.length > 0) throw new Error(`kubun ${command} declares --${duplicates.join(", --")}, which its system declares already`);
   return { ...options, ...flags };
 }
 
@@ -91,7 +91,7 @@ export interface Parsed {
 
 /** Parses argv by a table. Throws UsageError naming the flag and the value. */
 export function parseFlags(
-  c: Pick<AnyCommand, "name" | "flags" | "maxArguments" | "passesOn" | "suggestions">,
+  c: Pick<AnyCommand, "name" | "flags" | "maxArguments" | "forwardsArguments" | "suggestions">,
   argv: readonly string[],
 ): Parsed {
   const shorts = new Map(Object.entries(c.flags).flatMap(([name, f]) => (f.short ? [[f.short, name] as const] : [])));
@@ -106,7 +106,7 @@ export function parseFlags(
       break;
     }
     if (!arg.startsWith("-") || arg === "-") {
-      if (c.passesOn) {
+      if (c.forwardsArguments) {
         args.push(...argv.slice(i));
         break;
       }
@@ -125,7 +125,7 @@ export function parseFlags(
     const attached = letter !== undefined && written.length > 1 && !c.flags[letter]!.boolean;
     const name = attached ? letter : c.flags[written] ? written : long ? undefined : shorts.get(written);
     const flag = name === undefined ? undefined : c.flags[name];
-    if (!flag && c.passesOn === "flags too") {
+    if (!flag && c.forwardsArguments === "flags too") {
       args.push(...argv.slice(i));
       break;
     }
@@ -158,8 +158,8 @@ export function parseFlags(
 function unknownFlag(c: Pick<AnyCommand, "name" | "flags" | "suggestions">, arg: string, written: string): UsageError {
   const known = Object.entries(c.flags).flatMap(([name, flag]) => (flag.hidden ? [] : [name]));
   // A single letter is too little for a suggestion, unless only one flag begins with it.
-  const begun = known.filter((name) => name.startsWith(written));
-  const name = written.length > 1 ? nearest(written, known) : begun.length === 1 ? begun[0] : undefined;
+  const prefixMatches = known.filter((name) => name.startsWith(written));
+  const name = written.length > 1 ? nearest(written, known) : prefixMatches.length === 1 ? prefixMatches[0] : undefined;
   const suggestion = c.suggestions?.[arg] ?? (name && `--${name}`);
   const hint = suggestion ? `did you mean ${suggestion}?` : seeHelp(c.name);
   return new UsageError(`unknown ${arg.startsWith("--") ? "flag" : "shorthand flag"}: ${arg} (${hint})`);

@@ -92,7 +92,7 @@ function flagSections({ flags, examples = [] }: AnyCommand, width: number): stri
 export function helpText(c: AnyCommand, width: number, commands: readonly Row[] = []): string {
   const name = displayName(c.name);
   // Flags come first where the arguments are another command line.
-  const usage = ["kubun", name, ...(c.passesOn || c.usage?.includes(" -- ") ? ["[flags]", c.usage] : [c.usage, "[flags]"])].filter(
+  const usage = ["kubun", name, ...(c.forwardsArguments || c.usage?.includes(" -- ") ? ["[flags]", c.usage] : [c.usage, "[flags]"])].filter(
     (word) => word !== undefined,
   );
   const aliases = commands.flatMap((row) => (row.name === c.name ? namesOf(row) : [])).filter((alias) => alias !== name);

@@ -7,7 +7,14 @@ import { apiServerFlags } from "../../cluster/components/apiserver/flags.ts";
 import { managerFlags } from "../../cluster/components/controller-manager.ts";
 import { kubeletFlags } from "../../cluster/components/kubelet.ts";
 import { resolveArguments } from "../../cluster/components/model/arguments.ts";
-import { checkUnused, each, refuses, refusesOn, toggles, tunes } from "../../cluster/components/model/unused-flags.ts";
+import {
+  checkUnused,
+  each,
+  ignoredBoolean,
+  ignoredFlag,
+  rejectedFlag,
+  rejectedIfTrue,
+} from "../../cluster/components/model/unused-flags.ts";
 import { proxyFlags } from "../../cluster/components/proxy.ts";
 import { schedulerFlags } from "../../cluster/components/scheduler.ts";
 import { flannelOptions } from "../../flannel/settings.ts";
@@ -60,10 +67,10 @@ describe("flags of Kubernetes 1.35", () => {
 
 test("an unimplemented flag causes a warning, is ignored if it has its default, or is rejected", () => {
   const unused = {
-    "a-period": tunes("it is always a minute", "1m"),
-    ...each("b c", toggles("there is none", "false")),
-    "audit-file": refuses("there is no audit log"),
-    strict: refusesOn("it is never strict"),
+    "a-period": ignoredFlag("it is always a minute", "1m"),
+    ...each("b c", ignoredBoolean("there is none", "false")),
+    "audit-file": rejectedFlag("there is no audit log"),
+    strict: rejectedIfTrue("it is never strict"),
   };
   const warningsFor = (given: Record<string, string>) => checkUnused(unused, (name) => given[name]);
   expect(warningsFor({ "a-period": "1m", b: "false", "audit-file": "", strict: "false" })).toEqual([]);

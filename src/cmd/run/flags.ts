@@ -31,9 +31,9 @@ const own = {
 
 export const runFlags = { ...passedOn, ...own } as typeof own & Pick<typeof flags, "v" | "owner"> & Pick<typeof specSettings, "port">;
 
-/** @param hasShape whether a file or a source cluster says which nodes there are */
-export function withRunDefaults(request: SpecValues, hasShape: boolean): SpecValues {
-  const decidesNodes = hasShape || request.nodes || request.runtime || request.containerRuntimeEndpoint;
+/** @param hasTopology whether a file or a source cluster says which nodes there are */
+export function withRunDefaults(request: SpecValues, hasTopology: boolean): SpecValues {
+  const decidesNodes = hasTopology || request.nodes || request.runtime || request.containerRuntimeEndpoint;
   const testing = request.testing ?? (request.controlPlanes ?? 1) === 1;
   return { ...(!decidesNodes && { controlPlaneOnly: true, simulatedNodes: 1 }), ...request, testing };
 }

@@ -3,7 +3,7 @@
 import { statSync } from "node:fs";
 import { dirname } from "node:path";
 import { repairStore } from "../../cluster/backup/repair.ts";
-import { giveTree, isMachineRoot } from "../../cluster/model/owner.ts";
+import { chownTree, isMachineRoot } from "../../cluster/model/owner.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { checkMayChange } from "../../cluster/model/sudo.ts";
 import { DirectoryLocked } from "../../store/wal/lock.ts";
@@ -12,7 +12,7 @@ import { bool, command, optionalText, UsageError } from "../model/flags.ts";
 
 export default command({
   name: "store repair",
-  working: "reading the store",
+  progressMessage: "reading the store",
   summary: "Keeps what is readable of a damaged etcd log or snapshot, beside a copy of the original",
   examples: [
     ["kubun etcd repair --name dev", "Repair the store of the stopped cluster dev"],
@@ -37,7 +37,7 @@ export default command({
     const { keys, losses, copies } = repaired;
     // A member that runs as another user has to be able to open what root has written.
     for (const dir of [...copies.map((copy) => dirname(copy)), ...(options.walDir ? [options.walDir] : [])])
-      if (isMachineRoot() && statSync(dir).uid !== 0) await giveTree(dir, statSync(dir));
+      if (isMachineRoot() && statSync(dir).uid !== 0) await chownTree(dir, statSync(dir));
     const lost =
       losses.length > 0 ? ["Damaged or lost:", ...losses.map((line) => `  ${line}`)] : ["No write was lost: most members were intact."];
     process.stdout.write(

@@ -19,7 +19,7 @@ const flags = {
 
 export default command({
   name: "store snapshot restore",
-  working: "restoring the snapshot",
+  progressMessage: "restoring the snapshot",
   summary: "Creates an etcd data directory from a snapshot of kubun or of upstream etcd",
   examples: [["kubun etcd snapshot restore backup.db --data-dir /var/lib/etcd", "Restore a snapshot into a new data directory"]],
   usage: "FILE",

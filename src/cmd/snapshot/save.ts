@@ -2,7 +2,7 @@
 // data directory. The file is renamed into place once it is complete and synced.
 import { createHash } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
-import { giveToSudoUser } from "../../cluster/model/owner.ts";
+import { chownToSudoUser } from "../../cluster/model/owner.ts";
 import { writeDurableStream } from "../../platform/files.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { bool, command, duration, optionalText, text, UsageError } from "../model/flags.ts";
@@ -23,7 +23,7 @@ const flags = {
 
 export default command({
   name: "store snapshot save",
-  working: "taking the snapshot",
+  progressMessage: "taking the snapshot",
   summary: "Saves a snapshot of etcd to a file, which 'etcd snapshot restore' or etcd's own tools can restore",
   examples: [
     ["kubun etcd snapshot save backup.db --endpoints 127.0.0.1:2379", "Back up a running etcd"],
@@ -61,7 +61,7 @@ async function write(path: string, pieces: AsyncIterable<Uint8Array>): Promise<v
     }
     if (size % 512 !== HASH_BYTES) throw new Error(`sha256 checksum not found [bytes: ${size}]`);
     if (!hash.digest().equals(held)) throw new Error("the snapshot does not match the checksum that the server sent");
-    giveToSudoUser(file.fd);
+    chownToSudoUser(file.fd);
   });
   process.stdout.write(`Snapshot saved at ${path}\n`);
 }

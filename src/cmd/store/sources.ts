@@ -28,13 +28,13 @@ const variableOf = (flag: string) => `ETCD_${flag.toUpperCase().replaceAll("-", 
  */
 export async function readSettings(line: Record<string, unknown>, given: ReadonlySet<string>, env: NodeJS.ProcessEnv): Promise<Settings> {
   const warnings: string[] = [];
-  const ofLine: Given = new Map([...given].map((name) => [name, line[name]]));
+  const fromCommandLine: Given = new Map([...given].map((name) => [name, line[name]]));
   const file = (line["config-file"] as string | undefined) || env[variableOf("config-file")];
   if (file) {
     logger("etcd").info("Loading server configuration from file; flags and environment variables are ignored", { path: file });
     return toSettings(await readConfigFile(file, warnings), warnings);
   }
-  return toSettings(new Map([...ofLine, ...readEnvironment(env, given, warnings)]), warnings);
+  return toSettings(new Map([...fromCommandLine, ...readEnvironment(env, given, warnings)]), warnings);
 }
 
 function toSettings(given: Map<string, unknown>, warnings: string[]): Settings {

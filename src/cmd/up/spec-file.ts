@@ -81,9 +81,9 @@ function unknownField(path: string, prefix: string): string {
   const siblings = [
     ...new Set(fields.flatMap(({ field }) => (field.startsWith(prefix) ? [field.slice(prefix.length).split(".")[0]!] : []))),
   ];
-  const elsewhere = fields.find(({ flag, field }) => flag === dashed(name) || field.toLowerCase().endsWith(`.${name.toLowerCase()}`));
+  const misplaced = fields.find(({ flag, field }) => flag === dashed(name) || field.toLowerCase().endsWith(`.${name.toLowerCase()}`));
   const sibling = nearest(name, siblings);
-  const suggestion = elsewhere?.field ?? (sibling && prefix + sibling);
+  const suggestion = misplaced?.field ?? (sibling && prefix + sibling);
   if (!suggestion && dashed(name) in allFlags) return `is not part of a ${KIND}: give --${dashed(name)} on the command line`;
   return `unknown field; ${suggestion ? `did you mean ${suggestion}?` : `there are ${siblings.join(", ")}`}`;
 }

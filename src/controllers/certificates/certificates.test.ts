@@ -1,9 +1,9 @@
 import { describe, expect, test } from "bun:test";
 import type * as certificates from "../../api/gen/certificates/v1.ts";
-import type { Requested } from "../../platform/crypto/certificate-request.ts";
+import type { CsrIdentity } from "../../platform/crypto/certificate-request.ts";
 import { isExpired, signers, signingPolicy } from "./core.ts";
 
-const node: Requested = {
+const node: CsrIdentity = {
   commonName: "system:node:one",
   organizations: ["system:nodes"],
   ...{ dnsNames: [], emailAddresses: [], ipAddresses: [], uris: [] },
@@ -12,7 +12,7 @@ const client = ["digital signature", "key encipherment", "client auth"];
 const server = ["digital signature", "key encipherment", "server auth"];
 
 describe("a signer validates a CSR", () => {
-  type Row = [signer: keyof typeof signers, asked: Partial<Requested>, usages: string[], fault: string | undefined];
+  type Row = [signer: keyof typeof signers, asked: Partial<CsrIdentity>, usages: string[], fault: string | undefined];
   const rows: Row[] = [
     ["kubernetes.io/kube-apiserver-client-kubelet", {}, client, undefined],
     ["kubernetes.io/kube-apiserver-client-kubelet", {}, ["client auth", "digital signature"], undefined],

@@ -2,7 +2,7 @@
 
 import { certificateSigningRequests, keyOf } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { endOf } from "../../platform/crypto/certificate-request.ts";
+import { notAfterOf } from "../../platform/crypto/certificate-request.ts";
 import type { Timer } from "../../platform/time/clock.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { remove } from "../framework/write.ts";
@@ -21,7 +21,7 @@ export function certificateCleanerController(ctx: ControllerContext): Controller
       const request = lister.get(name);
       if (!request) return;
       const { certificate } = request.status ?? {};
-      const end = certificate ? endOf(Buffer.from(certificate, "base64").toString()) : undefined;
+      const end = certificate ? notAfterOf(Buffer.from(certificate, "base64").toString()) : undefined;
       if (isExpired(request, end, ctx.clock.now())) await execute(ctx.transport, sink, remove(certificateSigningRequests, request));
     },
     queueOptions(ctx, 1),

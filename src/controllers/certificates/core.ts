@@ -2,7 +2,7 @@
 // (k8s.io/kubernetes/pkg/controller/certificates).
 import type * as certificates from "../../api/gen/certificates/v1.ts";
 import { extendedUsages, isExtendedUsage, isKeyUsage, keyUsages } from "../../api/rules/certificate-usages.ts";
-import type { Granted, Requested } from "../../platform/crypto/certificate-request.ts";
+import type { CsrIdentity, SigningOptions } from "../../platform/crypto/certificate-request.ts";
 
 type Request = certificates.CertificateSigningRequest;
 
@@ -32,7 +32,7 @@ const sameUsages = (given: readonly string[], ...wanted: string[]) => {
 };
 
 /** Returns why the CSR is not valid for a kubelet, or undefined if it is valid. */
-function validateKubeletCsr(csr: Requested, usages: readonly string[], purpose: "client auth" | "server auth"): string | undefined {
+function validateKubeletCsr(csr: CsrIdentity, usages: readonly string[], purpose: "client auth" | "server auth"): string | undefined {
   const { organizations, commonName, dnsNames, emailAddresses, ipAddresses, uris } = csr;
   if (organizations.length !== 1 || organizations[0] !== NODE_GROUP) return `subject organization is not ${NODE_GROUP}`;
   if (purpose === "server auth" && dnsNames.length + ipAddresses.length === 0) return "DNS or IP subjectAltName is required";
@@ -54,17 +54,17 @@ function validateClientUsages(usages: readonly string[]): string | undefined {
 
 /** Each signer's validation, which returns an error message or undefined. */
 export const signers = {
-  "kubernetes.io/kubelet-serving": (csr: Requested, usages: readonly string[]) => validateKubeletCsr(csr, usages, "server auth"),
-  "kubernetes.io/kube-apiserver-client-kubelet": (csr: Requested, usages: readonly string[]) =>
+  "kubernetes.io/kubelet-serving": (csr: CsrIdentity, usages: readonly string[]) => validateKubeletCsr(csr, usages, "server auth"),
+  "kubernetes.io/kube-apiserver-client-kubelet": (csr: CsrIdentity, usages: readonly string[]) =>
     validateKubeletCsr(csr, usages, "client auth"),
-  "kubernetes.io/kube-apiserver-client": (_: Requested, usages: readonly string[]) => validateClientUsages(usages),
+  "kubernetes.io/kube-apiserver-client": (_: CsrIdentity, usages: readonly string[]) => validateClientUsages(usages),
   "kubernetes.io/legacy-unknown": () => undefined,
 } as const;
 
 export const isSigner = (name: string): name is keyof typeof signers => name in signers;
 
 /** The usages and validity period of the certificate to issue. `maxDuration` is in milliseconds. */
-export function signingPolicy({ usages = [], expirationSeconds }: Request["spec"], maxDuration: number, now: number): Granted {
+export function signingPolicy({ usages = [], expirationSeconds }: Request["spec"], maxDuration: number, now: number): SigningOptions {
   const duration = expirationSeconds === undefined ? maxDuration : Math.min(maxDuration, Math.max(MIN_DURATION, expirationSeconds * 1000));
   return {
     keyUsages: usages.filter(isKeyUsage).map((u) => keyUsages[u]),
@@ -75,7 +75,7 @@ export function signingPolicy({ usages = [], expirationSeconds }: Request["spec"
 }
 
 /** The subresource that authorizes a kubelet's client CSR, or undefined for other CSRs. */
-export function recognizeNodeClient({ spec }: Request, csr: Requested): "selfnodeclient" | "nodeclient" | undefined {
+export function recognizeNodeClient({ spec }: Request, csr: CsrIdentity): "selfnodeclient" | "nodeclient" | undefined {
   if (spec.signerName !== "kubernetes.io/kube-apiserver-client-kubelet" || validateKubeletCsr(csr, spec.usages ?? [], "client auth"))
     return undefined;
   return spec.username === csr.commonName ? "selfnodeclient" : "nodeclient";

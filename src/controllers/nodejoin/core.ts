@@ -4,7 +4,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { contains, formatAddress, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { AGENT_GROUP, AGENT_PREFIX, boundNode, JOIN_GROUP, MACHINE_ADDRESS, NODE_GROUP, NODE_PREFIX } from "../../api/rules/node-join.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
-import type { Requested } from "../../platform/crypto/certificate-request.ts";
+import type { CsrIdentity } from "../../platform/crypto/certificate-request.ts";
 
 type Spec = certificates.CertificateSigningRequest["spec"];
 
@@ -15,7 +15,7 @@ export interface Purpose {
 }
 
 /** Classifies a CSR. Returns undefined for a request that no kubun node makes. The signers check the key usages and the types of SANs. */
-export function purposeOf({ signerName, username = "", groups = [] }: Spec, csr: Requested): Purpose | undefined {
+export function purposeOf({ signerName, username = "", groups = [] }: Spec, csr: CsrIdentity): Purpose | undefined {
   const hasSubject = (commonName: string, group: string) => csr.commonName === commonName && csr.organizations.join("\n") === group;
   const isClient = signerName === "kubernetes.io/kube-apiserver-client-kubelet";
   if (groups.includes(JOIN_GROUP)) {
@@ -60,7 +60,7 @@ const addressesOf = ({ metadata, status }: core.Node): string[] => [
 ];
 
 /** The CA also signs the API server's certificate, so a node must get certificates only for its own name and address. */
-function servingDenialReason(node: string, { dnsNames, ipAddresses }: Requested, facts: ClusterFacts): string | undefined {
+function servingDenialReason(node: string, { dnsNames, ipAddresses }: CsrIdentity, facts: ClusterFacts): string | undefined {
   const address = ipAddresses.length === 1 ? parseAddress(ipAddresses[0]!) : undefined;
   if (!address || dnsNames.join("\n") !== node) return "a kubelet's certificate must be for the node's name and one IP address";
   if (isApiName(node, facts)) return `${node} is a name of the API server: choose another with --node-name`;
@@ -77,7 +77,7 @@ function servingDenialReason(node: string, { dnsNames, ipAddresses }: Requested,
 }
 
 /** Why the request is denied; undefined to approve it. */
-export function denialReason({ kind, node }: Purpose, spec: Spec, csr: Requested, facts: ClusterFacts): string | undefined {
+export function denialReason({ kind, node }: Purpose, spec: Spec, csr: CsrIdentity, facts: ClusterFacts): string | undefined {
   if (kind === "join") return joinDenialReason(node, spec, facts);
   if (facts.departed.includes(node)) return `node ${node} has left the cluster, and needs a token to join again`;
   return kind === "serving" ? servingDenialReason(node, csr, facts) : undefined;

@@ -7,7 +7,7 @@ import { standardPorts } from "../model/host-ports.ts";
 import { decodedPath, escaped } from "../model/paths.ts";
 import type { AnnotationStep, HeaderChange, Pattern, StaticCors } from "../model/table.ts";
 import { UNSAFE_IN_PATH, UNSAFE_IN_QUERY, type Variables } from "../model/template.ts";
-import { type Budget, charged } from "./budget.ts";
+import { type Budget, charge } from "./budget.ts";
 import { setHeaders } from "./filters.ts";
 
 export interface StepContext {
@@ -40,7 +40,7 @@ export function redirectTo(status: number, url: string, { variables, ports }: Pi
 
 function groupsOf(pattern: Pattern, { variables, budget }: StepContext): string[] | undefined {
   const path = decodedPath(variables.path);
-  return charged(budget, pattern, path).groups(path)?.slice(0, 10);
+  return charge(budget, pattern, path).groups(path)?.slice(0, 10);
 }
 
 const escapedAll = (groups: readonly string[] | undefined, characters: RegExp) => groups?.map((group) => escaped(group, characters));

@@ -12,7 +12,7 @@ export interface Budget {
 }
 
 /** Returns the pattern, after counting its cost for the text. Throws BadRequest if the request cannot afford that. */
-export function charged(budget: Budget, pattern: Pattern, text: string): Pattern {
+export function charge(budget: Budget, pattern: Pattern, text: string): Pattern {
   const cost = pattern.cost(text);
   budget.steps += cost;
   if (cost <= MAX_STEPS && budget.steps <= MAX_TOTAL_STEPS) return pattern;
@@ -20,4 +20,4 @@ export function charged(budget: Budget, pattern: Pattern, text: string): Pattern
 }
 
 export const matchesValue = (budget: Budget, value: string | Pattern, text: string): boolean =>
-  typeof value === "string" ? text === value : charged(budget, value, text).test(text);
+  typeof value === "string" ? text === value : charge(budget, value, text).test(text);

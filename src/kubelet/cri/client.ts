@@ -120,7 +120,7 @@ export function toContainer(status: pb.ContainerStatus, sandboxId: string): Runt
     hash: info.hash,
     restartCount: info.restartCount,
     logPath: status.logPath,
-    ending: info.ending,
+    termination: info.termination,
     resources: info.resources,
     ...(info.podLimits ? { podLimits: info.podLimits } : {}),
     ...(info.devices ? { devices: info.devices } : {}),

@@ -30,7 +30,7 @@ export interface PlegOptions {
   /** Called with every pod state that is read, including the empty state of a removed pod. */
   observed?(pod: RuntimePod): void;
   /** Reports a runtime error, or undefined on recovery. */
-  trouble(text: string | undefined): void;
+  onRuntimeError(text: string | undefined): void;
 }
 
 /** Summarizes a pod's state for change detection. */
@@ -116,7 +116,7 @@ export class Pleg {
     if (this.#stop.signal.aborted) return;
     const message = rpcMessage(error);
     this.#options.log.info("Failed to list pods from the container runtime; will retry", { err: message }, 2);
-    if (++this.#failures >= FAILURE_THRESHOLD) this.#options.trouble(message);
+    if (++this.#failures >= FAILURE_THRESHOLD) this.#options.onRuntimeError(message);
     this.#schedule(RETRY_PERIOD);
   }
 
@@ -156,7 +156,7 @@ export class Pleg {
     );
     this.#lastList = Date.now();
     this.#failures = 0;
-    this.#options.trouble(undefined);
+    this.#options.onRuntimeError(undefined);
   }
 
   /** Reads one pod's state as of this call or later. Reads of a pod are serialized, so that an older one never overwrites a newer. */
@@ -285,7 +285,7 @@ export class Pleg {
   }
 
   /** Like `expect`, for the pod of a container or sandbox. Unknown IDs are ignored. */
-  expectEnd(id: string): void {
+  expectExit(id: string): void {
     for (const pod of this.#pods.values()) {
       if (pod.containers.some((c) => c.id === id) || pod.sandboxes.some((s) => s.id === id)) return this.expect(pod.uid);
     }

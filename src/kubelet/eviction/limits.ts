@@ -7,7 +7,7 @@ import { containerLimits } from "../../api/rules/resources.ts";
 const RESOURCE = "ephemeral-storage";
 
 /** A pod's disk usage, in bytes. */
-export interface Stored {
+export interface StorageUsage {
   /** By the volume's name. */
   volumes: ReadonlyMap<string, number>;
   /** Writable layer plus logs, by container name. */
@@ -23,33 +23,37 @@ export const hasStorageLimits = ({ spec }: coreV1.Pod): boolean =>
   (spec.volumes ?? []).some((v) => v.emptyDir?.sizeLimit !== undefined) ||
   [...spec.containers, ...(spec.initContainers ?? [])].some((c) => containerLimit(c) !== "0");
 
-export interface Excess {
+export interface ExceededLimit {
   /** The metric label for the limit. */
   signal: "emptydirfs.limit" | "ephemeralpodfs.limit" | "ephemeralcontainerfs.limit";
   message: string;
 }
 
 /** Returns the limit that the pod exceeds, if any. */
-export function storageExcess({ spec }: coreV1.Pod, stored: Stored, gates: FeatureGates = defaultGates): Excess | undefined {
+export function exceededStorageLimit(
+  { spec }: coreV1.Pod,
+  usage: StorageUsage,
+  gates: FeatureGates = defaultGates,
+): ExceededLimit | undefined {
   for (const { name, emptyDir } of spec.volumes ?? []) {
     // The kernel enforces this limit, and a volume that is being resized may hold more than the new one.
     if (emptyDir?.medium === "Memory" && gates.enabled("InPlacePodVerticalScalingMemoryBackedVolumes")) continue;
     const limit = emptyDir?.sizeLimit;
-    if (limit !== undefined && toBytes(limit) > 0 && (stored.volumes.get(name) ?? 0) > toBytes(limit))
+    if (limit !== undefined && toBytes(limit) > 0 && (usage.volumes.get(name) ?? 0) > toBytes(limit))
       return {
         signal: "emptydirfs.limit",
         message: `Usage of EmptyDir volume ${JSON.stringify(name)} exceeds the limit ${JSON.stringify(canonicalQuantity(limit))}. `,
       };
   }
   const whole = containerLimits(spec).get(RESOURCE);
-  if (whole !== undefined && stored.total > valueOfQuantity(whole))
+  if (whole !== undefined && usage.total > valueOfQuantity(whole))
     return {
       signal: "ephemeralpodfs.limit",
       message: `Pod ephemeral local storage usage exceeds the total limit of containers ${formatQuantity(whole)}. `,
     };
   for (const container of spec.containers) {
     const limit = containerLimit(container);
-    if (toBytes(limit) > 0 && (stored.containers.get(container.name) ?? 0) > toBytes(limit))
+    if (toBytes(limit) > 0 && (usage.containers.get(container.name) ?? 0) > toBytes(limit))
       return {
         signal: "ephemeralcontainerfs.limit",
         message: `Container ${container.name} exceeded its local ephemeral storage limit ${JSON.stringify(canonicalQuantity(limit))}. `,

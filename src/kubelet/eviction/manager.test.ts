@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { SYSTEM_CLUSTER_CRITICAL } from "../../api/rules/well-known.ts";
 import { logger } from "../../platform/log.ts";
-import type { Ended } from "../../pod/lifecycle.ts";
+import type { TerminationCause } from "../../pod/lifecycle.ts";
 import { makePod } from "../../pod/testing.ts";
 import type { Threshold } from "../model/thresholds.ts";
 import type { PodContext } from "../pod/context.ts";
@@ -17,7 +17,7 @@ afterAll(() => rmSync(rootDir, { recursive: true }));
 const ENDLESS = "1000Pi";
 
 function node(pods: coreV1.Pod[], thresholds: Threshold[]) {
-  const [ended, warned, events]: [[string, Ended][], string[], string[]] = [[], [], []];
+  const [ended, warned, events]: [[string, TerminationCause][], string[], string[]] = [[], [], []];
   const manager = new EvictionManager({
     context: {
       cri: { image: { imageFsInfo: async () => ({ imageFilesystems: [] }) }, runtime: { listContainerStats: async () => ({ stats: [] }) } },
@@ -31,7 +31,7 @@ function node(pods: coreV1.Pod[], thresholds: Threshold[]) {
     storageLimits: true,
     memoryForPods: 1,
     active: () => pods,
-    end: (pod, why) => void ended.push([pod.metadata.name!, why]),
+    killPod: (pod, why) => void ended.push([pod.metadata.name!, why]),
     reclaimDisk: async () => void warned.push("reclaimed"),
     changed: () => void warned.push("changed"),
     warn: (reason, message) => void warned.push(`${reason}: ${message}`),

@@ -3,13 +3,13 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Logger } from "../../platform/log.ts";
 import { isCritical } from "../../pod/labels.ts";
-import type { Ended } from "../../pod/lifecycle.ts";
+import type { TerminationCause } from "../../pod/lifecycle.ts";
 import { rpcMessage } from "../cri/client.ts";
 import { type Observations, Pressure, signals, type Threshold, type Verdict } from "../model/thresholds.ts";
 import { type PodContext, recorder } from "../pod/context.ts";
-import { hasStorageLimits, storageExcess } from "./limits.ts";
-import { imageFsPath, observe, storedBy, usesOf } from "./observe.ts";
-import { evictionMessage, ranked } from "./rank.ts";
+import { exceededStorageLimit, hasStorageLimits } from "./limits.ts";
+import { imageFsPath, observe, podUsages, storageUsageOf } from "./observe.ts";
+import { evictionMessage, rankForEviction } from "./rank.ts";
 
 export interface EvictionOptions {
   context: PodContext;
@@ -25,7 +25,7 @@ export interface EvictionOptions {
   /** The pods that hold node resources. */
   active(): readonly coreV1.Pod[];
   /** Evicts a pod. */
-  end(pod: coreV1.Pod, why: Ended): void;
+  killPod(pod: coreV1.Pod, why: TerminationCause): void;
   /** Removes unused images and containers. */
   reclaimDisk(): Promise<void>;
   /** Called when the node's conditions change. */
@@ -38,8 +38,8 @@ export interface EvictionOptions {
 const REASON = "Evicted";
 const PERIOD = 10_000;
 /** Milliseconds to wait for an evicted pod's cleanup before the next check. */
-const GONE_TIMEOUT = 30_000;
-const GONE_PERIOD = 1000;
+const POD_CLEANUP_TIMEOUT = 30_000;
+const POD_CLEANUP_POLL_PERIOD = 1000;
 /** Disk usage scans are expensive, so each is followed by a pause of this many times its duration. */
 const SCAN_PAUSE_FACTOR = 20;
 /** The grace period of hard evictions. */
@@ -51,8 +51,8 @@ export class EvictionManager {
   #conditions: readonly coreV1.NodeConditionType[] = [];
   #images: string | undefined;
   /** Evicted pods that await cleanup. */
-  #ending: readonly string[] = [];
-  #endedAt = 0;
+  #evictedPods: readonly string[] = [];
+  #evictedAt = 0;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #stopped = false;
   /** When pods may be measured again. */
@@ -87,16 +87,17 @@ export class EvictionManager {
 
   async #tick(): Promise<void> {
     const active = new Set(this.#o.active().map((pod) => pod.metadata.uid!));
-    if (this.#ending.some((uid) => active.has(uid)) && performance.now() - this.#endedAt < GONE_TIMEOUT) return this.#next(GONE_PERIOD);
-    const wereEnding = this.#ending.length > 0;
-    this.#ending = [];
+    if (this.#evictedPods.some((uid) => active.has(uid)) && performance.now() - this.#evictedAt < POD_CLEANUP_TIMEOUT)
+      return this.#next(POD_CLEANUP_POLL_PERIOD);
+    const hadEvictedPods = this.#evictedPods.length > 0;
+    this.#evictedPods = [];
     try {
       // Check again right after an eviction.
       await this.synchronize();
     } catch (error) {
       this.#o.log.warn("Eviction manager: failed to synchronize", { err: rpcMessage(error) });
     }
-    this.#next(this.#ending.length > 0 || wereEnding ? GONE_PERIOD : PERIOD);
+    this.#next(this.#evictedPods.length > 0 || hadEvictedPods ? POD_CLEANUP_POLL_PERIOD : PERIOD);
   }
 
   /** Checks limits and thresholds once, and evicts pods as needed. */
@@ -116,12 +117,12 @@ export class EvictionManager {
     const limited = this.#o.active().filter(hasStorageLimits);
     const begun = performance.now();
     if (begun < this.#nextScanAt) return false;
-    const all = await storedBy(this.#o.context, images, limited);
+    const all = await storageUsageOf(this.#o.context, images, limited);
     const now = performance.now();
     this.#nextScanAt = now + (now - begun) * SCAN_PAUSE_FACTOR;
     let evictedAny = false;
     for (const [pod, stored] of all) {
-      const excess = storageExcess(pod, stored, this.#o.context.node.gates);
+      const excess = exceededStorageLimit(pod, stored, this.#o.context.node.gates);
       if (excess && this.#evict(pod, { message: excess.message }, IMMEDIATE_GRACE_SECONDS, excess.signal)) evictedAny = true;
     }
     return evictedAny;
@@ -134,9 +135,9 @@ export class EvictionManager {
     this.#o.warn("EvictionThresholdMet", `Attempting to reclaim ${resource}`);
     if (condition === "DiskPressure") {
       await reclaimDisk().catch((error: unknown) => log.warn("Eviction manager: failed to reclaim disk space", { err: rpcMessage(error) }));
-      if (this.#pressure.isOver(observe(context, images, memoryForPods))) return;
+      if (this.#pressure.isRelieved(observe(context, images, memoryForPods))) return;
     }
-    const uses = ranked(await usesOf(context, images, this.#o.active(), threshold.signal), threshold.signal);
+    const uses = rankForEviction(await podUsages(context, images, this.#o.active(), threshold.signal), threshold.signal);
     for (const use of uses) {
       const podGrace = use.pod.spec.terminationGracePeriodSeconds ?? this.#o.maxGrace;
       const grace = threshold.grace === 0 ? IMMEDIATE_GRACE_SECONDS : Math.min(this.#o.maxGrace, podGrace);
@@ -156,10 +157,10 @@ export class EvictionManager {
       return false;
     }
     recorder(this.#o.context, pod)("Warning", REASON, message, annotations);
-    this.#o.end(pod, { reason: REASON, message, grace, ...(disruption ? { disruption } : {}) });
+    this.#o.killPod(pod, { reason: REASON, message, grace, ...(disruption ? { disruption } : {}) });
     this.evictions.set(signal, (this.evictions.get(signal) ?? 0) + 1);
-    this.#ending = [...this.#ending, pod.metadata.uid!];
-    this.#endedAt = performance.now();
+    this.#evictedPods = [...this.#evictedPods, pod.metadata.uid!];
+    this.#evictedAt = performance.now();
     return true;
   }
 }

@@ -10,8 +10,8 @@ import type { PodContext } from "../pod/context.ts";
 import { type PodStorage, podStorage } from "../stats/storage.ts";
 import { processes } from "../stats/summary.ts";
 import { type ContainerUsage, containerUsages, podUsage } from "../stats/usage.ts";
-import type { Stored } from "./limits.ts";
-import type { ContainerUse, PodUse } from "./rank.ts";
+import type { StorageUsage } from "./limits.ts";
+import type { ContainerUse, PodUsage } from "./rank.ts";
 
 /** Returns the mount point of the image file system, or the kubelet's root if the runtime reports none. */
 export async function imageFsPath({ cri, node }: Pick<PodContext, "cri" | "node">): Promise<string> {
@@ -46,7 +46,11 @@ const none: DiskUsage = { bytes: 0, inodes: 0 };
 const isSameDisk = (a: string, b: string) => statSync(a).dev === statSync(b).dev;
 
 /** Measures the disk usage of pods that have storage limits. */
-export async function storedBy(context: PodContext, images: string, pods: readonly coreV1.Pod[]): Promise<[pod: coreV1.Pod, Stored][]> {
+export async function storageUsageOf(
+  context: PodContext,
+  images: string,
+  pods: readonly coreV1.Pod[],
+): Promise<[pod: coreV1.Pod, StorageUsage][]> {
   const layersCount = isSameDisk(context.node.rootDir, images);
   return Promise.all(
     pods.map(async (pod) => {
@@ -54,7 +58,7 @@ export async function storedBy(context: PodContext, images: string, pods: readon
       const layers = new Map(containers.map((c) => [c.container, c.rootfs ?? none]));
       const names = new Set([...layers.keys(), ...storage.logs.keys()]);
       const own = (name: string) => (storage.logs.get(name)?.bytes ?? 0) + (layersCount ? (layers.get(name)?.bytes ?? 0) : 0);
-      const stored: Stored = {
+      const stored: StorageUsage = {
         volumes: new Map(Array.from(storage.volumes, ([name, { used }]) => [name, used.bytes])),
         containers: new Map(Array.from(names, (name) => [name, own(name)])),
         total: sumOfUsage([storage.ephemeral, ...layers.values()]).bytes,
@@ -74,12 +78,12 @@ function diskOf(signal: Signal, storage: PodStorage, layers: readonly DiskUsage[
 }
 
 /** Measures each pod's usage of a signal's resource. */
-export async function usesOf(context: PodContext, images: string, pods: readonly coreV1.Pod[], signal: Signal): Promise<PodUse[]> {
+export async function podUsages(context: PodContext, images: string, pods: readonly coreV1.Pod[], signal: Signal): Promise<PodUsage[]> {
   const containers = await containerUsages(context);
   const isDisk = signal.startsWith("nodefs") || signal.startsWith("imagefs");
   const sameDisk = isSameDisk(context.node.rootDir, images);
   return Promise.all(
-    pods.map(async (pod): Promise<PodUse> => {
+    pods.map(async (pod): Promise<PodUsage> => {
       const own = containers.filter((c) => c.podUid === pod.metadata.uid);
       const usage = podUsage(context, pod);
       const storage = isDisk ? await podStorage(context, pod) : undefined;

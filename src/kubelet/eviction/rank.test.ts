@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
 import { makePod } from "../../pod/testing.ts";
-import { evictionMessage, type PodUse, ranked } from "./rank.ts";
+import { evictionMessage, type PodUsage, rankForEviction } from "./rank.ts";
 
 const MIB = 2 ** 20;
 
-const use = (name: string, memory: number | undefined, request?: string, priority = 0): PodUse => ({
+const use = (name: string, memory: number | undefined, request?: string, priority = 0): PodUsage => ({
   pod: makePod(
     { priority, containers: [{ name: "c", image: "i", ...(request ? { resources: { requests: { memory: request } } } : {}) }] },
     { name },
@@ -15,7 +15,8 @@ const use = (name: string, memory: number | undefined, request?: string, priorit
   containers: memory === undefined ? [] : [{ name: "c", memory: memory * MIB }],
 });
 
-const names = (uses: PodUse[], signal: Parameters<typeof ranked>[1]) => ranked(uses, signal).map((u) => u.pod.metadata.name);
+const names = (uses: PodUsage[], signal: Parameters<typeof rankForEviction>[1]) =>
+  rankForEviction(uses, signal).map((u) => u.pod.metadata.name);
 
 test("pods are ranked by exceeding requests, then priority, then excess usage", () => {
   const uses = [

@@ -3,10 +3,10 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { canonicalQuantity } from "../../api/quantity.ts";
 import { amount, podRequests } from "../../api/rules/resources.ts";
 import type { DiskUsage } from "../../platform/linux/disk-usage.ts";
-import { amountOf, type Observations, type Signal, signals, type Threshold, written } from "../model/thresholds.ts";
+import { amountOf, formatAmount, type Observations, type Signal, signals, type Threshold } from "../model/thresholds.ts";
 
 /** A pod's resource usage. Unknown values are undefined. */
-export interface PodUse {
+export interface PodUsage {
   pod: coreV1.Pod;
   /** The pod's working set, in bytes. */
   memory?: number;
@@ -26,7 +26,7 @@ export interface ContainerUse {
 
 type Resource = (typeof signals)[Signal]["resource"];
 
-const usedOf: Record<Resource, (use: PodUse) => number | undefined> = {
+const usedOf: Record<Resource, (use: PodUsage) => number | undefined> = {
   memory: ({ memory }) => memory,
   "ephemeral-storage": ({ disk }) => disk?.bytes,
   inodes: ({ disk }) => disk?.inodes,
@@ -34,7 +34,7 @@ const usedOf: Record<Resource, (use: PodUse) => number | undefined> = {
 };
 
 /** Sorts pods by whether usage exceeds requests, then by lowest priority, then by the size of the excess. */
-export function ranked(uses: readonly PodUse[], signal: Signal): PodUse[] {
+export function rankForEviction(uses: readonly PodUsage[], signal: Signal): PodUsage[] {
   const { resource } = signals[signal];
   const of = new Map(
     uses.map((use) => {
@@ -50,7 +50,7 @@ export function ranked(uses: readonly PodUse[], signal: Signal): PodUse[] {
       ];
     }),
   );
-  const priority = ({ pod }: PodUse) => pod.spec.priority ?? 0;
+  const priority = ({ pod }: PodUsage) => pod.spec.priority ?? 0;
   return uses.toSorted((a, b) => {
     const [x, y] = [of.get(a)!, of.get(b)!];
     return Number(y.exceeds) - Number(x.exceeds) || priority(a) - priority(b) || (x.beyond === y.beyond ? 0 : y.beyond - x.beyond);
@@ -62,20 +62,20 @@ export interface EvictionMessage {
   annotations: Record<string, string>;
 }
 
-export function evictionMessage({ pod, containers, memory }: PodUse, threshold: Threshold, seen: Observations): EvictionMessage {
+export function evictionMessage({ pod, containers, memory }: PodUsage, threshold: Threshold, seen: Observations): EvictionMessage {
   const { resource } = signals[threshold.signal];
   const at = seen[threshold.signal];
   const parts = [`The node was low on resource: ${resource}. `];
   const annotations: Record<string, string> = {};
   if (at) {
-    const quantity = typeof threshold.value === "string" ? threshold.value : written(resource, amountOf(threshold.value, at.capacity));
-    parts.push(`Threshold quantity: ${quantity}, available: ${written(resource, at.available)}. `);
+    const quantity = typeof threshold.value === "string" ? threshold.value : formatAmount(resource, amountOf(threshold.value, at.capacity));
+    parts.push(`Threshold quantity: ${quantity}, available: ${formatAmount(resource, at.available)}. `);
   }
   const using = (what: string, used: string, request: string) =>
     parts.push(`${what} was using ${used}, request is ${request}, has larger consumption of ${resource}. `);
   const whole = resource === "memory" ? pod.spec.resources?.requests?.memory : undefined;
   if (whole !== undefined && memory !== undefined) {
-    const used = written(resource, memory);
+    const used = formatAmount(resource, memory);
     using(`Pod ${pod.metadata.name}`, used, canonicalQuantity(whole));
     Object.assign(annotations, { offending_pod: pod.metadata.name, offending_pod_usage: used });
   }
@@ -86,8 +86,8 @@ export function evictionMessage({ pod, containers, memory }: PodUse, threshold: 
     if (!spec || used === undefined) continue;
     const request = spec.resources?.requests?.[resource] ?? "0";
     if (used <= amount(resource, request)) continue;
-    offending.push([name, written(resource, used)]);
-    using(`Container ${name}`, written(resource, used), canonicalQuantity(request));
+    offending.push([name, formatAmount(resource, used)]);
+    using(`Container ${name}`, formatAmount(resource, used), canonicalQuantity(request));
   }
   annotations.offending_containers = offending.map(([name]) => name).join(",");
   annotations.offending_containers_usage = offending.map(([, used]) => used).join(",");

@@ -44,14 +44,15 @@ const versions = ["v1", "v1beta1", "v1alpha1"].map((version) => `credentialprovi
 
 function providerOf(entry: ProviderEntry, binDir: string): Provider {
   const { name = "", apiVersion = "", matchImages, defaultCacheDuration, args, env, ...others } = entry;
-  const wrong = (why: string) => new Error(`provider ${JSON.stringify(name)}: ${why}`);
+  const invalid = (why: string) => new Error(`provider ${JSON.stringify(name)}: ${why}`);
   const [other] = Object.keys(others);
-  if (other === "tokenAttributes") throw wrong("tokenAttributes are not supported: providers do not get service account tokens");
-  if (other !== undefined) throw wrong(`unknown field ${JSON.stringify(other)}`);
-  if (!/^[^/ ]+$/.test(name) || /^\.\.?$/.test(name)) throw wrong("name must be the name of a file in --image-credential-provider-bin-dir");
-  if (!versions.includes(apiVersion)) throw wrong(`apiVersion must be one of ${versions.join(", ")}`);
-  if (!Array.isArray(matchImages) || matchImages.length === 0) throw wrong("at least 1 item in matchImages is required");
-  if (defaultCacheDuration === undefined) throw wrong("defaultCacheDuration is required");
+  if (other === "tokenAttributes") throw invalid("tokenAttributes are not supported: providers do not get service account tokens");
+  if (other !== undefined) throw invalid(`unknown field ${JSON.stringify(other)}`);
+  if (!/^[^/ ]+$/.test(name) || /^\.\.?$/.test(name))
+    throw invalid("name must be the name of a file in --image-credential-provider-bin-dir");
+  if (!versions.includes(apiVersion)) throw invalid(`apiVersion must be one of ${versions.join(", ")}`);
+  if (!Array.isArray(matchImages) || matchImages.length === 0) throw invalid("at least 1 item in matchImages is required");
+  if (defaultCacheDuration === undefined) throw invalid("defaultCacheDuration is required");
   const program = resolve(binDir, name);
   accessSync(program, constants.X_OK);
   return {

@@ -39,7 +39,7 @@ async function execPlugin({ argv, env, apiVersion }: Provider, image: string): P
 
 export class CredentialProviders {
   readonly #providers: readonly Provider[];
-  readonly #answers = new Map<string, { registries: Registries; until: number }>();
+  readonly #cache = new Map<string, { registries: Registries; until: number }>();
 
   constructor(providers: readonly Provider[]) {
     this.#providers = providers;
@@ -47,10 +47,10 @@ export class CredentialProviders {
 
   /** Returns matching credentials, most specific first. A failing plugin is skipped, because the image may be public. */
   async credentialsFor(image: string, now = Date.now()): Promise<Credential[]> {
-    for (const [key, { until }] of this.#answers) if (until <= now) this.#answers.delete(key);
+    for (const [key, { until }] of this.#cache) if (until <= now) this.#cache.delete(key);
     const { domain, path } = parseReference(image);
     const fits = (pattern: string) => matches(pattern, domain, path);
-    const answers = await Promise.all(this.#providers.filter((p) => p.matchImages.some(fits)).map((p) => this.#answer(p, image, now)));
+    const answers = await Promise.all(this.#providers.filter((p) => p.matchImages.some(fits)).map((p) => this.#lookUp(p, image, now)));
     return answers
       .flatMap((registries) => Object.entries(registries))
       .filter(([pattern]) => fits(pattern))
@@ -58,17 +58,17 @@ export class CredentialProviders {
       .map(([, entry]) => ({ auth: authOf(entry) }));
   }
 
-  async #answer(provider: Provider, image: string, now: number): Promise<Registries> {
+  async #lookUp(provider: Provider, image: string, now: number): Promise<Registries> {
     const reference = parseReference(image);
     const { name } = provider;
     const keys = { Image: `${name} ${repository(reference)}`, Registry: `${name} ${reference.domain}`, Global: name };
-    const known = this.#answers.get(keys.Image) ?? this.#answers.get(keys.Registry) ?? this.#answers.get(keys.Global);
+    const known = this.#cache.get(keys.Image) ?? this.#cache.get(keys.Registry) ?? this.#cache.get(keys.Global);
     if (known) return known.registries;
     try {
       const { auth, cacheKeyType, cacheDuration } = await execPlugin(provider, repository(reference));
       const registries = auth ?? {};
       const until = now + (cacheDuration ? parseDuration(cacheDuration) / 1e6 : provider.cacheDuration);
-      this.#answers.set(keys[cacheKeyType], { registries, until });
+      this.#cache.set(keys[cacheKeyType], { registries, until });
       return registries;
     } catch (error) {
       logger("kubelet").error("A credential provider failed", error, { provider: name, image });

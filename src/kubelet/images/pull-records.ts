@@ -111,9 +111,9 @@ export class PullRecords {
     if (access?.nodePodsAccessible) return true;
     const known = access?.kubernetesSecrets ?? [];
     // Matches a copied Secret by hash, or a rotated Secret by identity.
-    const fitting = secrets.find((s) => known.some((k) => k.credentialHash === s.credentialHash || isSame(k, s)));
-    if (fitting !== undefined && known.length < MAX_SECRETS) this.#grant(repository, ref, { kubernetesSecrets: [fitting] });
-    return fitting !== undefined;
+    const matching = secrets.find((s) => known.some((k) => k.credentialHash === s.credentialHash || isSame(k, s)));
+    if (matching !== undefined && known.length < MAX_SECRETS) this.#grant(repository, ref, { kubernetesSecrets: [matching] });
+    return matching !== undefined;
   }
 
   /** Whether an image was, or may have been, pulled from this repository. */

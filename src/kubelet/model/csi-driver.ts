@@ -7,5 +7,5 @@ export interface CsiDriver {
   readonly node: Client<typeof Node>;
   /** Translates a host path to the path that the driver sees. */
   pathFor(path: string): string;
-  can(what: keyof typeof Capability): boolean;
+  hasCapability(what: keyof typeof Capability): boolean;
 }

@@ -113,10 +113,10 @@ export const amountOf = (value: Amount, capacity: number): number =>
   typeof value === "number" ? Math.trunc(capacity * value) : toValue(value);
 
 /** Formats an amount for messages. */
-export const written = (resource: string, amount: number): string =>
+export const formatAmount = (resource: string, amount: number): string =>
   fromValue(Math.trunc(amount), resource === "pids" || resource === "inodes" ? "DecimalSI" : "BinarySI");
 
-function holds({ signal, value, minReclaim }: Threshold, seen: Observations, withReclaim: boolean): boolean {
+function isMet({ signal, value, minReclaim }: Threshold, seen: Observations, withReclaim: boolean): boolean {
   const at = seen[signal];
   if (!at) return false;
   const more = withReclaim && minReclaim !== undefined ? amountOf(minReclaim, at.capacity) : 0;
@@ -149,7 +149,7 @@ export class Pressure {
 
   synchronize(seen: Observations, now: number): Verdict {
     const known = new Set(this.#due.map(keyOf));
-    const met = this.#thresholds.filter((t) => holds(t, seen, false) || (known.has(keyOf(t)) && holds(t, seen, true)));
+    const met = this.#thresholds.filter((t) => isMet(t, seen, false) || (known.has(keyOf(t)) && isMet(t, seen, true)));
     this.#since = new Map(met.map((t) => [keyOf(t), { threshold: t, at: this.#since.get(keyOf(t))?.at ?? now }]));
     for (const { signal } of met) this.#lastSeen.set(signals[signal].condition, now);
     const conditions = [...this.#lastSeen].filter(([, at]) => now - at < this.#transition || at === now).map(([type]) => type);
@@ -159,7 +159,7 @@ export class Pressure {
   }
 
   /** Whether reclaiming resources has cleared all thresholds. */
-  isOver(seen: Observations): boolean {
-    return !this.#thresholds.some((t) => holds(t, seen, true));
+  isRelieved(seen: Observations): boolean {
+    return !this.#thresholds.some((t) => isMet(t, seen, true));
   }
 }

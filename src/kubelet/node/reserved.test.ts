@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { allocatable, forPods, type ResourceList } from "./reserved.ts";
+import { allocatable, type ResourceList, unreservedCapacity } from "./reserved.ts";
 
 const capacity = { cpu: "4", memory: "8Gi", "ephemeral-storage": "100Gi", pods: "110" };
 
@@ -18,7 +18,7 @@ test("allocatable excludes system-reserved, kube-reserved and hard eviction thre
 });
 
 test("reservations cannot exceed the capacity", () => {
-  expect(() => forPods(capacity, [{ memory: "6Gi" }, { memory: "3Gi" }])).toThrow(
+  expect(() => unreservedCapacity(capacity, [{ memory: "6Gi" }, { memory: "3Gi" }])).toThrow(
     'Resource "memory" has a reservation of 9Gi but capacity of 8Gi',
   );
 });

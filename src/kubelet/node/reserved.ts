@@ -25,7 +25,7 @@ export const reservations = (amounts: readonly ResourceList[], cpus: readonly nu
   cpus.length === 0 ? amounts : [...amounts.map((list) => ({ ...list, cpu: "0" })), { cpu: String(cpus.length) }];
 
 /** Returns capacity minus system-reserved and kube-reserved. Throws if they exceed the capacity. */
-export function forPods(capacity: ResourceList, reserved: readonly ResourceList[]): Record<string, string> {
+export function unreservedCapacity(capacity: ResourceList, reserved: readonly ResourceList[]): Record<string, string> {
   const result = { ...capacity };
   for (const name of reservable) {
     const sum = reserved.reduce((total, list) => addQuantity(total, list[name] ?? "0"), "0");
@@ -44,7 +44,7 @@ export function allocatable(
   reserved: readonly ResourceList[],
   thresholds: readonly Threshold[],
 ): Record<string, string> {
-  const result = forPods(capacity, reserved);
+  const result = unreservedCapacity(capacity, reserved);
   for (const { signal, value, grace } of thresholds) {
     const name = resourceBySignal[signal];
     if (!name || grace > 0) continue;

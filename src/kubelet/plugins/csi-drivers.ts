@@ -18,7 +18,7 @@ interface Registered extends CsiDriver {
   endpoint: string;
   version: string;
   /** When the driver last reported its volume limit, on a monotonic clock. */
-  counted: number;
+  limitReportedAt: number;
 }
 
 /** Returns the highest CSI version that both sides support, or throws. */
@@ -78,9 +78,9 @@ export class CsiDrivers implements PluginHandler {
         channel,
         endpoint,
         version,
-        counted: performance.now(),
+        limitReportedAt: performance.now(),
         pathFor: plugin.pathFor ?? ((path) => path),
-        can: (what) => types.has(Capability[what]),
+        hasCapability: (what) => types.has(Capability[what]),
       });
     } catch (error) {
       await channel.close();
@@ -89,21 +89,21 @@ export class CsiDrivers implements PluginHandler {
   }
 
   /** Refreshes a driver's volume limit. */
-  async recount(name: string): Promise<void> {
+  async refreshVolumeLimit(name: string): Promise<void> {
     const driver = this.#drivers.get(name);
     if (!driver) return;
-    driver.counted = performance.now();
+    driver.limitReportedAt = performance.now();
     await this.#publishDriver(driver);
   }
 
   /** Refreshes the limits of drivers whose `nodeAllocatableUpdatePeriodSeconds` have passed (KEP-4876). */
-  async upkeep(now = performance.now()): Promise<void> {
+  async reconcile(now = performance.now()): Promise<void> {
     await this.ensureCsiNode();
     if (this.#drivers.size === 0) return;
     const { items } = await this.#transport.list<storageV1.CSIDriver>(csiDrivers, { resourceVersion: "0" });
     for (const { metadata, spec } of items) {
       const [driver, period] = [this.#drivers.get(metadata.name!), spec.nodeAllocatableUpdatePeriodSeconds];
-      if (driver && period && now - driver.counted >= 1000 * period) await this.recount(driver.name);
+      if (driver && period && now - driver.limitReportedAt >= 1000 * period) await this.refreshVolumeLimit(driver.name);
     }
   }
 

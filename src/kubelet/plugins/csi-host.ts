@@ -34,7 +34,7 @@ export function csiHost({ transport, drivers, tokens, rootDir, nodeName, changed
       maybe(transport.get<storageV1.VolumeAttachment>({ ...volumeAttachments, name }), (e) => isNotFound(e) || isForbidden(e)),
     secret: (namespace, name) => transport.get<coreV1.Secret>({ ...secrets, namespace, name }),
     token: (pod, { audience, expirationSeconds }) => tokens.issue(pod, { audience, expirationSeconds, path: "" }),
-    recount: (name) => drivers.recount(name),
+    refreshVolumeLimit: (name) => drivers.refreshVolumeLimit(name),
     patchClaimStatus: ({ metadata: { namespace, name } }, status) =>
       transport.patch({ ...persistentVolumeClaims, namespace, name: name!, subresource: "status" }, "merge", { status }),
   };

@@ -142,8 +142,8 @@ test.skipIf(lacks("root"))("an expanded volume is expanded on the node too, and 
   await manager.setUp(pod, claimed);
   await api.patch({ ...persistentVolumes, name: "pv" }, "merge", { spec: { capacity: { storage: "2Gi" } } });
   driver.calls.length = 0;
-  expect(await manager.upkeep()).toEqual([]);
-  expect(await manager.upkeep()).toEqual([]);
+  expect(await manager.reconcile()).toEqual([]);
+  expect(await manager.reconcile()).toEqual([]);
   expect(driver.calls).toEqual(["NodeExpandVolume v1"]);
   expect((await resource(api, persistentVolumeClaims, "ns").get("data")).status?.capacity).toEqual({ storage: "2Gi" });
   await manager.tearDown("grows", false);
@@ -158,7 +158,7 @@ test.skipIf(lacks("root"))("a PVC reports expansion errors, and infeasible expan
     api.patch({ ...claim, subresource: "status" }, "merge", { status: { allocatedResourceStatuses: { storage: "NodeResizePending" } } });
   const after = async (code?: Code) => {
     if (code) driver.failures.set("NodeExpandVolume", new RpcError(code, "no"));
-    await manager.upkeep();
+    await manager.reconcile();
     const { status = {} } = await api.get<coreV1.PersistentVolumeClaim>(claim);
     return [status.capacity?.storage, status.allocatedResourceStatuses?.storage, ...(status.conditions ?? []).map((c) => c.type)];
   };
@@ -202,9 +202,9 @@ test.skipIf(lacks("root"))("the volume limit is refreshed at the driver's period
   const count = async () => (await resource(api, csiNodes).get("n1")).spec.drivers?.[0]?.allocatable?.count;
   await api.patch({ ...csiDrivers, name: driver.name }, "merge", { spec: { nodeAllocatableUpdatePeriodSeconds: 600 } });
   driver.maxVolumes = 4n;
-  await drivers.upkeep();
+  await drivers.reconcile();
   expect(await count()).toBe(5);
-  await drivers.upkeep(performance.now() + 600_000);
+  await drivers.reconcile(performance.now() + 600_000);
   expect(await count()).toBe(4);
 
   const attachment = { ...volumeAttachments, name: attachmentName("v1", driver.name, "n1"), subresource: "status" };

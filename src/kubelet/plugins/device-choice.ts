@@ -4,7 +4,7 @@ import { isSidecar } from "../../api/rules/pods.ts";
 import type { Allocation } from "./device-checkpoint.ts";
 
 /** Whether two containers of a pod never run together, because the earlier one is a regular init container. */
-function takeTurns({ initContainers = [] }: coreV1.PodSpec, a: string, b: string): boolean {
+function runSequentially({ initContainers = [] }: coreV1.PodSpec, a: string, b: string): boolean {
   const earlier = initContainers.find(({ name }) => name === a || name === b);
   return earlier !== undefined && !isSidecar(earlier);
 }
@@ -18,7 +18,7 @@ export interface Candidates {
 /** @param allocations all allocations of one resource */
 export function candidates(pod: coreV1.Pod, own: Allocation, healthy: ReadonlySet<string>, allocations: readonly Allocation[]): Candidates {
   const { shared = [], others = [] } = Object.groupBy(allocations, (other) =>
-    other === own || (other.pod === own.pod && takeTurns(pod.spec, other.container, own.container)) ? "shared" : "others",
+    other === own || (other.pod === own.pod && runSequentially(pod.spec, other.container, own.container)) ? "shared" : "others",
   );
   const idsOf = (list: readonly Allocation[]): Set<string> => new Set(list.flatMap(({ ids }) => ids));
   const usable = healthy.difference(idsOf(others));

@@ -74,7 +74,7 @@ test("capacity counts all devices, and allocatable only healthy ones", () => {
 test("a device belongs to one container until its pod has ended, and the same is given when it starts again", async () => {
   const first = await devices.allocate(...podRequesting("a", 1));
   expect(first?.ids).toEqual({ [RESOURCE]: ["lamp0"] });
-  expect(first?.given[0]).toMatchObject({ envs: { LAMPS: "lamp0" }, devices: [{ containerPath: "/dev/lamp0" }] });
+  expect(first?.responses[0]).toMatchObject({ envs: { LAMPS: "lamp0" }, devices: [{ containerPath: "/dev/lamp0" }] });
   const [again, other] = await Promise.all([devices.allocate(...podRequesting("a", 1)), devices.allocate(...podRequesting("b", 1))]);
   expect([again?.ids, other?.ids]).toEqual([{ [RESOURCE]: ["lamp0"] }, { [RESOURCE]: ["lamp1"] }]);
   await expect(devices.allocate(...podRequesting("c", 1))).rejects.toThrow(
@@ -112,7 +112,7 @@ test.each([
   queue.push(["Healthy", health]);
   await change(() => next.register({ name: RESOURCE, endpoint: join(devicesDir(dir), "lamp.sock"), versions: ["v1beta1"] }));
   const before = allocateCalls;
-  expect((await next.allocate(...podRequesting("b", 1)))?.given[0]?.envs?.LAMPS).toBe(id);
+  expect((await next.allocate(...podRequesting("b", 1)))?.responses[0]?.envs?.LAMPS).toBe(id);
   expect(allocateCalls - before).toBe(calls);
 });
 

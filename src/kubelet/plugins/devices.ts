@@ -25,7 +25,7 @@ import type { PluginHandler, PluginInfo } from "./registry.ts";
 export type AllocateResponse = MessageInitShape<typeof ContainerAllocateResponseSchema>;
 
 export interface DeviceGrant {
-  given: AllocateResponse[];
+  responses: AllocateResponse[];
   ids: DeviceIds;
 }
 
@@ -54,8 +54,8 @@ interface Plugin {
   devices: Map<string, boolean>;
   /** NUMA nodes by device ID, where reported. */
   nodes: Map<string, number>;
-  prefers: boolean;
-  preStarts: boolean;
+  getPreferredAllocationAvailable: boolean;
+  preStartRequired: boolean;
 }
 
 /** One container's request for the devices of one plugin. */
@@ -77,7 +77,7 @@ export class Devices implements PluginHandler {
   readonly #dir: string;
   readonly #plugins = new Map<string, Plugin>();
   /** Resources whose plugin is down, each with the timer of its grace period. */
-  readonly #awaited = new Map<string, ReturnType<typeof setTimeout>>();
+  readonly #stoppedPlugins = new Map<string, ReturnType<typeof setTimeout>>();
   #allocations: Allocation[] = [];
   /** The resources whose devices this kubelet has seen healthy. After a reboot, other devices may be gone. */
   readonly #verified = new WeakSet<Allocation>();
@@ -103,7 +103,7 @@ export class Devices implements PluginHandler {
 
   #awaitPlugin(resource: string): void {
     const expire = (): void => {
-      this.#awaited.delete(resource);
+      this.#stoppedPlugins.delete(resource);
       this.#plugins.get(resource)?.devices.clear();
       this.#o.changed();
       try {
@@ -112,8 +112,8 @@ export class Devices implements PluginHandler {
         this.#o.log.warn("Failed to write the device checkpoint", { err: error });
       }
     };
-    clearTimeout(this.#awaited.get(resource));
-    this.#awaited.set(resource, setTimeout(expire, GRACE_PERIOD).unref());
+    clearTimeout(this.#stoppedPlugins.get(resource));
+    this.#stoppedPlugins.set(resource, setTimeout(expire, GRACE_PERIOD).unref());
   }
 
   #releaseInactive(): void {
@@ -123,7 +123,10 @@ export class Devices implements PluginHandler {
   #save(): void {
     this.#releaseInactive();
     const installed = [...this.#plugins].filter(([, { devices }]) => devices.size > 0).map(([name]) => name);
-    writeCheckpoint(this.#o.rootDir, { resources: [...new Set([...installed, ...this.#awaited.keys()])], allocations: this.#allocations });
+    writeCheckpoint(this.#o.rootDir, {
+      resources: [...new Set([...installed, ...this.#stoppedPlugins.keys()])],
+      allocations: this.#allocations,
+    });
   }
 
   /** Device plugins are disabled if the file system does not support sockets. */
@@ -154,7 +157,7 @@ export class Devices implements PluginHandler {
 
   async stop(): Promise<void> {
     this.#stopped = true;
-    for (const timer of this.#awaited.values()) clearTimeout(timer);
+    for (const timer of this.#stoppedPlugins.values()) clearTimeout(timer);
     await this.#listener?.close();
     await Promise.all([...this.#plugins.values()].map((p) => p.channel.close()));
   }
@@ -175,8 +178,8 @@ export class Devices implements PluginHandler {
       hasListed: false,
       devices: before?.devices ?? new Map(),
       nodes: new Map(),
-      prefers: false,
-      preStarts: false,
+      getPreferredAllocationAvailable: false,
+      preStartRequired: false,
     };
     this.#plugins.set(name, plugin);
     await before?.channel.close();
@@ -190,15 +193,15 @@ export class Devices implements PluginHandler {
   async #watch(name: string, plugin: Plugin): Promise<void> {
     try {
       const options = await plugin.client.getDevicePluginOptions({}, { timeout: TIMEOUT });
-      plugin.prefers = options.getPreferredAllocationAvailable;
-      plugin.preStarts = options.preStartRequired;
+      plugin.getPreferredAllocationAvailable = options.getPreferredAllocationAvailable;
+      plugin.preStartRequired = options.preStartRequired;
       for await (const { devices } of plugin.client.listAndWatch({})) {
         const isNew = plugin.devices.size === 0;
         plugin.devices = new Map(devices.map((d) => [d.ID, d.health === "Healthy"]));
         plugin.nodes = new Map(devices.flatMap(({ ID, topology }) => (topology?.nodes[0] ? [[ID, Number(topology.nodes[0].ID)]] : [])));
         plugin.hasListed = true;
-        clearTimeout(this.#awaited.get(name));
-        this.#awaited.delete(name);
+        clearTimeout(this.#stoppedPlugins.get(name));
+        this.#stoppedPlugins.delete(name);
         // Checkpoint the resources before the node advertises them.
         if (isNew) this.#save();
         this.#o.changed();
@@ -216,7 +219,7 @@ export class Devices implements PluginHandler {
   resources(): { capacity: Record<string, string>; allocatable: Record<string, string> } {
     const count = (of: (healthy: boolean) => boolean) =>
       Object.fromEntries(Array.from(this.#plugins, ([name, { devices }]) => [name, String([...devices.values()].filter(of).length)]));
-    const none = Object.fromEntries(Array.from(this.#awaited.keys(), (name) => [name, "0"]));
+    const none = Object.fromEntries(Array.from(this.#stoppedPlugins.keys(), (name) => [name, "0"]));
     return { capacity: { ...none, ...count(() => true) }, allocatable: { ...none, ...count((healthy) => healthy) } };
   }
 
@@ -256,7 +259,7 @@ export class Devices implements PluginHandler {
 
   /** Whether a device plugin provides this resource. Any other is only a number in the node's status. */
   manages(resource: string): boolean {
-    return this.#plugins.has(resource) || this.#awaited.has(resource) || this.#allocations.some((a) => a.resource === resource);
+    return this.#plugins.has(resource) || this.#stoppedPlugins.has(resource) || this.#allocations.some((a) => a.resource === resource);
   }
 
   #allocationOf(pod: string, container: string, resource: string, ids: readonly string[] = []): Allocation {
@@ -305,7 +308,7 @@ export class Devices implements PluginHandler {
    */
   async allocate(pod: coreV1.Pod, container: coreV1.Container, nodes: readonly number[] = []): Promise<DeviceGrant | undefined> {
     const ids: Record<string, string[]> = {};
-    const given: AllocateResponse[] = [];
+    const responses: AllocateResponse[] = [];
     for (const request of this.#requestsOf(pod, container)) {
       const { allocation } = request;
       const { resource } = allocation;
@@ -316,10 +319,10 @@ export class Devices implements PluginHandler {
         this.#save();
       }
       ids[resource] = [...allocation.ids];
-      given.push(fromBinary(ContainerAllocateResponseSchema, Buffer.from(allocation.response!, "base64")));
-      if (plugin.preStarts) await plugin.client.preStartContainer({ devicesIds: ids[resource] }, { timeout: TIMEOUT });
+      responses.push(fromBinary(ContainerAllocateResponseSchema, Buffer.from(allocation.response!, "base64")));
+      if (plugin.preStartRequired) await plugin.client.preStartContainer({ devicesIds: ids[resource] }, { timeout: TIMEOUT });
     }
-    return given.length > 0 ? { given, ids } : undefined;
+    return responses.length > 0 ? { responses, ids } : undefined;
   }
 
   /** Plugins expect one Allocate call per container, so it is repeated only if the devices change. */
@@ -346,10 +349,10 @@ export class Devices implements PluginHandler {
     if (needed <= 0) return reusable.slice(0, count);
     if (free.length < needed)
       throw new Error(`requested number of devices unavailable for ${resource}. Requested: ${needed}, Available: ${free.length}`);
-    const near = free.filter((id) => nodes.includes(plugin.nodes.get(id) ?? -1));
-    const [required, available] = near.length > needed ? [reusable, near] : [[...reusable, ...near], free];
+    const aligned = free.filter((id) => nodes.includes(plugin.nodes.get(id) ?? -1));
+    const [required, available] = aligned.length > needed ? [reusable, aligned] : [[...reusable, ...aligned], free];
     let preferred: string[] = [];
-    if (plugin.prefers && required.length < count) {
+    if (plugin.getPreferredAllocationAvailable && required.length < count) {
       const request = { availableDeviceIDs: [...reusable, ...available], mustIncludeDeviceIDs: required, allocationSize: count };
       const { containerResponses } = await plugin.client.getPreferredAllocation({ containerRequests: [request] }, { timeout: TIMEOUT });
       preferred = containerResponses[0]?.deviceIDs.filter((id) => available.includes(id)) ?? [];

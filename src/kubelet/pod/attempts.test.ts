@@ -1,11 +1,11 @@
 import { expect, setSystemTime, test } from "bun:test";
 import { WaitError } from "../images/manager.ts";
-import { Attempts } from "./attempts.ts";
+import { StartAttempts } from "./attempts.ts";
 
 const c = { name: "a", image: "img:1" };
 
 test("a failed container is retried with backoff until it starts", () => {
-  const attempts = new Attempts();
+  const attempts = new StartAttempts();
   const delays = [1, 2, 3].map(() => attempts.failed(c, new Error("x")).after);
   expect(delays).toEqual([500, 1000, 2000]);
   expect(attempts.left(c)).toBeGreaterThan(1900);
@@ -14,7 +14,7 @@ test("a failed container is retried with backoff until it starts", () => {
 });
 
 test("setting the clock back delays no retry", () => {
-  const attempts = new Attempts();
+  const attempts = new StartAttempts();
   attempts.failed(c, new Error("x"));
   try {
     setSystemTime(Date.now() - 3_600_000);
@@ -25,7 +25,7 @@ test("setting the clock back delays no retry", () => {
 });
 
 test("a failed pull syncs again soon to show its backoff, and a backoff when it expires or its event is due", () => {
-  const attempts = new Attempts();
+  const attempts = new StartAttempts();
   expect(attempts.failed(c, new WaitError("ErrImagePull", "x", { retryAfter: 10_000 })).after).toBe(1000);
   expect(attempts.failed(c, new WaitError("ImagePullBackOff", "x", { retryAfter: 9000 })).after).toBe(9000);
   const again = attempts.failed(c, new WaitError("CrashLoopBackOff", "x", { retryAfter: 300_000 })).after;
@@ -34,7 +34,7 @@ test("a failed pull syncs again soon to show its backoff, and a backoff when it 
 });
 
 test("a change of a referenced object resets only config errors", () => {
-  const attempts = new Attempts();
+  const attempts = new StartAttempts();
   attempts.failed(c, new WaitError("CreateContainerConfigError", "no map"));
   attempts.failed({ name: "b" }, new WaitError("CrashLoopBackOff", "x", { retryAfter: 10_000 }));
   attempts.resetConfigErrors();
@@ -42,7 +42,7 @@ test("a change of a referenced object resets only config errors", () => {
 });
 
 test("an image is looked up once, until it fails or changes", async () => {
-  const attempts = new Attempts();
+  const attempts = new StartAttempts();
   let lookups = 0;
   const ok = () => {
     lookups++;

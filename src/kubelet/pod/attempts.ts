@@ -13,7 +13,7 @@ const SHOW_BACKOFF_AFTER = 1000;
 const REPEAT_BACKOFF = 10_000;
 const isBackoff = (reason: string) => reason === "CrashLoopBackOff" || reason === "ImagePullBackOff";
 
-export class Attempts {
+export class StartAttempts {
   /** Why containers wait, by name. */
   readonly reasons = new Map<string, WaitReason>();
   readonly #due = new Map<string, number>();

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { container, exited, runtimePod, sandbox } from "../../pod/testing.ts";
-import { superfluous } from "./collect.ts";
+import { findGarbage } from "./collect.ts";
 
 test("the two newest instances of each container are kept, with their sandboxes", () => {
   const rt = runtimePod(
@@ -12,10 +12,10 @@ test("the two newest instances of each container are kept, with their sandboxes"
       exited("a", 1, { id: "a0" }),
     ],
   );
-  expect(superfluous(rt)).toEqual({ containers: ["a1", "a0"], sandboxes: ["s0"] });
+  expect(findGarbage(rt)).toEqual({ containers: ["a1", "a0"], sandboxes: ["s0"] });
 });
 
 test("running containers are never collected", () => {
   const rt = runtimePod([sandbox()], [container("a", { id: "a2" }), container("a", { id: "a1" }), container("a", { id: "a0" })]);
-  expect(superfluous(rt)).toEqual({ containers: [], sandboxes: [] });
+  expect(findGarbage(rt)).toEqual({ containers: [], sandboxes: [] });
 });

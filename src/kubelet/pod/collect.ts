@@ -6,7 +6,7 @@ import type { PodContext } from "./context.ts";
 const KEEP = 2;
 
 /** Selects the dead containers and sandboxes to garbage collect. */
-export function superfluous(rt: RuntimePod): { containers: string[]; sandboxes: string[] } {
+export function findGarbage(rt: RuntimePod): { containers: string[]; sandboxes: string[] } {
   const counts = new Map<string, number>();
   const needed = new Set<string>();
   const containers: string[] = [];
@@ -35,7 +35,7 @@ export function collect(ctx: PodContext, rt: RuntimePod): void {
       ctx.collecting.delete(id);
     }
   };
-  const { containers, sandboxes } = superfluous(rt);
+  const { containers, sandboxes } = findGarbage(rt);
   for (const containerId of containers) void remove(containerId, () => runtime.removeContainer({ containerId }));
   for (const podSandboxId of sandboxes) void remove(podSandboxId, () => runtime.removePodSandbox({ podSandboxId }));
 }

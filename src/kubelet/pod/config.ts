@@ -125,7 +125,7 @@ const withIdMappings = (users: UserNamespace | undefined, mounts: MountConfig[])
     : mounts;
 
 export function containerConfig(pod: coreV1.Pod, container: coreV1.Container, parts: ContainerParts, node: NodeFacts): ContainerConfig {
-  const given = parts.devices?.given ?? [];
+  const given = parts.devices?.responses ?? [];
   const env = new Map([...given.flatMap((g) => Object.entries(g.envs ?? {})), ...parts.env]);
   const lookup = (name: string) => env.get(name);
   const budget = new TextBudget();

@@ -2,7 +2,7 @@
  * A termination grace period. It starts on construction and can only be shortened, for example by a second deletion
  * (upstream's calculateEffectiveGracePeriod).
  */
-export class Grace {
+export class GracePeriod {
   #end: number;
   readonly #listeners = new Set<() => void>();
 

@@ -3,7 +3,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { logger } from "../../platform/log.ts";
 import { restoredPod } from "../../pod/runtime-pod.ts";
 import { container, exited, makePod, runtimePod, sandbox } from "../../pod/testing.ts";
-import { Grace } from "./grace.ts";
+import { GracePeriod } from "./grace.ts";
 import { gracePeriod, type KillContext, killContainer, killPod, resetContainers } from "./killer.ts";
 
 /** A runtime that records calls. Hooks and stops wait for `work`. */
@@ -53,13 +53,13 @@ test.each([
   [30, 30],
 ])("a grace period of %p seconds leaves %p between the stop signal and SIGKILL", async (given, seconds) => {
   const { context, requests } = node();
-  await killContainer(context, { pod: makePod(), container: container("a"), grace: new Grace(given) });
+  await killContainer(context, { pod: makePod(), container: container("a"), grace: new GracePeriod(given) });
   expect(requests[0]).toBe(`stop a-0 ${seconds}`);
 });
 
 test("a hook that uses the whole grace period leaves two seconds for the program", async () => {
   const { context, requests, events } = node({ hook: never });
-  await killContainer(context, { pod: makePod({ containers: [hooked("a")] }), container: container("a"), grace: new Grace(0.05) });
+  await killContainer(context, { pod: makePod({ containers: [hooked("a")] }), container: container("a"), grace: new GracePeriod(0.05) });
   expect(requests.slice(0, 2)).toEqual(["hook a-0", "stop a-0 2"]);
   expect(events).toEqual(["Killing: Stopping container a"]);
 });
@@ -70,7 +70,7 @@ test("a failing hook does not block termination", async () => {
   await killContainer(context, {
     pod: makePod({ containers: [{ name: "a", lifecycle }] }),
     container: container("a"),
-    grace: new Grace(9),
+    grace: new GracePeriod(9),
   });
   expect(requests).toEqual(["stop a-0 9", "ended a-0"]);
   expect(events).toEqual(["Killing: Stopping container a", "FailedPreStopHook: PreStopHook failed"]);
@@ -80,7 +80,7 @@ test("a shorter grace period stops a container sooner, but lets its hook finish 
   const hook = Promise.withResolvers<void>();
   const stop = Promise.withResolvers<void>();
   const { context, requests } = node({ hook: () => hook.promise, stop: () => stop.promise });
-  const grace = new Grace(60);
+  const grace = new GracePeriod(60);
   const killed = killContainer(context, { pod: makePod({ containers: [hooked("a")] }), container: container("a"), grace });
   grace.shorten(20);
   await Bun.sleep(5);
@@ -99,7 +99,7 @@ test("sidecars end last and in reverse; their hooks run at once", async () => {
   const sidecar = (name: string) => hooked(name, { restartPolicy: "Always" });
   const pod = makePod({ initContainers: [sidecar("s"), { name: "i" }, sidecar("t")], containers: [{ name: "a" }] });
   const live = [container("a"), container("s"), container("t"), exited("i", 0)];
-  await killPod(context, pod, runtimePod([sandbox()], live), new Grace(10));
+  await killPod(context, pod, runtimePod([sandbox()], live), new GracePeriod(10));
   expect(requests).toEqual([
     ...["stop a-0 10", "hook t-0", "hook s-0", "ended a-0"],
     ...["stop t-0 10", "ended t-0", "stop s-0 10", "ended s-0", "stop sandbox"],
@@ -107,10 +107,10 @@ test("sidecars end last and in reverse; their hooks run at once", async () => {
 });
 
 test("an orphaned pod keeps its grace period and hooks", () => {
-  const ending = { grace: 45, preStop, ports: [{ name: "web", containerPort: 80 }] };
-  const pod = restoredPod(runtimePod([sandbox()], [container("a", { ending }), container("b")]));
+  const termination = { grace: 45, preStop, ports: [{ name: "web", containerPort: 80 }] };
+  const pod = restoredPod(runtimePod([sandbox()], [container("a", { termination }), container("b")]));
   expect(gracePeriod(pod)).toBe(45);
-  expect(pod.spec.containers).toEqual([{ name: "a", lifecycle: { preStop }, ports: ending.ports }, { name: "b" }]);
+  expect(pod.spec.containers).toEqual([{ name: "a", lifecycle: { preStop }, ports: termination.ports }, { name: "b" }]);
   expect(gracePeriod(restoredPod(runtimePod([], [])))).toBe(30);
 });
 

@@ -5,7 +5,7 @@ import { allContainers, sidecarsOf } from "../../api/rules/pods.ts";
 import { isLive, type RuntimeContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
 import { ignoreNotFound, rpcMessage } from "../cri/client.ts";
 import { type PodContext, recorder } from "./context.ts";
-import type { Grace } from "./grace.ts";
+import type { GracePeriod } from "./grace.ts";
 import { HookError, runHook } from "./lifecycle-hooks.ts";
 
 /** The minimum seconds between the stop signal and SIGKILL, even if the preStop hook used up the grace period. */
@@ -14,7 +14,7 @@ const DEFAULT_GRACE = 30;
 
 export interface KillContext extends Pick<PodContext, "cri" | "events" | "hostIPs" | "log" | "version"> {
   /** Whether a container handles its stop signal. If this is set and returns false, the container is killed immediately. */
-  notices?(containerId: string): Promise<boolean>;
+  handlesStopSignal?(containerId: string): Promise<boolean>;
 }
 
 /** Returns the grace period of the pod's deletion or spec, at least 1 second. */
@@ -28,7 +28,7 @@ const findSpec = (pod: coreV1.Pod, name: string): coreV1.Container | undefined =
 export interface Kill {
   pod: coreV1.Pod;
   container: RuntimeContainer;
-  grace: Grace;
+  grace: GracePeriod;
   /** The message of the Killing event. */
   message?: string;
   podIP?: string;
@@ -72,7 +72,7 @@ export async function killContainer(ctx: KillContext, kill: Kill): Promise<void>
       await grace.during(run);
     }
     if (kill.before) await grace.during(kill.before);
-    if (ctx.notices && !(await ctx.notices(container.id))) await stop(ctx, container.id, 0);
+    if (ctx.handlesStopSignal && !(await ctx.handlesStopSignal(container.id))) await stop(ctx, container.id, 0);
     else await stopWithin(ctx, container.id, grace);
   } finally {
     ended.abort();
@@ -84,7 +84,7 @@ async function stop(ctx: KillContext, containerId: string, seconds: number): Pro
 }
 
 /** Stops a container within the remaining grace period, which may be shortened meanwhile. */
-async function stopWithin(ctx: KillContext, containerId: string, grace: Grace): Promise<void> {
+async function stopWithin(ctx: KillContext, containerId: string, grace: GracePeriod): Promise<void> {
   const now = () => stop(ctx, containerId, Math.max(MINIMUM_GRACE, grace.left));
   const undo = grace.onShorter(() => {
     now().catch((error: unknown) =>
@@ -99,7 +99,7 @@ async function stopWithin(ctx: KillContext, containerId: string, grace: Grace): 
 }
 
 /** Stops all of a pod's containers, sidecars last and in reverse. */
-export async function killContainers(ctx: KillContext, pod: coreV1.Pod, rt: RuntimePod, grace: Grace): Promise<void> {
+export async function killContainers(ctx: KillContext, pod: coreV1.Pod, rt: RuntimePod, grace: GracePeriod): Promise<void> {
   const sidecars = sidecarsOf(pod.spec).map((c) => c.name);
   const live = rt.containers.filter(isLive);
   const podIP = rt.sandboxes[0]?.ips[0];
@@ -114,7 +114,7 @@ export async function killContainers(ctx: KillContext, pod: coreV1.Pod, rt: Runt
 }
 
 /** Stops all of a pod's containers, then all its sandboxes: one that is not ready, as after a reboot, may still hold its IP. */
-export async function killPod(ctx: KillContext, pod: coreV1.Pod, rt: RuntimePod, grace: Grace): Promise<void> {
+export async function killPod(ctx: KillContext, pod: coreV1.Pod, rt: RuntimePod, grace: GracePeriod): Promise<void> {
   try {
     await killContainers(ctx, pod, rt, grace);
   } finally {

@@ -3,14 +3,14 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Logger } from "../../platform/log.ts";
 import { isSamePath } from "../../platform/real-path.ts";
-import { dependsOnNode, type Place, type Refusal, refusal } from "../../pod/admission.ts";
+import { type AdmissionContext, type AdmissionFailure, admissionFailure, dependsOnNode } from "../../pod/admission.ts";
 import { Allocations, resizeMessage } from "../../pod/allocations.ts";
 import { isStaticPod } from "../../pod/labels.ts";
-import type { Ended } from "../../pod/lifecycle.ts";
+import type { TerminationCause } from "../../pod/lifecycle.ts";
 import { type RuntimePod, restoredPod } from "../../pod/runtime-pod.ts";
 import { rpcMessage } from "../cri/client.ts";
 import { type PodContext, recorder } from "./context.ts";
-import { Grace } from "./grace.ts";
+import { GracePeriod } from "./grace.ts";
 import { gracePeriod, killPod, removePod } from "./killer.ts";
 import { removeOrphaned } from "./removal.ts";
 import { PodWorker } from "./worker.ts";
@@ -19,7 +19,7 @@ export interface PodManagerOptions {
   context: PodContext;
   rootDir: string;
   /** The inputs of admission. */
-  place: Omit<Place, "node">;
+  admission: Omit<AdmissionContext, "node">;
   /** `known` returns the cached Node, and `fresh` fetches it from the API server. */
   node: { readonly known: coreV1.Node; fresh(): Promise<coreV1.Node> };
   log: Logger;
@@ -74,8 +74,8 @@ export class PodManager {
   }
 
   /** Terminates a pod on the kubelet's initiative, as for an eviction. */
-  end(pod: coreV1.Pod, why: Ended): void {
-    this.#workers.get(pod.metadata.uid!)?.end(why);
+  terminate(pod: coreV1.Pod, why: TerminationCause): void {
+    this.#workers.get(pod.metadata.uid!)?.terminate(why);
   }
 
   /** Resolves when the pod's containers, volumes and cgroup are gone. */
@@ -102,7 +102,7 @@ export class PodManager {
       this.#allocateResources(worker, pod);
       return this.#retryResizes(uid);
     }
-    const taken = this.#allocations.take(pod, this.#o.context.memoryVolumes);
+    const taken = this.#allocations.add(pod, this.#o.context.memoryVolumes);
     const made = new PodWorker(
       this.#o.context,
       taken.pod,
@@ -125,9 +125,9 @@ export class PodManager {
 
   /** Allocates a pod's desired resources if they fit. */
   #allocateResources(worker: PodWorker, pod: coreV1.Pod): void {
-    const { context, place, node } = this.#o;
+    const { context, admission, node } = this.#o;
     const before = worker.pendingResize;
-    const { pod: settled, pending, resized } = this.#allocations.settle(pod, this.#others(worker), { ...place, node: node.known });
+    const { pod: settled, pending, resized } = this.#allocations.allocate(pod, this.#others(worker), { ...admission, node: node.known });
     worker.pendingResize = pending;
     if (pending) {
       const known = this.#pendingResizes.get(worker.uid)?.metadata.generation;
@@ -147,7 +147,7 @@ export class PodManager {
   /** Retries pending resizes after resources may have been freed. */
   #retryResizes(except?: string): void {
     if (this.#pendingResizes.size === 0 || !this.#synced) return;
-    for (const pod of this.#allocations.inTurn(this.#pendingResizes.values(), this.#schedulerPreempts)) {
+    for (const pod of this.#allocations.sortPendingResizes(this.#pendingResizes.values(), this.#schedulerPreempts)) {
       const uid = pod.metadata.uid!;
       if (uid === except) continue;
       const worker = this.#workers.get(uid);
@@ -206,7 +206,7 @@ export class PodManager {
     );
   }
 
-  #release(worker: PodWorker, refused?: Refusal): void {
+  #release(worker: PodWorker, refused?: AdmissionFailure): void {
     if (refused) {
       recorder(this.#o.context, worker.pod)("Warning", refused.reason, refused.message);
       worker.reject(refused.reason, `Pod was rejected: ${refused.message}`);
@@ -214,11 +214,11 @@ export class PodManager {
     worker.release();
   }
 
-  #refusal(worker: PodWorker, node: coreV1.Node): Refusal | undefined {
+  #refusal(worker: PodWorker, node: coreV1.Node): AdmissionFailure | undefined {
     const { pod } = worker;
     const { topology } = this.#o.context;
     if (pod.metadata.deletionTimestamp) return undefined;
-    if (!this.#admitted(pod)) return refusal(pod, this.#others(worker), { ...this.#o.place, node }) ?? topology?.admit(pod);
+    if (!this.#admitted(pod)) return admissionFailure(pod, this.#others(worker), { ...this.#o.admission, node }) ?? topology?.admit(pod);
     // An admitted pod keeps running even if it lost its CPU and NUMA assignment, as after a reboot.
     if (worker.active) topology?.admit(pod);
     return undefined;
@@ -296,17 +296,17 @@ export class PodManager {
     }
   }
 
-  readonly #ending = new Set<string>();
+  readonly #removingOrphans = new Set<string>();
 
   async #removeOrphan(rt: RuntimePod): Promise<void> {
     const ours = rt.owner !== undefined && isSamePath(rt.owner, this.#o.rootDir);
-    if (!ours || this.#ending.has(rt.uid) || this.#workers.has(rt.uid)) return;
-    this.#ending.add(rt.uid);
+    if (!ours || this.#removingOrphans.has(rt.uid) || this.#workers.has(rt.uid)) return;
+    this.#removingOrphans.add(rt.uid);
     const { context, log } = this.#o;
     const pod = restoredPod(rt);
     try {
       log.info("Removing orphaned pod", { pod: `${rt.namespace}/${rt.name}`, uid: rt.uid });
-      await killPod(context, pod, rt, new Grace(gracePeriod(pod)));
+      await killPod(context, pod, rt, new GracePeriod(gracePeriod(pod)));
       await removePod(context, await context.pleg.refresh(rt.uid));
       await context.pleg.refresh(rt.uid);
       await context.claims.unprepare(rt.uid);
@@ -314,7 +314,7 @@ export class PodManager {
     } catch (error) {
       log.warn("Failed to remove orphaned pod", { uid: rt.uid, err: rpcMessage(error) });
     } finally {
-      this.#ending.delete(rt.uid);
+      this.#removingOrphans.delete(rt.uid);
     }
   }
 }

@@ -22,7 +22,7 @@ function node() {
     node: { memory: 2 ** 30, swap: 0, hugePages: {}, hasCgroupFile: () => false, hasController: () => true },
     events: { event() {} },
   };
-  return { done, ctx: ctx as unknown as Parameters<Resizes["carryOut"]>[0] };
+  return { done, ctx: ctx as unknown as Parameters<Resizes["actuate"]>[0] };
 }
 
 test("a running container is resized once, between the updates of the pod's cgroup", async () => {
@@ -30,24 +30,24 @@ test("a running container is resized once, between the updates of the pod's cgro
   const { done, ctx } = node();
   const rt = runtime(running("a", cpu("100m")), running("b", cpu("100m")));
   const wanted = pod({ name: "a", resources: cpu("200m") }, { name: "b", resources: cpu("100m") });
-  expect(resizes.has(rt.containers[0]!)).toEqual(cpu("100m"));
+  expect(resizes.resourcesOf(rt.containers[0]!)).toEqual(cpu("100m"));
   expect(resizes.isInProgress(wanted, rt)).toBe(true);
-  expect(await resizes.carryOut(ctx, wanted, rt)).toBe(true);
+  expect(await resizes.actuate(ctx, wanted, rt)).toBe(true);
   expect(resizes.isInProgress(wanted, rt)).toBe(false);
   expect(done).toEqual(["pod more", "id-a 20000", "pod all"]);
-  expect(resizes.has(rt.containers[0]!)).toEqual(cpu("200m"));
-  expect(await resizes.carryOut(ctx, wanted, rt)).toBe(false);
+  expect(resizes.resourcesOf(rt.containers[0]!)).toEqual(cpu("200m"));
+  expect(await resizes.actuate(ctx, wanted, rt)).toBe(false);
 });
 
 test("the pod's cgroup is resized before a container restarts with more resources", async () => {
   const resizes = new Resizes();
   const { done, ctx } = node();
-  await resizes.carryOut(ctx, pod({ name: "a", resources: cpu("100m") }), runtime(running("a", cpu("100m"))));
+  await resizes.actuate(ctx, pod({ name: "a", resources: cpu("100m") }), runtime(running("a", cpu("100m"))));
   expect(done).toEqual([]);
   const more = pod({ name: "a", resources: cpu("200m") });
-  await resizes.carryOut(ctx, more, runtime());
+  await resizes.actuate(ctx, more, runtime());
   expect(done).toEqual(["pod more", "pod all"]);
-  await resizes.carryOut(ctx, more, runtime(running("a", cpu("200m"))));
+  await resizes.actuate(ctx, more, runtime(running("a", cpu("200m"))));
   expect(done).toHaveLength(2);
 });
 
@@ -55,8 +55,8 @@ test("a container without recorded resources is assumed to match the spec", asyn
   const resizes = new Resizes();
   const { done, ctx } = node();
   const rt = runtime(running("a"));
-  expect(await resizes.carryOut(ctx, pod({ name: "a", resources: cpu("100m") }), rt)).toBe(false);
-  expect(await resizes.carryOut(ctx, pod({ name: "a", resources: cpu("300m") }), rt)).toBe(true);
+  expect(await resizes.actuate(ctx, pod({ name: "a", resources: cpu("100m") }), rt)).toBe(false);
+  expect(await resizes.actuate(ctx, pod({ name: "a", resources: cpu("300m") }), rt)).toBe(true);
   expect(done).toContain("id-a 30000");
 });
 
@@ -92,9 +92,9 @@ test("a pod-level limit is applied to the containers that have none of their own
     },
   });
   const rt = runtime(running("init", cpu("100m")), running("a", {}), running("b", cpu("100m")));
-  expect(await resizes.carryOut(ctx, limited("1"), rt)).toBe(false);
+  expect(await resizes.actuate(ctx, limited("1"), rt)).toBe(false);
   expect(resizes.isInProgress(limited("2"), rt)).toBe(true);
-  await resizes.carryOut(ctx, limited("2", "300m"), rt);
+  await resizes.actuate(ctx, limited("2", "300m"), rt);
   expect(done).toEqual(["pod more", "id-init 30000", "id-a 200000", "pod all"]);
   expect(resizes.isInProgress(limited("2", "300m"), rt)).toBe(false);
 });
@@ -115,10 +115,10 @@ test("volumes shrink before the cgroups change and grow after, and one that cann
     },
   });
   const [wanted, rt] = [pod({ name: "a", resources: cpu("200m") }), runtime(running("a", cpu("100m")))];
-  await resizes.carryOut(ctx, wanted, rt);
+  await resizes.actuate(ctx, wanted, rt);
   expect([resizes.failure, done]).toEqual(["too full", []]);
   isFull = false;
-  await resizes.carryOut(ctx, wanted, rt);
+  await resizes.actuate(ctx, wanted, rt);
   expect(done).toEqual(["down", "pod more", "id-a 20000", "pod all", "up"]);
   expect(resizes.isInProgress(wanted, rt)).toBe(false);
   due = [{ name: "up", from: 2, to: 3 }];

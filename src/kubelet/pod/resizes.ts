@@ -41,10 +41,10 @@ export class Resizes extends ActuatedResources {
    * Resizes the pod's cgroup and running containers. Call it before starting containers, whose limits may not exceed
    * the pod's. Returns whether the pod's status changed.
    */
-  async carryOut(ctx: ResizeContext, pod: coreV1.Pod, rt: RuntimePod): Promise<boolean> {
+  async actuate(ctx: ResizeContext, pod: coreV1.Pod, rt: RuntimePod): Promise<boolean> {
     const before = this.failure;
     try {
-      const changed = await this.#carryOut(ctx, pod, rt);
+      const changed = await this.#actuate(ctx, pod, rt);
       this.failure = undefined;
       return changed || before !== undefined;
     } catch (error) {
@@ -58,7 +58,7 @@ export class Resizes extends ActuatedResources {
 
   /** Throws if memory usage exceeds a new limit, which the kernel would reject or enforce with an OOM kill. */
   async #checkMemory(ctx: ResizeContext, pod: coreV1.Pod, due: readonly Resize[]): Promise<void> {
-    const [podLimit, podLimitBefore] = [pod.spec, this.ofPod!].map((spec) => podTotals(spec).memoryLimit);
+    const [podLimit, podLimitBefore] = [pod.spec, this.podSpec!].map((spec) => podTotals(spec).memoryLimit);
     const isLowered = pod.spec.resources && podLimit && podLimit < (podLimitBefore ?? Number.POSITIVE_INFINITY);
     const podUsed = isLowered ? Number(cgroupUsage(podCgroup(ctx.node, pod))?.memory ?? 0) : 0;
     if (podLimit && podUsed >= podLimit)
@@ -75,10 +75,10 @@ export class Resizes extends ActuatedResources {
     }
   }
 
-  async #carryOut(ctx: ResizeContext, pod: coreV1.Pod, rt: RuntimePod): Promise<boolean> {
+  async #actuate(ctx: ResizeContext, pod: coreV1.Pod, rt: RuntimePod): Promise<boolean> {
     const due = this.due(pod, rt);
-    this.ofPod ??= pod.spec;
-    const isPodLevel = !deepEqual(this.ofPod.resources, pod.spec.resources);
+    this.podSpec ??= pod.spec;
+    const isPodLevel = !deepEqual(this.podSpec.resources, pod.spec.resources);
     const volumes = this.#volumes?.due(pod) ?? [];
     const isResize = due.length > 0 || isPodLevel || volumes.length > 0;
     if (!isResize && !this.isPodDue(pod)) return false;
@@ -93,7 +93,7 @@ export class Resizes extends ActuatedResources {
       this.applied(pod, container, spec);
     }
     await ctx.cgroups.resize(pod, "all");
-    this.ofPod = pod.spec;
+    this.podSpec = pod.spec;
     for (const volume of volumes) if (volume.to > volume.from) this.#volumes!.resize(pod, volume);
     if (!isResize) return true;
     recorder(ctx, pod)("Normal", "ResizeCompleted", resizeMessage("completed", pod, undefined, ctx.node.gates));

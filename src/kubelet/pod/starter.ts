@@ -19,7 +19,7 @@ import { containerMounts } from "../volumes/mount-list.ts";
 import { containerConfig, containerLogPath, podLogDirectory, sandboxConfig } from "./config.ts";
 import { type PodContext, recorder } from "./context.ts";
 import { podDns, withinDnsLimits } from "./dns.ts";
-import { Grace } from "./grace.ts";
+import { GracePeriod } from "./grace.ts";
 import { hostsFile } from "./hosts-file.ts";
 import { gracePeriod, killContainer } from "./killer.ts";
 import { HookError, runHook } from "./lifecycle-hooks.ts";
@@ -331,7 +331,7 @@ async function postStart(ctx: PodContext, input: StartInput, id: string): Promis
     const rt = await ctx.pleg.refresh(pod.metadata.uid!);
     const running = rt.containers.find((c) => c.id === id);
     if (running) {
-      const grace = new Grace(gracePeriod(pod));
+      const grace = new GracePeriod(gracePeriod(pod));
       await killContainer(ctx, { pod, container: running, grace, message: "FailedPostStartHook", podIP });
     }
     throw new WaitError("PostStartHookError", error.message, { cause: error });

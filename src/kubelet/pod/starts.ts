@@ -4,7 +4,7 @@ import { unlessAborted } from "../../platform/time/wait.ts";
 import type { PodActions } from "../../pod/actions.ts";
 import type { RuntimePod } from "../../pod/runtime-pod.ts";
 import { WaitError } from "../images/manager.ts";
-import type { Attempts } from "./attempts.ts";
+import type { StartAttempts } from "./attempts.ts";
 import { type PodContext, recorder } from "./context.ts";
 import {
   checkCrashLoop,
@@ -19,9 +19,9 @@ import {
 } from "./starter.ts";
 import type { PodVolumes } from "./volumes.ts";
 
-export interface StartsOptions {
+export interface PodStarterOptions {
   ctx: PodContext;
-  attempts: Attempts;
+  attempts: StartAttempts;
   volumes: PodVolumes;
   /** Called when the status may have changed. */
   publish(): void;
@@ -31,10 +31,10 @@ export interface StartsOptions {
   wakeForVolumes(): void;
 }
 
-export class Starts {
-  readonly #o: StartsOptions;
+export class PodStarter {
+  readonly #o: PodStarterOptions;
 
-  constructor(options: StartsOptions) {
+  constructor(options: PodStarterOptions) {
     this.#o = options;
   }
 

@@ -9,7 +9,7 @@ import type { Logger } from "../../platform/log.ts";
 import { Backoff } from "../../platform/time/backoff.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { isStaticPod } from "../../pod/labels.ts";
-import { statusPatch, withEndsKept } from "../../pod/status-patch.ts";
+import { preserveTerminatedStates, statusPatch } from "../../pod/status-patch.ts";
 
 interface Entry {
   /** The UID in the API. For a static pod, it is that of the mirror pod, if one exists. */
@@ -109,7 +109,7 @@ export class StatusManager {
     try {
       while (entry.wanted && entry.uid && !entry.gone && !this.#stop.signal.aborted) {
         const wanted = entry.wanted;
-        const allowed = withEndsKept(entry.spec, entry.sent, wanted);
+        const allowed = preserveTerminatedStates(entry.spec, entry.sent, wanted);
         const { dropsEvaluation } = entry;
         entry.dropsEvaluation = false;
         const patch = statusPatch(entry.sent, allowed, dropsEvaluation);

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { defaultGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { logger } from "../../platform/log.ts";
-import { container, exited, makePod, runtimePod, sandbox, verdicts } from "../../pod/testing.ts";
+import { container, exited, makePod, probeResults, runtimePod, sandbox } from "../../pod/testing.ts";
 import type { PodContext } from "./context.ts";
 import { PodWorker } from "./worker.ts";
 
@@ -78,7 +78,7 @@ test("tokens that expired during a suspend are renewed within a minute of the re
   };
   Object.assign(context, { pleg: { get: () => rt, refresh: async () => rt }, volumes: { renewal: () => until, refresh } });
   Object.assign(context.statuses, { set() {} });
-  Object.assign(context.probes, verdicts());
+  Object.assign(context.probes, probeResults());
   const pod = makePod({
     containers: [{ ...makePod().spec.containers[0]!, volumeMounts: [{ name: "token", mountPath: "/token" }] }],
     volumes: [{ name: "token", projected: { sources: [] } }],
@@ -121,7 +121,7 @@ test("a container that is being replaced is shown as ended only if that takes lo
   Object.assign(context.statuses, {
     set: (_: unknown, status: coreV1.PodStatus) => ready.push(status.conditions?.find((c) => c.type === "Ready")?.status),
   });
-  Object.assign(context.probes, verdicts(), { ready: () => true });
+  Object.assign(context.probes, probeResults(), { ready: () => true });
   jest.useFakeTimers();
   const worker = new PodWorker(context, makePod({ containers: [{ name: "a", image: "img:2" }] }), () => {});
   try {

@@ -10,7 +10,7 @@ import { waitAtMost } from "../../platform/time/wait.ts";
 import { computePodActions, type Kill, type PodActions } from "../../pod/actions.ts";
 import type { PendingResize } from "../../pod/allocations.ts";
 import { asksRecursiveReadOnly } from "../../pod/container-status.ts";
-import { type Effect, type Ended, type Stage, type Step, step, timeLeft } from "../../pod/lifecycle.ts";
+import { type Effect, type Stage, type Step, step, type TerminationCause, timeLeft } from "../../pod/lifecycle.ts";
 import { isLive, type RuntimeContainer } from "../../pod/runtime-pod.ts";
 import { isOwn, podStatus } from "../../pod/status.ts";
 import { foreignFields } from "../../pod/status-patch.ts";
@@ -18,15 +18,15 @@ import { podTitle } from "../../pod/title.ts";
 import { rpcMessage } from "../cri/client.ts";
 import { metrics } from "../model/metrics.ts";
 import { AttachLimitError } from "../volumes/plugin.ts";
-import { Attempts } from "./attempts.ts";
+import { StartAttempts } from "./attempts.ts";
 import { collect } from "./collect.ts";
 import { type PodContext, recorder } from "./context.ts";
-import { Grace } from "./grace.ts";
+import { GracePeriod } from "./grace.ts";
 import { allDone, gracePeriod, killContainer, killPod, resetContainers } from "./killer.ts";
 import { cleanUp, deleteObject, removeRemains } from "./removal.ts";
 import { Resizes } from "./resizes.ts";
 import { supportsRecursiveReadOnly } from "./starter.ts";
-import { Starts } from "./starts.ts";
+import { PodStarter } from "./starts.ts";
 import { PodVolumes, VolumesNotReady } from "./volumes.ts";
 
 /** Backoff in milliseconds for failures that no event would retry. */
@@ -39,7 +39,7 @@ const MIN_RESET_INTERVAL = 1000;
 const CLOCK_PERIOD = 60_000;
 
 /** Whether a started container is expected to exit, such as an init container. */
-const expectsEnd = (pod: coreV1.Pod, started: coreV1.Container[]) =>
+const expectsExit = (pod: coreV1.Pod, started: coreV1.Container[]) =>
   started.some(
     (c) =>
       (c.restartPolicy ?? pod.spec.restartPolicy) !== "Always" || pod.spec.initContainers?.some((i) => i.name === c.name && !isSidecar(i)),
@@ -48,16 +48,16 @@ const expectsEnd = (pod: coreV1.Pod, started: coreV1.Container[]) =>
 export class PodWorker {
   readonly uid: string;
   readonly #ctx: PodContext;
-  readonly #attempts = new Attempts();
+  readonly #attempts = new StartAttempts();
   readonly #resizes: Resizes;
   readonly #volumes: PodVolumes;
-  readonly #starts: Starts;
+  readonly #starter: PodStarter;
   readonly #done: (uid: string) => void;
   readonly #published: (() => void) | undefined;
   readonly #cleaned = Promise.withResolvers<void>();
   #pod: coreV1.Pod;
   #status: coreV1.PodStatus | undefined;
-  #ended: Ended | undefined;
+  #termination: TerminationCause | undefined;
   #stage: Stage = "running";
   /** Whether the final status has been published. */
   #isFinal = false;
@@ -65,7 +65,7 @@ export class PodWorker {
   /** The pod's status when the kubelet learned of its deletion. */
   #statusAtDeletion: coreV1.PodStatus | undefined;
   /** The grace periods of containers that are being stopped. */
-  readonly #graces = new Set<Grace>();
+  readonly #graces = new Set<GracePeriod>();
   #abort = new AbortController();
   #dirty = false;
   #running: Promise<void> | undefined;
@@ -98,7 +98,7 @@ export class PodWorker {
     this.#published = published;
     this.#resizes = new Resizes(ctx.memoryVolumes);
     this.#volumes = new PodVolumes(ctx);
-    this.#starts = new Starts({
+    this.#starter = new PodStarter({
       ctx,
       attempts: this.#attempts,
       volumes: this.#volumes,
@@ -142,16 +142,16 @@ export class PodWorker {
   }
 
   /** Terminates the pod on the kubelet's initiative. Its phase becomes Failed. */
-  end(why: Ended): void {
-    this.#ended ??= why;
+  terminate(why: TerminationCause): void {
+    this.#termination ??= why;
     this.#abort.abort();
-    if (this.#ended.grace !== undefined) for (const grace of this.#graces) grace.shorten(this.#ended.grace);
+    if (this.#termination.grace !== undefined) for (const grace of this.#graces) grace.shorten(this.#termination.grace);
     this.wake();
   }
 
   /** Fails the pod's admission. Nothing is started. */
   reject(reason: string, message: string): void {
-    this.#ended ??= { reason, message, rejected: true };
+    this.#termination ??= { reason, message, rejected: true };
     this.#abort.abort();
   }
 
@@ -160,7 +160,7 @@ export class PodWorker {
     return (
       !this.#removed &&
       (this.#stage === "running" || this.#stage === "terminating") &&
-      !this.#ended?.rejected &&
+      !this.#termination?.rejected &&
       !isTerminalPhase(this.status?.phase)
     );
   }
@@ -234,12 +234,12 @@ export class PodWorker {
       reasons: this.#attempts.reasons,
       started: (id) => probes.started(id),
       ready: (id) => probes.ready(id),
-      resources: (container) => this.#resizes.has(container),
+      resources: (container) => this.#resizes.resourcesOf(container),
       deviceHealth: (container) => this.#ctx.deviceHealth(pod, container),
       supportsRecursiveReadOnly: this.#supportsRecursiveReadOnly,
-      podResources: this.#resizes.ofPod,
+      podResources: this.#resizes.podSpec,
       gates: this.#ctx.node.gates,
-      verdicts: probes,
+      probeResults: probes,
       now: Date.now(),
       hostIPs: this.#ctx.hostIPs,
       terminal: !isActive,
@@ -247,8 +247,8 @@ export class PodWorker {
         ? { pendingResize: this.pendingResize, resizing: this.#resizes.isInProgress(pod, rt), failedResize: this.#resizes.failure }
         : {}),
       // A terminal status frees the pod's resources, so it is withheld while containers may run.
-      ...(this.#ended && (!isActive || this.#ended.rejected) ? { ended: this.#ended } : {}),
-      ending: this.#ended !== undefined,
+      ...(this.#termination && (!isActive || this.#termination.rejected) ? { termination: this.#termination } : {}),
+      terminating: this.#termination !== undefined,
       statusAtDeletion: this.#statusAtDeletion,
       replacing: this.#awaitsSuccessors,
     });
@@ -290,7 +290,7 @@ export class PodWorker {
           this.#retry.reset();
         } catch (error) {
           if (this.#stopped) return;
-          if (error instanceof AttachLimitError) this.end({ reason: "VolumeAttachmentLimitExceeded", message: error.message });
+          if (error instanceof AttachLimitError) this.terminate({ reason: "VolumeAttachmentLimitExceeded", message: error.message });
           // This is normal while a pod's Secrets and ConfigMaps are still being created. The pod's events have the cause.
           if (error instanceof VolumesNotReady)
             this.#ctx.log.info("Waiting for the volumes of a pod", { pod: podTitle(this.#pod), err: error.message });
@@ -319,7 +319,7 @@ export class PodWorker {
   }
 
   #next(): Step {
-    return step(this.#stage, { pod: this.#pod, removed: this.#removed, ended: this.#ended, phase: this.#status?.phase });
+    return step(this.#stage, { pod: this.#pod, removed: this.#removed, termination: this.#termination, phase: this.#status?.phase });
   }
 
   /** Advances the state machine until it has to wait. */
@@ -334,7 +334,7 @@ export class PodWorker {
     for (;;) {
       const { stage, effects, next } = this.#next();
       this.#stage = stage;
-      for (const effect of effects) await this.#carryOut(effect);
+      for (const effect of effects) await this.#runEffect(effect);
       if (next === stage) return;
       this.#stage = next;
       if (next === "cleaned") this.#cleaned.resolve();
@@ -345,7 +345,7 @@ export class PodWorker {
     }
   }
 
-  async #carryOut(effect: Effect): Promise<void> {
+  async #runEffect(effect: Effect): Promise<void> {
     const [ctx, pod] = [this.#ctx, this.#pod];
     switch (effect) {
       case "sync":
@@ -360,7 +360,7 @@ export class PodWorker {
           if (this.#isReplacing) this.#replaced();
         }
       case "end containers":
-        return this.#endContainers();
+        return this.#stopContainers();
       case "tell the end":
         this.publish();
         this.#isFinal = true;
@@ -387,8 +387,8 @@ export class PodWorker {
     if (left === undefined) return;
     if (left > 0) return this.#wakeByClock(left);
     const message = "Pod was active on the node longer than the specified deadline";
-    if (!this.#ended) recorder(this.#ctx, this.#pod)("Normal", "DeadlineExceeded", message);
-    this.#ended ??= { reason: "DeadlineExceeded", message };
+    if (!this.#termination) recorder(this.#ctx, this.#pod)("Normal", "DeadlineExceeded", message);
+    this.#termination ??= { reason: "DeadlineExceeded", message };
   }
 
   async #execute(actions: PodActions): Promise<void> {
@@ -422,7 +422,7 @@ export class PodWorker {
       acted = true;
     }
 
-    if (!actions.killPod && (await this.#resizes.carryOut(ctx, pod, rt))) this.publish();
+    if (!actions.killPod && (await this.#resizes.actuate(ctx, pod, rt))) this.publish();
     if (this.#resizes.failure) this.#wakeIn(retryBackoff.max);
     const wanted: coreV1.Container[] = [
       ...(actions.ephemeralContainers as coreV1.Container[]),
@@ -436,10 +436,10 @@ export class PodWorker {
       if (acted) this.#dirty = true;
       return;
     }
-    acted = (await this.#starts.start(pod, wanted, actions, rt, signal)) || acted;
+    acted = (await this.#starter.start(pod, wanted, actions, rt, signal)) || acted;
     if (this.#stopped) return;
     await ctx.pleg.refresh(this.uid);
-    if (expectsEnd(pod, wanted)) ctx.pleg.expect(this.uid);
+    if (expectsExit(pod, wanted)) ctx.pleg.expect(this.uid);
     // Sync again to see containers that exited meanwhile.
     if (acted) this.#dirty = true;
     this.publish();
@@ -456,8 +456,8 @@ export class PodWorker {
   }
 
   /** Tracks the grace period during `kill`, so that a deletion can shorten it. */
-  async #kill(seconds: number, kill: (grace: Grace) => Promise<void>): Promise<void> {
-    const grace = new Grace(seconds);
+  async #kill(seconds: number, kill: (grace: GracePeriod) => Promise<void>): Promise<void> {
+    const grace = new GracePeriod(seconds);
     this.#graces.add(grace);
     try {
       await kill(grace);
@@ -482,10 +482,10 @@ export class PodWorker {
     this.#wakeByClock(Math.max(1000, left));
   }
 
-  async #endContainers(): Promise<void> {
+  async #stopContainers(): Promise<void> {
     const ctx = this.#ctx;
     const before = await ctx.pleg.refresh(this.uid);
-    const seconds = Math.min(gracePeriod(this.#pod), this.#ended?.grace ?? Number.POSITIVE_INFINITY);
+    const seconds = Math.min(gracePeriod(this.#pod), this.#termination?.grace ?? Number.POSITIVE_INFINITY);
     await this.#kill(seconds, (grace) => killPod(ctx, this.#pod, before, grace)).catch((error: unknown) => {
       recorder(ctx, this.#pod)("Warning", "FailedKillPod", `error killing pod: ${rpcMessage(error)}`);
       throw error;

@@ -15,7 +15,7 @@ const redirects = new Set([301, 302, 303, 307, 308]);
 /** Framing headers, which a pod spec cannot set. */
 const reserved = new Set(["content-length", "transfer-encoding", "trailer"]);
 
-export interface HttpAnswer {
+export interface HttpResult {
   status: number;
   /** Truncated to MAX_BODY. */
   body: string;
@@ -154,7 +154,7 @@ export interface HttpGet {
 }
 
 /** Sends the request and follows redirects on the same host. Throws NoAnswer or BrokenAnswer. */
-export async function httpGet(request: HttpGet): Promise<HttpAnswer> {
+export async function httpGet(request: HttpGet): Promise<HttpResult> {
   const { action, host, port, purpose, version, signal } = request;
   const headers = requestHeaders(action, purpose, version);
   let address: Address = { tls: action.scheme === "HTTPS", host, port, path: target(action.path ?? "") };

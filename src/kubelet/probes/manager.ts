@@ -6,8 +6,8 @@ import { lasting } from "../../api/rules/pods.ts";
 import { defaultBounds, Series } from "../../platform/metrics.ts";
 import { NativeBuckets } from "../../platform/native-buckets.ts";
 import { MAX_TIMER_DELAY } from "../../platform/time/clock.ts";
+import type { ProbeResults } from "../../pod/probe-results.ts";
 import { findContainer, type RuntimeContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
-import type { Verdicts } from "../../pod/verdicts.ts";
 import type { ProbeTarget } from "./actions.ts";
 import { ProbeCounter, type ProbeResult } from "./counter.ts";
 import type { Outcome } from "./outcome.ts";
@@ -28,7 +28,7 @@ export interface ProbeManagerOptions {
  * The first retry delay, in milliseconds, of a readiness or startup probe whose connection is refused. It backs off to
  * the probe's period. Refusals are normal while a server starts, and the application cannot observe them.
  */
-const REFUSED_FIRST = 10;
+const REFUSED_RETRY_DELAY = 10;
 
 const specs: Record<ProbeType, (c: coreV1.Container) => coreV1.Probe | undefined> = {
   Startup: (c) => c.startupProbe,
@@ -57,7 +57,7 @@ class Worker {
   #timer: ReturnType<typeof setTimeout> | undefined;
   #stopped = false;
   #busy = false;
-  #refused = REFUSED_FIRST;
+  #refused = REFUSED_RETRY_DELAY;
   #next = 0;
 
   constructor(
@@ -121,7 +121,7 @@ class Worker {
       return this.kick();
     }
     this.#scheduled = begun;
-    this.#refused = REFUSED_FIRST;
+    this.#refused = REFUSED_RETRY_DELAY;
     this.#next = begun + this.#period;
     this.duration.observe((performance.now() - begun) / 1000);
     this.results[outcome.errored ? "unknown" : outcome.ok ? "successful" : "failed"]++;
@@ -154,7 +154,7 @@ interface Entry {
   workers: Map<ProbeType, Worker>;
 }
 
-export class ProbeManager implements Verdicts {
+export class ProbeManager implements ProbeResults {
   readonly #options: ProbeManagerOptions;
   readonly #entries = new Map<string, Entry>();
 
@@ -185,8 +185,8 @@ export class ProbeManager implements Verdicts {
     return [...this.#entries.values()].flatMap(({ workers }) => [...workers.values()]);
   }
 
-  /** Starts and stops probe workers to match the running containers. With `ending`, only readiness probes run. */
-  sync(pod: coreV1.Pod, rt: RuntimePod, ending: boolean): void {
+  /** Starts and stops probe workers to match the running containers. With `isTerminating`, only readiness probes run. */
+  sync(pod: coreV1.Pod, rt: RuntimePod, isTerminating: boolean): void {
     const uid = pod.metadata.uid!;
     const podIP = rt.sandboxes[0]?.ips[0] ?? pod.status?.hostIP ?? "";
     const running = new Set<string>();
@@ -203,7 +203,7 @@ export class ProbeManager implements Verdicts {
       if (!running.has(id)) {
         for (const w of entry.workers.values()) w.stop();
         this.#entries.delete(id);
-      } else if (ending) for (const w of entry.workers.values()) if (w.type !== "Readiness") w.stop();
+      } else if (isTerminating) for (const w of entry.workers.values()) if (w.type !== "Readiness") w.stop();
     }
   }
 

@@ -78,10 +78,10 @@ class Attachment {
   /** Resolves when the container has ended and all that it wrote is sent, or the client has gone. */
   async run(url: string | undefined): Promise<void> {
     const { signal } = this.#session;
-    const over = new AbortController();
+    const finished = new AbortController();
     if (url) {
       this.#attached = true;
-      void this.#attach(url, AbortSignal.any([over.signal, signal])).finally(() => {
+      void this.#attach(url, AbortSignal.any([finished.signal, signal])).finally(() => {
         this.#attached = false;
         this.#wake();
         // The stream usually ends because the container exited.
@@ -92,7 +92,7 @@ class Attachment {
       await this.#follow(signal);
     } finally {
       clearTimeout(this.#timer);
-      over.abort();
+      finished.abort();
     }
   }
 

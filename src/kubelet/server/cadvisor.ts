@@ -31,7 +31,7 @@ const SANDBOX_IMAGE = "pod-sandbox";
 
 type Row<T> = [name: string, type: "gauge" | "counter", help: string, read: (of: T) => number | bigint | undefined, more?: Labels];
 
-const ofGroups: Row<Group>[] = [
+const cgroupMetrics: Row<Group>[] = [
   ["container_cpu_usage_seconds_total", "counter", "Cumulative cpu time consumed in seconds.", (g) => g.usage.cpu, { cpu: "total" }],
   ["container_cpu_cfs_periods_total", "counter", "Number of elapsed enforcement period intervals.", (g) => g.throttling?.periods],
   ["container_cpu_cfs_throttled_periods_total", "counter", "Number of throttled period intervals.", (g) => g.throttling?.throttled],
@@ -62,7 +62,7 @@ const ofGroups: Row<Group>[] = [
   ["container_last_seen", "gauge", "Last time a container was seen by the exporter.", (g) => seconds(g.usage.time)],
 ];
 
-const ofLinks: Row<Link>[] = [
+const networkMetrics: Row<Link>[] = [
   ["container_network_receive_bytes_total", "counter", "Cumulative count of bytes received.", (link) => link.rxBytes],
   ["container_network_receive_errors_total", "counter", "Cumulative count of errors while receiving.", (link) => link.rxErrors],
   ["container_network_transmit_bytes_total", "counter", "Cumulative count of bytes transmitted.", (link) => link.txBytes],
@@ -78,14 +78,14 @@ const ofLinks: Row<Link>[] = [
   ],
 ];
 
-const ofDisks: Row<Disk>[] = [
+const diskMetrics: Row<Disk>[] = [
   ["container_fs_reads_total", "counter", "Cumulative count of reads from a block device.", (disk) => disk.reads],
   ["container_fs_reads_bytes_total", "counter", "Cumulative count of bytes read from a block device.", (disk) => disk.readBytes],
   ["container_fs_writes_total", "counter", "Cumulative count of writes to a block device.", (disk) => disk.writes],
   ["container_fs_writes_bytes_total", "counter", "Cumulative count of bytes written to a block device.", (disk) => disk.writtenBytes],
 ];
 
-const ofPressure = (["cpu", "memory", "io"] as const).flatMap((resource) =>
+const pressureMetrics = (["cpu", "memory", "io"] as const).flatMap((resource) =>
   (
     [
       ["stalled", "full", "no task"],
@@ -104,9 +104,17 @@ const ofPressure = (["cpu", "memory", "io"] as const).flatMap((resource) =>
 const seconds = (ms: number | undefined) => ms && Math.floor(ms / 1000);
 
 /** Queries distinguish containers from aggregates by an empty `container` or `image`, so every series has every label. */
-const labelsOf = (id: string, more: Labels = {}): Labels => ({ container: "", id, image: "", name: "", namespace: "", pod: "", ...more });
+const labelsOf = (id: string, extraLabels: Labels = {}): Labels => ({
+  container: "",
+  id,
+  image: "",
+  name: "",
+  namespace: "",
+  pod: "",
+  ...extraLabels,
+});
 
-function ofContainer(context: PodContext, pod: coreV1.Pod, reportedUsage: ContainerUsage, disks: readonly Disk[]): Group {
+function containerGroup(context: PodContext, pod: coreV1.Pod, reportedUsage: ContainerUsage, disks: readonly Disk[]): Group {
   const { id: name, container, image, namespace } = reportedUsage;
   // Falls back to CRI stats if the runtime names its cgroups differently.
   const path = containerCgroup(podCgroup(context.node, pod), name);
@@ -134,7 +142,7 @@ async function networkOf(context: PodContext, pod: coreV1.Pod, labels: Labels): 
   return { labels: { ...labels, image: SANDBOX_IMAGE, name: sandbox.id }, links };
 }
 
-async function ofPod(
+async function podGroups(
   context: PodContext,
   pod: coreV1.Pod,
   containers: readonly ContainerUsage[],
@@ -145,15 +153,15 @@ async function ofPod(
   const labels = labelsOf(path, { namespace: pod.metadata.namespace ?? "", pod: pod.metadata.name ?? "" });
   const whole = usage && { labels, usage, oomKills: Number(oomKills(path)), disks: cgroupDisks(path, disks) };
   const own = whole ? [{ ...whole, network: await networkOf(context, pod, labels) }] : [];
-  return [...own, ...containers.map((reportedUsage) => ofContainer(context, pod, reportedUsage, disks))];
+  return [...own, ...containers.map((reportedUsage) => containerGroup(context, pod, reportedUsage, disks))];
 }
 
 /** One metric for each row, with a sample for each item that has a value. */
 function families<T>(rows: readonly Row<T>[], items: readonly (readonly [Labels, T, Group])[]): string[] {
-  return rows.map(([name, type, help, read, more]) => {
+  return rows.map(([name, type, help, read, extraLabels]) => {
     const samples = items.flatMap(([labels, item, { usage }]): Sample[] => {
       const value = read(item);
-      return value === undefined ? [] : [[{ ...labels, ...more }, Number(value), usage.time]];
+      return value === undefined ? [] : [[{ ...labels, ...extraLabels }, Number(value), usage.time]];
     });
     return family(name, help, type, samples);
   });
@@ -167,9 +175,9 @@ export async function cadvisorMetrics(context: PodContext, pods: readonly coreV1
   const groups: Group[] = [
     { labels: labelsOf("/"), usage: nodeUsage(), disks, network: { labels: labelsOf("/"), links: interfacesOf("self") } },
     ...(usage ? [{ labels: labelsOf(all), usage }] : []),
-    ...(await Promise.all(pods.map((pod) => ofPod(context, pod, containers.get(pod.metadata.uid!) ?? [], disks)))).flat(),
+    ...(await Promise.all(pods.map((pod) => podGroups(context, pod, containers.get(pod.metadata.uid!) ?? [], disks)))).flat(),
   ];
-  const wholes = groups.map((g) => [g.labels, g, g] as const);
+  const cgroupItems = groups.map((g) => [g.labels, g, g] as const);
   const links = groups.flatMap((g) =>
     (g.network?.links ?? []).map((link) => [{ ...g.network!.labels, interface: link.name }, link, g] as const),
   );
@@ -178,10 +186,10 @@ export async function cadvisorMetrics(context: PodContext, pods: readonly coreV1
     ? groups.map((g) => [g.labels, g.usage.pressure ?? pressureOf(g.labels.id!), g] as const)
     : [];
   return [
-    ...families(ofGroups, wholes),
-    ...families(ofPressure, pressures),
-    ...families(ofLinks, links),
-    ...families(ofDisks, devices),
+    ...families(cgroupMetrics, cgroupItems),
+    ...families(pressureMetrics, pressures),
+    ...families(networkMetrics, links),
+    ...families(diskMetrics, devices),
     family("machine_cpu_cores", "Number of logical CPU cores.", "gauge", [[{}, availableParallelism()]]),
     family("machine_memory_bytes", "Amount of memory installed on the machine.", "gauge", [[{}, context.node.memory]]),
   ].join("");

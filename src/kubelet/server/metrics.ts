@@ -9,7 +9,7 @@ import { containerUsages, nodeUsage, podUsage } from "../stats/usage.ts";
 
 const counter = (name: string, help: string, value: number) => family(name, help, "counter", [[{}, value]]);
 
-export interface NodeFigures {
+export interface NodeMetrics {
   evictions: ReadonlyMap<string, number>;
   /** When pods were last ended for a shutdown of the machine, in seconds since the epoch. */
   shutdown: { start: number; end: number };
@@ -24,7 +24,7 @@ function volumeCounts({ volumes }: PodContext): Sample[] {
   );
 }
 
-export function metricsText(context: PodContext, pods: PodManager, nodeName: string, { evictions, shutdown }: NodeFigures): string {
+export function metricsText(context: PodContext, pods: PodManager, nodeName: string, { evictions, shutdown }: NodeMetrics): string {
   const states = new Map<string, number>();
   let running = 0;
   for (const rt of context.pleg.all.values()) {

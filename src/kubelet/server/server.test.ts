@@ -43,7 +43,7 @@ beforeAll(async () => {
     settings: withDefaults(serverOptions, {}),
     configz: () => ({ maxPods: 110 }),
     described: describe("kubelet", {}, { kubernetesVersion: "1.36", flags: { "max-pods": "110" } }, []),
-    trouble: () => undefined,
+    healthError: () => undefined,
     log: logger("kubelet"),
   } as unknown as KubeletServerOptions);
 });

@@ -23,7 +23,7 @@ import { ClaimMetrics } from "./claim-metrics.ts";
 import { HttpError, Reply, type RequestHead, requestHead } from "./http.ts";
 import { withIdleTimeout } from "./idle-timeout.ts";
 import { type ComponentLogs, containerLogs } from "./logs.ts";
-import { metricsText, type NodeFigures, probeMetrics, resourceMetrics } from "./metrics.ts";
+import { metricsText, type NodeMetrics, probeMetrics, resourceMetrics } from "./metrics.ts";
 import { withJsonBody } from "./request-body.ts";
 import type { Serving } from "./serving.ts";
 import type { ServerSettings } from "./settings.ts";
@@ -41,9 +41,9 @@ export interface KubeletServerOptions {
   requests: RequestMeter;
   nativeHistograms?: readonly Histogram[] | undefined;
   /** Returns the eviction counts and shutdown times for the metrics. */
-  figures(): NodeFigures;
+  nodeMetrics(): NodeMetrics;
   /** Returns the reason why the kubelet is unhealthy, if it is. */
-  trouble(): string | undefined;
+  healthError(): string | undefined;
   /** Whether /logs/ takes queries. */
   logQuery?: boolean;
   imageCalls?: ((method: string, args: unknown) => Promise<object>) | undefined;
@@ -66,8 +66,8 @@ type Handler = (
 
 const routes: Record<string, Handler> = {
   healthz: (s, parts, _, reply) => {
-    const trouble = parts[0] === "ping" ? undefined : s.checkHealth();
-    reply.text(trouble ? 500 : 200, trouble ?? "ok");
+    const healthError = parts[0] === "ping" ? undefined : s.checkHealth();
+    reply.text(healthError ? 500 : 200, healthError ?? "ok");
   },
   pods: (s, _, __, reply) => reply.json({ kind: "PodList", apiVersion: "v1", metadata: {}, items: s.options.pods.pods }),
   runningpods: (s, _, __, reply) =>
@@ -95,9 +95,9 @@ const routes: Record<string, Handler> = {
       return reply.text(200, s.health.text(), METRICS_CONTENT_TYPE);
     }
     if (parts.length > 0) throw new HttpError(404, "404 page not found\n");
-    const { context, pods, nodeName, figures, requests, nativeHistograms: native } = s.options;
+    const { context, pods, nodeName, nodeMetrics, requests, nativeHistograms: native } = s.options;
     const claims = await s.claims.text(pods.pods);
-    const text = () => metricsText(context, pods, nodeName, figures()) + claims + requests.text();
+    const text = () => metricsText(context, pods, nodeName, nodeMetrics()) + claims + requests.text();
     const { type, body } = await scrape({ text, native }, headers.accept);
     reply.text(200, body, type);
   },
@@ -189,10 +189,10 @@ export class KubeletServer {
 
   /** Returns what is wrong with the kubelet, if anything, and records the result. */
   checkHealth(): string | undefined {
-    const trouble = this.options.trouble();
+    const healthError = this.options.healthError();
     this.health.add("ping", "healthz", true);
-    this.health.add("syncloop", "healthz", trouble === undefined);
-    return trouble;
+    this.health.add("syncloop", "healthz", healthError === undefined);
+    return healthError;
   }
 
   get port(): number {

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { inGroups, shutdownGroups } from "./groups.ts";
+import { groupByPriority, shutdownGroups } from "./groups.ts";
 
 const settings = { shutdownGracePeriod: 0, shutdownGracePeriodCriticalPods: 0, shutdownGracePeriodByPodPriority: [] };
 
@@ -19,7 +19,7 @@ test("each pod is stopped with the highest group that its priority reaches", () 
   ];
   const pod = (priority?: number) => ({ metadata: { name: String(priority) }, spec: { priority } }) as unknown as coreV1.Pod;
   const groups = shutdownGroups({ ...settings, shutdownGracePeriodByPodPriority });
-  const found = inGroups(groups, [undefined, -5, 10, 999, 1000, 5000].map(pod));
+  const found = groupByPriority(groups, [undefined, -5, 10, 999, 1000, 5000].map(pod));
   expect(found.map(([{ priority }, pods]) => [priority, pods.map((p) => p.metadata.name)])).toEqual([
     [10, ["undefined", "-5", "10", "999"]],
     [1000, ["1000", "5000"]],

@@ -36,7 +36,7 @@ export function shutdownGroups(settings: ShutdownSettings): ShutdownGroup[] {
 }
 
 /** Puts each pod in the highest group whose priority it reaches, or in the first group if it reaches none. */
-export function inGroups(groups: readonly ShutdownGroup[], pods: readonly coreV1.Pod[]): [ShutdownGroup, coreV1.Pod[]][] {
+export function groupByPriority(groups: readonly ShutdownGroup[], pods: readonly coreV1.Pod[]): [ShutdownGroup, coreV1.Pod[]][] {
   const found = groups.map((group): [ShutdownGroup, coreV1.Pod[]] => [group, []]);
   for (const pod of pods) {
     const at = groups.findLastIndex(({ priority }) => priority <= (pod.spec.priority ?? 0));

@@ -6,9 +6,9 @@ import { readJson, writeAtomic } from "../../platform/files.ts";
 import { systemBus } from "../../platform/linux/dbus/bus.ts";
 import type { Logger } from "../../platform/log.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
-import type { Refusal } from "../../pod/admission.ts";
-import type { Ended } from "../../pod/lifecycle.ts";
-import { inGroups, type ShutdownGroup } from "./groups.ts";
+import type { AdmissionFailure } from "../../pod/admission.ts";
+import type { TerminationCause } from "../../pod/lifecycle.ts";
+import { groupByPriority, type ShutdownGroup } from "./groups.ts";
 import { Logind } from "./logind.ts";
 
 export interface NodeShutdownOptions {
@@ -17,7 +17,7 @@ export interface NodeShutdownOptions {
   /** The pods that hold node resources. */
   active(): readonly coreV1.Pod[];
   /** Terminates a pod, and resolves when its containers, volumes and cgroup are gone. */
-  end(pod: coreV1.Pod, why: Ended): Promise<void>;
+  killPod(pod: coreV1.Pod, why: TerminationCause): Promise<void>;
   /** Called when the node's readiness changes. */
   changed(): void;
   recordEvent(reason: string, message: string): void;
@@ -35,7 +35,7 @@ export const SHUTDOWN_FILE = "graceful_node_shutdown_state";
 
 const RECONNECT = 1000;
 const MESSAGE = "Pod was terminated in response to imminent node shutdown.";
-const refusal: Refusal = { reason: "NodeShutdown", message: "Pod was rejected as the node is shutting down." };
+const refusal: AdmissionFailure = { reason: "NodeShutdown", message: "Pod was rejected as the node is shutting down." };
 
 export class NodeShutdown {
   readonly #o: NodeShutdownOptions;
@@ -55,7 +55,7 @@ export class NodeShutdown {
   }
 
   /** The admission failure during a shutdown. */
-  get refusal(): Refusal | undefined {
+  get refusal(): AdmissionFailure | undefined {
     return this.#isShuttingDown ? refusal : undefined;
   }
 
@@ -115,11 +115,11 @@ export class NodeShutdown {
     this.#o.changed();
     const startTime = new Date().toISOString();
     this.#saveTimes({ startTime });
-    for (const [group, pods] of inGroups(groups, this.#o.active())) {
+    for (const [group, pods] of groupByPriority(groups, this.#o.active())) {
       if (pods.length === 0) continue;
       log.info("Shutdown manager terminating pods", { pods: pods.length, priority: group.priority, seconds: group.seconds });
       const why = { reason: "Terminated", message: MESSAGE, disruption: true, grace: group.seconds };
-      const all = Promise.all(pods.map((pod) => this.#o.end(pod, why)));
+      const all = Promise.all(pods.map((pod) => this.#o.killPod(pod, why)));
       await waitAtMost(all, group.seconds * 1000);
     }
     this.#saveTimes({ startTime, endTime: new Date().toISOString() });

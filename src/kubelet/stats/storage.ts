@@ -8,7 +8,7 @@ import { podLogDirectory } from "../pod/config.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { VolumeUsage } from "../volumes/usage.ts";
 
-type Storing = Pick<PodContext, "node" | "volumes">;
+type StorageContext = Pick<PodContext, "node" | "volumes">;
 
 export interface PodStorage {
   /** By the volume's name. */
@@ -23,7 +23,7 @@ export interface PodStorage {
 export const isLocalEphemeral = ({ emptyDir, configMap, downwardAPI }: coreV1.Volume): boolean =>
   Boolean((emptyDir && !emptyDir.medium) || configMap || downwardAPI);
 
-export async function podStorage({ node, volumes: manager }: Storing, pod: coreV1.Pod): Promise<PodStorage> {
+export async function podStorage({ node, volumes: manager }: StorageContext, pod: coreV1.Pod): Promise<PodStorage> {
   const logDir = podLogDirectory(node.podLogsDir, pod);
   const dir = manager.podDir(pod.metadata.uid!);
   const [volumes, logs, own] = await Promise.all([

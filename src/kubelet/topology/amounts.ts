@@ -14,7 +14,7 @@ export function plus(a: Amounts, b: Amounts, sign: 1 | -1 = 1): Amounts {
 }
 
 /** Takes up to `wanted` of a resource from the nodes, in order. */
-export function drawn(amounts: Amounts, resource: string, wanted: number, nodes: readonly number[]): Amounts {
+export function takeFromNodes(amounts: Amounts, resource: string, wanted: number, nodes: readonly number[]): Amounts {
   const byNode: Record<number, number> = {};
   let missing = wanted;
   for (const node of nodes) {
@@ -26,7 +26,7 @@ export function drawn(amounts: Amounts, resource: string, wanted: number, nodes:
 }
 
 /** Returns all non-empty subsets, smallest first. */
-export const setsOf = (nodes: readonly number[]): number[][] =>
+export const subsetsOf = (nodes: readonly number[]): number[][] =>
   Array.from({ length: 2 ** nodes.length - 1 }, (_, i) => nodes.filter((_, bit) => ((i + 1) >> bit) & 1)).sort(
     (a, b) => a.length - b.length,
   );

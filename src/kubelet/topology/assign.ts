@@ -3,8 +3,8 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { lasting } from "../../api/rules/pods.ts";
 import { qosClass } from "../../api/rules/qos.ts";
 import { amount, isNative } from "../../api/rules/resources.ts";
-import { drawn, plus, setsOf, total } from "./amounts.ts";
-import { ofWholeCores, take, threadsPerCore } from "./cpus.ts";
+import { plus, subsetsOf, takeFromNodes, total } from "./amounts.ts";
+import { fullCoreCpus, take, threadsPerCore } from "./cpus.ts";
 import type { Amounts, Cpu } from "./machine.ts";
 import type { TopologySettings } from "./settings.ts";
 
@@ -60,7 +60,8 @@ interface Pool {
 }
 
 const isMemory = (resource: string) => resource !== "cpu" && isNative(resource);
-const only = (demand: Demand, which: (resource: string) => boolean): Demand => new Map([...demand].filter(([resource]) => which(resource)));
+const filterDemand = (demand: Demand, which: (resource: string) => boolean): Demand =>
+  new Map([...demand].filter(([resource]) => which(resource)));
 
 const has = ({ cpus, amounts }: Pool, resource: string, nodes: readonly number[]) =>
   resource === "cpu" ? cpus.filter((cpu) => nodes.includes(cpu.node)).length : total(amounts, resource, nodes);
@@ -89,7 +90,7 @@ class Assigner {
     const taken = new Set([...reserved, ...this.#shares.flatMap((share) => share.cpus)]);
     const left = cpus.filter((cpu) => !taken.has(cpu.id));
     return {
-      cpus: this.#policies.cpuManagerPolicyOptions["full-pcpus-only"] ? ofWholeCores(left, cpus) : left,
+      cpus: this.#policies.cpuManagerPolicyOptions["full-pcpus-only"] ? fullCoreCpus(left, cpus) : left,
       amounts: this.#shares.reduce((all, share) => plus(all, share.holds, -1), amounts),
     };
   }
@@ -112,9 +113,9 @@ class Assigner {
   }
 
   /** The sets of NUMA nodes that have enough, the smallest first. */
-  #fitting(demand: Demand, pool: Pool): number[][] {
+  #feasibleNodeSets(demand: Demand, pool: Pool): number[][] {
     const needsMemory = [...demand.keys()].some(isMemory);
-    return setsOf(this.#supply.nodes).filter(
+    return subsetsOf(this.#supply.nodes).filter(
       (nodes) => [...demand].every(([resource, n]) => has(pool, resource, nodes) >= n) && (!needsMemory || this.#mayHaveMemoryOf(nodes)),
     );
   }
@@ -123,11 +124,11 @@ class Assigner {
   align(demand: Demand, pool: Pool = this.#free): number[] | undefined {
     const policy = this.#policies.topologyManagerPolicy;
     if (policy === "none" || demand.size === 0) return undefined;
-    const sets = setsOf(this.#supply.nodes);
+    const sets = subsetsOf(this.#supply.nodes);
     const fewest = [...demand].map(([resource, n]) => sets.find((nodes) => has(this.#supply, resource, nodes) >= n)?.length);
     // A preferred set has no more nodes than each resource would need on an idle machine.
     const isPreferred = ({ length }: number[]) => fewest.every((n) => n === length) && (policy !== "single-numa-node" || length === 1);
-    const fitting = this.#fitting(demand, pool);
+    const fitting = this.#feasibleNodeSets(demand, pool);
     const preferred = fitting.find(isPreferred);
     if (preferred || policy === "best-effort") return preferred ?? fitting[0];
     throw new Unassignable("TopologyAffinityError", "Resources cannot be allocated with Topology locality");
@@ -160,34 +161,34 @@ class Assigner {
     const pool = { cpus: [...borrowed.cpus, ...free.cpus], amounts: plus(free.amounts, borrowed.amounts) };
     const aligned = this.#policies.topologyManagerScope === "pod" ? podNodes : this.align(demand, pool);
     const nodes = aligned ?? this.#supply.nodes;
-    const memory = only(demand, isMemory);
-    const memoryNodes = memory.size === 0 ? [] : (aligned ?? this.#fitting(memory, pool)[0]);
+    const memory = filterDemand(demand, isMemory);
+    const memoryNodes = memory.size === 0 ? [] : (aligned ?? this.#feasibleNodeSets(memory, pool)[0]);
     if (!memoryNodes)
       throw allocationFailed("[memorymanager] failed to get the default NUMA affinity, no NUMA nodes with enough memory is available");
     let holds: Amounts = {};
-    for (const [resource, n] of only(demand, (name) => name !== "cpu")) {
+    for (const [resource, n] of filterDemand(demand, (name) => name !== "cpu")) {
       const from = isMemory(resource) ? memoryNodes : nodes;
-      holds = plus(holds, drawn(free.amounts, resource, Math.max(0, n - total(borrowed.amounts, resource, from)), from));
+      holds = plus(holds, takeFromNodes(free.amounts, resource, Math.max(0, n - total(borrowed.amounts, resource, from)), from));
     }
     const cpus = demand.has("cpu") ? this.#cpus(demand.get("cpu")!, nodes, borrowed.cpus) : [];
     this.given.set(container.name, { cpus, memoryNodes, deviceNodes: aligned ?? [], holds });
   }
 }
 
-const combine = (demands: readonly Demand[], how: (...amounts: number[]) => number): Demand =>
-  new Map(demands.flatMap((d) => [...d.keys()]).map((resource) => [resource, how(...demands.map((d) => d.get(resource) ?? 0))]));
+const combine = (demands: readonly Demand[], reduce: (...amounts: number[]) => number): Demand =>
+  new Map(demands.flatMap((d) => [...d.keys()]).map((resource) => [resource, reduce(...demands.map((d) => d.get(resource) ?? 0))]));
 const sum = (...amounts: number[]) => amounts.reduce((a, b) => a + b, 0);
 
 /** @throws Unassignable if the pod does not fit */
 export function assign(spec: coreV1.PodSpec, supply: Supply, others: readonly Assignment[], policies: Policies): Assignment {
   const assigner = new Assigner(spec, supply, others.flatMap(Object.values), policies);
   const demands = (containers: readonly coreV1.Container[]) => containers.map((container) => assigner.demand(container));
-  const together = lasting(spec);
-  const sidecars = together.filter((container) => !spec.containers.includes(container));
-  const inits = (spec.initContainers ?? []).filter((container) => !together.includes(container));
+  const longRunning = lasting(spec);
+  const sidecars = longRunning.filter((container) => !spec.containers.includes(container));
+  const inits = (spec.initContainers ?? []).filter((container) => !longRunning.includes(container));
   const peak = combine([combine(demands(spec.containers), sum), ...demands(inits)], Math.max);
   const podNodes = policies.topologyManagerScope === "pod" ? assigner.align(combine([peak, ...demands(sidecars)], sum)) : undefined;
-  for (const container of together) assigner.assignContainer(container, [], podNodes);
+  for (const container of longRunning) assigner.assignContainer(container, [], podNodes);
   // Init containers run one after the other, and before those whose shares they borrow.
   const lenders = [...spec.containers, ...inits].map(({ name }) => name);
   for (const container of inits) assigner.assignContainer(container, lenders, podNodes);

@@ -4,7 +4,7 @@ import type { Cpu } from "./machine.ts";
 const groups = (cpus: readonly Cpu[], by: "core" | "node") => [...Map.groupBy(cpus, (cpu) => cpu[by]).values()];
 
 /** Returns the smallest group with at least `count` CPUs, or else the largest. */
-function fitting(all: Cpu[][], count: number): Cpu[] {
+function bestFit(all: Cpu[][], count: number): Cpu[] {
   const needed = Math.min(count, Math.max(...all.map((group) => group.length)));
   return all.sort((a, b) => a.length - b.length).find((group) => group.length >= needed)!;
 }
@@ -17,14 +17,14 @@ export function take(free: readonly Cpu[], count: number): number[] {
   let node: Cpu[] = [];
   while (taken.length < count) {
     const missing = count - taken.length;
-    if (left(node).length === 0) node = fitting(groups(left(free), "node"), missing);
-    for (const cpu of fitting(groups(left(node), "core"), missing).slice(0, missing)) taken.push(cpu.id);
+    if (left(node).length === 0) node = bestFit(groups(left(free), "node"), missing);
+    for (const cpu of bestFit(groups(left(node), "core"), missing).slice(0, missing)) taken.push(cpu.id);
   }
   return taken;
 }
 
 /** Returns the CPUs of cores that are entirely free. */
-export function ofWholeCores(free: readonly Cpu[], all: readonly Cpu[]): Cpu[] {
+export function fullCoreCpus(free: readonly Cpu[], all: readonly Cpu[]): Cpu[] {
   const begun = new Set(all.filter((cpu) => !free.includes(cpu)).map((cpu) => cpu.core));
   return free.filter((cpu) => !begun.has(cpu.core));
 }

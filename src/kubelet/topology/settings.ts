@@ -34,7 +34,7 @@ const cpuOptions: Option<Readonly<Record<string, boolean>>> = {
   merge: (before, next) => ({ ...before, ...next }),
 };
 
-const together = (a: Amounts, b: Amounts): Amounts =>
+const mergeAmounts = (a: Amounts, b: Amounts): Amounts =>
   Object.fromEntries(Object.keys({ ...a, ...b }).map((resource) => [resource, { ...a[resource], ...b[resource] }]));
 
 const reservedMemory: Option<Amounts> = {
@@ -50,11 +50,11 @@ const reservedMemory: Option<Amounts> = {
       if (node === undefined || resource === undefined) throw new Error("must be like 0:memory=1Gi,hugepages-2Mi=4Mi;1:memory=2Gi");
       if (resource !== "memory" && !isHugePages(resource)) throw new Error(`can reserve memory and huge pages, not ${resource}`);
       if (toBytes(quantity!) < 0) throw new Error(`${resource} must not be negative`);
-      all = together(all, { [resource]: { [node]: toBytes(quantity!) } });
+      all = mergeAmounts(all, { [resource]: { [node]: toBytes(quantity!) } });
     }
     return all;
   },
-  merge: together,
+  merge: mergeAmounts,
 };
 
 export const topologyOptions = {

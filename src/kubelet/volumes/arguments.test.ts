@@ -5,11 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { localDevice } from "./local-device.ts";
 import { nfs } from "./nfs.ts";
-import type { VolumePlace } from "./plugin.ts";
+import type { VolumeTarget } from "./plugin.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-arguments-"));
 afterAll(() => rmSync(dir, { recursive: true }));
-const place = { path: join(dir, "volume") } as VolumePlace;
+const place = { path: join(dir, "volume") } as VolumeTarget;
 
 test.each(["-oremount", "a,b", "a b", ""])("%j is not an NFS server", async (server) => {
   await expect(nfs.setUp({ server, path: "/" }, place)).rejects.toThrow("invalid NFS server");

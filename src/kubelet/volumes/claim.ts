@@ -43,25 +43,25 @@ async function sourceOf(volume: coreV1.PersistentVolume, { localVolumesDir }: Vo
 
 async function resolve(pod: coreV1.Pod, name: string, readOnly: boolean, host: VolumeHost): Promise<Claimed> {
   const namespace = pod.metadata.namespace!;
-  const called = `PVC ${namespace}/${name}`;
+  const description = `PVC ${namespace}/${name}`;
   const claim = await host.claim(namespace, name);
   // A protected PVC outlives its pods, which must be able to start again after a reboot.
   if (claim.metadata.deletionTimestamp && !claim.metadata.finalizers?.includes(storageFinalizers.persistentvolumeclaims))
-    throw new VolumeError(`${called} is being deleted`);
+    throw new VolumeError(`${description} is being deleted`);
   const { volumeName = "" } = claim.spec;
   const phase = claim.status?.phase ?? "";
   if (phase !== "Bound" || !volumeName)
     throw new VolumeError(
-      `${called} has non-bound phase (${JSON.stringify(phase)}) or empty pvc.Spec.VolumeName (${JSON.stringify(volumeName)})`,
+      `${description} has non-bound phase (${JSON.stringify(phase)}) or empty pvc.Spec.VolumeName (${JSON.stringify(volumeName)})`,
     );
   const volume = await host.persistentVolume(volumeName);
-  if (volume.spec.claimRef?.uid !== claim.metadata.uid) throw new VolumeError(`PV ${volumeName} is not bound to ${called}`);
+  if (volume.spec.claimRef?.uid !== claim.metadata.uid) throw new VolumeError(`PV ${volumeName} is not bound to ${description}`);
   const isBlock = volume.spec.volumeMode === "Block";
   if (isBlock && !volume.spec.local && !volume.spec.csi)
-    throw new VolumeError(`${called}: only local and CSI volumes can be block volumes`);
+    throw new VolumeError(`${description}: only local and CSI volumes can be block volumes`);
   const source = await sourceOf(volume, host);
   if (volume.spec.mountOptions?.length && source.hostPath)
-    throw new VolumeError(`${called}: mount options are not supported for a bind-mounted directory of the node`);
+    throw new VolumeError(`${description}: mount options are not supported for a bind-mounted directory of the node`);
   return { source, claim: name, volume, readOnly, fsGroup: volume.spec.local !== undefined && !isBlock && !readOnly };
 }
 

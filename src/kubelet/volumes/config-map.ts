@@ -1,9 +1,9 @@
 import type { Payload } from "./atomic-writer.ts";
-import { type Keyed, pick, type RenderInput, referred, rendered } from "./rendered.ts";
+import { getReferenced, type KeyProjection, pick, type RenderInput, rendered } from "./rendered.ts";
 
-export async function configMapFiles(ref: Keyed, input: RenderInput): Promise<Payload> {
+export async function configMapFiles(ref: KeyProjection, input: RenderInput): Promise<Payload> {
   const { pod, host } = input;
-  const map = await referred(ref, "configmap", (name) => host.objects.configMap(pod, name));
+  const map = await getReferenced(ref, "configmap", (name) => host.objects.configMap(pod, name));
   const entries = new Map<string, Buffer>();
   for (const [key, text] of Object.entries(map?.data ?? {})) entries.set(key, Buffer.from(text));
   for (const [key, base64] of Object.entries(map?.binaryData ?? {})) entries.set(key, Buffer.from(base64, "base64"));

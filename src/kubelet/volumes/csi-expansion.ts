@@ -11,10 +11,10 @@ type Status = coreV1.PersistentVolumeClaimStatus;
 const ERROR = "NodeResizeError";
 const resizeConditions = ["FileSystemResizePending", "Resizing", "ControllerResizeError", ERROR];
 /** Older resizers set no resize status. */
-const stagesOfNode = [undefined, "NodeResizePending", "NodeResizeInProgress"];
+const nodeResizeStatuses = [undefined, "NodeResizePending", "NodeResizeInProgress"];
 
 const isDue = (status: Status, size: string) =>
-  compareQuantity(size, status.capacity?.storage ?? size) > 0 && stagesOfNode.includes(status.allocatedResourceStatuses?.storage);
+  compareQuantity(size, status.capacity?.storage ?? size) > 0 && nodeResizeStatuses.includes(status.allocatedResourceStatuses?.storage);
 
 const done = ({ conditions = [] }: Status, storage: string) => ({
   capacity: { storage },

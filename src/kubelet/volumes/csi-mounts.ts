@@ -15,9 +15,9 @@ import { isUsed, readData, type VolumeData, writeData } from "./csi-data.ts";
 import { isFinal } from "./csi-errors.ts";
 import { expandIfDue } from "./csi-expansion.ts";
 import { attachmentName, inlineHandle, stagingDir, uniqueName } from "./csi-names.ts";
-import { capability, podInfo, takesGroup } from "./csi-requests.ts";
-import { giveToGroup } from "./ownership.ts";
-import { AttachLimitError, VolumeError, type VolumeHost, type VolumePlace, type VolumeSource } from "./plugin.ts";
+import { capability, podInfo, supportsFsGroup } from "./csi-requests.ts";
+import { setVolumeOwnership } from "./ownership.ts";
+import { AttachLimitError, VolumeError, type VolumeHost, type VolumeSource, type VolumeTarget } from "./plugin.ts";
 import { contextOptions, mountLabel } from "./selinux.ts";
 import { fileSystemUsage, type VolumeUsage } from "./usage.ts";
 
@@ -41,7 +41,7 @@ interface CsiVolume {
 /** Serializes calls per volume. */
 const lock = new KeyedLock();
 
-async function find(source: VolumeSource<"csi">, { pod, host, name, volume, readOnly }: VolumePlace): Promise<CsiVolume> {
+async function find(source: VolumeSource<"csi">, { pod, host, name, volume, readOnly }: VolumeTarget): Promise<CsiVolume> {
   const persistent = volume?.spec.csi;
   const driver = host.csi.driver(source.driver);
   const object = await host.csi.object(source.driver);
@@ -68,7 +68,7 @@ const stagingPath = (host: VolumeHost, driver: string, handle: string): string =
   join(host.csi.rootDir, "plugins", "kubernetes.io", "csi", stagingDir(driver, handle), "globalmount");
 
 /** Waits for the VolumeAttachment, if the driver needs one, and returns its publish context. */
-async function waitForAttachment({ driver, object, handle }: CsiVolume, { host, signal }: VolumePlace): Promise<Record<string, string>> {
+async function waitForAttachment({ driver, object, handle }: CsiVolume, { host, signal }: VolumeTarget): Promise<Record<string, string>> {
   if (object?.spec.attachRequired === false) return {};
   const name = attachmentName(handle, driver.name, host.csi.nodeName);
   const metadata = async (): Promise<Record<string, string> | undefined> => {
@@ -78,7 +78,7 @@ async function waitForAttachment({ driver, object, handle }: CsiVolume, { host, 
     if (attachment?.status?.attached) return attachment.status.attachmentMetadata ?? {};
     const { message, errorCode } = attachment?.status?.attachError ?? {};
     if (errorCode === Code.ResourceExhausted && object?.spec.nodeAllocatableUpdatePeriodSeconds) {
-      await host.csi.recount(driver.name);
+      await host.csi.refreshVolumeLimit(driver.name);
       throw new AttachLimitError(message);
     }
     if (message) throw new VolumeError(message);
@@ -96,7 +96,7 @@ async function secretOf(host: VolumeHost, ref: coreV1.SecretReference | undefine
 }
 
 /** Returns the service account tokens that the driver requests, as one volume attribute. */
-async function tokens({ object }: CsiVolume, { pod, host }: VolumePlace): Promise<Record<string, string>> {
+async function tokens({ object }: CsiVolume, { pod, host }: VolumeTarget): Promise<Record<string, string>> {
   const requests = object?.spec.tokenRequests ?? [];
   if (requests.length === 0) return {};
   const given = await Promise.all(
@@ -113,11 +113,11 @@ const capabilityOf = ({ driver, volume, fsType, label }: CsiVolume, group: numbe
     volumeMode: volume?.spec.volumeMode,
     fsType,
     mountOptions: [...(volume?.spec.mountOptions ?? []), ...contextOptions(label)],
-    ...(driver.can("VOLUME_MOUNT_GROUP") ? { group } : {}),
-    supportsMultiWriter: driver.can("SINGLE_NODE_MULTI_WRITER"),
+    ...(driver.hasCapability("VOLUME_MOUNT_GROUP") ? { group } : {}),
+    supportsMultiWriter: driver.hasCapability("SINGLE_NODE_MULTI_WRITER"),
   });
 
-async function stage(found: CsiVolume, { pod, host }: VolumePlace, publishContext: Record<string, string>): Promise<string> {
+async function stage(found: CsiVolume, { pod, host }: VolumeTarget, publishContext: Record<string, string>): Promise<string> {
   const { driver, handle, volume } = found;
   const path = stagingPath(host, driver.name, handle);
   await mkdir(path, { recursive: true, mode: 0o750 });
@@ -126,7 +126,7 @@ async function stage(found: CsiVolume, { pod, host }: VolumePlace, publishContex
   const data = { volumeHandle: handle, driverName: driver.name, seLinuxMountContext: found.label };
   writeData(path, data);
   if (!before) host.csi.changed();
-  if (!driver.can("STAGE_UNSTAGE_VOLUME")) return "";
+  if (!driver.hasCapability("STAGE_UNSTAGE_VOLUME")) return "";
   const request = {
     volumeId: handle,
     publishContext,
@@ -143,7 +143,7 @@ async function stage(found: CsiVolume, { pod, host }: VolumePlace, publishContex
 }
 
 /** Throws while the volume is mounted with another label: all mounts of a file system share one. */
-async function labelOf({ driver, object, handle, volume }: CsiVolume, { pod, name, host }: VolumePlace): Promise<string | undefined> {
+async function labelOf({ driver, object, handle, volume }: CsiVolume, { pod, name, host }: VolumeTarget): Promise<string | undefined> {
   if (!host.labelsMounts || !volume) return undefined;
   const label = mountLabel(pod, name, object);
   const staged = await readData(stagingPath(host, driver.name, handle));
@@ -155,7 +155,7 @@ async function labelOf({ driver, object, handle, volume }: CsiVolume, { pod, nam
 }
 
 /** Records the mount before calling the driver, so that teardown also finds a partial mount. */
-async function recordMount(found: CsiVolume, place: VolumePlace): Promise<VolumeData> {
+async function recordMount(found: CsiVolume, place: VolumeTarget): Promise<VolumeData> {
   const { driver, handle, volume } = found;
   const { name, path, host } = place;
   const before = await readData(path);
@@ -176,7 +176,7 @@ async function recordMount(found: CsiVolume, place: VolumePlace): Promise<Volume
   return data;
 }
 
-async function publish(found: CsiVolume, place: VolumePlace, publishContext: Record<string, string>, staging: string): Promise<void> {
+async function publish(found: CsiVolume, place: VolumeTarget, publishContext: Record<string, string>, staging: string): Promise<void> {
   const { driver, object, handle, volume } = found;
   const { pod, path, host } = place;
   const accountTokens = await tokens(found, place);
@@ -199,12 +199,12 @@ async function publish(found: CsiVolume, place: VolumePlace, publishContext: Rec
   await driver.node.nodePublishVolume(request, { timeout: TIMEOUT });
 }
 
-function inlineSecret({ pod, name }: VolumePlace): coreV1.SecretReference | undefined {
+function inlineSecret({ pod, name }: VolumeTarget): coreV1.SecretReference | undefined {
   const ref = pod.spec.volumes?.find((v) => v.name === name)?.csi?.nodePublishSecretRef;
   return ref && { name: ref.name, namespace: pod.metadata.namespace };
 }
 
-async function mount(source: VolumeSource<"csi">, place: VolumePlace): Promise<CsiVolume> {
+async function mount(source: VolumeSource<"csi">, place: VolumeTarget): Promise<CsiVolume> {
   const found = await find(source, place);
   const context = found.volume ? await waitForAttachment(found, place) : {};
   await lock.run([uniqueName(found.driver.name, found.handle)], async () => {
@@ -234,7 +234,7 @@ async function unstage(host: VolumeHost, data: VolumeData): Promise<void> {
   const staged = await readData(path);
   if (!staged) return;
   const driver = host.csi.driver(data.driverName);
-  if (!staged.vacant && driver.can("STAGE_UNSTAGE_VOLUME"))
+  if (!staged.vacant && driver.hasCapability("STAGE_UNSTAGE_VOLUME"))
     await driver.node.nodeUnstageVolume({ volumeId: data.volumeHandle, stagingTargetPath: driver.pathFor(path) }, { timeout: TIMEOUT });
   await removeTarget(path);
   host.csi.changed();
@@ -255,15 +255,15 @@ export async function tearDown(path: string, host: VolumeHost): Promise<void> {
 }
 
 /** Expands the file system to the volume's size. */
-async function expand(found: CsiVolume, { path, host }: VolumePlace): Promise<void> {
+async function expand(found: CsiVolume, { path, host }: VolumeTarget): Promise<void> {
   const { driver, handle, volume } = found;
-  if (!volume || found.readOnly || !driver.can("EXPAND_VOLUME")) return;
+  if (!volume || found.readOnly || !driver.hasCapability("EXPAND_VOLUME")) return;
   await expandIfDue(volume, host, async ({ spec }, size) => {
     const request = {
       volumeId: handle,
       volumePath: driver.pathFor(path),
       capacityRange: { requiredBytes: BigInt(toBytes(size)) },
-      stagingTargetPath: driver.can("STAGE_UNSTAGE_VOLUME") ? driver.pathFor(stagingPath(host, driver.name, handle)) : "",
+      stagingTargetPath: driver.hasCapability("STAGE_UNSTAGE_VOLUME") ? driver.pathFor(stagingPath(host, driver.name, handle)) : "",
       volumeCapability: capabilityOf(found, undefined),
       secrets: await secretOf(host, spec.csi?.nodeExpandSecretRef),
     };
@@ -277,7 +277,7 @@ const STATS_TIMEOUT = 10_000;
 export async function usage(path: string, host: VolumeHost): Promise<VolumeUsage> {
   const data = await readData(path);
   const driver = data && host.csi.driver(data.driverName);
-  if (!driver?.can("GET_VOLUME_STATS")) return fileSystemUsage(path);
+  if (!driver?.hasCapability("GET_VOLUME_STATS")) return fileSystemUsage(path);
   const { usage: parts } = await driver.node.nodeGetVolumeStats(
     { volumeId: data!.volumeHandle, volumePath: driver.pathFor(path) },
     { timeout: STATS_TIMEOUT },
@@ -288,24 +288,24 @@ export async function usage(path: string, host: VolumeHost): Promise<VolumeUsage
   return { used: both("used"), free: both("available"), capacity: both("total") };
 }
 
-/** This function and `upkeep` implement MountPlugin. */
-export async function setUp(source: VolumeSource<"csi">, place: VolumePlace): Promise<void> {
+/** This function and `reconcile` implement MountPlugin. */
+export async function setUp(source: VolumeSource<"csi">, place: VolumeTarget): Promise<void> {
   const found = await mount(source, place);
   const { fsGroup: group, fsGroupChangePolicy: policy } = place.pod.spec.securityContext ?? {};
   const { readOnly, fsType, volume } = found;
-  const isOurs = takesGroup(found.object, { readOnly, fsType, accessModes: volume?.spec.accessModes, isInline: !volume });
-  if (group !== undefined && isOurs && volume?.spec.volumeMode !== "Block" && !found.driver.can("VOLUME_MOUNT_GROUP")) {
+  const isOurs = supportsFsGroup(found.object, { readOnly, fsType, accessModes: volume?.spec.accessModes, isInline: !volume });
+  if (group !== undefined && isOurs && volume?.spec.volumeMode !== "Block" && !found.driver.hasCapability("VOLUME_MOUNT_GROUP")) {
     const data = await readData(place.path);
     // Apply fsGroup only once, to preserve the pod's later permission changes.
     if (data?.fsGroup !== String(group)) {
-      await giveToGroup(place.path, { group, policy, readOnly });
+      await setVolumeOwnership(place.path, { group, policy, readOnly });
       writeData(place.path, { ...data!, fsGroup: String(group) });
     }
   }
   await expand(found, place);
 }
 
-export async function upkeep(source: VolumeSource<"csi">, place: VolumePlace): Promise<void> {
+export async function reconcile(source: VolumeSource<"csi">, place: VolumeTarget): Promise<void> {
   const found = await find(source, place);
   // Some drivers' volumes have changing content, such as tokens.
   if (found.object?.spec.requiresRepublish) await mount(source, place);

@@ -56,7 +56,7 @@ export interface GroupInput {
 }
 
 /** Whether the kubelet applies fsGroup, according to the driver's fsGroupPolicy. */
-export function takesGroup(driver: storageV1.CSIDriver | undefined, { fsType, readOnly, accessModes, isInline }: GroupInput): boolean {
+export function supportsFsGroup(driver: storageV1.CSIDriver | undefined, { fsType, readOnly, accessModes, isInline }: GroupInput): boolean {
   const policy = driver?.spec.fsGroupPolicy ?? "ReadWriteOnceWithFSType";
   if (readOnly || policy === "None") return false;
   if (policy === "File") return true;

@@ -10,5 +10,5 @@ export const csi: MountPlugin<"csi"> = {
   setUp: async (source, place) => (await mounts()).setUp(source, place),
   tearDown: async (path, host) => (await mounts()).tearDown(path, host),
   usage: async (path, host) => (await mounts()).usage(path, host),
-  upkeep: async (source, place) => (await mounts()).upkeep(source, place),
+  reconcile: async (source, place) => (await mounts()).reconcile(source, place),
 };

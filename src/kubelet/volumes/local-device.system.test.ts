@@ -6,7 +6,7 @@ import { detachAllUnder } from "../../platform/linux/mount.ts";
 import { run } from "../../platform/process.ts";
 import { lacks } from "../../testing/needs.ts";
 import { localDevice } from "./local-device.ts";
-import type { VolumePlace } from "./plugin.ts";
+import type { VolumeTarget } from "./plugin.ts";
 
 const programs = ["losetup", "mkfs.ext4", "blkid"];
 const dir = mkdtempSync(join(tmpdir(), "device-"));
@@ -22,7 +22,7 @@ test.skipIf(lacks("root", ...programs, ["a free loop device", Boolean(device)]))
   async () => {
     try {
       const setUp = (name: string, fsType?: string) =>
-        localDevice.setUp({ path: device!, ...(fsType ? { fsType } : {}) }, { path: join(dir, name) } as VolumePlace);
+        localDevice.setUp({ path: device!, ...(fsType ? { fsType } : {}) }, { path: join(dir, name) } as VolumeTarget);
       await Promise.all([setUp("a"), setUp("b")]);
       writeFileSync(join(dir, "a/file"), "kept");
       expect(readFileSync(join(dir, "b/file"), "utf8")).toBe("kept");
@@ -32,7 +32,7 @@ test.skipIf(lacks("root", ...programs, ["a free loop device", Boolean(device)]))
       await setUp("c");
       expect(readFileSync(join(dir, "c/file"), "utf8")).toBe("kept");
       const volume = { metadata: {}, spec: { mountOptions: ["noexec", "noatime"] } };
-      await localDevice.setUp({ path: device! }, { path: join(dir, "e"), volume } as VolumePlace);
+      await localDevice.setUp({ path: device! }, { path: join(dir, "e"), volume } as VolumeTarget);
       expect(readFileSync("/proc/self/mounts", "utf8")).toContain(`${dir}/e ext4 rw,noexec,noatime`);
       await expect(setUp("d", "xfs")).rejects.toThrow(`failed to mount ${device} as xfs: it already contains ext4`);
     } finally {

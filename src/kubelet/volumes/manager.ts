@@ -13,15 +13,15 @@ import { removeTree } from "../../platform/remove-tree.ts";
 import type { TokenManager } from "../config/tokens.ts";
 import { KeyedLock } from "../model/keyed-lock.ts";
 import { measure, pluginName } from "./metrics.ts";
-import { giveToGroup } from "./ownership.ts";
+import { setVolumeOwnership } from "./ownership.ts";
 import {
   type Claimed,
   type MountPlugin,
   VolumeError,
   type VolumeHost,
-  type VolumePlace,
   type VolumePlugin,
   type VolumeSource,
+  type VolumeTarget,
   type VolumeType,
 } from "./plugin.ts";
 import { volumePlugins } from "./plugins.ts";
@@ -54,7 +54,7 @@ export interface Volume {
 
 interface Resolved extends Volume {
   plugin: MountPlugin;
-  place: VolumePlace;
+  place: VolumeTarget;
   /** The name of the PVC, if any. */
   claim?: string;
   /** Whether the pod's fsGroup applies. */
@@ -78,7 +78,7 @@ function checkMode({ spec }: coreV1.Pod, name: string, mode: string): void {
 }
 
 /** Whether all of the pod's volumes that use the claim are read-only. They share one mount. */
-const onlyReads = (pod: coreV1.Pod, claim: string | undefined): boolean =>
+const isClaimReadOnly = (pod: coreV1.Pod, claim: string | undefined): boolean =>
   (pod.spec.volumes ?? []).every((volume) => claimOf(pod, volume) !== claim || volume.persistentVolumeClaim?.readOnly);
 
 const GID_ANNOTATION = "pv.beta.kubernetes.io/gid";
@@ -180,7 +180,7 @@ export class VolumeManager {
       if (!found.plugin.tearDown) await checkResponsive(found.path);
       await measure(found.plugin, "volume_mount", () => found.plugin.setUp(found.source as never, found.place));
     });
-    if (found.fsGroup && !found.place.signal?.aborted) await this.#giveToGroup(pod, name, found);
+    if (found.fsGroup && !found.place.signal?.aborted) await this.#applyFsGroup(pod, name, found);
     this.#markSetUp(pod, name, found);
   }
 
@@ -200,7 +200,7 @@ export class VolumeManager {
   }
 
   /** Enforces ReadWriteOncePod for pods that bypass the scheduler. */
-  #claimExclusive({ pod, volume }: VolumePlace): void {
+  #claimExclusive({ pod, volume }: VolumeTarget): void {
     if (!volume?.spec.accessModes?.includes("ReadWriteOncePod")) return;
     const [name, uid] = [volume.metadata.name!, pod.metadata.uid!];
     if ((this.#holders.get(name) ?? uid) !== uid)
@@ -209,11 +209,11 @@ export class VolumeManager {
   }
 
   /** Applies fsGroup once per pod, so that a container restart preserves permission changes. */
-  async #giveToGroup({ metadata, spec }: coreV1.Pod, name: string, { path, readOnly }: Resolved): Promise<void> {
+  async #applyFsGroup({ metadata, spec }: coreV1.Pod, name: string, { path, readOnly }: Resolved): Promise<void> {
     const { fsGroup: group, fsGroupChangePolicy: policy } = spec.securityContext ?? {};
     const done = join(this.podDir(metadata.uid!), "volumes", "kubernetes.io~local-volume", name);
     if (group === undefined || (await lstat(done).catch(() => undefined))) return;
-    await giveToGroup(path, { group, policy, readOnly });
+    await setVolumeOwnership(path, { group, policy, readOnly });
     await mkdir(done, { recursive: true });
   }
 
@@ -252,7 +252,7 @@ export class VolumeManager {
       path,
       host: this.#options,
       signal,
-      ...(behind ? { volume: behind, readOnly: readOnly && onlyReads(pod, claim) } : {}),
+      ...(behind ? { volume: behind, readOnly: readOnly && isClaimReadOnly(pod, claim) } : {}),
     };
     const block = behind?.spec.volumeMode === "Block";
     const isSourceReadOnly = (volume.csi ?? volume.nfs)?.readOnly ?? false;
@@ -277,11 +277,11 @@ export class VolumeManager {
   }
 
   /** Runs the plugins' periodic work, such as expansion. Returns the errors with their pods. */
-  async upkeep(): Promise<[pod: coreV1.Pod, error: unknown][]> {
+  async reconcile(): Promise<[pod: coreV1.Pod, error: unknown][]> {
     const failed: [coreV1.Pod, unknown][] = [];
     for (const found of [...this.#found.values()].flatMap((volumes) => [...volumes.values()])) {
-      if (found.plugin.upkeep)
-        await this.#call(found, () => found.plugin.upkeep!(found.source as never, found.place)).catch((error: unknown) =>
+      if (found.plugin.reconcile)
+        await this.#call(found, () => found.plugin.reconcile!(found.source as never, found.place)).catch((error: unknown) =>
           failed.push([found.place.pod, error]),
         );
     }
@@ -333,7 +333,7 @@ export class VolumeManager {
 /** Unmounts all below a pod's directory, then deletes the directory. */
 export async function removePodDir(rootDir: string, uid: string): Promise<void> {
   const dir = podDir(rootDir, uid);
-  const there = await lstat(dir).catch(() => undefined);
-  if (there?.isDirectory()) detachAllUnder(dir);
+  const stats = await lstat(dir).catch(() => undefined);
+  if (stats?.isDirectory()) detachAllUnder(dir);
   await removeTree(dir);
 }

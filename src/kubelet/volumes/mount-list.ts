@@ -14,7 +14,7 @@ import { MountPropagation } from "../../rpc/gen/cri/runtime_pb.ts";
 import type { NodePaths } from "../model/node-paths.ts";
 import type { MountConfig } from "../model/runtime-config.ts";
 import type { Volume } from "./manager.ts";
-import { makeMountPoints, type Placed } from "./mount-points.ts";
+import { type MountPaths, makeMountPoints } from "./mount-points.ts";
 import { mountsInside } from "./node-mounts.ts";
 
 const log = logger("kubelet");
@@ -27,7 +27,7 @@ const propagation: Record<string, MountPropagation> = {
 /** The files that runtimes mount into every container. */
 const runtimeFiles = ["/etc/hostname", "/etc/resolv.conf"].map((containerPath) => ({ containerPath, hostPath: "/dev/null" }));
 
-type ContainerMount = MountConfig & Placed;
+type ContainerMount = MountConfig & MountPaths;
 
 export interface MountInput {
   pod: coreV1.Pod;
@@ -45,7 +45,7 @@ export interface MountInput {
 }
 
 /** Logs the cause, but keeps it from the pod's author, who must not learn about the host's files. */
-async function orRefuse<T>(input: MountInput, volume: string, what: string, work: () => Promise<T>): Promise<T> {
+async function withRedactedError<T>(input: MountInput, volume: string, what: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {
@@ -85,9 +85,9 @@ function subPathRoot({ path, named }: Volume, subPath: string, paths: NodePaths 
 async function subPathMount(input: MountInput, volume: string, requested: string, index: number): Promise<string> {
   checkSubPath(requested);
   const [root, subPath] = subPathRoot(input.volume(volume), requested, input.paths);
-  await orRefuse(input, volume, "reach subPath", () => checkResponsive(join(root, subPath)));
+  await withRedactedError(input, volume, "reach subPath", () => checkResponsive(join(root, subPath)));
   if (!(await exists(join(root, subPath))))
-    await orRefuse(input, volume, "create subPath directory", async () => mkdirInside(root, subPath));
+    await withRedactedError(input, volume, "create subPath directory", async () => mkdirInside(root, subPath));
   const target = join(
     input.podDir,
     "volume-subpaths",
@@ -95,7 +95,7 @@ async function subPathMount(input: MountInput, volume: string, requested: string
     input.container.name,
     String(index),
   );
-  await orRefuse(input, volume, "prepare subPath", async () => {
+  await withRedactedError(input, volume, "prepare subPath", async () => {
     // At the container's previous start, the subPath may have been a file where it is now a directory.
     detachAllUnder(target);
     await removeTree(target);
@@ -132,7 +132,7 @@ export async function containerMounts(input: MountInput): Promise<ContainerMount
   /** The mounts of volumes that project API objects, which no container may change. */
   const projectedMounts: ContainerMount[] = [];
   /** The mounts of the node's directories, with the path that the pod named. */
-  const ofNode = new Map<ContainerMount, string>();
+  const hostPathMounts = new Map<ContainerMount, string>();
   for (const [index, m] of (container.volumeMounts ?? []).entries()) {
     if (!pod.spec.volumes?.some((v) => v.name === m.name))
       throw new ConfigError(`cannot find volume ${JSON.stringify(m.name)} to mount into container ${JSON.stringify(container.name)}`);
@@ -162,10 +162,10 @@ export async function containerMounts(input: MountInput): Promise<ContainerMount
     };
     mounts.push(mount);
     if (live) projectedMounts.push(mount);
-    if (named !== undefined) ofNode.set(mount, join(named, subPath));
+    if (named !== undefined) hostPathMounts.set(mount, join(named, subPath));
   }
   const { paths } = input;
-  if (paths) mounts.push(...[...ofNode].flatMap(([mount, named]) => mountsInside(mount, named, mounts, paths)));
+  if (paths) mounts.push(...[...hostPathMounts].flatMap(([mount, named]) => mountsInside(mount, named, mounts, paths)));
   if (!mounts.some((m) => m.containerPath === "/etc/hosts")) mounts.push({ hostPath: input.hostsFile, containerPath: "/etc/hosts" });
   if (container.terminationMessagePath) {
     const path = join(
@@ -182,7 +182,7 @@ export async function containerMounts(input: MountInput): Promise<ContainerMount
     mounts.push({ hostPath: path, containerPath: resolve("/", container.terminationMessagePath) });
   }
   // An image's mount point is always a directory.
-  const places = mounts.map((mount) => (mount.image ? { ...mount, hostPath: "/" } : mount));
-  for (const mount of projectedMounts) await makeMountPoints(mount, [...places, ...runtimeFiles]);
+  const mountPaths = mounts.map((mount) => (mount.image ? { ...mount, hostPath: "/" } : mount));
+  for (const mount of projectedMounts) await makeMountPoints(mount, [...mountPaths, ...runtimeFiles]);
   return mounts;
 }

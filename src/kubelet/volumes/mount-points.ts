@@ -4,14 +4,14 @@ import { open, stat } from "node:fs/promises";
 import { posix } from "node:path";
 import { mkdirInside, withPathInside } from "../../platform/linux/secure-join.ts";
 
-export interface Placed {
+export interface MountPaths {
   hostPath: string;
   containerPath: string;
 }
 
 /** Returns the directly nested mounts, with paths relative to the outer mount. */
-export function nested(outer: Placed, mounts: readonly Placed[]): { path: string; mount: Placed }[] {
-  const at = (m: Placed) => `${posix.normalize(m.containerPath).replace(/\/+$/, "")}/`;
+export function nested(outer: MountPaths, mounts: readonly MountPaths[]): { path: string; mount: MountPaths }[] {
+  const at = (m: MountPaths) => `${posix.normalize(m.containerPath).replace(/\/+$/, "")}/`;
   const inside = mounts.filter((m) => at(m) !== at(outer) && at(m).startsWith(at(outer)));
   return inside
     .filter((m) => !inside.some((between) => at(between) !== at(m) && at(m).startsWith(at(between))))
@@ -19,7 +19,7 @@ export function nested(outer: Placed, mounts: readonly Placed[]): { path: string
 }
 
 /** Makes the mount points that a volume lacks: directories for directories, files for all else. */
-export async function makeMountPoints(outer: Placed, mounts: readonly Placed[]): Promise<void> {
+export async function makeMountPoints(outer: MountPaths, mounts: readonly MountPaths[]): Promise<void> {
   for (const { path, mount } of nested(outer, mounts)) {
     if ((await stat(mount.hostPath)).isDirectory()) {
       mkdirInside(outer.hostPath, path);

@@ -11,7 +11,7 @@ import { VolumeError } from "./plugin.ts";
 /** The timeout of mount(8), in milliseconds. */
 const TIMEOUT = 130_000;
 
-interface Wanted {
+interface MountArguments {
   type: string;
   source: string;
   options: readonly string[];
@@ -28,7 +28,7 @@ export async function runOrThrow(argv: readonly string[], timeout?: number): Pro
 }
 
 /** @param prepare returns the mount's arguments. It is not called if the path is already mounted. */
-export async function mountAt(path: string, prepare: () => Wanted | Promise<Wanted>): Promise<void> {
+export async function mountAt(path: string, prepare: () => MountArguments | Promise<MountArguments>): Promise<void> {
   await mkdir(dirname(path), { recursive: true });
   const target = join(realPath(dirname(path)), basename(path));
   if (mountTable().some((m) => m.mountPoint === target)) return;

@@ -5,7 +5,7 @@ import { join, relative, resolve } from "node:path";
 import { MountPropagation } from "../../rpc/gen/cri/runtime_pb.ts";
 import { isWithin, type NodePaths } from "../model/node-paths.ts";
 import type { MountConfig } from "../model/runtime-config.ts";
-import type { Placed } from "./mount-points.ts";
+import type { MountPaths } from "./mount-points.ts";
 
 /** Whether the path goes through a symbolic link. A link such as /var/run would resolve differently in a container. */
 function crossesLink(dir: string, path: string): boolean {
@@ -18,7 +18,12 @@ function crossesLink(dir: string, path: string): boolean {
  * @param named the directory as the pod names it
  * @param all the container's mounts, which take precedence
  */
-export function mountsInside<M extends MountConfig & Placed>(mount: M, named: string, all: readonly Placed[], paths: NodePaths): M[] {
+export function mountsInside<M extends MountConfig & MountPaths>(
+  mount: M,
+  named: string,
+  all: readonly MountPaths[],
+  paths: NodePaths,
+): M[] {
   // These mounts would propagate to the machine and hide its own directories.
   if (mount.propagation === MountPropagation.PROPAGATION_BIDIRECTIONAL) return [];
   const outer = resolve("/", mount.containerPath);

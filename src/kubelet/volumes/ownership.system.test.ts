@@ -3,7 +3,7 @@ import { chmodSync, chownSync, lstatSync, mkdirSync, mkdtempSync, rmSync, symlin
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { lacks } from "../../testing/needs.ts";
-import { giveToGroup } from "./ownership.ts";
+import { setVolumeOwnership } from "./ownership.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-ownership-"));
 afterAll(() => rmSync(dir, { recursive: true }));
@@ -18,13 +18,13 @@ test.skipIf(lacks("root"))("fsGroup is applied recursively without following lin
     const { gid, mode } = lstatSync(join(dir, path));
     return `${gid} ${(mode & 0o7777).toString(8)}`;
   };
-  await giveToGroup(volume, { group: 3000, readOnly: false });
+  await setVolumeOwnership(volume, { group: 3000, readOnly: false });
   expect(["volume", "volume/data", "volume/data/file", "outside"].map(seen)).toEqual(["3000 2775", "3000 2775", "3000 660", "0 600"]);
 
   chownSync(join(volume, "data/file"), 0, 0);
-  await giveToGroup(volume, { group: 3000, readOnly: false, policy: "OnRootMismatch" });
+  await setVolumeOwnership(volume, { group: 3000, readOnly: false, policy: "OnRootMismatch" });
   expect(seen("volume/data/file")).toBe("0 660");
   chmodSync(volume, 0o755);
-  await giveToGroup(volume, { group: 3000, readOnly: false, policy: "OnRootMismatch" });
+  await setVolumeOwnership(volume, { group: 3000, readOnly: false, policy: "OnRootMismatch" });
   expect(seen("volume/data/file")).toBe("3000 660");
 });

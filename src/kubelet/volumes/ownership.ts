@@ -5,7 +5,7 @@ import type { Ownership } from "./ownership-worker.ts";
 import { VolumeError } from "./plugin.ts";
 
 /** Changes ownership recursively, the root last. Never follows symbolic links, even if other pods modify the volume meanwhile. */
-export async function giveToGroup(path: string, ownership: Ownership): Promise<void> {
+export async function setVolumeOwnership(path: string, ownership: Ownership): Promise<void> {
   await checkResponsive(path);
   const worker = new Worker(threadFile("kubelet/volumes/ownership-worker.ts"), { name: "fsgroup" });
   const failure = await new Promise<string | null>((resolve) => {

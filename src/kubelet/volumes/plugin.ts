@@ -69,13 +69,13 @@ export interface CsiHost {
   /** Updates a PVC's status with a merge patch. */
   patchClaimStatus(claim: coreV1.PersistentVolumeClaim, status: object): Promise<unknown>;
   /** Refreshes a driver's volume limit in the CSINode. */
-  recount(driver: string): Promise<void>;
+  refreshVolumeLimit(driver: string): Promise<void>;
   /** Called when the volumes in use change. */
   changed(): void;
 }
 
 /** A volume's location in its pod's directory. Anything mounted there is unmounted with the pod. */
-export interface VolumePlace {
+export interface VolumeTarget {
   readonly pod: coreV1.Pod;
   /** The name in the pod spec. */
   readonly name: string;
@@ -100,13 +100,13 @@ export interface MountPlugin<T extends VolumeType = VolumeType> {
   /** The subdirectory to mount. Defaults to the volume's directory. */
   readonly inner?: string;
   /** Sets up the volume, or throws. Idempotent. */
-  setUp(source: VolumeSource<T>, place: VolumePlace): Promise<void>;
+  setUp(source: VolumeSource<T>, place: VolumeTarget): Promise<void>;
   /** Tears down a volume using only on-disk state. By default, everything is unmounted and deleted. */
   tearDown?(path: string, host: VolumeHost): Promise<void>;
   /** Reports usage if it cannot be read from the file system. */
   usage?(path: string, host: VolumeHost): Promise<VolumeUsage>;
   /** Called periodically while a pod uses the volume. */
-  upkeep?(source: VolumeSource<T>, place: VolumePlace): Promise<void>;
+  reconcile?(source: VolumeSource<T>, place: VolumeTarget): Promise<void>;
 }
 
 /** A volume type that resolves to another source, such as a PVC. */

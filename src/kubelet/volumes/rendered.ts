@@ -49,14 +49,14 @@ export function rendered<T extends "configMap" | "secret" | "downwardAPI" | "pro
 }
 
 /** A reference to keys of a ConfigMap or Secret. */
-export interface Keyed {
+export interface KeyProjection {
   name?: string;
   items?: coreV1.KeyToPath[];
   optional?: boolean;
 }
 
 /** Returns the referenced object, or undefined if it is missing and optional. */
-export async function referred<T>(ref: Keyed, what: string, get: (name: string) => Promise<T>): Promise<T | undefined> {
+export async function getReferenced<T>(ref: KeyProjection, what: string, get: (name: string) => Promise<T>): Promise<T | undefined> {
   try {
     if (ref.name) return await get(ref.name);
   } catch (error) {
@@ -67,7 +67,12 @@ export async function referred<T>(ref: Keyed, what: string, get: (name: string) 
 }
 
 /** Returns files for all entries, or for the selected ones. */
-export function pick(entries: ReadonlyMap<string, Buffer>, { items, optional }: Keyed, { mode, user }: RenderInput, what: string): Payload {
+export function pick(
+  entries: ReadonlyMap<string, Buffer>,
+  { items, optional }: KeyProjection,
+  { mode, user }: RenderInput,
+  what: string,
+): Payload {
   if (!items?.length) return new Map(Array.from(entries, ([key, data]) => [key, { data, mode, uid: user }]));
   const payload: Payload = new Map();
   for (const item of items) {

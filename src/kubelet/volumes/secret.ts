@@ -1,9 +1,9 @@
 import type { Payload } from "./atomic-writer.ts";
-import { type Keyed, pick, type RenderInput, referred, rendered } from "./rendered.ts";
+import { getReferenced, type KeyProjection, pick, type RenderInput, rendered } from "./rendered.ts";
 
-export async function secretFiles(ref: Keyed, input: RenderInput): Promise<Payload> {
+export async function secretFiles(ref: KeyProjection, input: RenderInput): Promise<Payload> {
   const { pod, host } = input;
-  const secret = await referred(ref, "secret", (name) => host.objects.secret(pod, name));
+  const secret = await getReferenced(ref, "secret", (name) => host.objects.secret(pod, name));
   const entries = Object.entries(secret?.data ?? {}).map(([key, base64]) => [key, Buffer.from(base64, "base64")] as const);
   return secret ? pick(new Map(entries), ref, input, "secret") : new Map();
 }

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as storageV1 from "../../api/gen/storage/v1.ts";
 import { setUp, tearDown } from "./csi-mounts.ts";
-import type { VolumeHost, VolumePlace } from "./plugin.ts";
+import type { VolumeHost, VolumeTarget } from "./plugin.ts";
 import { mountLabel } from "./selinux.ts";
 
 const rootDir = mkdtempSync(join(tmpdir(), "kubun-selinux-"));
@@ -42,13 +42,13 @@ test("a pod with another label waits until the volume is unmounted, and a mounte
     void flags.push(request.volumeCapability.accessType.value.mountFlags.join(" "));
   const nothing = async (): Promise<void> => {};
   const node = { nodeStageVolume: record, nodePublishVolume: record, nodeUnpublishVolume: nothing, nodeUnstageVolume: nothing };
-  const plugin = { name: "d", node, can: (what: string) => what === "STAGE_UNSTAGE_VOLUME", pathFor: (path: string) => path };
+  const plugin = { name: "d", node, hasCapability: (what: string) => what === "STAGE_UNSTAGE_VOLUME", pathFor: (path: string) => path };
   const csi = { rootDir, nodeName: "n", driver: () => plugin, object: async () => driver, changed: nothing };
   const host = { csi, labelsMounts: true } as unknown as VolumeHost;
   const volume = { metadata: { name: "pv" }, spec: { mountOptions: ["noatime"], csi: { driver: "d", volumeHandle: "h" } } };
   const pathOf = (uid: string): string => join(rootDir, "pods", uid, "volumes/kubernetes.io~csi/pv/mount");
   const mount = (uid: string, level: string, on = host): Promise<void> =>
-    setUp({ driver: "d" }, { pod: pod({ seLinuxOptions: { level } }), name: "v", path: pathOf(uid), host: on, volume } as VolumePlace);
+    setUp({ driver: "d" }, { pod: pod({ seLinuxOptions: { level } }), name: "v", path: pathOf(uid), host: on, volume } as VolumeTarget);
   const labeled = (level: string): string[] => Array(2).fill(`noatime context="system_u:object_r:container_file_t:${level}"`);
 
   await mount("a", "s0:c1");

@@ -5,16 +5,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { lacks } from "../../testing/needs.ts";
 import { issue } from "./certificate.ts";
-import { type Granted, readRequest, signRequest } from "./certificate-request.ts";
+import { readRequest, type SigningOptions, signRequest } from "./certificate-request.ts";
 
 const NAMES = "DNS:db.example,IP:10.0.0.7,IP:fd00::7,URI:spiffe://example/db,email:db@example.com";
-const granted: Granted = {
+const granted: SigningOptions = {
   keyUsages: ["digitalSignature", "keyEncipherment"],
   extendedUsages: ["1.3.6.1.5.5.7.3.1"],
   notBefore: new Date(Date.now() - 60_000),
   notAfter: new Date(Date.now() + 86_400_000),
 };
-const ca = issue({ commonName: "signer", authority: true, notBefore: granted.notBefore, notAfter: granted.notAfter });
+const ca = issue({ commonName: "signer", isCa: true, notBefore: granted.notBefore, notAfter: granted.notAfter });
 
 function openssl(dir: string, ...args: string[]): string {
   const { stdout, stderr } = Bun.spawnSync(["openssl", ...args], { cwd: dir, stdout: "pipe", stderr: "pipe" });

@@ -20,9 +20,9 @@ import { type AltNames, hostNames, readAltNames } from "./x509/names.ts";
 import { encodeSubject, issuedSubject, readSubject, type Subject } from "./x509/subject.ts";
 
 /** The subject and alternative names in a CSR. */
-export type Requested = Subject & AltNames;
+export type CsrIdentity = Subject & AltNames;
 
-export interface Granted {
+export interface SigningOptions {
   keyUsages: readonly KeyUsage[];
   /** Object identifiers of extKeyUsage. */
   extendedUsages: readonly string[];
@@ -106,7 +106,7 @@ export function keyOfRequest(bytes: Uint8Array): { key: KeyObject; isSelfSigned(
 }
 
 /** Parses a CSR in PEM. Throws if it is malformed. */
-export function readRequest(pem: string): Requested {
+export function readRequest(pem: string): CsrIdentity {
   const { name, names } = parse(pem);
   const { known: _, ...others } = names;
   return { ...readSubject(name), ...others };
@@ -116,18 +116,18 @@ export function readRequest(pem: string): Requested {
  * Signs a CSR and returns the certificate in PEM. It expires no later than the CA. Throws if the CSR's signature is
  * invalid or the CA has expired.
  */
-export function signRequest(pem: string, granted: Granted, issuer: KeyPair): string {
+export function signRequest(pem: string, options: SigningOptions, issuer: KeyPair): string {
   const { info, algorithm, signature, name, publicKey, names } = parse(pem);
   const key = createPublicKey({ key: Buffer.from(publicKey.whole), format: "der", type: "spki" });
   if (!isSignedBy(key, info.whole, algorithm, signature)) throw new Error("the request's signature does not match its key");
   const parent = issuerOf(issuer.cert);
   if (parent.notAfter <= new Date()) throw new Error(`the signer has expired: NotAfter=${parent.notAfter.toISOString()}`);
   const contents = {
-    ...{ subject: issuedSubject(name), issuer: parent.name, publicKey: publicKey.whole, notBefore: granted.notBefore },
-    notAfter: new Date(Math.min(granted.notAfter.getTime(), parent.notAfter.getTime())),
+    ...{ subject: issuedSubject(name), issuer: parent.name, publicKey: publicKey.whole, notBefore: options.notBefore },
+    notAfter: new Date(Math.min(options.notAfter.getTime(), parent.notAfter.getTime())),
     extensions: [
-      ...(granted.keyUsages.length ? [extensions.keyUsage(granted.keyUsages)] : []),
-      ...(granted.extendedUsages.length ? [extensions.extendedKeyUsage(granted.extendedUsages)] : []),
+      ...(options.keyUsages.length ? [extensions.keyUsage(options.keyUsages)] : []),
+      ...(options.extendedUsages.length ? [extensions.extendedKeyUsage(options.extendedUsages)] : []),
       extensions.basicConstraints(false),
       extensions.authorityKeyIdentifier(parent.keyIdentifier),
       ...(names.known.length ? [extensions.subjectAlternativeName(names.known)] : []),
@@ -137,7 +137,7 @@ export function signRequest(pem: string, granted: Granted, issuer: KeyPair): str
 }
 
 /** When a certificate expires; undefined if it cannot be parsed. */
-export function endOf(pem: string): Date | undefined {
+export function notAfterOf(pem: string): Date | undefined {
   try {
     return new X509Certificate(pem).validToDate;
   } catch {

@@ -8,7 +8,7 @@ import { type CertificateSpec, issue, type KeyPair } from "./certificate.ts";
 
 const DAY = 86_400_000;
 const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 30 * DAY) };
-const newCa = () => issue({ commonName: "kubernetes", authority: true, hosts: ["kubernetes"], ...times });
+const newCa = () => issue({ commonName: "kubernetes", isCa: true, hosts: ["kubernetes"], ...times });
 const leafSpec: CertificateSpec = {
   commonName: "system:node:a",
   organizations: ["system:nodes", "Straße"],

@@ -18,7 +18,7 @@ export interface CertificateSpec {
   notBefore: Date;
   notAfter: Date;
   /** Whether this is a CA certificate. */
-  authority?: boolean;
+  isCa?: boolean;
   /** Extended key usages. */
   usages?: readonly ("serverAuth" | "clientAuth")[];
   /** DNS names and IP addresses. */
@@ -50,15 +50,15 @@ export const issuerIn = (bundle: string, ...certificates: string[]): string | un
 
 /** Generates a key and a certificate. Without an issuer, it is self-signed. */
 export function issue(spec: CertificateSpec, issuer?: KeyPair, keys = newKeys()): KeyPair {
-  const { commonName, organizations = [], uids, authority = false, usages = [], hosts = [], notBefore, notAfter } = spec;
+  const { commonName, organizations = [], uids, isCa = false, usages = [], hosts = [], notBefore, notAfter } = spec;
   const publicKey = spkiOf(keys.publicKey);
   const name = encodeSubject({ commonName, organizations, uids });
   const parent = issuer && issuerOf(issuer.cert);
   const contents = {
     ...{ subject: name, issuer: parent?.name ?? name, notBefore, notAfter, publicKey },
     extensions: [
-      extensions.basicConstraints(authority),
-      extensions.keyUsage(["digitalSignature", "keyEncipherment", ...(authority ? (["keyCertSign"] as const) : [])]),
+      extensions.basicConstraints(isCa),
+      extensions.keyUsage(["digitalSignature", "keyEncipherment", ...(isCa ? (["keyCertSign"] as const) : [])]),
       ...(usages.length ? [extensions.extendedKeyUsage(usages.map((usage) => usageIds[usage]))] : []),
       extensions.subjectKeyIdentifier(keyIdentifier(publicKey)),
       ...(parent ? [extensions.authorityKeyIdentifier(parent.keyIdentifier)] : []),

@@ -9,13 +9,13 @@ import { outsideFetch } from "../outside-fetch.ts";
 import { directFetch } from "../runtime/direct-fetch.ts";
 import { connectTls } from "../sockets.ts";
 import { issue } from "./certificate.ts";
-import { systemCAs, trusting } from "./trust.ts";
+import { systemCAs, tlsTrustOptions } from "./trust.ts";
 
 const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
 
 test("a cluster CA may be an intermediate, and clients do not need its root", async () => {
-  const company = issue({ commonName: "company", authority: true, ...times });
-  const clusterCa = issue({ commonName: "cluster", authority: true, ...times }, company);
+  const company = issue({ commonName: "company", isCa: true, ...times });
+  const clusterCa = issue({ commonName: "cluster", isCa: true, ...times }, company);
   const [serving, admin, other] = await Promise.all([
     issue({ commonName: "apiserver", hosts: ["127.0.0.1"], usages: ["serverAuth"], ...times }, clusterCa),
     issue({ commonName: "admin", organizations: ["system:masters"], usages: ["clientAuth"], ...times }, clusterCa),
@@ -38,7 +38,7 @@ test("a cluster CA may be an intermediate, and clients do not need its root", as
 });
 
 describe("the machine's CAs", () => {
-  const newCA = (commonName: string) => issue({ commonName, authority: true, ...times });
+  const newCA = (commonName: string) => issue({ commonName, isCa: true, ...times });
   const [a, b, c] = [newCA("a"), newCA("b"), newCA("c")];
   let undo: DisposableStack;
   beforeEach(() => {
@@ -93,7 +93,7 @@ describe("the machine's CAs", () => {
     };
     expect((await list()).items).toEqual([]);
     await expect(list(b.cert)).rejects.toThrow();
-    expect((await directFetch(server.url, { tls: trusting(undefined) })).status).toBe(200);
+    expect((await directFetch(server.url, { tls: tlsTrustOptions(undefined) })).status).toBe(200);
     const { promise, resolve, reject } = Promise.withResolvers<string>();
     const handler = { open: () => resolve("verified"), data() {}, close() {}, error: (_: unknown, error: Error) => reject(error) };
     const socket = await connectTls({ host: "127.0.0.1", port: server.port! }, {}, handler);

@@ -9,7 +9,7 @@ const AF_INET6 = 10;
 const SHUT_RDWR = 2;
 
 /** One end of a socket; undefined if it has none, or is not an IP socket. */
-function endOf(fd: number, call: "getsockname" | "getpeername"): { ip: string; port: number } | undefined {
+function socketAddressOf(fd: number, call: "getsockname" | "getpeername"): { ip: string; port: number } | undefined {
   const [address, length] = [Buffer.alloc(128), Uint32Array.of(128)];
   const ip = libc()[call](fd, ptr(address), ptr(length)) === 0 ? ipOf(address) : undefined;
   return ip === undefined ? undefined : { ip, port: address.readUInt16BE(2) };
@@ -41,13 +41,13 @@ function sockets(): number[] {
 }
 
 /** Shuts down this process's connections whose local address is gone, and returns their number. */
-export function endLostConnections(): number {
+export function closeLostConnections(): number {
   const own = new BlockList();
   own.addSubnet("127.0.0.0", 8, "ipv4");
   for (const { address, family } of Object.values(networkInterfaces()).flatMap((list) => list ?? []))
     own.addAddress(address, family === "IPv6" ? "ipv6" : "ipv4");
   const lost = sockets().filter((fd) => {
-    const local = endOf(fd, "getpeername") && endOf(fd, "getsockname");
+    const local = socketAddressOf(fd, "getpeername") && socketAddressOf(fd, "getsockname");
     return local !== undefined && !own.check(local.ip, familyOf(local.ip));
   });
   for (const fd of lost) libc().shutdown(fd, SHUT_RDWR);
@@ -55,11 +55,11 @@ export function endLostConnections(): number {
 }
 
 /** Ends this process' connections to a server that has lost them, as in a power cut. */
-export function endConnectionsTo(ips: readonly string[], port: number): void {
+export function closeConnectionsTo(ips: readonly string[], port: number): void {
   const server = new BlockList();
   for (const ip of ips) server.addAddress(ip, familyOf(ip));
   for (const fd of sockets()) {
-    const peer = endOf(fd, "getpeername");
+    const peer = socketAddressOf(fd, "getpeername");
     if (peer?.port === port && server.check(peer.ip, familyOf(peer.ip))) libc().shutdown(fd, SHUT_RDWR);
   }
 }

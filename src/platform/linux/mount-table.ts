@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 export const unescaped = (field: string): string =>
   field.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
 
-export interface Mounted {
+export interface MountInfo {
   device: string;
   type: string;
   mountPoint: string;
@@ -13,14 +13,14 @@ export interface Mounted {
   propagation: "shared" | "slave" | "private" | "unbindable";
 }
 
-const propagationOf = (tags: readonly string[]): Mounted["propagation"] => {
+const propagationOf = (tags: readonly string[]): MountInfo["propagation"] => {
   if (tags.some((tag) => tag.startsWith("shared:"))) return "shared";
   if (tags.some((tag) => tag.startsWith("master:"))) return "slave";
   return tags.includes("unbindable") ? "unbindable" : "private";
 };
 
 /** All mounts in this process's namespace, oldest first. */
-export function mountTable(mountinfo: string = readFileSync("/proc/self/mountinfo", "utf8")): Mounted[] {
+export function mountTable(mountinfo: string = readFileSync("/proc/self/mountinfo", "utf8")): MountInfo[] {
   return mountinfo
     .split("\n")
     .filter((line) => line !== "")
@@ -33,8 +33,8 @@ export function mountTable(mountinfo: string = readFileSync("/proc/self/mountinf
 }
 
 /** The mount that a path is on. @param path without links */
-export function mountOf(path: string, table: readonly Mounted[] = mountTable()): Mounted | undefined {
+export function mountOf(path: string, table: readonly MountInfo[] = mountTable()): MountInfo | undefined {
   const above = table.filter(({ mountPoint: p }) => p === "/" || path === p || path.startsWith(`${p}/`));
   // A later mount on the same mount point hides earlier ones.
-  return above.reduce<Mounted | undefined>((found, m) => (m.mountPoint.length >= (found?.mountPoint.length ?? 0) ? m : found), undefined);
+  return above.reduce<MountInfo | undefined>((found, m) => (m.mountPoint.length >= (found?.mountPoint.length ?? 0) ? m : found), undefined);
 }

@@ -58,8 +58,8 @@ function isRemote(path: string): boolean {
 
 export type FileSystemStats = Pick<StatsFs, "bsize" | "blocks" | "bfree" | "bavail" | "files" | "ffree">;
 
-class NoAnswerError extends Error {
-  override name = "NoAnswerError";
+class UnresponsiveMountError extends Error {
+  override name = "UnresponsiveMountError";
 }
 
 /** One probe per path until its process exits, because a blocked one may survive SIGKILL. */
@@ -70,7 +70,7 @@ function probe(path: string): Promise<FileSystemStats> {
   if (running !== undefined) return running;
   const { promise, resolve: succeed, reject } = Promise.withResolvers<FileSystemStats>();
   const timer = setTimeout(
-    () => reject(new NoAnswerError(`the file system of ${path} did not respond within ${TIMEOUT / 1000} s`)),
+    () => reject(new UnresponsiveMountError(`the file system of ${path} did not respond within ${TIMEOUT / 1000} s`)),
     TIMEOUT,
   );
   probes.set(path, promise);
@@ -97,6 +97,6 @@ export async function checkResponsive(path: string): Promise<void> {
   if (!isRemote(path)) return;
   await probe(path).catch((error: unknown) => {
     // Any other error means that the server responded.
-    if (error instanceof NoAnswerError) throw error;
+    if (error instanceof UnresponsiveMountError) throw error;
   });
 }

@@ -7,7 +7,7 @@ export const MAX_DIALING = 32;
 const queues = new Map<string, { dialing: number; waiting: Set<() => void> }>();
 
 /** Waits for a turn to connect. Returns the function that ends it, to be called once. */
-export async function dialTurn(server: string, signal: AbortSignal | null | undefined): Promise<() => void> {
+export async function acquireDialSlot(server: string, signal: AbortSignal | null | undefined): Promise<() => void> {
   signal?.throwIfAborted();
   const queue = queues.get(server) ?? { dialing: 0, waiting: new Set() };
   queues.set(server, queue);

@@ -3,7 +3,7 @@ import { type ClientRequest, Agent as HttpAgent, type IncomingMessage, request a
 import { Agent as HttpsAgent, request as requestHttps } from "node:https";
 import { Readable } from "node:stream";
 import { expectingName } from "./deno-sockets.ts";
-import { dialTurn } from "./dial-queue.ts";
+import { acquireDialSlot } from "./dial-queue.ts";
 import { isBun } from "./name.ts";
 
 interface Tls {
@@ -77,7 +77,7 @@ export async function nodeFetch(input: string | URL, init: BunFetchRequestInit):
   };
   const onResponse = (message: IncomingMessage) => resolve(responseOf(message));
   // Requests that stay open have a queue of their own, so that a thousand new watches delay no other request.
-  const endTurn = await dialTurn(`${unix ?? url.origin} ${init.timeout === false}`, init.signal);
+  const releaseSlot = await acquireDialSlot(`${unix ?? url.origin} ${init.timeout === false}`, init.signal);
   try {
     const request: ClientRequest =
       url.protocol === "https:"
@@ -88,7 +88,7 @@ export async function nodeFetch(input: string | URL, init: BunFetchRequestInit):
     else request.end(body);
     await Promise.race([promise, new Promise((sent) => request.once("finish", sent))]);
   } finally {
-    endTurn();
+    releaseSlot();
   }
   return await promise;
 }

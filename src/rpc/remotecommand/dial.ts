@@ -1,6 +1,6 @@
 // Sends an HTTP/1.1 upgrade request, with or without TLS.
 import type { Duplex } from "node:stream";
-import { trusting } from "../../platform/crypto/trust.ts";
+import { tlsTrustOptions } from "../../platform/crypto/trust.ts";
 import { lookup } from "../../platform/runtime/lookup.ts";
 import type { TlsClientOptions } from "../model/types.ts";
 import { NodeChannel } from "./node.ts";
@@ -91,7 +91,7 @@ async function open(url: URL, { tls: options = {}, signal, timeout = 30_000 }: D
     const { ca, cert, key, serverName, insecureSkipVerify } = options;
     const servername = serverName ?? (/^[\d.]+$|:/.test(host) ? undefined : host);
     socket = connect(
-      { host, port, lookup, ...trusting(ca, insecureSkipVerify), cert, key, servername, ALPNProtocols: ["http/1.1"] },
+      { host, port, lookup, ...tlsTrustOptions(ca, insecureSkipVerify), cert, key, servername, ALPNProtocols: ["http/1.1"] },
       resolve,
     );
   } else {

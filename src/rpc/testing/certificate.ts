@@ -6,6 +6,6 @@ export const selfSigned = (name: string): KeyPair =>
     commonName: name,
     notBefore: new Date(Date.now() - 60_000),
     notAfter: new Date(Date.now() + 3_600_000),
-    authority: true,
+    isCa: true,
     hosts: ["localhost", "127.0.0.1"],
   });

@@ -1,4 +1,4 @@
-import { trusting } from "../../platform/crypto/trust.ts";
+import { tlsTrustOptions } from "../../platform/crypto/trust.ts";
 import type { TlsClientOptions, TlsServerOptions } from "../model/types.ts";
 
 /** Protocols as ALPN writes them: a length before each name (RFC 7301, section 3.1). */
@@ -15,7 +15,7 @@ export function serverTls(options: TlsServerOptions) {
     ...(options.minVersion ? { minVersion: options.minVersion } : {}),
     ...(options.maxVersion ? { maxVersion: options.maxVersion } : {}),
     ...(options.clientCa
-      ? { ...trusting(options.clientCa), requestCert: true, rejectUnauthorized: options.requireClientCert === true }
+      ? { ...tlsTrustOptions(options.clientCa), requestCert: true, rejectUnauthorized: options.requireClientCert === true }
       : {}),
     ALPNProtocols: options.http1Only ? alpn("http/1.1") : alpn("h2", "http/1.1"),
   };
@@ -23,7 +23,7 @@ export function serverTls(options: TlsServerOptions) {
 
 export function clientTls(options: TlsClientOptions, host: string, protocol: "h2" | "http/1.1" = "h2") {
   return {
-    ...trusting(options.ca, options.insecureSkipVerify),
+    ...tlsTrustOptions(options.ca, options.insecureSkipVerify),
     ...(options.cert ? { cert: options.cert, key: options.key } : {}),
     serverName: options.serverName ?? host,
     ALPNProtocols: alpn(protocol),

@@ -5,7 +5,7 @@ import { binary, bytesOf, quoted } from "../images/bytes.ts";
 import { compressionOfFile, decompressed } from "../images/compression.ts";
 import { type TarEntry, tarEntries } from "../images/tar-reader.ts";
 import { Unsupported } from "./dockerfile.ts";
-import { type ImageRoot, type MadeFile, rootOwner } from "./image-root.ts";
+import { type ImageRoot, type NewFile, rootOwner } from "./image-root.ts";
 
 const open = async (file: string) => tarEntries(await decompressed(createReadStream("", { fd: openSync(bytesOf(file), "r") })));
 
@@ -39,7 +39,7 @@ async function spool(entry: TarEntry, file: string): Promise<void> {
  * @throws Error if the archive is corrupt or conflicts with existing files.
  */
 export async function addArchive(root: ImageRoot, archive: string, target: string, scratch: string): Promise<void> {
-  const place = root.makeFolders(target, rootOwner);
+  const place = root.makeDirectories(target, rootOwner);
   let count = 0;
   for await (const entry of await open(archive)) {
     const { name, type, mode, mtime, linkname, xattrs, devmajor, devminor } = entry;
@@ -51,7 +51,7 @@ export async function addArchive(root: ImageRoot, archive: string, target: strin
     // Docker follows links as if the destination were the root, and lets directories and other files replace each other.
     if (root.resolve(parent) !== parent || (before !== undefined && (before.type === "directory") !== (type === "directory")))
       throw new Unsupported(`${quoted(name)} in the archive meets a symbolic link or a file of another type, which is not supported`);
-    root.makeFolders(parent, rootOwner);
+    root.makeDirectories(parent, rootOwner);
     if (type === "link") {
       const first = root.find(`${place}${posix.normalize(`/${linkname}`)}`);
       if (first?.source === undefined)
@@ -62,7 +62,7 @@ export async function addArchive(root: ImageRoot, archive: string, target: strin
       root.put(path, { ...first, source: binary(source) });
       continue;
     }
-    const file: MadeFile = { type, mode, mtime, xattrs, devmajor, devminor, uid: entry.uid, gid: entry.gid };
+    const file: NewFile = { type, mode, mtime, xattrs, devmajor, devminor, uid: entry.uid, gid: entry.gid };
     if (type === "symlink") file.linkname = linkname;
     if (type === "file") {
       const source = join(scratch, String(count++));

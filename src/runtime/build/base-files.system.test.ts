@@ -7,9 +7,9 @@ import { Readable } from "node:stream";
 import fc from "fast-check";
 import { lacks } from "../../testing/needs.ts";
 import { unpackLayer } from "../images/layer.ts";
-import { LayerFolders } from "../images/layer-folders.ts";
+import { MergedLayers } from "../images/merged-layers.ts";
 import { type RandomEntry, rawTar } from "../testing/random-layers.ts";
-import { filesOfFolders, filesOfTars } from "./base-files.ts";
+import { filesOfDirs, filesOfTars } from "./base-files.ts";
 import type { ImageFiles } from "./image-root.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-base-files-"));
@@ -38,7 +38,7 @@ async function seen(layers: readonly string[][], paths: readonly string[]): Prom
   for (const tar of tars) {
     const into = join(dir, `${n++}`);
     mkdirSync(into);
-    await unpackLayer(Readable.from([tar]), into, new LayerFolders(folders));
+    await unpackLayer(Readable.from([tar]), into, new MergedLayers(folders));
     folders.unshift(into);
   }
   const tell = (image: ImageFiles) =>
@@ -46,7 +46,7 @@ async function seen(layers: readonly string[][], paths: readonly string[]): Prom
       const found = image.find(path);
       return `${path} ${found ? `${found.type} ${found.linkname ?? `${found.mode.toString(8)} ${found.uid}`}` : "-"}`;
     });
-  return [tell(filesOfFolders(folders)), tell(await filesOfTars(files))];
+  return [tell(filesOfDirs(folders)), tell(await filesOfTars(files))];
 }
 
 test.skipIf(lacks("root"))("a layer's entry hides a link in the lower layers", async () => {

@@ -3,14 +3,14 @@ import { createReadStream, readFileSync } from "node:fs";
 import { posix } from "node:path";
 import { bytesOf, follow } from "../images/bytes.ts";
 import { decompressed } from "../images/compression.ts";
-import { LayerFolders, linkTarget } from "../images/layer-folders.ts";
+import { linkTarget, MergedLayers } from "../images/merged-layers.ts";
 import { type TarEntry, tarEntries } from "../images/tar-reader.ts";
 import type { FileInfo, ImageFiles } from "./image-root.ts";
 import { fileAt } from "./layer.ts";
 
 /** Reads unpacked layers, given topmost first. */
-export function filesOfFolders(folders: readonly string[]): ImageFiles {
-  const layers = new LayerFolders(folders);
+export function filesOfDirs(dirs: readonly string[]): ImageFiles {
+  const layers = new MergedLayers(dirs);
   return {
     find(path) {
       const found = layers.find(path);
@@ -55,11 +55,11 @@ class PackedLayer {
   add(entry: TarEntry): { path: string; info: FileInfo } | undefined {
     const written = posix.normalize(`/${entry.name}`).replace(/\/$/, "");
     if (written === "") return undefined;
-    const folder = this.#folder(posix.dirname(written));
+    const dir = this.#resolveDir(posix.dirname(written));
     const name = posix.basename(written);
-    const path = `${folder}/${name}`;
-    if (name === OPAQUE_MARK) this.#opaque.add(folder);
-    else if (name.startsWith(WHITEOUT)) this.#remove(`${folder}/${name.slice(WHITEOUT.length)}`);
+    const path = `${dir}/${name}`;
+    if (name === OPAQUE_MARK) this.#opaque.add(dir);
+    else if (name.startsWith(WHITEOUT)) this.#remove(`${dir}/${name.slice(WHITEOUT.length)}`);
     else {
       const { type, mode, uid, gid, mtime, linkname } = entry;
       const linked = type === "link" ? this.#linked(posix.normalize(`/${linkname}`)) : undefined;
@@ -83,18 +83,18 @@ class PackedLayer {
     }
   }
 
-  #folder(written: string): string {
+  #resolveDir(written: string): string {
     const real = follow(written, linkIn(this.#files));
-    this.#imply(real);
+    this.#addImplicitDir(real);
     return real;
   }
 
   /** An implicit directory inherits its metadata from the lower layers. */
-  #imply(folder: string): void {
-    if (folder === "" || this.#files.get(folder)?.type === "directory") return;
-    this.#imply(posix.dirname(folder).replace(/^\/$/, ""));
-    const model = this.#below.get(follow(folder, linkIn(this.#below)));
-    this.#put(folder, model?.type === "directory" ? model : { type: "directory", mode: 0o755, uid: 0, gid: 0, mtime: 0n });
+  #addImplicitDir(dir: string): void {
+    if (dir === "" || this.#files.get(dir)?.type === "directory") return;
+    this.#addImplicitDir(posix.dirname(dir).replace(/^\/$/, ""));
+    const model = this.#below.get(follow(dir, linkIn(this.#below)));
+    this.#put(dir, model?.type === "directory" ? model : { type: "directory", mode: 0o755, uid: 0, gid: 0, mtime: 0n });
   }
 
   #put(path: string, info: FileInfo): void {

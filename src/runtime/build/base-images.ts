@@ -49,7 +49,7 @@ export function withImage(instruction: Instruction, written: string, image: stri
   return { ...instruction, flags };
 }
 
-export interface Goal {
+export interface BuildTarget {
   buildArgs: BuildArgs;
   /** From --target and --platform. */
   target?: string;
@@ -57,7 +57,7 @@ export interface Goal {
 }
 
 /** The instructions of the stages that the target depends on, and the images that those name. */
-export function neededBy({ instructions }: Dockerfile, goal: Goal): { instructions: Instruction[]; images: ImageUse[] } {
+export function neededBy({ instructions }: Dockerfile, goal: BuildTarget): { instructions: Instruction[]; images: ImageUse[] } {
   const platform = fullPlatform(goal.platform || ownPlatform);
   const globals = predefinedArguments(goal.buildArgs, platform);
   // After an ARG that only the builder can evaluate, any variable may have another value there.

@@ -197,8 +197,8 @@ class Build {
   #workdir(written: string): void {
     const path = this.#inImage(written);
     this.#config.WorkingDir = written.startsWith("/") ? written : path;
-    const exists = this.#root.isFolder(this.#root.resolve(binary(path)));
-    if (!exists) this.#root.makeFolders(binary(path), this.#user());
+    const exists = this.#root.isDirectory(this.#root.resolve(binary(path)));
+    if (!exists) this.#root.makeDirectories(binary(path), this.#user());
   }
 
   /** The owner of the directories that WORKDIR creates. */

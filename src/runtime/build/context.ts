@@ -4,8 +4,8 @@ import { closeSync, lstatSync, openSync, readFileSync, readSync, realpathSync } 
 import { posix } from "node:path";
 import { backupMagic } from "../../platform/backup-magic.ts";
 import { binary, bytesOf } from "../images/bytes.ts";
-import { statOf } from "../images/layer-folders.ts";
-import type { MadeFile } from "./image-root.ts";
+import { statOf } from "../images/merged-layers.ts";
+import type { NewFile } from "./image-root.ts";
 import { fileAt, namesIn } from "./layer.ts";
 import { Ignore, ignoreLines } from "./patterns.ts";
 
@@ -90,7 +90,7 @@ export class BuildContext {
   }
 
   /** Looks up a path that leads through no symbolic link. */
-  find(path: string): MadeFile | undefined {
+  find(path: string): NewFile | undefined {
     for (let at = path; at !== ""; at = at.slice(0, at.lastIndexOf("/"))) if (this.leftOut.has(at)) return undefined;
     return statOf(this.#root + path) && fileAt(this.#root + path);
   }
@@ -103,7 +103,7 @@ export class BuildContext {
    * A directory's files by their paths in it, each directory before its content.
    * @param excluded the rules of COPY --exclude
    */
-  *files(directory = "", excluded = Ignore.of([]), under = ""): Generator<[path: string, file: MadeFile]> {
+  *files(directory = "", excluded = Ignore.of([]), under = ""): Generator<[path: string, file: NewFile]> {
     for (const name of this.names(directory + under)) {
       const [path, rules] = [`${under}/${name}`, excluded.child(text(name))];
       const file = rules.ignoresAll ? undefined : fileAt(this.#root + directory + path);

@@ -8,12 +8,12 @@ import { gzipSync } from "node:zlib";
 import { lacks } from "../../testing/needs.ts";
 import { importArchive } from "../images/archive.ts";
 import { bytesOf } from "../images/bytes.ts";
-import { LayerFolders } from "../images/layer-folders.ts";
+import { MergedLayers } from "../images/merged-layers.ts";
 import { digestOf } from "../images/oci.ts";
 import { type ImageRecord, ImageStore } from "../images/store.ts";
 import { configOf } from "../testing/archives.ts";
 import { type RandomEntry, rawTar } from "../testing/random-layers.ts";
-import { filesOfFolders, filesOfTars } from "./base-files.ts";
+import { filesOfDirs, filesOfTars } from "./base-files.ts";
 import { type Base, buildImage } from "./build.ts";
 
 const file = (name: string, content = name): RandomEntry => ({ name, type: "file", content: Buffer.from(content) });
@@ -80,10 +80,10 @@ describe.skipIf(lacks("root"))("an image with files", () => {
   async function built(lines: string, files?: Base["files"]) {
     const dockerfile = join(dir, `Dockerfile${n++}`);
     writeFileSync(dockerfile, `FROM base:1\n${lines}\n`);
-    const from = async () => ({ config: store.config(base), files: files ?? filesOfFolders(store.lowerDirs(base)) });
+    const from = async () => ({ config: store.config(base), files: files ?? filesOfDirs(store.lowerDirs(base)) });
     const options = { dir: context, name: "t:1", file: dockerfile, base: from };
     const [image] = await buildImage(options, ({ archive }) => importArchive(store, archive));
-    const merged = new LayerFolders(store.lowerDirs(image!));
+    const merged = new MergedLayers(store.lowerDirs(image!));
     const at = (path: string) => {
       const found = merged.find(path);
       if (found === undefined) return "nothing";
@@ -178,7 +178,7 @@ describe.skipIf(lacks("root"))("an image with files", () => {
       writeFileSync(path, gzipSync(rawTar(entries)));
       return path;
     });
-    const [ours, theirs] = [filesOfFolders(store.lowerDirs(base)), await filesOfTars(tars)];
+    const [ours, theirs] = [filesOfDirs(store.lowerDirs(base)), await filesOfTars(tars)];
     for (const path of ["/bin", "/usr/bin", "/usr/bin/sh", "/tmp", "/home/app", "/gone", "/gone/x", "/etc", "/etc/link", "/no"]) {
       const [one, other] = [ours.find(path), theirs.find(path)].map(
         (f) => f && [f.type, f.type === "symlink" || f.mode, f.uid, f.gid, f.linkname],

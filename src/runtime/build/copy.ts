@@ -4,7 +4,7 @@ import { binary, bytesOf, follow, quoted } from "../images/bytes.ts";
 import { addArchive, isArchive } from "./add-archive.ts";
 import type { BuildContext } from "./context.ts";
 import { Unsupported } from "./dockerfile.ts";
-import { type ImageRoot, type MadeFile, type Owner, rootOwner } from "./image-root.ts";
+import { type ImageRoot, type NewFile, type Owner, rootOwner } from "./image-root.ts";
 import { hasWildcard, type Ignore, matcher } from "./patterns.ts";
 
 /** A file or directory that is copied. */
@@ -13,7 +13,7 @@ export interface Source {
   name: string;
   /** The path in the context after symbolic links are resolved. */
   path: string;
-  file: MadeFile;
+  file: NewFile;
 }
 
 /** The files that an argument names. @throws Error if a name without wildcards does not exist. */
@@ -63,11 +63,11 @@ export async function copySource(root: ImageRoot, context: BuildContext, { name,
       throw new Unsupported("ADD --chown of an archive is not supported: its meaning depends on Docker's version");
     return await addArchive(root, file.source!, destination, scratch());
   }
-  const adapted = (made: MadeFile): MadeFile => ({ ...made, ...owner, mode: made.type === "symlink" ? made.mode : (mode ?? made.mode) });
-  root.makeFolders(copy.isDirectory ? destination : posix.dirname(destination), owner);
+  const adapted = (made: NewFile): NewFile => ({ ...made, ...owner, mode: made.type === "symlink" ? made.mode : (mode ?? made.mode) });
+  root.makeDirectories(copy.isDirectory ? destination : posix.dirname(destination), owner);
   // The destination may be a link to a path whose parents are missing.
   const place = root.resolve(destination);
-  root.makeFolders(file.type === "directory" ? place : posix.dirname(place || "/"), owner);
-  if (file.type !== "directory") return root.put(root.isFolder(place) ? `${place}/${name}` : place, adapted(file));
+  root.makeDirectories(file.type === "directory" ? place : posix.dirname(place || "/"), owner);
+  if (file.type !== "directory") return root.put(root.isDirectory(place) ? `${place}/${name}` : place, adapted(file));
   for (const [inside, made] of context.files(path, excluded)) root.put(place + inside, adapted(made));
 }

@@ -1,8 +1,8 @@
 // The files of a base image as a list, for a build by a user who cannot read the runtime's layers.
 import type { ImageFile } from "../../rpc/gen/kubun/runtime/images_pb.ts";
 import { binary, bytesOf } from "../images/bytes.ts";
-import { LayerFolders, statOf } from "../images/layer-folders.ts";
-import { filesOfFolders, READ } from "./base-files.ts";
+import { MergedLayers, statOf } from "../images/merged-layers.ts";
+import { filesOfDirs, READ } from "./base-files.ts";
 import type { FileInfo, ImageFiles } from "./image-root.ts";
 import { namesIn } from "./layer.ts";
 
@@ -13,7 +13,7 @@ const MAX_CONTENT = 4 << 20;
 
 /** Every file that containers of these unpacked layers see; the topmost layer comes first. */
 export function* listFiles(layers: readonly string[], directory = ""): Generator<ListedFile> {
-  const [files, merged] = [filesOfFolders(layers), new LayerFolders(layers)];
+  const [files, merged] = [filesOfDirs(layers), new MergedLayers(layers)];
   // A name that an upper layer hides is not found below.
   const candidates = layers.map((layer) => binary(layer) + directory).filter((path) => statOf(path)?.isDirectory());
   for (const name of new Set(candidates.flatMap(namesIn))) {

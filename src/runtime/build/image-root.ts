@@ -16,7 +16,7 @@ export interface ImageFiles {
 export const noFiles: ImageFiles = { find: () => undefined, read: () => undefined };
 
 /** A file of a new layer. */
-export interface MadeFile extends FileInfo, Partial<Pick<TarEntry, "xattrs" | "devmajor" | "devminor">> {
+export interface NewFile extends FileInfo, Partial<Pick<TarEntry, "xattrs" | "devmajor" | "devminor">> {
   /** The host file that provides the content and remaining metadata. */
   source?: string;
 }
@@ -30,14 +30,14 @@ export const rootOwner: Owner = { uid: 0, gid: 0 };
 
 export class ImageRoot {
   readonly #base: ImageFiles;
-  readonly #made = new Map<string, MadeFile>();
+  readonly #made = new Map<string, NewFile>();
   readonly #changed = new Set<string>();
 
   constructor(base: ImageFiles) {
     this.#base = base;
   }
 
-  find(path: string): MadeFile | undefined {
+  find(path: string): NewFile | undefined {
     return this.#made.get(path) ?? this.#base.find(path);
   }
 
@@ -57,16 +57,16 @@ export class ImageRoot {
     });
   }
 
-  isFolder(path: string): boolean {
+  isDirectory(path: string): boolean {
     return path === "" || this.find(path)?.type === "directory";
   }
 
   /** Creates a directory and its parents, and returns its resolved path. @throws Error if a file is in the way. */
-  makeFolders(path: string, owner: Owner): string {
+  makeDirectories(path: string, owner: Owner): string {
     const real = this.resolve(path);
     const parts = real.split("/").slice(1);
     for (const folder of parts.map((_, i) => `/${parts.slice(0, i + 1).join("/")}`)) {
-      if (this.isFolder(folder)) continue;
+      if (this.isDirectory(folder)) continue;
       if (this.find(folder) !== undefined) throw new Error(`mkdir ${quoted(folder)}: not a directory`);
       this.put(folder, { type: "directory", mode: 0o755, mtime: 0n, ...owner });
     }
@@ -77,7 +77,7 @@ export class ImageRoot {
    * Adds a file to an existing directory. A directory that is there already takes the new owner and mode.
    * @throws Error if a directory and a non-directory conflict.
    */
-  put(path: string, file: MadeFile): void {
+  put(path: string, file: NewFile): void {
     const before = this.find(path);
     if (before !== undefined && (before.type === "directory") !== (file.type === "directory")) {
       throw new Error(
@@ -91,7 +91,7 @@ export class ImageRoot {
   }
 
   /** Returns the files changed since the last layer with their parent directories, in extraction order. */
-  takeLayer(): [path: string, file: MadeFile][] {
+  takeLayer(): [path: string, file: NewFile][] {
     const paths = new Set(this.#changed);
     for (const path of this.#changed) for (let at = posix.dirname(path); at !== "/"; at = posix.dirname(at)) paths.add(at);
     this.#changed.clear();

@@ -4,7 +4,7 @@ import { getXattr, listXattrs } from "../../platform/ffi.ts";
 import { binary, bytesOf } from "../images/bytes.ts";
 import type { EntryType } from "../images/tar-reader.ts";
 import type { TarHeader } from "../images/tar-writer.ts";
-import type { MadeFile } from "./image-root.ts";
+import type { NewFile } from "./image-root.ts";
 import { TarFile } from "./tar-file.ts";
 
 export interface BuiltLayer {
@@ -27,7 +27,7 @@ const types = new Map<number, EntryType>([
 ]);
 
 /** Describes a host file for a layer; undefined for sockets. Paths are as in images/bytes.ts. */
-export function fileAt(source: string): MadeFile | undefined {
+export function fileAt(source: string): NewFile | undefined {
   const s = lstatSync(bytesOf(source), { bigint: true });
   const type = types.get(Number(s.mode) & constants.S_IFMT);
   if (type === undefined) return undefined;
@@ -48,7 +48,7 @@ export function fileAt(source: string): MadeFile | undefined {
 export const namesIn = (folder: string): string[] => readdirSync(bytesOf(folder), { encoding: "latin1" as BufferEncoding }).sort();
 
 /** Yields every entry of a directory, as it appears in an image with that root. */
-export function* filesOf(folder: string, under = ""): Generator<[path: string, file: MadeFile]> {
+export function* filesOf(folder: string, under = ""): Generator<[path: string, file: NewFile]> {
   for (const name of namesIn(folder + under)) {
     const path = `${under}/${name}`;
     const file = fileAt(folder + path);
@@ -74,7 +74,7 @@ function sourceHeader(source: string, type: EntryType): Partial<TarHeader> & { i
 }
 
 /** Yields the tar headers with their source files. Hard-linked content is stored once. */
-export function* entriesOf(files: Iterable<[path: string, file: MadeFile]>): Generator<{ header: TarHeader; source: string | undefined }> {
+export function* entriesOf(files: Iterable<[path: string, file: NewFile]>): Generator<{ header: TarHeader; source: string | undefined }> {
   const inodes = new Map<string, string>();
   for (const [path, { source, ...info }] of files) {
     const { inode, ...more } = source === undefined ? {} : sourceHeader(source, info.type);
@@ -87,7 +87,7 @@ export function* entriesOf(files: Iterable<[path: string, file: MadeFile]>): Gen
   }
 }
 
-export function writeLayer(file: string, files: Iterable<[path: string, file: MadeFile]>): BuiltLayer {
+export function writeLayer(file: string, files: Iterable<[path: string, file: NewFile]>): BuiltLayer {
   using tar = new TarFile(file);
   for (const { header, source } of entriesOf(files)) {
     if (source !== undefined && header.type === "file") tar.addFile(header, source, header.size ?? 0);

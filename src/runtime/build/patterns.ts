@@ -33,7 +33,7 @@ export const literal = (path: string): string | undefined =>
 
 interface Rule {
   /** Whether the rule is an exception, which begins with "!". */
-  keeps: boolean;
+  isException: boolean;
   pattern: RegExp;
   /** The text before its first wildcard. */
   start: string;
@@ -51,10 +51,10 @@ export class Ignore {
     this.#rules = rules;
     this.#path = path;
     if (parent === undefined) return;
-    for (const [i, { keeps, pattern }] of rules.entries()) {
+    for (const [i, { isException, pattern }] of rules.entries()) {
       // Docker does not try a rule that would change nothing, so an exception for a directory that is not ignored has no effect.
-      this.#applied[i] = parent.#applied[i] || (keeps === this.isIgnored && pattern.test(path));
-      if (this.#applied[i]) this.isIgnored = !keeps;
+      this.#applied[i] = parent.#applied[i] || (isException === this.isIgnored && pattern.test(path));
+      if (this.#applied[i]) this.isIgnored = !isException;
     }
   }
 
@@ -69,7 +69,7 @@ export class Ignore {
         const [, mark, written] = /^(!?)\s*(.*)$/s.exec(line.trim())!;
         if (written === "") throw new Error('illegal exclusion pattern: "!"');
         const pattern = posix.normalize(written!).replace(/^\/|\/$/g, "");
-        return { keeps: mark === "!", pattern: matcher(pattern, true), start: pattern.replace(/[\\*?[].*/s, "") };
+        return { isException: mark === "!", pattern: matcher(pattern, true), start: pattern.replace(/[\\*?[].*/s, "") };
       });
     return new Ignore(rules, "");
   }
@@ -82,7 +82,8 @@ export class Ignore {
   get ignoresAll(): boolean {
     const later = this.#rules.slice(this.#applied.lastIndexOf(true) + 1);
     return (
-      this.isIgnored && !later.some(({ keeps, start }) => keeps && (this.#path.startsWith(start) || start.startsWith(`${this.#path}/`)))
+      this.isIgnored &&
+      !later.some(({ isException, start }) => isException && (this.#path.startsWith(start) || start.startsWith(`${this.#path}/`)))
     );
   }
 }

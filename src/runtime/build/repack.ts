@@ -4,7 +4,7 @@ import { posix } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { getXattr } from "../../platform/ffi.ts";
 import { binary, bytesOf, quoted } from "../images/bytes.ts";
-import { opaqueAttribute } from "../images/layer-folders.ts";
+import { opaqueAttribute } from "../images/merged-layers.ts";
 import { end, paddingOf, tarHeader } from "../images/tar-writer.ts";
 import { entriesOf, filesOf } from "./layer.ts";
 

@@ -24,7 +24,7 @@ export interface Attachment {
   hostPorts: readonly PortMapping[];
 }
 
-export const endsOf = ({ ips = [], interfaces = [] }: CniResult = {}): Pick<Attachment, "addresses" | "links"> => ({
+export const addressesAndLinks = ({ ips = [], interfaces = [] }: CniResult = {}): Pick<Attachment, "addresses" | "links"> => ({
   addresses: ips.map(({ address }) => address.split("/")[0]!),
   links: interfaces.filter(({ sandbox }) => !sandbox).map(({ name }) => name),
 });

@@ -3,7 +3,7 @@ import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { type CniPlugin, type CniProgram, NETWORK_NAME } from "../../network/cni.ts";
 import { readJson, writeAtomic } from "../../platform/files.ts";
-import { type Attachment, endsOf } from "./attachments.ts";
+import { type Attachment, addressesAndLinks } from "./attachments.ts";
 import { addHostPorts, removeHostPorts } from "./hostport.ts";
 import type { PortMapping } from "./invoke.ts";
 
@@ -49,7 +49,7 @@ export const hostPortProgram =
       await removeHostPorts(clusterId, sandboxId, hostPorts);
     }
     if (command !== "ADD") return undefined;
-    const { addresses, links } = endsOf(config.prevResult);
+    const { addresses, links } = addressesAndLinks(config.prevResult);
     await addHostPorts(clusterId, sandboxId, addresses, links, hostPorts);
     attachments.set(sandboxId, { sandboxId, addresses, links, ownsLinks: config.name === NETWORK_NAME, hostPorts });
     return config.prevResult;

@@ -19,13 +19,13 @@ import * as layout from "../model/layout.ts";
 import { signalName, signalNumber } from "../model/signals.ts";
 import { AppArmor, profileName } from "../oci/apparmor.ts";
 import type { HostPathOf } from "../oci/cdi.ts";
-import { closeRoot, openRoot } from "../oci/open-root.ts";
+import { exposeRoot, removeExposedRoot } from "../oci/expose-root.ts";
 import { resources, supported } from "../oci/resources.ts";
 import type { OciRuntime } from "../oci/runtime.ts";
 import type { OciSpec } from "../oci/types.ts";
 import type { SandboxRecord } from "../sandbox/record.ts";
 import type { Sandboxes } from "../sandbox/sandboxes.ts";
-import { usersOf } from "../sandbox/users.ts";
+import { hostIdRangeOf } from "../sandbox/users.ts";
 import { createUnderConmon, pidFile, reopenLog } from "./conmon.ts";
 import { ExitWatcher } from "./exits.ts";
 import { unmapMounts } from "./mapped-mounts.ts";
@@ -149,7 +149,7 @@ export class Containers {
     mkdirSync(dir, { recursive: true, mode: 0o711 });
     try {
       const imageConfig = this.#options.images.config(image);
-      const range = usersOf(sandbox.config.linux?.securityContext?.namespaceOptions);
+      const range = hostIdRangeOf(sandbox.config.linux?.securityContext?.namespaceOptions);
       const users = range && { namespace: sandbox.namespaces.user!, hostId: range.hostId };
       const rootfs = mountRootfs(dir, this.#options.images.lowerDirs(image), users);
       mountImages(dir, mounted, this.#options.images, users);
@@ -166,7 +166,7 @@ export class Containers {
         this.#options.log,
       );
       checkSandbox();
-      if (users) openRoot(spec, id, users.hostId);
+      if (users) exposeRoot(spec, id, users.hostId);
       spec.linux.resources = supported(spec.linux.resources, hasController);
       const criStop = config.stopSignal === Signal.RUNTIME_DEFAULT ? "" : signalName(config.stopSignal);
       const logPath = config.logPath === "" ? undefined : join(sandbox.config.logDirectory, config.logPath);
@@ -441,7 +441,7 @@ export class Containers {
   async #reap(record: ContainerRecord): Promise<void> {
     await killCgroup(record.cgroupPath);
     await this.#options.oci.delete(record.id);
-    closeRoot(record.id);
+    removeExposedRoot(record.id);
     unmountRootfs(this.dir(record));
     unmountImages(this.dir(record));
     unmapMounts(this.dir(record));
@@ -467,7 +467,7 @@ export class Containers {
   async #removeState(id: string): Promise<void> {
     const dir = this.#dir(id);
     await this.#options.oci.delete(id);
-    closeRoot(id);
+    removeExposedRoot(id);
     unmountRootfs(dir);
     unmountImages(dir);
     unmapMounts(dir);

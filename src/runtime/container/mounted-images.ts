@@ -6,7 +6,7 @@ import type { ContainerConfig, Mount } from "../../rpc/gen/cri/runtime_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { resolveInside } from "../images/layer.ts";
 import type { ImageRecord, ImageStore } from "../images/store.ts";
-import { mountRootfs, type OwnUsers } from "./rootfs.ts";
+import { mountRootfs, type UserNamespace } from "./rootfs.ts";
 
 const mountsDir = (dir: string) => join(dir, "images");
 
@@ -24,7 +24,7 @@ export function imagesOf(config: ContainerConfig, images: ImageStore): Map<Mount
 }
 
 /** Mounts the images and points the container's mounts at them. */
-export function mountImages(dir: string, found: ReadonlyMap<Mount, ImageRecord>, images: ImageStore, users?: OwnUsers): void {
+export function mountImages(dir: string, found: ReadonlyMap<Mount, ImageRecord>, images: ImageStore, users?: UserNamespace): void {
   for (const [index, [mount, image]] of [...found].entries()) {
     const own = join(mountsDir(dir), String(index));
     mkdirSync(own, { recursive: true, mode: 0o711 });

@@ -23,7 +23,7 @@ import type { OciSeccomp, OciSpec } from "../oci/types.ts";
 import { type ResolvedUser, resolveUser } from "../oci/user.ts";
 import { hostnamePath, hostsPath, podHostname, resolvConfPath } from "../sandbox/files.ts";
 import type { SandboxRecord } from "../sandbox/record.ts";
-import { usersOf } from "../sandbox/users.ts";
+import { hostIdRangeOf } from "../sandbox/users.ts";
 import { mapMounts } from "./mapped-mounts.ts";
 import { checkPropagation } from "./propagation.ts";
 import { imageVolumes } from "./volumes.ts";
@@ -95,7 +95,7 @@ export async function prepareSpec(parts: SpecParts, pidOf: (container: string) =
     sandbox: {
       hostname: podHostname(sandbox.config),
       namespaces: sandbox.namespaces,
-      users: usersOf(sandbox.config.linux?.securityContext?.namespaceOptions),
+      users: hostIdRangeOf(sandbox.config.linux?.securityContext?.namespaceOptions),
       pidHolder: sandbox.holder?.pid,
       shm: sandbox.shm,
       resolvConf: resolvConfPath(sandboxDir),

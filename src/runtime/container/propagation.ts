@@ -1,8 +1,8 @@
 // Validates mount propagation.
-import { type Mounted, mountOf, mountTable } from "../../platform/linux/mount-table.ts";
+import { type MountInfo, mountOf, mountTable } from "../../platform/linux/mount-table.ts";
 import { MountPropagation } from "../../rpc/gen/cri/runtime_pb.ts";
 
-const needed = new Map<MountPropagation, { modes: readonly Mounted["propagation"][]; name: string }>([
+const needed = new Map<MountPropagation, { modes: readonly MountInfo["propagation"][]; name: string }>([
   [MountPropagation.PROPAGATION_HOST_TO_CONTAINER, { modes: ["shared", "slave"], name: "shared or slave mount" }],
   [MountPropagation.PROPAGATION_BIDIRECTIONAL, { modes: ["shared"], name: "shared mount" }],
 ]);
@@ -13,7 +13,7 @@ const needed = new Map<MountPropagation, { modes: readonly Mounted["propagation"
  */
 export function checkPropagation(
   mounts: readonly { hostPath: string; propagation: MountPropagation }[],
-  table: () => readonly Mounted[] = mountTable,
+  table: () => readonly MountInfo[] = mountTable,
 ): void {
   const propagating = mounts.filter((m) => needed.has(m.propagation));
   if (propagating.length === 0) return;

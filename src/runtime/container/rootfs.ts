@@ -9,14 +9,14 @@ export const upperOf = (dir: string): string => join(dir, "upper");
 const workOf = (dir: string) => join(dir, "work");
 
 /** A pod's user namespace. */
-export interface OwnUsers {
+export interface UserNamespace {
   /** The path of the namespace file. */
   namespace: string;
   /** The host UID of the pod's root user. */
   hostId: number;
 }
 
-export function mountRootfs(dir: string, lower: readonly string[], users?: OwnUsers): string {
+export function mountRootfs(dir: string, lower: readonly string[], users?: UserNamespace): string {
   const [rootfs, upper, work] = [rootfsOf(dir), upperOf(dir), workOf(dir)];
   for (const path of [rootfs, upper, work]) mkdirSync(path, { recursive: true, mode: 0o755 });
   if (users === undefined) {
@@ -25,15 +25,15 @@ export function mountRootfs(dir: string, lower: readonly string[], users?: OwnUs
   }
   chownSync(upper, users.hostId, users.hostId);
   // overlayfs clones its lower mounts, so these ID-mapped mounts are temporary.
-  const shown = lower.map((_, i) => join(dir, "lower", String(i)));
+  const idMapped = lower.map((_, i) => join(dir, "lower", String(i)));
   try {
-    for (const [i, path] of shown.entries()) {
+    for (const [i, path] of idMapped.entries()) {
       mkdirSync(path, { recursive: true });
       mountIdMapped(lower[i]!, path, users.namespace);
     }
-    mountOverlay(rootfs, shown, upper, work);
+    mountOverlay(rootfs, idMapped, upper, work);
   } finally {
-    for (const path of shown) detachMount(path);
+    for (const path of idMapped) detachMount(path);
   }
   return rootfs;
 }

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { which } from "../../platform/runtime/which.ts";
 import type { InstalledPluginsOptions } from "../cni/installed-plugins.ts";
-import { standardFolders } from "../images/registry-hosts.ts";
+import { defaultConfigDirs } from "../images/registry-hosts.ts";
 import type { ProgramsOptions } from "./programs.ts";
 
 export interface ContainerdPaths {
@@ -97,7 +97,7 @@ ${CRI}.cni]
   conf_dir = ${quoted(o.cniConfDir)}
 ${CRI}.registry]
   # The default from 2.0 on.
-  config_path = ${quoted(standardFolders.join(":"))}
+  config_path = ${quoted(defaultConfigDirs.join(":"))}
 ${CRI}.containerd]
   default_runtime_name = "runc"
   snapshotter = "overlayfs"

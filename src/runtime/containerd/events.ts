@@ -9,7 +9,7 @@ import { NAMESPACE } from "./store.ts";
 const filters = [`topic=="/tasks/exit",namespace==${NAMESPACE}`];
 
 /** Yields the ID of each container or sandbox whose init process exits. Ends or throws when containerd exits. */
-export async function* endedContainers(channel: Channel, signal: AbortSignal): AsyncGenerator<string> {
+export async function* exitedContainers(channel: Channel, signal: AbortSignal): AsyncGenerator<string> {
   for await (const { event } of createClient(Events, channel).subscribe({ filters: filters }, { signal })) {
     if (event === undefined) continue;
     const { containerId, id } = fromBinary(TaskExitSchema, event.value);

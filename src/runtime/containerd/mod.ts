@@ -35,7 +35,7 @@ import { InstalledPlugins } from "../cni/installed-plugins.ts";
 import { BUN_REPOSITORY } from "../images/bun.ts";
 import { message } from "../model/errors.ts";
 import { type ContainerdOptions, containerdConfig, PAUSE_IMAGE, rootFor } from "./config.ts";
-import { endedContainers } from "./events.ts";
+import { exitedContainers } from "./events.ts";
 import { isBunCurrent, putBun, putPause, type StoredImage } from "./images.ts";
 import { servePrograms } from "./programs.ts";
 
@@ -203,7 +203,7 @@ export class Containerd implements Component {
       const channel = connect({ unix: o.socket });
       const since = performance.now();
       try {
-        for await (const id of endedContainers(channel, signal)) this.#ended(id);
+        for await (const id of exitedContainers(channel, signal)) this.#ended(id);
       } catch (error) {
         if (!signal.aborted) log.info("containerd event stream closed", { err: message(error) }, 2);
       } finally {

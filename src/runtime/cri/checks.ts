@@ -8,7 +8,7 @@ import {
   type PodSandboxConfig,
 } from "../../rpc/gen/cri/runtime_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
-import { usersOf } from "../sandbox/users.ts";
+import { hostIdRangeOf } from "../sandbox/users.ts";
 
 const refuse = (text: string) => new RpcError(Code.InvalidArgument, text);
 
@@ -40,7 +40,7 @@ export function checkContainer(config: ContainerConfig, sandbox: PodSandboxConfi
   if (security?.runAsGroup !== undefined && security.runAsUser === undefined && !security.runAsUsername)
     throw refuse(`user group "${security.runAsGroup.value}" is specified without user`);
   checkUsers(security?.namespaceOptions);
-  const [own, pods] = [usersOf(security?.namespaceOptions), usersOf(sandbox.linux?.securityContext?.namespaceOptions)];
+  const [own, pods] = [hostIdRangeOf(security?.namespaceOptions), hostIdRangeOf(sandbox.linux?.securityContext?.namespaceOptions)];
   if (own?.hostId !== pods?.hostId || own?.length !== pods?.length) throw refuse("a container must use the user namespace of its sandbox");
   for (const mount of config.mounts) {
     if (!mount.recursiveReadOnly) continue;

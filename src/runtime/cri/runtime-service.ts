@@ -12,7 +12,7 @@ import { message } from "../model/errors.ts";
 import type { EventStream } from "../model/events.ts";
 import type { OciRuntime } from "../oci/runtime.ts";
 import { handlers, type Sandboxes } from "../sandbox/sandboxes.ts";
-import { canHaveUsers } from "../sandbox/users.ts";
+import { supportsUserNamespaces } from "../sandbox/users.ts";
 import type { StreamingServer } from "../streaming/server.ts";
 import { inBatches } from "./batches.ts";
 import { checkContainer, checkSandbox, shareProcesses } from "./checks.ts";
@@ -131,7 +131,10 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
           ],
         },
         info: info(verbose, "config", () => ({ ociRuntime: o.oci.path, cniConfDir: o.cniConfDir })),
-        runtimeHandlers: handlers.map((name) => ({ name, features: { recursiveReadOnlyMounts: true, userNamespaces: canHaveUsers() } })),
+        runtimeHandlers: handlers.map((name) => ({
+          name,
+          features: { recursiveReadOnlyMounts: true, userNamespaces: supportsUserNamespaces() },
+        })),
         features: { supplementalGroupsPolicy: true },
       };
     },

@@ -70,11 +70,11 @@ export async function unpackArchive(file: string, folder: string): Promise<Map<s
 }
 
 class Archive {
-  readonly #folder: string;
+  readonly #dir: string;
   readonly #links: ReadonlyMap<string, string>;
 
   constructor(folder: string, links: ReadonlyMap<string, string>) {
-    this.#folder = folder;
+    this.#dir = folder;
     this.#links = links;
   }
 
@@ -105,7 +105,7 @@ class Archive {
   }
 
   #path(name: string): string {
-    return resolveInside(this.#folder, this.#links.get(nameIn(name)) ?? name);
+    return resolveInside(this.#dir, this.#links.get(nameIn(name)) ?? name);
   }
 
   #read(name: string, limit: number): Buffer {
@@ -163,7 +163,7 @@ function manifestsIn(archive: Archive): Descriptor[] {
 
 const namedIn = (archive: Archive) => manifestsIn(archive).filter((m) => nameOf(m) !== undefined);
 
-function ofLayout(archive: Archive, names: readonly string[]): ArchivedImage[] {
+function readOciLayout(archive: Archive, names: readonly string[]): ArchivedImage[] {
   const all = manifestsIn(archive);
   // Unnamed entries may be metadata, such as attestations.
   const named = namedIn(archive);
@@ -180,7 +180,7 @@ function ofLayout(archive: Archive, names: readonly string[]): ArchivedImage[] {
   });
 }
 
-function ofDocker(archive: Archive, names: readonly string[]): ArchivedImage[] {
+function readDockerArchive(archive: Archive, names: readonly string[]): ArchivedImage[] {
   const entries = archive.json("manifest.json");
   if (!Array.isArray(entries) || entries.length === 0) throw new Error("manifest.json in the archive lists no images");
   return (entries as DockerEntry[]).map((entry) => {
@@ -197,7 +197,7 @@ function describe(archive: Archive, names: readonly string[]): ArchivedImage[] {
     throw new Error("it is neither an OCI layout nor a docker archive: it has no index.json and no manifest.json");
   // Docker writes both index.json and manifest.json, and for some images only manifest.json has the names.
   const isNamed = names.length > 0 || !isDocker || (isLayout && namedIn(archive).length > 0);
-  const images = isLayout && isNamed ? ofLayout(archive, names) : ofDocker(archive, names);
+  const images = isLayout && isNamed ? readOciLayout(archive, names) : readDockerArchive(archive, names);
   const count = new Set(images.map(({ image }) => digestOf(image.configBytes!))).size;
   if (names.length > 0 && count > 1) throw new Error(`-t needs an archive with one image, but this one has ${count}`);
   return images;

@@ -59,10 +59,10 @@ export async function decompressed(source: Readable): Promise<Readable> {
     length += value.length;
   }
   const first = Buffer.concat(head);
-  const packing = compressionOf(first);
-  if (packing !== undefined && packing.create === undefined) {
+  const compression = compressionOf(first);
+  if (compression !== undefined && compression.create === undefined) {
     source.destroy();
-    throw new Error(`${packing.name} compression is not supported: decompress the file, or compress it with gzip or zstd`);
+    throw new Error(`${compression.name} compression is not supported: decompress the file, or compress it with gzip or zstd`);
   }
   const whole = Readable.from(
     (async function* () {
@@ -71,11 +71,11 @@ export async function decompressed(source: Readable): Promise<Readable> {
     })(),
     { objectMode: false },
   );
-  const unpacker = packing?.create?.();
-  if (unpacker === undefined) return whole;
-  whole.on("error", (error) => unpacker.destroy(error));
-  unpacker.on("close", () => whole.destroy());
-  return whole.pipe(unpacker);
+  const decompressor = compression?.create?.();
+  if (decompressor === undefined) return whole;
+  whole.on("error", (error) => decompressor.destroy(error));
+  decompressor.on("close", () => whole.destroy());
+  return whole.pipe(decompressor);
 }
 
 /** Passes bytes on, and adds them to a hash. */

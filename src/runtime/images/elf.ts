@@ -3,7 +3,7 @@
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, readSync } from "node:fs";
 import { join } from "node:path";
 
-export interface ElfNeeds {
+export interface ElfDependencies {
   /** Path of the dynamic linker; undefined for a static program. */
   interpreter?: string;
   /** Names such as "libc.so.6". */
@@ -25,7 +25,7 @@ interface Segment {
 }
 
 /** Reads a 64-bit little-endian ELF file. @throws Error if it is something else. */
-export function elfNeeds(path: string): ElfNeeds {
+export function elfDependencies(path: string): ElfDependencies {
   const fd = openSync(path, "r");
   try {
     const at = (offset: number, length: number) => {
@@ -85,19 +85,19 @@ export function libraryDirs(): string[] {
  * path on this machine. @throws Error naming a library that can't be found.
  */
 export function sharedObjects(program: string): string[] {
-  const folders = libraryDirs();
+  const dirs = libraryDirs();
   const found = new Map<string, string>();
   const todo = [program];
   const interpreters = new Set<string>();
   for (let path = todo.pop(); path !== undefined; path = todo.pop()) {
-    const { interpreter, needed } = elfNeeds(path);
+    const { interpreter, needed } = elfDependencies(path);
     if (interpreter !== undefined) interpreters.add(interpreter);
     for (const name of needed) {
       if (found.has(name) || [...interpreters].some((i) => i.endsWith(`/${name}`))) continue;
-      const folder = folders.find((f) => existsSync(join(f, name)));
-      if (folder === undefined) throw new Error(`${program} needs ${name}, which was not found in ${folders.join(", ")}`);
-      found.set(name, join(folder, name));
-      todo.push(join(folder, name));
+      const dir = dirs.find((f) => existsSync(join(f, name)));
+      if (dir === undefined) throw new Error(`${program} needs ${name}, which was not found in ${dirs.join(", ")}`);
+      found.set(name, join(dir, name));
+      todo.push(join(dir, name));
     }
   }
   return [...interpreters, ...found.values()];

@@ -119,7 +119,7 @@ export function wrapPullError(name: string, error: unknown): RpcError {
 }
 
 /** The error for a missing image that a command needs. `error` says why it cannot be pulled either. */
-export const notThere = (name: string, error?: unknown) =>
+export const missingImageError = (name: string, error?: unknown) =>
   new Error(
     `image ${JSON.stringify(normalise(name))} is not present${error === undefined ? "" : ` and cannot be pulled: ${message(error)}`}; 'kubun image list' shows the available images`,
     { cause: error },

@@ -8,7 +8,7 @@ import { lacks } from "../../testing/needs.ts";
 import { type RandomEntry, rawTar } from "../testing/random-layers.ts";
 import { binary, bytesOf } from "./bytes.ts";
 import { unpackLayer } from "./layer.ts";
-import { LayerFolders } from "./layer-folders.ts";
+import { MergedLayers } from "./merged-layers.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-layer-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
@@ -23,7 +23,7 @@ async function unpacked(...layers: (RandomEntry[] | Buffer)[]): Promise<string[]
   for (const layer of layers) {
     const into = join(dir, `l${n++}`);
     mkdirSync(into);
-    await unpackLayer(Readable.from([Array.isArray(layer) ? rawTar(layer) : layer]), into, new LayerFolders(folders));
+    await unpackLayer(Readable.from([Array.isArray(layer) ? rawTar(layer) : layer]), into, new MergedLayers(folders));
     folders.unshift(into);
   }
   return folders;
@@ -88,8 +88,8 @@ describe.skipIf(lacks("root"))("a layer", () => {
       [folder("a"), file(".wh.a", { content: undefined })],
     ]) {
       const [top, bottom] = await unpacked([file("a/old")], entries);
-      expect(new LayerFolders([top!, bottom!]).find("/a/old")).toBeUndefined();
-      expect(new LayerFolders([top!, bottom!]).find("/a")?.stats.isDirectory()).toBe(true);
+      expect(new MergedLayers([top!, bottom!]).find("/a/old")).toBeUndefined();
+      expect(new MergedLayers([top!, bottom!]).find("/a")?.stats.isDirectory()).toBe(true);
     }
   });
 

@@ -19,7 +19,7 @@ import { posix } from "node:path";
 import { getXattr, listXattrs, mkfifo, mknod, SystemError, setTime, setXattr } from "../../platform/ffi.ts";
 import { isInUserNamespace } from "../../platform/linux/own-user-namespace.ts";
 import { binary, bytesOf, follow, quoted } from "./bytes.ts";
-import { type Found, isWhiteout, type LayerFolders, linkTarget, opaqueAttribute, overlayAttributes, statOf } from "./layer-folders.ts";
+import { type Found, isWhiteout, linkTarget, type MergedLayers, opaqueAttribute, overlayAttributes, statOf } from "./merged-layers.ts";
 import { type TarEntry, tarEntries } from "./tar-reader.ts";
 
 const WHITEOUT = ".wh.";
@@ -46,14 +46,14 @@ function setAttribute(path: string, name: string, value: Uint8Array): void {
 class LayerWriter {
   readonly #root: string;
   /** The lower layers, if known. */
-  readonly #below: LayerFolders | undefined;
+  readonly #below: MergedLayers | undefined;
   /** Directory as written in the tar → real directory below the root; cleared when something is replaced. */
-  readonly #folders = new Map<string, string>();
+  readonly #resolvedDirs = new Map<string, string>();
   readonly #dirTimes = new Map<string, bigint>();
   /** Bytes of file content. */
   size = 0;
 
-  constructor(root: string, below?: LayerFolders) {
+  constructor(root: string, below?: MergedLayers) {
     this.#root = binary(root);
     this.#below = below;
   }
@@ -63,10 +63,10 @@ class LayerWriter {
     // The root's own attributes are those of the container's layer.
     if (name === "." || name === "") return;
     if (name === ".." || name.startsWith("../")) throw new Error(`layer entry leaves the root file system: ${quoted(entry.name)}`);
-    const folder = this.#folder(posix.dirname(`/${name}`));
+    const folder = this.#resolveDir(posix.dirname(`/${name}`));
     const base = posix.basename(name);
     if (base === OPAQUE_MARK) setXattr(bytesOf(this.#root + folder), opaqueAttribute, Buffer.from("y"));
-    else if (base.startsWith(WHITEOUT)) this.#hide(folder, base.slice(WHITEOUT.length));
+    else if (base.startsWith(WHITEOUT)) this.#whiteout(folder, base.slice(WHITEOUT.length));
     else await this.#make(`${this.#root}${folder}/${base}`, entry);
   }
 
@@ -75,23 +75,23 @@ class LayerWriter {
     for (const [path, time] of this.#dirTimes) if (statOf(path)?.isDirectory()) setTime(bytesOf(path), time);
   }
 
-  #folder(written: string): string {
+  #resolveDir(written: string): string {
     if (written === "/") return "";
-    let real = this.#folders.get(written);
+    let real = this.#resolvedDirs.get(written);
     if (real === undefined) {
       real = follow(written, (at) => linkTarget(this.#root + at));
-      this.#imply(real);
-      this.#folders.set(written, real);
+      this.#createImplicitDir(real);
+      this.#resolvedDirs.set(written, real);
     }
     return real;
   }
 
   /** Creates an implicit directory with the metadata from the lower layers. */
-  #imply(folder: string): void {
+  #createImplicitDir(folder: string): void {
     const path = this.#root + folder;
     const before = folder === "" ? undefined : statOf(path);
     if (folder === "" || before?.isDirectory()) return;
-    this.#imply(folder.slice(0, folder.lastIndexOf("/")));
+    this.#createImplicitDir(folder.slice(0, folder.lastIndexOf("/")));
     if (before !== undefined) rmSync(bytesOf(path));
     mkdirSync(bytesOf(path));
     if (before && isWhiteout(before)) setXattr(bytesOf(path), opaqueAttribute, Buffer.from("y"));
@@ -108,7 +108,7 @@ class LayerWriter {
     else setTime(bytesOf(path), stats.mtimeNs);
   }
 
-  #hide(folder: string, name: string): void {
+  #whiteout(folder: string, name: string): void {
     // AUFS' own bookkeeping (".wh..wh.plnk") hides nothing.
     if (name === "" || name === "." || name === ".." || name.startsWith(WHITEOUT)) return;
     const path = `${this.#root}${folder}/${name}`;
@@ -124,7 +124,7 @@ class LayerWriter {
     const before = statOf(path);
     if (before && !(before.isDirectory() && entry.type === "directory")) {
       rmSync(bytesOf(path), { recursive: true, force: true });
-      this.#folders.clear();
+      this.#resolvedDirs.clear();
       // A symbolic link in the directory's place could redirect the time updates outside the root.
       for (const folder of this.#dirTimes.keys()) if (`${folder}/`.startsWith(`${path}/`)) this.#dirTimes.delete(folder);
     }
@@ -182,7 +182,7 @@ class LayerWriter {
   #copyUp(target: string): void {
     const found = this.#below?.find(`${this.#below.resolve(posix.dirname(target))}/${posix.basename(target)}`);
     if (!found?.stats.isFile()) return;
-    const path = `${this.#root}${this.#folder(posix.dirname(target))}/${posix.basename(target)}`;
+    const path = `${this.#root}${this.#resolveDir(posix.dirname(target))}/${posix.basename(target)}`;
     copyFileSync(bytesOf(found.path), bytesOf(path), constants.COPYFILE_FICLONE);
     this.#copyAttributes(found, path);
   }
@@ -209,7 +209,7 @@ class LayerWriter {
  * Unpacks an uncompressed tar stream, and returns the size of its content. Implicit directories get their metadata from
  * the lower layers. Rejects at the first entry that cannot be created.
  */
-export async function unpackLayer(tar: AsyncIterable<Uint8Array>, root: string, below?: LayerFolders): Promise<number> {
+export async function unpackLayer(tar: AsyncIterable<Uint8Array>, root: string, below?: MergedLayers): Promise<number> {
   const writer = new LayerWriter(root, below);
   for await (const entry of tarEntries(tar)) await writer.add(entry);
   writer.finish();

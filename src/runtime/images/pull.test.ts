@@ -333,7 +333,7 @@ describe("a failed request", () => {
 
 describe("TLS", () => {
   const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
-  const ca = issue({ commonName: "registry-ca", authority: true, ...times });
+  const ca = issue({ commonName: "registry-ca", isCa: true, ...times });
   const serving = issue({ commonName: "registry", hosts: ["127.0.0.1"], usages: ["serverAuth"], ...times }, ca);
 
   test("is verified for an https:// host, without retries", async () => {

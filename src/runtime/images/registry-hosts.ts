@@ -22,7 +22,7 @@ export interface RegistryHost {
 }
 
 /** Where containerd looks by default. */
-export const standardFolders = ["/etc/containerd/certs.d", "/etc/docker/certs.d"];
+export const defaultConfigDirs = ["/etc/containerd/certs.d", "/etc/docker/certs.d"];
 const LOCAL = /^(localhost|127\.\d+\.\d+\.\d+|\[::1\])(:\d+)?$/;
 const knownCapabilities = ["pull", "resolve", "push", "referrers"];
 
@@ -44,10 +44,10 @@ function headersOf(value: unknown): Record<string, string> {
   return Object.fromEntries(Object.entries((value ?? {}) as Table).map(([name, text]) => [name.toLowerCase(), listOf(text).join(", ")]));
 }
 
-function tlsOf(settings: Table, folder: string): RegistryHost["tls"] {
+function tlsOf(settings: Table, dir: string): RegistryHost["tls"] {
   const read = (file: unknown): string => {
     if (!isText(file)) throw new Error(`${JSON.stringify(file)} is not the path of a certificate file`);
-    return readFileSync(resolve(folder, file), "utf8");
+    return readFileSync(resolve(dir, file), "utf8");
   };
   const ca = listOf(settings.ca).map(read);
   // Each entry is a combined PEM file or a certificate and key pair. Only the first is used.
@@ -59,7 +59,7 @@ function tlsOf(settings: Table, folder: string): RegistryHost["tls"] {
   };
 }
 
-function hostOf(domain: string, url: string | undefined, settings: Table, folder: string): RegistryHost {
+function hostOf(domain: string, url: string | undefined, settings: Table, dir: string): RegistryHost {
   if (settings.dial_addr !== undefined) throw new Error("dial_addr is not supported");
   const listed = listOf(settings.capabilities).map((name) => String(name).toLowerCase());
   const capabilities = listed.length > 0 ? listed : knownCapabilities;
@@ -74,13 +74,13 @@ function hostOf(domain: string, url: string | undefined, settings: Table, folder
     pulls: capabilities.includes("pull"),
     headers: headersOf(settings.header),
     ...(isText(settings.dial_timeout) && { dialTimeout: parseDuration(settings.dial_timeout) / 1e6 }),
-    tls: tlsOf(settings, folder),
+    tls: tlsOf(settings, dir),
   };
 }
 
 /** Reads Docker's layout if there is no hosts.toml: CAs in *.crt, client certificates in *.cert and *.key. */
-function byDockersFiles(folder: string): Table {
-  const files = readdirSync(folder, { withFileTypes: true })
+function readDockerCertsDir(dir: string): Table {
+  const files = readdirSync(dir, { withFileTypes: true })
     .flatMap((entry) => (entry.isDirectory() ? [] : [entry.name]))
     .sort();
   // Without a .key file, the key is in the .cert file.
@@ -88,29 +88,29 @@ function byDockersFiles(folder: string): Table {
   return { ca: files.filter((f) => f.endsWith(".crt")), ...(client.length > 0 && { client }) };
 }
 
-const settingsOf = (domain: string, folders: readonly string[]): string | undefined =>
-  folders.flatMap((f) => namesOf(domain).map((name) => join(f, name))).find(existsSync);
+const settingsOf = (domain: string, configDirs: readonly string[]): string | undefined =>
+  configDirs.flatMap((f) => namesOf(domain).map((name) => join(f, name))).find(existsSync);
 
 export const isLoopback = (domain: string): boolean => LOCAL.test(domain);
 
 /** Whether this machine has mirrors or certificates for a registry. */
-export const isConfigured = (domain: string): boolean => settingsOf(domain, standardFolders) !== undefined;
+export const isConfigured = (domain: string): boolean => settingsOf(domain, defaultConfigDirs) !== undefined;
 
 /**
  * The hosts to ask for a registry's images, one after the other.
  * @param domain as images name it: "docker.io", "example.com:5000"
  * @throws Error for a file that can't be read or says what is not supported
  */
-export function hostsOf(domain: string, folders: readonly string[] = standardFolders): RegistryHost[] {
-  const folder = settingsOf(domain, folders);
-  if (folder === undefined) return [hostOf(domain, undefined, {}, "")];
-  const file = join(folder, "hosts.toml");
+export function hostsOf(domain: string, configDirs: readonly string[] = defaultConfigDirs): RegistryHost[] {
+  const dir = settingsOf(domain, configDirs);
+  if (dir === undefined) return [hostOf(domain, undefined, {}, "")];
+  const file = join(dir, "hosts.toml");
   try {
     const text = existsSync(file) ? readTextFile(file) : "";
-    if (!text) return [hostOf(domain, undefined, byDockersFiles(folder), folder)];
+    if (!text) return [hostOf(domain, undefined, readDockerCertsDir(dir), dir)];
     const { host = {}, server, ...own } = parseToml(text) as Table & { host?: Record<string, Table>; server?: string };
-    const mirrors = Object.entries(host).map(([url, settings]) => hostOf(domain, url, settings, folder));
-    return [...mirrors, hostOf(domain, server || undefined, own, folder)];
+    const mirrors = Object.entries(host).map(([url, settings]) => hostOf(domain, url, settings, dir));
+    return [...mirrors, hostOf(domain, server || undefined, own, dir)];
   } catch (error) {
     throw new Error(`${file}: ${(error as Error).message}`, { cause: error });
   }

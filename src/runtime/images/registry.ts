@@ -46,8 +46,8 @@ function unsupportedManifest(value: unknown): Error {
 function resolveError(name: string, error: unknown): Error {
   let reason = message(error);
   if (error instanceof UnexpectedStatus && error.status === 401) {
-    const said = parseChallenges(error.headers.get("www-authenticate") ?? "").find(({ parameters }) => parameters.has("error"));
-    const detail = said ? `server message: ${said.parameters.get("error")}: ` : "";
+    const explanation = parseChallenges(error.headers.get("www-authenticate") ?? "").find(({ parameters }) => parameters.has("error"));
+    const detail = explanation ? `server message: ${explanation.parameters.get("error")}: ` : "";
     reason = `pull access denied, repository does not exist or may require authorization: ${detail}authorization failed: ${reason}`;
   }
   const Kind = error instanceof ImageNotFound ? ImageNotFound : Error;
@@ -153,11 +153,11 @@ export class Puller {
     const received = (bytes: number) => {
       transfer.done += bytes;
     };
-    const coming = new Map<number, Promise<string>>();
+    const downloads = new Map<number, Promise<string>>();
     const blob = (i: number): Promise<string> => {
-      const folder = coming.get(i) ?? this.#blob(session, layers[i]!, failed.signal, received);
-      coming.set(i, folder);
-      return folder;
+      const dir = downloads.get(i) ?? this.#blob(session, layers[i]!, failed.signal, received);
+      downloads.set(i, dir);
+      return dir;
     };
     const worker = async () => {
       for (let next = todo.shift(); next !== undefined; next = todo.shift()) await blob(next);
@@ -171,47 +171,47 @@ export class Puller {
       throw error;
     } finally {
       // Remove downloads that went unused, because a layer failed or another pull provided it.
-      for (const folder of await Promise.allSettled(coming.values()))
-        if (folder.status === "fulfilled") await rm(folder.value, { recursive: true, force: true });
+      for (const dir of await Promise.allSettled(downloads.values()))
+        if (dir.status === "fulfilled") await rm(dir.value, { recursive: true, force: true });
     }
   }
 
   /** Downloads a blob whole, so that a stalled connection leaves nothing half unpacked. Returns the directory that it is in. */
   async #blob(session: Session, layer: Descriptor, signal: AbortSignal, received: (bytes: number) => void): Promise<string> {
-    const folder = this.#parts.get(layer.digest) ?? this.#store.temporary();
+    const dir = this.#parts.get(layer.digest) ?? this.#store.temporary();
     this.#parts.delete(layer.digest);
     try {
       const content = embedded(layer);
-      if (content === undefined) await download(session, layer, join(folder, "blob"), signal, received);
-      else await writeFile(join(folder, "blob"), content);
-      return folder;
+      if (content === undefined) await download(session, layer, join(dir, "blob"), signal, received);
+      else await writeFile(join(dir, "blob"), content);
+      return dir;
     } catch (error) {
-      if (error instanceof DigestMismatch || this.#parts.has(layer.digest)) await rm(folder, { recursive: true, force: true });
-      else this.#keep(layer.digest, folder);
+      if (error instanceof DigestMismatch || this.#parts.has(layer.digest)) await rm(dir, { recursive: true, force: true });
+      else this.#keep(layer.digest, dir);
       throw error;
     }
   }
 
-  #keep(digest: string, folder: string): void {
-    this.#parts.set(digest, folder);
+  #keep(digest: string, dir: string): void {
+    this.#parts.set(digest, dir);
     const forget = () => {
-      if (this.#parts.get(digest) !== folder) return;
+      if (this.#parts.get(digest) !== dir) return;
       this.#parts.delete(digest);
-      discard(folder);
+      discard(dir);
     };
     setTimeout(forget, KEEP_PARTS).unref();
   }
 }
 
 /** Removes a directory in the background. Leftovers are removed when the store is next opened. */
-function discard(folder: string): void {
-  rm(folder, { recursive: true, force: true }).catch((error: unknown) =>
-    logger("cri-runtime").warn("Failed to remove a partial download", { directory: folder, err: error }),
+function discard(dir: string): void {
+  rm(dir, { recursive: true, force: true }).catch((error: unknown) =>
+    logger("cri-runtime").warn("Failed to remove a partial download", { directory: dir, err: error }),
   );
 }
 
 /** Opens a blob, and removes its directory when the stream closes. */
-function opened(folder: string): Readable {
-  const stream = createReadStream(join(folder, "blob"));
-  return stream.on("close", () => discard(folder));
+function opened(dir: string): Readable {
+  const stream = createReadStream(join(dir, "blob"));
+  return stream.on("close", () => discard(dir));
 }

@@ -24,7 +24,7 @@ import { logger } from "../../platform/log.ts";
 import { bootId } from "../../platform/process.ts";
 import { decompressed, hashed } from "./compression.ts";
 import { unpackLayer } from "./layer.ts";
-import { LayerFolders } from "./layer-folders.ts";
+import { MergedLayers } from "./merged-layers.ts";
 import { digestOf, hex, type ImageConfig, isSha256 } from "./oci.ts";
 import { Transfers } from "./transfers.ts";
 import { Unsynced } from "./unsynced.ts";
@@ -78,7 +78,7 @@ export interface Hold extends Disposable {
 }
 
 /** The name of a layer whose unpacked content depends on its lower layers. */
-const nameOn = (below: readonly string[], diffId: string): string => digestOf([...below, diffId].join(" "));
+const chainedName = (below: readonly string[], diffId: string): string => digestOf([...below, diffId].join(" "));
 
 const absent = (diffId: string) => () => {
   throw new Error(`layer ${diffId} is missing`);
@@ -88,7 +88,7 @@ export class ImageStore {
   readonly root: string;
   readonly transfers = new Transfers();
   readonly #images = new Map<string, ImageRecord>();
-  /** Layers being unpacked now, by `nameOn`, so that two pulls share the work. */
+  /** Layers being unpacked now, by `chainedName`, so that two pulls share the work. */
   readonly #unpacking = new Map<string, Promise<string>>();
   readonly #holds = new Set<Hold>();
   readonly #configs = new Map<string, ImageConfig>();
@@ -181,7 +181,7 @@ export class ImageStore {
   findLayer(diffId: string, below: readonly string[]): string | undefined {
     const fits = this.hasLayer(diffId) ? readText(join(this.#layer(diffId), "fits")) : undefined;
     if (fits === "any" || (fits === "same" && below.length === 0)) return diffId;
-    const name = nameOn(below, diffId);
+    const name = chainedName(below, diffId);
     return this.hasLayer(name) ? name : undefined;
   }
 
@@ -217,7 +217,7 @@ export class ImageStore {
     const names = this.#shared(diffIds.slice(0, given < 0 ? diffIds.length : given));
     hold.layers.push(...names);
     for (const diffId of diffIds.slice(names.length)) {
-      hold.layers.push(diffId, nameOn(names, diffId));
+      hold.layers.push(diffId, chainedName(names, diffId));
       const before = this.findLayer(diffId, names);
       const name = before ?? (await this.addLayer(diffId, open[names.length] ?? absent(diffId), names));
       if (before === undefined) hold.made.push(name);
@@ -242,7 +242,7 @@ export class ImageStore {
   addLayer(diffId: string, open: OpenLayer, below: readonly string[] = []): Promise<string> {
     const found = this.findLayer(diffId, below);
     if (found !== undefined) return Promise.resolve(found);
-    const key = nameOn(below, diffId);
+    const key = chainedName(below, diffId);
     let work = this.#unpacking.get(key);
     if (work === undefined) {
       work = this.#unpack(diffId, open, [...below]).finally(() => this.#unpacking.delete(key));
@@ -252,19 +252,19 @@ export class ImageStore {
   }
 
   async #unpack(diffId: string, open: OpenLayer, below: readonly string[]): Promise<string> {
-    const folders = new LayerFolders(this.lowerDirs({ layers: [...below] }));
+    const lowerLayers = new MergedLayers(this.lowerDirs({ layers: [...below] }));
     const source = await open();
     return await this.#make(
       async (diff) => {
         const hash = createHash("sha256");
-        const size = await unpackLayer(hashed(await decompressed(source), hash), diff, folders);
+        const size = await unpackLayer(hashed(await decompressed(source), hash), diff, lowerLayers);
         const digest = `sha256:${hash.digest("hex")}`;
         if (digest !== diffId) throw new Error(`layer is corrupt: its digest is ${digest}, expected ${diffId}`);
         return size;
       },
       () => {
-        const fits = folders.asked ? "same" : "any";
-        return { fits, names: fits === "any" || below.length === 0 ? [diffId, nameOn(below, diffId)] : [nameOn(below, diffId)] };
+        const fits = lowerLayers.wasRead ? "same" : "any";
+        return { fits, names: fits === "any" || below.length === 0 ? [diffId, chainedName(below, diffId)] : [chainedName(below, diffId)] };
       },
     );
   }
@@ -372,9 +372,9 @@ export class ImageStore {
     const used = [...inUse, ...this.list().flatMap((i) => i.layers), ...[...this.#holds].flatMap((h) => h.layers)];
     const layer = join(this.root, "layers", entry);
     if (used.some((l) => hex(l) === entry) || !existsSync(layer)) return;
-    const grave = this.temporary();
-    renameSync(layer, join(grave, "layer"));
-    await rm(grave, { recursive: true, force: true });
+    const trash = this.temporary();
+    renameSync(layer, join(trash, "layer"));
+    await rm(trash, { recursive: true, force: true });
   }
 
   #layer(name: string): string {

@@ -72,7 +72,7 @@ class Input {
   }
 
   /** Reads an exact number of bytes. Returns undefined if the archive ends before the first of them. */
-  async exactly(length: number, torn = "the archive ends in the middle of an entry"): Promise<Buffer | undefined> {
+  async exactly(length: number, truncated = "the archive ends in the middle of an entry"): Promise<Buffer | undefined> {
     const first = (length === 0 ? new Uint8Array() : await this.some(length)) as Uint8Array | undefined;
     if (first === undefined) return undefined;
     if (first.length === length) return Buffer.from(first.buffer, first.byteOffset, length);
@@ -80,7 +80,7 @@ class Input {
     all.set(first);
     for (let at = first.length; at < length; ) {
       const part = await this.some(length - at);
-      if (part === undefined) throw new TarError(torn);
+      if (part === undefined) throw new TarError(truncated);
       all.set(part, at);
       at += part.length;
     }

@@ -51,7 +51,7 @@ export function tarHeader(entry: TarHeader): Buffer {
   const { name, type, linkname = "", mtime = 0n } = entry;
   const records: Buffer[] = [];
   /** A number that overflows its field goes into a pax record. */
-  const fitting = (key: string, at: number, digits: number, value: number) => {
+  const numberField = (key: string, at: number, digits: number, value: number) => {
     const fits = value >= 0 && value < 8 ** digits;
     if (!fits) records.push(record(key, Buffer.from(String(value))));
     return [at, digits, fits ? value : 0] as const;
@@ -62,10 +62,10 @@ export function tarHeader(entry: TarHeader): Buffer {
   for (const [key, value] of entry.xattrs ?? []) records.push(record(`SCHILY.xattr.${key}`, Buffer.from(value)));
   const numbers = [
     [100, 7, entry.mode ?? 0o644] as const,
-    fitting("uid", 108, 7, entry.uid ?? 0),
-    fitting("gid", 116, 7, entry.gid ?? 0),
-    fitting("size", 124, 11, type === "file" ? (entry.size ?? 0) : 0),
-    fitting("mtime", 136, 11, Number(mtime / SECOND)),
+    numberField("uid", 108, 7, entry.uid ?? 0),
+    numberField("gid", 116, 7, entry.gid ?? 0),
+    numberField("size", 124, 11, type === "file" ? (entry.size ?? 0) : 0),
+    numberField("mtime", 136, 11, Number(mtime / SECOND)),
     [329, 7, entry.devmajor ?? 0] as const,
     [337, 7, entry.devminor ?? 0] as const,
   ];

@@ -7,7 +7,7 @@ export const notFound = (what: string, id: string): RpcError =>
 export const message = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
 /** Prefixes an error's message with the failed operation, and keeps its gRPC status code. */
-export function wrap(doing: string, error: unknown): RpcError {
+export function wrap(operation: string, error: unknown): RpcError {
   const code = error instanceof RpcError ? error.code : Code.Unknown;
-  return new RpcError(code, `${doing}: ${message(error)}`, { cause: error });
+  return new RpcError(code, `${operation}: ${message(error)}`, { cause: error });
 }

@@ -25,7 +25,7 @@ import { bootId } from "../../platform/process.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { ContainerEventType, NamespaceMode, type PodSandboxConfig, Protocol } from "../../rpc/gen/cri/runtime_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
-import { type Attachment, type AttachmentSource, endsOf } from "../cni/attachments.ts";
+import { type Attachment, type AttachmentSource, addressesAndLinks } from "../cni/attachments.ts";
 import { capabilitiesOf } from "../cni/capabilities.ts";
 import { loadConfig } from "../cni/config.ts";
 import { addHostPorts, removeHostPorts } from "../cni/hostport.ts";
@@ -46,10 +46,10 @@ import { newId } from "../model/ids.ts";
 import * as layout from "../model/layout.ts";
 import type { OciRuntime } from "../oci/runtime.ts";
 import { podHostname, writeSandboxFiles } from "./files.ts";
-import { removeHolder, startHolder } from "./holder.ts";
+import { removePauseContainer, startPauseContainer } from "./pause-container.ts";
 import { decodeSandbox, encodeSandbox, type SandboxRecord } from "./record.ts";
 import { sandboxSysctls } from "./sysctls.ts";
-import { usersOf } from "./users.ts";
+import { hostIdRangeOf } from "./users.ts";
 
 export interface SandboxOptions extends layout.RuntimePaths, PluginSources {
   clusterId: string;
@@ -173,7 +173,7 @@ export class Sandboxes implements AttachmentSource {
     const options = config.linux?.securityContext?.namespaceOptions;
     const hostNetwork = options?.network === NamespaceMode.NODE;
     const hostIpc = options?.ipc === NamespaceMode.NODE;
-    const users = usersOf(options);
+    const users = hostIdRangeOf(options);
     const pin = (kind: NamespaceKind | "user") => join(layout.namespaceDir(this.#options, id), kind);
     const record: SandboxRecord = {
       id,
@@ -211,7 +211,13 @@ export class Sandboxes implements AttachmentSource {
           mount("shm", record.shm, "tmpfs", MountFlag.NOSUID | MountFlag.NODEV | MountFlag.NOEXEC, `mode=1777,size=${SHM_SIZE}`);
         }
         if (options?.pid === NamespaceMode.POD) {
-          record.holder = await startHolder(this.#options.oci, record, dir, `${this.cgroupParent(record)}/${id}`, this.#options.log);
+          record.holder = await startPauseContainer(
+            this.#options.oci,
+            record,
+            dir,
+            `${this.cgroupParent(record)}/${id}`,
+            this.#options.log,
+          );
         }
       } finally {
         await joined;
@@ -284,7 +290,7 @@ export class Sandboxes implements AttachmentSource {
       if (kinds.length > 0) createNamespaces(others, prepare);
       return;
     }
-    await createUserNamespace(usersOf(config.linux?.securityContext?.namespaceOptions)!, { ...others, user });
+    await createUserNamespace(hostIdRangeOf(config.linux?.securityContext?.namespaceOptions)!, { ...others, user });
     inNamespaces(others, prepare);
   }
 
@@ -292,13 +298,13 @@ export class Sandboxes implements AttachmentSource {
     const { user, ...others } = namespaces;
     const sysctls = sandboxSysctls(config.linux?.sysctls ?? {}, {
       hasOwnNetwork: others.net !== undefined,
-      users: usersOf(config.linux?.securityContext?.namespaceOptions),
+      users: hostIdRangeOf(config.linux?.securityContext?.namespaceOptions),
       isNested: isInUserNamespace(),
     });
-    const { ofUsers = [], rest = [] } = Object.groupBy(Object.entries(sysctls), ([name]) =>
-      sysctlNamespace(name) === "user" ? "ofUsers" : "rest",
+    const { userSysctls = [], rest = [] } = Object.groupBy(Object.entries(sysctls), ([name]) =>
+      sysctlNamespace(name) === "user" ? "userSysctls" : "rest",
     );
-    for (const [name, value] of ofUsers) await setUserSysctl(user!, name, value);
+    for (const [name, value] of userSysctls) await setUserSysctl(user!, name, value);
     inNamespaces(others, () => setSysctls(Object.fromEntries(rest), new Set(Object.keys(others) as NamespaceKind[])));
   }
 
@@ -358,7 +364,7 @@ export class Sandboxes implements AttachmentSource {
   async #teardown(record: SandboxRecord): Promise<void> {
     this.close(record);
     if (record.holder !== undefined) {
-      await removeHolder(this.#options.oci, record.id, this.dir(record));
+      await removePauseContainer(this.#options.oci, record.id, this.dir(record));
       delete record.holder;
     }
     if (record.network !== undefined) {
@@ -387,7 +393,7 @@ export class Sandboxes implements AttachmentSource {
   }
 
   async #removeState(id: string): Promise<void> {
-    await removeHolder(this.#options.oci, id, layout.sandboxDir(this.#options, id));
+    await removePauseContainer(this.#options.oci, id, layout.sandboxDir(this.#options, id));
     await releaseKernelState(this.#options, id);
     await removeTree(layout.sandboxDir(this.#options, id));
   }
@@ -396,7 +402,7 @@ export class Sandboxes implements AttachmentSource {
 function attachmentOf({ id, ips, network, config }: SandboxRecord): Attachment {
   const { name, plugins } = network!.config;
   const hostPorts = plugins.some((p) => p.capabilities?.portMappings) ? [] : portMappings(config);
-  return { sandboxId: id, addresses: ips, links: endsOf(network!.result).links, ownsLinks: name === NETWORK_NAME, hostPorts };
+  return { sandboxId: id, addresses: ips, links: addressesAndLinks(network!.result).links, ownsLinks: name === NETWORK_NAME, hostPorts };
 }
 
 /** Releases a sandbox's namespaces and shared memory. Idempotent. */

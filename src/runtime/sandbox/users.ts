@@ -6,7 +6,7 @@ import type { IdRange } from "../../platform/linux/user-namespace.ts";
 import { NamespaceMode, type NamespaceOption } from "../../rpc/gen/cri/runtime_pb.ts";
 
 /** Returns a pod's host ID range, or undefined if it uses host users. */
-export function usersOf(options: NamespaceOption | undefined): IdRange | undefined {
+export function hostIdRangeOf(options: NamespaceOption | undefined): IdRange | undefined {
   const users = options?.usernsOptions;
   return users?.mode === NamespaceMode.POD ? users.uids[0] : undefined;
 }
@@ -15,7 +15,7 @@ export function usersOf(options: NamespaceOption | undefined): IdRange | undefin
 const overlaysSince = [5, 19] as const;
 
 /** Whether the kernel supports user-namespaced pods. A file system may still lack ID-mapped mounts. */
-export function canHaveUsers(): boolean {
+export function supportsUserNamespaces(): boolean {
   const [major = 0, minor = 0] = release().split(".").map(Number);
   const isNew = major > overlaysSince[0] || (major === overlaysSince[0] && minor >= overlaysSince[1]);
   return isNew && existsSync("/proc/self/ns/user") && Number(readText("/proc/sys/user/max_user_namespaces") ?? 1) > 0;

@@ -11,7 +11,7 @@ import { filesOfTars } from "../build/base-files.ts";
 import { rewriteArchive } from "../build/rewrite-archive.ts";
 import { readArchive, unpackArchive } from "../images/archive.ts";
 import { compressionOfFile } from "../images/compression.ts";
-import { notThere } from "../images/errors.ts";
+import { missingImageError } from "../images/errors.ts";
 import { hex, type ImageConfig, type Index, isIndex, isManifest, type Manifest, MediaType } from "../images/oci.ts";
 import { forThisMachine } from "../images/platforms.ts";
 import { message } from "../model/errors.ts";
@@ -24,7 +24,7 @@ export function containerdImages(socket: string): Pick<ImageTarget, "import" | "
     mustRun([ctrNames.find((name) => which(name)) ?? "ctr", "--address", socket, "--namespace", "k8s.io", "images", ...args]);
   async function exportImage(name: string, dir: string): Promise<ExportedImage> {
     const full = normalise(name);
-    if (!(await ctr("list", "--quiet", `name==${full}`)).includes(full)) throw notThere(name);
+    if (!(await ctr("list", "--quiet", `name==${full}`)).includes(full)) throw missingImageError(name);
     const work = mkdtempSync(join(dir, "export-"));
     try {
       await ctr("export", join(work, "image.tar"), full);

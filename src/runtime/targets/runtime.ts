@@ -6,9 +6,9 @@ import { connect, createClient } from "../../rpc/client.ts";
 import { ImageService, RuntimeService } from "../../rpc/gen/cri/runtime_pb.ts";
 import { Images } from "../../rpc/gen/kubun/runtime/images_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
-import { filesOfFolders } from "../build/base-files.ts";
+import { filesOfDirs } from "../build/base-files.ts";
 import { filesOfList } from "../build/file-list.ts";
-import { notThere } from "../images/errors.ts";
+import { missingImageError } from "../images/errors.ts";
 import type { ImageConfig } from "../images/oci.ts";
 import * as layout from "../model/layout.ts";
 import { containerdImages } from "./containerd.ts";
@@ -56,7 +56,7 @@ export async function remoteTarget(socket: string): Promise<ImageTarget> {
         try {
           await cri.pullImage({ image: { image: name } }, { timeout: TIMEOUT });
         } catch (error) {
-          throw notThere(name, error);
+          throw missingImageError(name, error);
         }
       },
       async remove(name: string) {
@@ -88,16 +88,16 @@ export async function remoteTarget(socket: string): Promise<ImageTarget> {
         },
         async base(name) {
           const image = await inspect(name);
-          if (image === undefined) throw notThere(name);
+          if (image === undefined) throw missingImageError(name);
           const { imageSpec, lowerDirs } = image;
           if (lowerDirs === undefined) throw new Error(OUTDATED);
-          if (process.getuid?.() === 0) return { config: imageSpec, files: filesOfFolders(lowerDirs) };
+          if (process.getuid?.() === 0) return { config: imageSpec, files: filesOfDirs(lowerDirs) };
           const batches = await Array.fromAsync(images.listFiles({ image: name }));
           return { config: imageSpec, files: filesOfList(batches.flatMap(({ files }) => files)) };
         },
         async export(name, options) {
           const image = await inspect(name);
-          if (image === undefined) throw notThere(name);
+          if (image === undefined) throw missingImageError(name);
           async function* repack(index: number) {
             for await (const { data } of images.exportLayer({ image: image!.id, index })) yield data;
           }
@@ -152,17 +152,17 @@ export async function localTarget(root: string): Promise<ImageTarget> {
       try {
         await new Puller(store).pull(name);
       } catch (error) {
-        throw notThere(name, error);
+        throw missingImageError(name, error);
       }
     },
     async base(name) {
       const image = store.find(name);
-      if (image === undefined) throw notThere(name);
-      return { config: store.config(image), files: filesOfFolders(store.lowerDirs(image)) };
+      if (image === undefined) throw missingImageError(name);
+      return { config: store.config(image), files: filesOfDirs(store.lowerDirs(image)) };
     },
     async export(name, options) {
       const image = store.find(name);
-      if (image === undefined) throw notThere(name);
+      if (image === undefined) throw missingImageError(name);
       const { repackLayer } = await import("../build/repack.ts");
       const repack = (index: number) => repackLayer(store.lowerDirs({ layers: [image.layers[index]!] })[0]!);
       return exportRepacked(image.id, store.config(image), repack, options);

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { parseDuration } from "../../api/codec/time.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { initAndRegularContainers } from "../../api/rules/pods.ts";
-import { trusting } from "../../platform/crypto/trust.ts";
+import { tlsTrustOptions } from "../../platform/crypto/trust.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import type { ExtenderConfig } from "../config/types.ts";
 
@@ -42,7 +42,7 @@ function tlsOf({ enableHTTPS, tlsConfig: t = {} }: ExtenderConfig) {
     ...(cert && key ? { cert, key } : {}),
     ...(t.serverName ? { serverName: t.serverName } : {}),
     // As upstream, enableHTTPS without a CA skips verification.
-    ...trusting(ca, t.insecure || (enableHTTPS && !ca)),
+    ...tlsTrustOptions(ca, t.insecure || (enableHTTPS && !ca)),
   };
 }
 

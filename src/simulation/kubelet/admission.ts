@@ -6,17 +6,17 @@ import { condition } from "../../api/rules/conditions.ts";
 import { lasting } from "../../api/rules/pods.ts";
 import { amount } from "../../api/rules/resources.ts";
 import { ActuatedResources } from "../../pod/actuated.ts";
-import type { Place } from "../../pod/admission.ts";
+import type { AdmissionContext } from "../../pod/admission.ts";
 import { POD_LEVEL, withAllocation } from "../../pod/allocations.ts";
 import { podResourcesStatus } from "../../pod/pod-resources-status.ts";
 import { findContainer } from "../../pod/runtime-pod.ts";
 import { SysctlAllowlist } from "../../pod/sysctls.ts";
 import { isObserved, restoredRuntime, statusesOf } from "./runtime.ts";
 
-export function placeOf(node: core.Node, gates: FeatureGates): Place {
+export function placeOf(node: core.Node, gates: FeatureGates): AdmissionContext {
   const { pods = "0", cpu = "0", memory = "0", ...rest } = node.status?.allocatable ?? {};
   return {
-    room: { "ephemeral-storage": "0", ...rest, pods: amount("pods", pods), cpu, memory },
+    allocatable: { "ephemeral-storage": "0", ...rest, pods: amount("pods", pods), cpu, memory },
     node,
     sysctls: new SysctlAllowlist([], gates),
     apparmor: true,
@@ -34,7 +34,7 @@ export function withReportedResources(pod: core.Pod, gates: FeatureGates): core.
   for (const { name } of lasting(pod.spec)) {
     const [run, reported] = [findContainer(rt, name), statuses.find((status) => status.name === name)?.resources];
     // A status also has limits that the container inherits, so it is compared with the status of the wanted resources.
-    const wanted = run && new ActuatedResources().has(run);
+    const wanted = run && new ActuatedResources().resourcesOf(run);
     if (reported && wanted && !deepEqual(amountsOf(reported), amountsOf(wanted))) held.set(name, reported);
   }
   const { resources, allocatedResources } = pod.status;

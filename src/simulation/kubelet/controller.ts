@@ -12,7 +12,7 @@ import { configMaps, keyOf, persistentVolumeClaims, pods, secrets } from "../../
 import { ExponentialLimiter, type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Clock } from "../../platform/time/clock.ts";
-import { statusPatch, withEndsKept } from "../../pod/status-patch.ts";
+import { preserveTerminatedStates, statusPatch } from "../../pod/status-patch.ts";
 import { withReportedResources } from "./admission.ts";
 import { isStrict } from "./behavior.ts";
 import { type Obstacles, obstaclesOf } from "./references.ts";
@@ -159,7 +159,7 @@ export class SimulatedKubelet {
       allocateIP,
     });
     this.#deferred[condition({ status }, "PodResizePending")?.reason === "Deferred" ? "add" : "delete"](nodeName, keyOf(pod));
-    const patch = statusPatch(pod.status ?? {}, withEndsKept(pod.spec, pod.status ?? {}, status));
+    const patch = statusPatch(pod.status ?? {}, preserveTerminatedStates(pod.spec, pod.status ?? {}, status));
     // The status is the runtime's state, so it must not be computed from a stale pod.
     const body = { metadata: { resourceVersion }, status: patch };
     const written =

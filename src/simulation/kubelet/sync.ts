@@ -8,15 +8,15 @@ import { restartsAfter } from "../../api/rules/restarts.ts";
 import type { EventType } from "../../client/events.ts";
 import { computePodActions, type PodActions } from "../../pod/actions.ts";
 import { ActuatedResources } from "../../pod/actuated.ts";
-import { refusal } from "../../pod/admission.ts";
+import { admissionFailure } from "../../pod/admission.ts";
 import { Allocations, type PendingResize, resizeMessage } from "../../pod/allocations.ts";
 import { Backoff } from "../../pod/backoff.ts";
 import type { WaitReason } from "../../pod/container-status.ts";
-import { type Ended, timeLeft } from "../../pod/lifecycle.ts";
+import { type TerminationCause, timeLeft } from "../../pod/lifecycle.ts";
+import type { ProbeResults } from "../../pod/probe-results.ts";
 import { backoffKey, crashLoop, crashLoopWait } from "../../pod/restarts.ts";
 import { findContainer, isLive, type RuntimeContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
 import { podStatus } from "../../pod/status.ts";
-import type { Verdicts } from "../../pod/verdicts.ts";
 import { placeOf, withReportedResources } from "./admission.ts";
 import { type Behavior, behaviorOf, completable, completes, isStrict } from "./behavior.ts";
 import type { Obstacles } from "./references.ts";
@@ -54,7 +54,7 @@ const MIN_LOOP_PERIOD = 1000;
 /** The number of restarts after which the backoff is at its limit. */
 const maxDoublings = Math.ceil(Math.log2(crashLoop.max / crashLoop.initial)) + 1;
 
-const verdicts: Verdicts = { livenessFailed: () => false, startupFailed: () => false, started: () => true };
+const probeResults: ProbeResults = { livenessFailed: () => false, startupFailed: () => false, started: () => true };
 
 class PodSync {
   readonly #input: SyncInput;
@@ -67,7 +67,7 @@ class PodSync {
   /** With the resources that the node has granted, and the newest status. */
   #pod: core.Pod;
   #pendingResize: PendingResize | undefined;
-  #ended: Ended | undefined;
+  #ended: TerminationCause | undefined;
   #nextIn = Number.POSITIVE_INFINITY;
 
   constructor(pod: core.Pod, input: SyncInput) {
@@ -109,7 +109,7 @@ class PodSync {
   #admit(): void {
     const { node, gates, others } = this.#input;
     if (this.#pod.status?.startTime || this.#pod.metadata.deletionTimestamp || !isStrict(node)) return;
-    const refused = refusal(this.#pod, others(), placeOf(node, gates));
+    const refused = admissionFailure(this.#pod, others(), placeOf(node, gates));
     if (!refused) return;
     this.#event("Warning", refused.reason, refused.message);
     this.#ended = { reason: refused.reason, message: `Pod was rejected: ${refused.message}`, rejected: true };
@@ -119,8 +119,8 @@ class PodSync {
   #resized(wanted: core.Pod, held: core.Pod): core.Pod {
     const { node, gates, others } = this.#input;
     const allocations = new Allocations();
-    allocations.take(held);
-    const { pod, pending, resized } = allocations.settle(wanted, others(), placeOf(node, gates));
+    allocations.add(held);
+    const { pod, pending, resized } = allocations.allocate(wanted, others(), placeOf(node, gates));
     this.#pendingResize = pending;
     const before = condition(wanted, "PodResizePending");
     if (pending && (before?.reason !== pending.reason || before.observedGeneration !== wanted.metadata.generation))
@@ -152,17 +152,17 @@ class PodSync {
     const status = podStatus(this.#pod, this.#rt, {
       gates,
       now,
-      verdicts,
+      probeResults,
       runtimeName: RUNTIME_NAME,
       hostIPs: [hostIP],
       reasons: this.#reasons,
-      started: verdicts.started,
+      started: probeResults.started,
       ready: isReady,
-      resources: (run) => this.#resources.has(run),
+      resources: (run) => this.#resources.resourcesOf(run),
       supportsRecursiveReadOnly: true,
       terminal: false,
       ...(end ?? { pendingResize: this.#pendingResize }),
-      ended: end || this.#ended?.rejected ? this.#ended : undefined,
+      termination: end || this.#ended?.rejected ? this.#ended : undefined,
     });
     this.#pod = { ...this.#pod, status };
   }
@@ -199,7 +199,7 @@ class PodSync {
   /** Carries out the kubelet's actions, and returns whether they changed anything. */
   #act(): boolean {
     const [pod, rt] = [this.#pod, this.#rt];
-    const actions = computePodActions(pod, rt, verdicts);
+    const actions = computePodActions(pod, rt, probeResults);
     if (actions.reset) return this.#removeAll(actions.reset);
     if (actions.killPod && !actions.createSandbox) {
       const isUp = rt.sandboxes.some(({ ready }) => ready);

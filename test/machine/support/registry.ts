@@ -61,7 +61,7 @@ export async function startRegistry(): Promise<Registry> {
   undo.defer(() => rmSync(dir, { recursive: true, force: true }));
 
   const validity = { notBefore: new Date(Date.now() - DAY), notAfter: new Date(Date.now() + DAY) };
-  const ca = issue({ commonName: "registry-ca", authority: true, ...validity });
+  const ca = issue({ commonName: "registry-ca", isCa: true, ...validity });
   const server = issue({ commonName: "registry", usages: ["serverAuth"], hosts: ["127.0.0.1", HOST_ADDRESS], ...validity }, ca);
   const port = freePort();
   const http = { addr: `127.0.0.1:${port}`, tls: { certificate: "cert.pem", key: "key.pem" } };

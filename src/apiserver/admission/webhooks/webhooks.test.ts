@@ -22,7 +22,7 @@ const directory = mkdtempSync(join(tmpdir(), "kubun-webhooks-"));
 
 beforeAll(async () => {
   const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
-  const ca = issue({ commonName: "ca", authority: true, ...times });
+  const ca = issue({ commonName: "ca", isCa: true, ...times });
   const tls = issue({ commonName: "hook", hosts: ["127.0.0.1"], usages: ["serverAuth"], ...times }, ca);
   caBundle = Buffer.from(ca.cert).toString("base64");
   hooks = Bun.serve({

@@ -3,7 +3,7 @@
 import { readFile } from "node:fs/promises";
 import type { RestConfig } from "../../../client/http.ts";
 import { loadKubeconfig } from "../../../client/kubeconfig.ts";
-import { trusting } from "../../../platform/crypto/trust.ts";
+import { tlsTrustOptions } from "../../../platform/crypto/trust.ts";
 import { directFetch } from "../../../platform/runtime/direct-fetch.ts";
 
 /** Milliseconds that an answer may take. */
@@ -98,7 +98,7 @@ export class ReviewClient {
       body,
       signal: AbortSignal.timeout(this.#options.timeout ?? TIMEOUT),
       tls: {
-        ...trusting(ca, insecureSkipTlsVerify),
+        ...tlsTrustOptions(ca, insecureSkipTlsVerify),
         ...(cert ? { cert, key } : {}),
         ...(tlsServerName ? { serverName: tlsServerName } : {}),
       },

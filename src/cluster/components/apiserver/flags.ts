@@ -11,7 +11,7 @@ import type { ApiServerOptions } from "../../../apiserver/mod.ts";
 import { type AuthorizationMode, apiServerOptions } from "../../../apiserver/model/settings.ts";
 import { readTextFile } from "../../../platform/text-file.ts";
 import { type ComponentFlags, managed, verbosityIsShared, type Warn } from "../model/arguments.ts";
-import { each, tunes } from "../model/unused-flags.ts";
+import { each, ignoredFlag } from "../model/unused-flags.ts";
 import { unusedApiserverFlags } from "../upstream/apiserver.ts";
 import { admissionFlags, openAdmission } from "./admission-flags.ts";
 import { auditFlags, auditOptions } from "./audit-flags.ts";
@@ -70,7 +70,7 @@ export const apiServerFlags = {
     "etcd-servers-overrides": managed("all objects are in one etcd, which backups rely on"),
     ...each(
       "peer-ca-file peer-advertise-ip peer-advertise-port",
-      tunes("the API servers of a cluster reach each other at their own addresses, with its CA"),
+      ignoredFlag("the API servers of a cluster reach each other at their own addresses, with its CA"),
     ),
     "secure-port": ownFlag("port"),
     "advertise-address": ownFlag("node-ip"),

@@ -12,7 +12,7 @@ import { SpecError } from "../../model/spec-error.ts";
 import { versionOf } from "../../model/upgrade.ts";
 import { type ConfigKind, configDirFlag, configFlag, flagsOfConfig, readConfig } from "./component-config.ts";
 import { gateWarnings } from "./gate-warnings.ts";
-import { checkUnused, notEnforced, refuses, type Unused, type UnusedFlags, unusedFlags } from "./unused-flags.ts";
+import { checkUnused, notEnforced, rejectedFlag, type Unused, type UnusedFlags, unusedFlags } from "./unused-flags.ts";
 
 export interface ComponentFlags<F extends Options = Options, S extends Options = Options> {
   /** The name of the component's command, and of `--NAME-arg`. */
@@ -28,7 +28,7 @@ export interface ComponentFlags<F extends Options = Options, S extends Options =
 }
 
 /** A flag that the cluster decides; `instead` says what to do. The `silent` values are what the cluster does anyway. */
-export const managed = (instead: string, ...silent: string[]): Unused => refuses(`the cluster sets it; ${instead}`, ...silent);
+export const managed = (instead: string, ...silent: string[]): Unused => rejectedFlag(`the cluster sets it; ${instead}`, ...silent);
 
 export const verbosityIsShared: UnusedFlags = { v: managed("use -v of 'kubun up'") };
 

@@ -15,10 +15,10 @@ export interface Unused {
 
 export type UnusedFlags = Readonly<Record<string, Unused>>;
 
-export const tunes = (why: string, ...silent: string[]): Unused => ({ silent: ["", ...silent], why });
-export const toggles = (why: string, silent: "true" | "false"): Unused => ({ silent: [silent], boolean: true, why });
-export const refuses = (why: string, ...silent: string[]): Unused => ({ silent: ["", ...silent], refused: true, why });
-export const refusesOn = (why: string): Unused => ({ silent: ["false"], boolean: true, refused: true, why });
+export const ignoredFlag = (why: string, ...silent: string[]): Unused => ({ silent: ["", ...silent], why });
+export const ignoredBoolean = (why: string, silent: "true" | "false"): Unused => ({ silent: [silent], boolean: true, why });
+export const rejectedFlag = (why: string, ...silent: string[]): Unused => ({ silent: ["", ...silent], refused: true, why });
+export const rejectedIfTrue = (why: string): Unused => ({ silent: ["false"], boolean: true, refused: true, why });
 export const restricts = (unused: Unused): Unused => ({ ...unused, restricts: true });
 
 const NOT_ENFORCED = " is not enforced: ";

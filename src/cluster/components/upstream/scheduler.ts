@@ -1,6 +1,6 @@
 // kube-scheduler's flags that kubun does not implement.
 import type { ConfigKind } from "../model/component-config.ts";
-import { refuses, type UnusedFlags } from "../model/unused-flags.ts";
+import { rejectedFlag, type UnusedFlags } from "../model/unused-flags.ts";
 import { client, common, delegated, leader, serving, versioned } from "./common.ts";
 
 export const unusedSchedulerFlags: UnusedFlags = {
@@ -10,7 +10,7 @@ export const unusedSchedulerFlags: UnusedFlags = {
   ...delegated,
   ...client,
   ...leader,
-  "write-config-to": refuses("the scheduler does not write its configuration"),
+  "write-config-to": rejectedFlag("the scheduler does not write its configuration"),
 };
 
 export const schedulerConfig: ConfigKind = {

@@ -4,7 +4,7 @@
 import { UsageError } from "../../../api/options/usage-error.ts";
 import { generationOf } from "../../../api/rules/generation.ts";
 import type { Component, ComponentStatus } from "../../../platform/component.ts";
-import { trusting } from "../../../platform/crypto/trust.ts";
+import { tlsTrustOptions } from "../../../platform/crypto/trust.ts";
 import { readText } from "../../../platform/files.ts";
 import { logger } from "../../../platform/log.ts";
 import { directFetch } from "../../../platform/runtime/direct-fetch.ts";
@@ -23,7 +23,7 @@ const INTERVAL = 2000;
 
 /** Rejects unless the server has a certificate of this CA. It needs neither credentials nor a quorum. */
 export async function fetchGeneration(server: string, ca: string, timeout = PROBE_TIMEOUT): Promise<number> {
-  const tls = { ...trusting(ca), serverName: "kubernetes.default.svc" };
+  const tls = { ...tlsTrustOptions(ca), serverName: "kubernetes.default.svc" };
   const response = await directFetch(`${server}/version`, { tls, signal: AbortSignal.timeout(timeout) });
   await response.arrayBuffer();
   return generationOf(response);

@@ -25,10 +25,10 @@ export const nameOfMember = ({ name, peerURLs }: Pick<EtcdMember, "name" | "peer
 /** Throws UsageError if etcd would never promote the joiner, or mistake it for another member. */
 export async function checkVoters(api: MembersApi, members: readonly EtcdMember[], { name, peerUrl }: Joiner): Promise<void> {
   const voters = members.filter((member) => !member.isLearner);
-  const twin = voters.find((member) => member.name === name || member.peerURLs.includes(peerUrl));
-  if (twin) {
+  const duplicate = voters.find((member) => member.name === name || member.peerURLs.includes(peerUrl));
+  if (duplicate) {
     throw new UsageError(
-      `the control plane machine ${twin.name} (${twin.peerURLs.join()}) has this machine's name or address; if this machine replaces it, run 'kubun machines remove ${twin.name}' on a control plane machine first`,
+      `the control plane machine ${duplicate.name} (${duplicate.peerURLs.join()}) has this machine's name or address; if this machine replaces it, run 'kubun machines remove ${duplicate.name}' on a control plane machine first`,
     );
   }
   for (const voter of voters) {

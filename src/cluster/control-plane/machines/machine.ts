@@ -9,7 +9,7 @@ import { pingStore } from "../../../client/external-etcd.ts";
 import { endpointSlices } from "../../../client/resources.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
 import type { Component } from "../../../platform/component.ts";
-import { trusting } from "../../../platform/crypto/trust.ts";
+import { tlsTrustOptions } from "../../../platform/crypto/trust.ts";
 import { logger } from "../../../platform/log.ts";
 import { directFetch } from "../../../platform/runtime/direct-fetch.ts";
 import { waitAtMost } from "../../../platform/time/wait.ts";
@@ -21,9 +21,9 @@ import { SLICE_SELECTOR } from "./dns-slices.ts";
 import type { Fence } from "./fence.ts";
 import { memberProblems, versionProblems } from "./member-status.ts";
 import { electionIdentity, type Membership, readMembership, writeMembership } from "./membership.ts";
-import { RecordKeeper, syncDnsSlices } from "./record-keeper.ts";
+import { RecordReconciler, syncDnsSlices } from "./record-reconciler.ts";
 import { deleteRecord, httpsUrl, type MachineRecord, type MachineRecords, readRecords } from "./records.ts";
-import type { MemberPlace, StoreMember } from "./store-member.ts";
+import type { StoreMember, StoreMemberOptions } from "./store-member.ts";
 
 const log = logger("kubun");
 
@@ -34,7 +34,7 @@ const STATUS_TIMEOUT = 3000;
 /** Milliseconds that a stop may spend on withdrawing the DNS server. */
 const WITHDRAW_TIMEOUT = 1000;
 
-export interface MachineOptions extends MemberPlace {
+export interface MachineOptions extends StoreMemberOptions {
   /** Whether this machine joined the cluster, rather than created it. */
   hasJoined: boolean;
   /** The API server's port. */
@@ -52,14 +52,14 @@ export interface MachineOptions extends MemberPlace {
   /** The Kubernetes version. */
   version: string;
   /** Makes the controllers and the scheduler depend on leader election. Idempotent. */
-  standForElection(identity: string): Promise<void>;
+  enableLeaderElection(identity: string): Promise<void>;
 }
 
 export class ControlPlaneMachine implements Component {
   readonly name = "control plane machine";
   #options: MachineOptions;
   #member: StoreMember | undefined;
-  #keeper: RecordKeeper | undefined;
+  #recordReconciler: RecordReconciler | undefined;
   #dns: DnsEndpoint | undefined;
   #poll: ReturnType<typeof setTimeout> | undefined;
   #stopping: Promise<void> | undefined;
@@ -110,18 +110,18 @@ export class ControlPlaneMachine implements Component {
 
   /** Returns the status of all control plane machines, or undefined while this is the only one and expects no other. */
   async status(): Promise<{ members: MemberStatus[]; problems: Problem[] } | undefined> {
-    if (!this.#keeper) return undefined;
+    if (!this.#recordReconciler) return undefined;
     const hasQuorum = Promise.race([
       pingStore(this.#options.client).then(Boolean, () => false),
       delay(STATUS_TIMEOUT, false, { ref: false }),
     ]);
-    const members = await (this.#member ? this.#etcdMembers(this.#member) : this.#apiServers(this.#keeper));
+    const members = await (this.#member ? this.#etcdMembers(this.#member) : this.#apiServers(this.#recordReconciler));
     members.sort((a, b) => a.name.localeCompare(b.name));
-    return { members, problems: [...memberProblems(members, await hasQuorum), ...versionProblems(this.#keeper.records)] };
+    return { members, problems: [...memberProblems(members, await hasQuorum), ...versionProblems(this.#recordReconciler.records)] };
   }
 
   async #etcdMembers({ store }: StoreMember): Promise<MemberStatus[]> {
-    const records = this.#keeper?.records;
+    const records = this.#recordReconciler?.records;
     return (await store.member.members()).map(({ id, name, role, urls, problem }) => ({
       name: name || id,
       server: records?.get(name)?.server ?? "",
@@ -132,8 +132,8 @@ export class ControlPlaneMachine implements Component {
     }));
   }
 
-  #apiServers({ records }: RecordKeeper): Promise<MemberStatus[]> {
-    const tls = trusting(this.#options.ca);
+  #apiServers({ records }: RecordReconciler): Promise<MemberStatus[]> {
+    const tls = tlsTrustOptions(this.#options.ca);
     const probe = async (server: string): Promise<string> => {
       const response = await directFetch(`${server}/readyz`, { tls, signal: AbortSignal.timeout(STATUS_TIMEOUT) });
       await response.arrayBuffer();
@@ -162,10 +162,10 @@ export class ControlPlaneMachine implements Component {
 
   /** The record is published last, and no machine can join before that, so two controller managers are never active at once. */
   async #admitPeers(membership: Membership): Promise<void> {
-    if (this.#keeper) return;
-    const { name, api, store, fence, standForElection } = this.#options;
+    if (this.#recordReconciler) return;
+    const { name, api, store, fence, enableLeaderElection } = this.#options;
     await fence.start();
-    await standForElection(electionIdentity(name, membership));
+    await enableLeaderElection(electionIdentity(name, membership));
     if (store.alone) {
       const { StoreMember } = await import("./store-member.ts");
       this.#member ??= new StoreMember(this.#options, store.alone);
@@ -173,8 +173,14 @@ export class ControlPlaneMachine implements Component {
     }
     if (this.#stopping) return;
     const isMember = (machine: string) => this.#member?.store.member.state.membership.members.some((m) => m.name === machine) ?? true;
-    this.#keeper = new RecordKeeper({ api, name, record: this.#record(), isMember, onListed: (records) => this.#savePeers(records) });
-    await this.#keeper.start();
+    this.#recordReconciler = new RecordReconciler({
+      api,
+      name,
+      record: this.#record(),
+      isMember,
+      onListed: (records) => this.#savePeers(records),
+    });
+    await this.#recordReconciler.start();
   }
 
   /** Saves the peers for use without a quorum, and by commands while this machine is stopped. */
@@ -193,8 +199,8 @@ export class ControlPlaneMachine implements Component {
 
   async #stop(): Promise<void> {
     clearTimeout(this.#poll);
-    await waitAtMost(this.#keeper?.withdrawDns(), WITHDRAW_TIMEOUT);
-    await this.#keeper?.stop();
+    await waitAtMost(this.#recordReconciler?.withdrawDns(), WITHDRAW_TIMEOUT);
+    await this.#recordReconciler?.stop();
   }
 }
 

@@ -35,7 +35,7 @@ const CONTACT_TIMEOUT = 30_000;
 const wasRemoved = (): string =>
   `this machine was removed from the cluster; run ${remedy("leave")} here, and join it again with a new token`;
 
-export interface MemberPlace {
+export interface StoreMemberOptions {
   dir: DataDir;
   /** The name of the machine's node. */
   name: string;
@@ -56,7 +56,7 @@ export function etcdClientTls(dir: DataDir): TlsClientOptions {
 }
 
 /** Returns etcd's standard ports, or free ones if those are taken. The choice is made once. */
-async function portsOf({ dir, address }: MemberPlace): Promise<NonNullable<Membership["ports"]>> {
+async function portsOf({ dir, address }: StoreMemberOptions): Promise<NonNullable<Membership["ports"]>> {
   const membership = readMembership(dir)!;
   if (membership.ports) return membership.ports;
   const choose = (port: number) =>
@@ -70,15 +70,15 @@ async function portsOf({ dir, address }: MemberPlace): Promise<NonNullable<Membe
 
 export class StoreMember implements Component {
   readonly name = "etcd";
-  readonly #place: MemberPlace;
+  readonly #options: StoreMemberOptions;
   readonly #stop = new AbortController();
   #store: Store | undefined;
   #certificate: Certificate | undefined;
   #network!: StoreNetwork;
 
   /** @param running a store that started alone, whose ports `start` opens */
-  constructor(place: MemberPlace, running?: Store) {
-    this.#place = place;
+  constructor(place: StoreMemberOptions, running?: Store) {
+    this.#options = place;
     this.#store = running;
   }
 
@@ -102,7 +102,7 @@ export class StoreMember implements Component {
     if (this.#store) await this.#store.expose(this.#network);
     else await this.#open();
     this.#certificate!.onRenewed((pair) => this.store.useCertificate(pair));
-    const { dir, progress } = this.#place;
+    const { dir, progress } = this.#options;
     const joinQuorum = () => this.#updatePeerUrl().then(() => this.#waitForQuorum());
     await (progress && !readMembership(dir)!.joining ? progress.run(QUORUM_STEP, joinQuorum) : joinQuorum());
   }
@@ -126,8 +126,8 @@ export class StoreMember implements Component {
   }
 
   async #describeNetwork(): Promise<StoreNetwork> {
-    const { dir, name, address, renewal } = this.#place;
-    const ports = await portsOf(this.#place);
+    const { dir, name, address, renewal } = this.#options;
+    const ports = await portsOf(this.#options);
     const pki = Pki.open(dir.file("pki/etcd"));
     if (!this.#certificate) {
       renewal.issue(pki, clientSpec);
@@ -147,7 +147,7 @@ export class StoreMember implements Component {
   }
 
   async #open(): Promise<void> {
-    const { dir, name, timing } = this.#place;
+    const { dir, name, timing } = this.#options;
     const { joining } = readMembership(dir)!;
     const dataDir = dir.file("etcd");
     const options: StoreOptions = { ...timing, ...this.#network, dataDir, unattended: true };

@@ -28,7 +28,7 @@ export interface BaseSources {
 const ACCESS_DENIED = /\b40[13]\b|access denied|authoriz/i;
 
 /** Whether an image matches a platform such as "linux/arm64". As in Docker, any architecture matches if no platform was requested. */
-const suits = (architecture: string | undefined, platform: string): boolean =>
+const matchesPlatform = (architecture: string | undefined, platform: string): boolean =>
   platform === ownPlatform || architecture === platform.split("/")[1];
 
 async function saved({ program, id }: EngineImage, scratch: string): Promise<ExportedImage> {
@@ -49,7 +49,7 @@ async function saved({ program, id }: EngineImage, scratch: string): Promise<Exp
 
 async function inEngine(name: string, platform: string, scratch: string): Promise<LocalImage | undefined> {
   const image = await inspectImage(name, enginePrograms());
-  if ("problems" in image || !suits(image.architecture, platform)) return undefined;
+  if ("problems" in image || !matchesPlatform(image.architecture, platform)) return undefined;
   // Engines also match by ID, and Podman matches the same name in any registry. Podman names a local build of app:1 localhost/app:1.
   const isSameName = (tag: string) => [tag, tag.replace(/^localhost\//, "")].map(normalise).includes(normalise(name));
   if (!name.includes("@") && !image.tags.some(isSameName)) return undefined;
@@ -59,7 +59,7 @@ async function inEngine(name: string, platform: string, scratch: string): Promis
 async function inCluster(name: string, platform: string, { cluster, scratch }: BaseSources): Promise<LocalImage | undefined> {
   const nodes = await cluster();
   const found = await nodes?.find(normalise(name));
-  if (found === undefined || !suits(found.architecture, platform)) return undefined;
+  if (found === undefined || !matchesPlatform(found.architecture, platform)) return undefined;
   return { id: found.id, holder: "cluster", export: () => nodes!.export(normalise(name), { dir: scratch }) };
 }
 

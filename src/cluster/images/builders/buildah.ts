@@ -78,11 +78,11 @@ export class Buildah implements Builder {
     return `${this.#program.name === "podman" ? "Podman" : "Buildah"} ${version}`;
   }
 
-  takes([name, value = ""]: BuildFlag): boolean {
+  supportsFlag([name, value = ""]: BuildFlag): boolean {
     return name !== "cache-to" || isRepository(value);
   }
 
-  async attempt(dockerfile: string, scratch: string): Promise<string | undefined> {
+  async testBuild(dockerfile: string, scratch: string): Promise<string | undefined> {
     const dir = dirname(writeDockerfile(dockerfile, scratch));
     // With a fixed time, a repeated attempt adds nothing to the cache.
     const { code, stderr } = await this.#program.result(

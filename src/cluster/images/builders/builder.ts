@@ -40,9 +40,9 @@ export interface Builder {
   /** Such as "Buildah 1.28.2". */
   title(): Promise<string>;
   /** Whether the builder supports the flag. */
-  takes(flag: BuildFlag): boolean;
+  supportsFlag(flag: BuildFlag): boolean;
   /** Runs a silent test build and discards the image. Returns the error output if it fails. */
-  attempt(dockerfile: string, scratch: string): Promise<string | undefined>;
+  testBuild(dockerfile: string, scratch: string): Promise<string | undefined>;
   /** Makes an image available to the next build, and returns the name by which its Dockerfile finds it. */
   provide(base: BaseImage, request: Pick<BuildRequest, "flags" | "scratch">): Promise<string>;
   /** Shows the build on stderr. Returns a Docker archive in `scratch` that holds the image. */

@@ -47,7 +47,7 @@ function remedyFor({ kind }: Builder, { buildah, instead }: Pick<Feature, "build
 }
 
 async function supports(builder: Builder, { sample, rejection }: Feature, scratch: string): Promise<boolean> {
-  const attempt = (lines: string) => builder.attempt(`FROM scratch\n${lines}\n`, scratch);
+  const attempt = (lines: string) => builder.testBuild(`FROM scratch\n${lines}\n`, scratch);
   const error = await attempt(sample);
   if (error === undefined) return true;
   // A builder that fails on a plain copy too has another problem, which the build will show.
@@ -57,7 +57,7 @@ async function supports(builder: Builder, { sample, rejection }: Feature, scratc
 /** Returns what the builder lacks and the remedy, if it cannot do the build. */
 async function assess(builder: Builder, { dockerfile, instructions, flags, scratch }: Needs): Promise<Choice | string> {
   const lacks = async (what: string, remedy: string) => `${await builder.title()} does not support ${what}: ${remedy}`;
-  const flag = flags.find((flag) => !builder.takes(flag));
+  const flag = flags.find((flag) => !builder.supportsFlag(flag));
   if (flag !== undefined) return await lacks(flagArguments([flag])[0]!, "use Docker with buildx");
   const { syntax } = dockerfile.directives;
   // Docker downloads the frontend that the directive names, and that frontend determines which features work.

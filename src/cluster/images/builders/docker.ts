@@ -13,7 +13,7 @@ import { stageContext } from "../../../runtime/build/stage.ts";
 import { unpackArchive } from "../../../runtime/images/archive.ts";
 import { bytesOf } from "../../../runtime/images/bytes.ts";
 import { hex, type Index, parseConfig } from "../../../runtime/images/oci.ts";
-import { giveTree } from "../../model/owner.ts";
+import { chownTree } from "../../model/owner.ts";
 import {
   BASE_REPOSITORY,
   type BaseImage,
@@ -27,7 +27,7 @@ import {
   type LocalImage,
   writeDockerfile,
 } from "./builder.ts";
-import { type Program, waysToRun } from "./program.ts";
+import { invocationsOf, type Program } from "./program.ts";
 
 /** Docker tries each line of an ignore file on each file, so past this many a copy of the context is quicker. */
 const MAX_IGNORE_LINES = 1000;
@@ -62,11 +62,11 @@ export class Docker implements Builder {
 
   /** Finds Docker. Returns undefined if its daemon does not respond or lacks BuildKit. */
   static async find(): Promise<Docker | undefined> {
-    for (const program of waysToRun("docker", { DOCKER_BUILDKIT: "1" })) {
-      const { code, stdout } = await program.ask("version", "--format={{.Client.Version}} {{.Server.Version}}");
+    for (const program of invocationsOf("docker", { DOCKER_BUILDKIT: "1" })) {
+      const { code, stdout } = await program.probe("version", "--format={{.Client.Version}} {{.Server.Version}}");
       if (code !== 0) continue;
       const [client = "", server = ""] = stdout.trim().split(" ");
-      const driver = /^Driver:\s*(\S+)/m.exec((await program.ask("buildx", "inspect")).stdout)?.[1];
+      const driver = /^Driver:\s*(\S+)/m.exec((await program.probe("buildx", "inspect")).stdout)?.[1];
       // BuildKit came with Docker 18. Podman, under the name docker, has a lower version.
       const major = Number.parseInt(client, 10);
       if (major >= 18 && (driver !== undefined || major < NEEDS_BUILDX)) return new Docker(program, server, driver);
@@ -78,7 +78,7 @@ export class Docker implements Builder {
     return `Docker ${this.#version}${this.#driver === undefined ? " without buildx" : ""}`;
   }
 
-  takes([name]: BuildFlag): boolean {
+  supportsFlag([name]: BuildFlag): boolean {
     return this.#driver !== undefined || !buildxFlags.includes(name);
   }
 
@@ -89,11 +89,11 @@ export class Docker implements Builder {
   /** Lets the user as whom Docker runs read the inputs. */
   async #shareInputs(scratch: string): Promise<void> {
     const { user } = this.#program;
-    await giveTree(inputsDir(scratch), user);
+    await chownTree(inputsDir(scratch), user);
     if (user) chownSync(scratch, user.uid, user.gid);
   }
 
-  async attempt(dockerfile: string, scratch: string): Promise<string | undefined> {
+  async testBuild(dockerfile: string, scratch: string): Promise<string | undefined> {
     const dir = dirname(writeDockerfile(dockerfile, scratch));
     await this.#shareInputs(scratch);
     const { code, stderr } = await this.#program.result(...this.#buildCommand, "--network=none", "--output=type=tar,dest=/dev/null", dir);
@@ -128,7 +128,7 @@ export class Docker implements Builder {
       mkdirSync(partial, { mode: 0o700 });
       writeArchive(archive, "base", await image.export());
       await unpackArchive(archive, partial);
-      await giveTree(partial, this.#program.user);
+      await chownTree(partial, this.#program.user);
       if (existsSync(dir)) await removeTree(partial);
       else renameSync(partial, dir);
     }

@@ -1,12 +1,12 @@
 // The images in the user's own Docker and Podman.
-import { type Program, waysToRun } from "./program.ts";
+import { invocationsOf, type Program } from "./program.ts";
 
 export const engines = ["docker", "podman"] as const;
 export type Engine = (typeof engines)[number];
 
 /** The installed engines, in lookup order. The invoking user's Podman comes before root's Docker. */
 export const enginePrograms = (wanted: readonly Engine[] = engines): Program[] =>
-  wanted.flatMap((name) => waysToRun(name)).sort((a, b) => Number(a.user === undefined) - Number(b.user === undefined));
+  wanted.flatMap((name) => invocationsOf(name)).sort((a, b) => Number(a.user === undefined) - Number(b.user === undefined));
 
 export interface EngineImage {
   program: Program;
@@ -21,7 +21,7 @@ export interface EngineImage {
 export async function inspectImage(name: string, programs: readonly Program[]): Promise<EngineImage | { problems: string[] }> {
   const problems = new Set<string>();
   for (const program of programs) {
-    const { code, stdout, stderr } = await program.ask("image", "inspect", name);
+    const { code, stdout, stderr } = await program.probe("image", "inspect", name);
     if (code !== 0) {
       problems.add(`${program.name}: ${stderr.trim() || `exit code ${code}`}`);
       continue;

@@ -25,7 +25,7 @@ export class Program {
   }
 
   /** Runs a short command with a timeout, and captures its output. */
-  ask(...args: string[]): Promise<RunResult> {
+  probe(...args: string[]): Promise<RunResult> {
     return run([...this.#prefix, ...args], { env: this.#env, timeout: PROBE_TIMEOUT });
   }
 
@@ -35,7 +35,7 @@ export class Program {
   }
 
   async succeeds(...args: string[]): Promise<boolean> {
-    return (await this.ask(...args)).code === 0;
+    return (await this.probe(...args)).code === 0;
   }
 
   /** Returns what a command prints. Throws with its error message. */
@@ -71,7 +71,7 @@ export class Program {
  * The ways to run an installed program, the preferred one first. Under sudo that is as the calling user, whose Docker context,
  * rootless daemon, images and credentials it then has.
  */
-export function waysToRun(name: string, env: NodeJS.ProcessEnv = {}): Program[] {
+export function invocationsOf(name: string, env: NodeJS.ProcessEnv = {}): Program[] {
   if (which(name) === undefined) return [];
   const user = sudoUser();
   if (user === undefined || which("setpriv") === undefined) return [new Program(name, [], env)];

@@ -7,9 +7,9 @@ import { pods } from "../../../client/resources.ts";
 import { cgroupDirs, createCgroup } from "../../../platform/linux/cgroup.ts";
 import { mountsUnder } from "../../../platform/linux/mount.ts";
 import { dial } from "../../cri/client.ts";
-import { endPods } from "../../end-pods.ts";
 import { podCgroup, podsCgroup } from "../../model/cgroup-names.ts";
 import { removeAllPods } from "../../remove-all.ts";
+import { terminatePods } from "../../terminate-pods.ts";
 import { container, eventually, IMAGE } from "../node.ts";
 import { FOREVER, type Subject } from "./subject.ts";
 
@@ -84,13 +84,15 @@ export function recoveryTests(subject: () => Subject): void {
 
   test("removes the logs and cgroup of a pod that never had a sandbox, but not another kubelet's logs", async () => {
     const { node, runtime } = subject();
-    const [folder, logs, others] = ["pods/lost", "logs/default_early_lost", "logs/default_early_foreign"].map((p) => join(node.rootDir, p));
+    const [savedDir, logs, others] = ["pods/lost", "logs/default_early_lost", "logs/default_early_foreign"].map((p) =>
+      join(node.rootDir, p),
+    );
     const cgroup = `${podsCgroup(runtime)}/podlost`;
     await node.kubelet.stop();
-    for (const dir of [folder, logs, others]) mkdirSync(dir!, { recursive: true });
+    for (const dir of [savedDir, logs, others]) mkdirSync(dir!, { recursive: true });
     createCgroup(cgroup);
     await node.restart();
-    await eventually("the folder is gone", () => !existsSync(folder!) || undefined);
+    await eventually("the folder is gone", () => !existsSync(savedDir!) || undefined);
     expect([logs!, others!, ...cgroupDirs(cgroup)].filter(existsSync)).toEqual([others!]);
   });
 
@@ -108,7 +110,7 @@ export function recoveryTests(subject: () => Subject): void {
     await Promise.all(["heeds", "deaf"].map((n) => node.ready(n)));
     await node.kubelet.stop();
     const began = performance.now();
-    await endPods({ rootDir: node.rootDir, runtimeEndpoint: runtime.socket });
+    await terminatePods({ rootDir: node.rootDir, runtimeEndpoint: runtime.socket });
     expect(performance.now() - began).toBeLessThan(30_000);
     expect(readFileSync(join(saved, "order"), "utf8")).toBe("hook\nmain\nside\n");
     // The next kubelet restarts the pods.

@@ -5,7 +5,7 @@ import { Pkcs10CertificateRequest, SubjectAlternativeNameExtension } from "@pecu
 import { damaged } from "../../../testing/damaged.ts";
 import { rounds, seed, seeded } from "../../../testing/seed.ts";
 import { issue, newKeys } from "../certificate.ts";
-import { type Granted, type Requested, readRequest, signRequest } from "../certificate-request.ts";
+import { type CsrIdentity, readRequest, type SigningOptions, signRequest } from "../certificate-request.ts";
 import { signerOf } from "./algorithms.ts";
 import { extensions, signCertificate, signedPem, spkiOf } from "./certificate.ts";
 import { constructedTag, der, oid, sequence, Tag } from "./der.ts";
@@ -14,8 +14,8 @@ import { subjectOf } from "./subject.ts";
 
 const { publicKey, privateKey } = newKeys();
 const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
-const granted: Granted = { keyUsages: [], extendedUsages: [], ...times };
-const ca = issue({ commonName: "ca", authority: true, ...times });
+const granted: SigningOptions = { keyUsages: [], extendedUsages: [], ...times };
+const ca = issue({ commonName: "ca", isCa: true, ...times });
 const types = { CN: "2.5.4.3", O: "2.5.4.10", OU: "2.5.4.11", email: "1.2.840.113549.1.9.1" };
 
 const attribute = (type: keyof typeof types, value: string | Uint8Array, tag: number = Tag.utf8): Buffer =>
@@ -95,7 +95,7 @@ function attempt<T>(parse: () => T): T | undefined {
   }
 }
 
-function byLibrary(bytes: Uint8Array): Pick<Requested, "commonName" | "organizations"> & { dnsNames?: string[] } {
+function byLibrary(bytes: Uint8Array): Pick<CsrIdentity, "commonName" | "organizations"> & { dnsNames?: string[] } {
   const parsed = new Pkcs10CertificateRequest(Uint8Array.from(bytes));
   const names = parsed.extensions.find((e) => e instanceof SubjectAlternativeNameExtension);
   return {

@@ -146,6 +146,6 @@ export function addAddress(index: number, address: Address, { prefix, base }: Ne
 export function addRoute(index: number, to: Network, gateway: Address): Request {
   const head = Buffer.from([af[to.family], to.prefix, 0, 0, RT_TABLE_MAIN, RTPROT_BOOT, 0, RTN_UNICAST, 0, 0, 0, 0]);
   const dst = to.prefix === 0 ? [] : [attribute(Rta.dst, bytesOf({ family: to.family, value: to.base }))];
-  const way = [attribute(Rta.gateway, bytesOf(gateway)), attribute(Rta.oif, u32(index))];
-  return { type: RTM_NEWROUTE, flags: NEW, body: Buffer.concat([head, ...dst, ...way]) };
+  const nextHop = [attribute(Rta.gateway, bytesOf(gateway)), attribute(Rta.oif, u32(index))];
+  return { type: RTM_NEWROUTE, flags: NEW, body: Buffer.concat([head, ...dst, ...nextHop]) };
 }

@@ -32,26 +32,26 @@ export interface Found {
   stats: BigIntStats;
 }
 
-export class LayerFolders {
-  readonly #folders: readonly string[];
+export class MergedLayers {
+  readonly #dirs: readonly string[];
   /** Whether any lookup was made. If so, the layer being unpacked depends on these lower layers. */
-  asked = false;
+  wasRead = false;
 
   /** Takes the host paths of the layers, topmost first. */
-  constructor(folders: readonly string[]) {
-    this.#folders = folders.map(binary);
+  constructor(dirs: readonly string[]) {
+    this.#dirs = dirs.map(binary);
   }
 
   /** Looks up a path such as "/usr/bin" without following symbolic links. */
   find(path: string): Found | undefined {
-    this.asked = true;
+    this.wasRead = true;
     let found: Found | undefined;
-    let folders = this.#folders;
+    let dirs = this.#dirs;
     for (const part of path.split("/").slice(1)) {
       found = undefined;
       const merged: string[] = [];
-      for (const folder of folders) {
-        const at = `${folder}/${part}`;
+      for (const dir of dirs) {
+        const at = `${dir}/${part}`;
         const stats = statOf(at);
         if (stats === undefined) continue;
         if (stats.isDirectory()) merged.push(at);
@@ -59,7 +59,7 @@ export class LayerFolders {
         if (!stats.isDirectory() || getXattr(bytesOf(at), opaqueAttribute) !== undefined) break;
       }
       if (found === undefined) return undefined;
-      folders = merged;
+      dirs = merged;
     }
     return found;
   }

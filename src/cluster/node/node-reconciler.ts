@@ -16,7 +16,7 @@ import { podCidrsOf } from "./registration.ts";
 
 const log = logger("kubun");
 
-export interface NodeKeeperOptions {
+export interface NodeReconcilerOptions {
   transport: ApiTransport;
   nodeName: string;
   /** The node's directory. */
@@ -30,9 +30,9 @@ export interface NodeKeeperOptions {
   assigned(podCidrs: readonly string[]): void;
 }
 
-export class NodeKeeper implements Component {
+export class NodeReconciler implements Component {
   readonly name = "node object";
-  readonly #options: NodeKeeperOptions;
+  readonly #options: NodeReconcilerOptions;
   readonly #informer: Informer<core.Node>;
   readonly #end = new AbortController();
   readonly #file: string;
@@ -41,7 +41,7 @@ export class NodeKeeper implements Component {
   #resync: Resync | undefined;
   #failure: string | undefined;
 
-  constructor(options: NodeKeeperOptions) {
+  constructor(options: NodeReconcilerOptions) {
     this.#options = options;
     this.#informer = new Informer(options.transport, nodes, { fieldSelector: `metadata.name=${options.nodeName}` });
     this.#file = join(options.dir, "node-metadata.json");

@@ -14,7 +14,7 @@ const log = logger("kubun");
 /** Milliseconds between two passes without an event: a failed write is repeated, and etcd's members are not watched. */
 const RESYNC_INTERVAL = 2000;
 
-export interface RecordKeeperOptions {
+export interface RecordReconcilerOptions {
   api: ApiTransport;
   name: string;
   record: MachineRecord;
@@ -24,8 +24,8 @@ export interface RecordKeeperOptions {
   onListed(records: MachineRecords): void;
 }
 
-export class RecordKeeper {
-  readonly #options: RecordKeeperOptions;
+export class RecordReconciler {
+  readonly #options: RecordReconcilerOptions;
   readonly #records: Informer<core.ConfigMap>;
   readonly #slices: Informer<discovery.EndpointSlice>;
   #record: MachineRecord;
@@ -33,7 +33,7 @@ export class RecordKeeper {
   #isSyncing = false;
   #failure: string | undefined;
 
-  constructor(options: RecordKeeperOptions) {
+  constructor(options: RecordReconcilerOptions) {
     this.#options = options;
     this.#record = options.record;
     this.#records = recordsInformer(options.api);

@@ -5,7 +5,7 @@ import { configurationOfConfigMap, defaultConfiguration } from "../../dns/config
 import { defaultCorefile } from "../../dns/corefile/default.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { find } from "./objects.ts";
-import { createDnsObjects, createMetricsServices, labelControlPlane, removeCorefile, removeMetricsServices } from "./usual-objects.ts";
+import { createDnsObjects, createMetricsServices, labelControlPlane, removeCorefile, removeMetricsServices } from "./standard-objects.ts";
 
 const NAMESPACE = "kube-system";
 const corefile = { ...configMaps, namespace: NAMESPACE, name: "coredns" };

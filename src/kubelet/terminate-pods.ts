@@ -1,15 +1,15 @@
 // Gracefully stops a node's containers for `kubun down`, after the kubelet has exited. The pods stay in the API.
 import { constants } from "node:os";
 import { type Logger, logger } from "../platform/log.ts";
-import { notices } from "../platform/process.ts";
+import { reactsToSignal } from "../platform/process.ts";
 import { isLive, restoredPod } from "../pod/runtime-pod.ts";
 import { Signal } from "../rpc/gen/cri/runtime_pb.ts";
 import { type Cri, dial, isRpcNotFound, rpcMessage } from "./cri/client.ts";
 import { Pleg } from "./cri/pleg.ts";
-import { Grace } from "./pod/grace.ts";
+import { GracePeriod } from "./pod/grace.ts";
 import { gracePeriod, killContainers } from "./pod/killer.ts";
 
-export interface EndPodsOptions {
+export interface TerminatePodsOptions {
   /** Selects the pods of the kubelet with this root directory. Defaults to all pods. */
   rootDir?: string;
   runtimeEndpoint: string;
@@ -34,7 +34,7 @@ async function handlesStopSignal(cri: Cri, containerId: string, log: Logger): Pr
     const names = status?.stopSignal ? [Signal[status.stopSignal]!] : stopSignals;
     const numbers = names.map((name) => (constants.signals as Record<string, number | undefined>)[name]);
     // If the PID or the signal is unknown, assume that the signal is handled.
-    return !pid || numbers.some((signal) => signal === undefined || notices(pid, signal));
+    return !pid || numbers.some((signal) => signal === undefined || reactsToSignal(pid, signal));
   } catch (error) {
     if (!isRpcNotFound(error))
       log.warn("Failed to check whether the container handles its stop signal", { containerId, err: rpcMessage(error) });
@@ -43,20 +43,26 @@ async function handlesStopSignal(cri: Cri, containerId: string, log: Logger): Pr
 }
 
 /** Stops the pods' containers without removing them. */
-export async function endPods(options: EndPodsOptions): Promise<void> {
+export async function terminatePods(options: TerminatePodsOptions): Promise<void> {
   const { rootDir, limit = Number.POSITIVE_INFINITY, skipWait, waiting } = options;
   const log = logger("kubelet");
   const cri = await dial(options.runtimeEndpoint);
   try {
-    const pleg = new Pleg({ cri, log, changed: () => {}, trouble: () => {} });
+    const pleg = new Pleg({ cri, log, changed: () => {}, onRuntimeError: () => {} });
     await pleg.relist();
     const pods = [...pleg.all.values()].filter((rt) => (rootDir === undefined || rt.owner === rootDir) && rt.containers.some(isLive));
-    const context = { cri, log, hostIPs: [], events: { event: () => {} }, notices: (id: string) => handlesStopSignal(cri, id, log) };
-    const left = new Map<string, Grace>();
-    const ends = pods.map(async (rt) => {
+    const context = {
+      cri,
+      log,
+      hostIPs: [],
+      events: { event: () => {} },
+      handlesStopSignal: (id: string) => handlesStopSignal(cri, id, log),
+    };
+    const left = new Map<string, GracePeriod>();
+    const terminations = pods.map(async (rt) => {
       const pod = restoredPod(rt);
       const name = `${rt.namespace}/${rt.name}`;
-      const grace = new Grace(Math.min(limit, gracePeriod(pod)));
+      const grace = new GracePeriod(Math.min(limit, gracePeriod(pod)));
       left.set(name, grace);
       try {
         await killContainers(context, pod, rt, grace);
@@ -80,7 +86,7 @@ export async function endPods(options: EndPodsOptions): Promise<void> {
         );
     };
     const timer = setTimeout(reportProgress, PROGRESS_DELAY);
-    await Promise.all(ends);
+    await Promise.all(terminations);
     clearTimeout(timer);
     skipWait?.removeEventListener("abort", shortenGracePeriods);
   } finally {

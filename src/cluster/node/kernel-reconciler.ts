@@ -11,7 +11,7 @@ const log = logger("network-watcher");
 /** Milliseconds between checks. The kernel does not report changes of most sysctls. */
 const PERIOD = 2000;
 
-export class KernelKeeper implements Component {
+export class KernelReconciler implements Component {
   readonly name = "kernel settings";
   wiring: Wiring = {};
   readonly #set: Host["setSysctl"];

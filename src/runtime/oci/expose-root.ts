@@ -13,24 +13,24 @@ const DIR = "/run/kubun-roots";
  * OCI spec there.
  * @param owner that user's ID on the machine
  */
-export function openRoot(spec: OciSpec, id: string, owner: number): void {
+export function exposeRoot(spec: OciSpec, id: string, owner: number): void {
   const dir = join(DIR, id);
   mkdirSync(dir, { recursive: true, mode: 0o711 });
   chownSync(dir, owner, owner);
   chmodSync(dir, 0o700);
-  const show = (source: string, name: string): string => {
+  const expose = (source: string, name: string): string => {
     const at = join(dir, name);
     if (statSync(source).isDirectory()) mkdirSync(at);
     else writeFileSync(at, "");
     bindMount(source, at, { recursive: true });
     return at;
   };
-  spec.root.path = show(spec.root.path, "rootfs");
-  for (const [i, mount] of spec.mounts.entries()) if (mount.type === "bind") mount.source = show(mount.source!, String(i));
+  spec.root.path = expose(spec.root.path, "rootfs");
+  for (const [i, mount] of spec.mounts.entries()) if (mount.type === "bind") mount.source = expose(mount.source!, String(i));
 }
 
-/** Undoes `openRoot`. Idempotent. */
-export function closeRoot(id: string): void {
+/** Undoes `exposeRoot`. Idempotent. */
+export function removeExposedRoot(id: string): void {
   const dir = join(DIR, id);
   if (!existsSync(dir)) return;
   detachAllUnder(dir);

@@ -1,5 +1,5 @@
 /** Probe results by container. */
-export interface Verdicts {
+export interface ProbeResults {
   /** Whether the liveness probe of a container has failed. */
   livenessFailed(containerId: string): boolean;
   startupFailed(containerId: string): boolean;

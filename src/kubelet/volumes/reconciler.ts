@@ -6,10 +6,10 @@ import type { VolumeManager } from "./manager.ts";
 const PERIOD = 10_000;
 
 interface Drivers {
-  upkeep(): Promise<void>;
+  reconcile(): Promise<void>;
 }
 
-export class VolumeUpkeep {
+export class VolumeReconciler {
   readonly #volumes: VolumeManager;
   readonly #drivers: Drivers;
   readonly #log: Logger;
@@ -34,8 +34,8 @@ export class VolumeUpkeep {
   }
 
   async #tick(): Promise<void> {
-    for (const [{ metadata }, error] of await this.#volumes.upkeep())
+    for (const [{ metadata }, error] of await this.#volumes.reconcile())
       this.#log.warn("Periodic volume sync failed", { pod: `${metadata.namespace}/${metadata.name}`, err: rpcMessage(error) });
-    await this.#drivers.upkeep().catch((error: unknown) => this.#log.warn("Failed to update the CSINode", { err: rpcMessage(error) }));
+    await this.#drivers.reconcile().catch((error: unknown) => this.#log.warn("Failed to update the CSINode", { err: rpcMessage(error) }));
   }
 }

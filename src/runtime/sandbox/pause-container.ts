@@ -7,8 +7,8 @@ import type { Logger } from "../../platform/log.ts";
 import { identify, type ProcessId } from "../../platform/process.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { spawnToFiles } from "../../platform/runtime/spawn.ts";
+import { exposeRoot, removeExposedRoot } from "../oci/expose-root.ts";
 import { oomScoreFloor } from "../oci/oom.ts";
-import { closeRoot, openRoot } from "../oci/open-root.ts";
 import { supported } from "../oci/resources.ts";
 import { lastMessage, type OciRuntime } from "../oci/runtime.ts";
 import { sharedNamespaces } from "../oci/spec.ts";
@@ -16,7 +16,7 @@ import type { OciSpec } from "../oci/types.ts";
 import { userSpec } from "../oci/users.ts";
 import { pauseProgram } from "./pause.ts";
 import type { SandboxRecord } from "./record.ts";
-import { usersOf } from "./users.ts";
+import { hostIdRangeOf } from "./users.ts";
 
 /** The user of upstream's pause image: root in a container cannot trace its processes. */
 const PAUSE_USER = 65535;
@@ -26,7 +26,7 @@ const OOM_SCORE_ADJ = -998;
 const bundle = (dir: string) => join(dir, "holder");
 
 /** Starts the pause container, named by the sandbox ID. */
-export async function startHolder(
+export async function startPauseContainer(
   runtime: OciRuntime,
   sandbox: SandboxRecord,
   dir: string,
@@ -34,7 +34,7 @@ export async function startHolder(
   log: Logger,
 ): Promise<ProcessId> {
   const { id, namespaces, config } = sandbox;
-  const range = usersOf(config.linux?.securityContext?.namespaceOptions);
+  const range = hostIdRangeOf(config.linux?.securityContext?.namespaceOptions);
   const users = userSpec(namespaces.user, range);
   const user = Math.min(PAUSE_USER, (range?.length ?? Number.POSITIVE_INFINITY) - 1);
   const rootfs = join(bundle(dir), "rootfs");
@@ -64,7 +64,7 @@ export async function startHolder(
     },
   };
   for (const name of ["proc", "dev"]) mkdirSync(join(rootfs, name), { recursive: true });
-  if (range) openRoot(spec, id, range.hostId);
+  if (range) exposeRoot(spec, id, range.hostId);
   writeFileSync(join(bundle(dir), "config.json"), JSON.stringify(spec));
   const pidFile = join(bundle(dir), "pid");
   const logFile = join(bundle(dir), "log");
@@ -87,8 +87,8 @@ function runToExit(command: string[], log: string): Promise<number> {
   }
 }
 
-export async function removeHolder(runtime: OciRuntime, id: string, dir: string): Promise<void> {
+export async function removePauseContainer(runtime: OciRuntime, id: string, dir: string): Promise<void> {
   await runtime.delete(id);
-  closeRoot(id);
+  removeExposedRoot(id);
   await removeTree(bundle(dir));
 }
