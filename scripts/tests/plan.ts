@@ -71,6 +71,7 @@ const runtimeIndependent: readonly string[] = [
   "grpc-clients",
   "health",
   "install",
+  "isolated-nodes",
   "long-requests",
   "machine-changes",
   "machines",

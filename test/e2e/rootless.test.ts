@@ -1,29 +1,12 @@
 // A node without root. The cgroup is delegated by hand here; test/machine/rootless.test.ts has systemd do it.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { containers, exhaustive, lacks } from "../../src/testing/needs.ts";
 import { until } from "./support/cluster.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
+import { addUser, FIRST_ID, UID, userCommand } from "./support/ordinary-user.ts";
 import { root } from "./support/tools.ts";
-
-const UID = 4321;
-const FIRST_ID = 3_000_000;
-
-/** What an administrator does once. All of it ends with the host's namespaces. */
-const PREPARE = `
-  { cat /etc/passwd; echo jo:x:${UID}:${UID}::$JO:/bin/sh; } >passwd; mount --bind passwd /etc/passwd
-  echo jo:${FIRST_ID}:65536 >subid; mount --bind subid /etc/subuid; mount --bind subid /etc/subgid
-  mount -t tmpfs tmpfs /dev/net; mknod -m 666 /dev/net/tun c 10 200
-  mkdir -p $JO /run/user/${UID}; chown ${UID}:${UID} $JO /run/user/${UID}
-  for top in $(findmnt -nlo TARGET -t cgroup,cgroup2 | sort -u); do
-    [ ! -e $top/cpuset.cpus ] || echo 1 >$top/cgroup.clone_children
-    mkdir -p $top/jo/login
-    [ $top != /sys/fs/cgroup ] || sed 's/[a-z_]\\+/+&/g' $top/jo/cgroup.controllers >$top/jo/cgroup.subtree_control
-    chown -R ${UID}:${UID} $top/jo
-  done`;
-
-const LOG_IN = "for top in $(findmnt -nlo TARGET -t cgroup,cgroup2 | sort -u); do echo 0 >$top/jo/login/cgroup.procs; done";
 
 const server = {
   apiVersion: "v1",
@@ -58,22 +41,7 @@ describe.skipIf(lacks(...containers, "setpriv", "newuidmap", "slirp4netns", "cur
   let host: TestHost;
   let home: string;
 
-  const command = (script: string) => {
-    const env = [`HOME=${home}`, `XDG_RUNTIME_DIR=/run/user/${UID}`, `KUBECONFIG=${home}/.kubun/admin.kubeconfig`, "KUBUN_CGROUP=/jo"];
-    const asUser = [
-      "setpriv",
-      `--reuid=${UID}`,
-      `--regid=${UID}`,
-      "--clear-groups",
-      "env",
-      "-u",
-      "XDG_DATA_HOME",
-      "-u",
-      "KUBUN_HOME",
-      ...env,
-    ];
-    return ["sh", "-ec", `${LOG_IN}; exec "$@"`, "sh", ...asUser, "sh", "-ec", `cd; ${script}`];
-  };
+  const command = (script: string) => userCommand(home, script);
   const user = (script: string, stdin?: string) => host.ok(command(script), { stdin, timeout: 300_000 });
   const ask = (url: string, text: string) => until(url, async () => (await user(`curl -fsS -m 5 ${url}`)).includes(text));
   /** The user's processes and files, and the machine's links, mounts and cgroups. */
@@ -86,9 +54,7 @@ describe.skipIf(lacks(...containers, "setpriv", "newuidmap", "slirp4netns", "cur
   beforeAll(async () => {
     network = await TestNetwork.create();
     host = await network.host("laptop");
-    home = join(host.dir, "jo");
-    chmodSync(dirname(host.dir), 0o755);
-    await host.sh(`JO=${home}${PREPARE}`);
+    home = await addUser(host);
   });
   afterAll(() => network?.[Symbol.asyncDispose]());
 

@@ -11,10 +11,12 @@ import { createHash } from "node:crypto";
 import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { backupMagic } from "../../platform/backup-magic.ts";
 import { Encoder } from "../../platform/cbor.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import { hasPerNodeSettings } from "../model/format.ts";
 import { needsVersionedFormat } from "../model/upgrade.ts";
 import type { Part } from "./state.ts";
 
-const FORMAT = 2;
+const FORMAT = 3;
 const FILE_HEADER = 12;
 const FRAME_HEADER = 36;
 /** The size in bytes at which a frame is closed, and the maximum size of a frame. */
@@ -35,6 +37,9 @@ function u32(n: number): Buffer {
   return bytes;
 }
 
+/** The oldest format that suffices, so that earlier versions of kubun restore what they would not misread. */
+const formatFor = (cluster: ClusterFile): number => (hasPerNodeSettings(cluster) ? 3 : needsVersionedFormat(cluster) ? 2 : 1);
+
 export async function* encodeArchive(parts: AsyncIterable<Part>): AsyncGenerator<Uint8Array> {
   let checksum: Buffer = Buffer.alloc(0);
   let [pending, size]: [Uint8Array[], number] = [[], 0];
@@ -49,8 +54,8 @@ export async function* encodeArchive(parts: AsyncIterable<Part>): AsyncGenerator
   };
   for await (const part of parts) {
     if (checksum.length === 0) {
-      // The first part is the header. Earlier versions of kubun can restore what needs nothing of format 2.
-      checksum = Buffer.concat([backupMagic, u32("cluster" in part && needsVersionedFormat(part.cluster) ? 2 : 1)]);
+      // The first part is the header.
+      checksum = Buffer.concat([backupMagic, u32("cluster" in part ? formatFor(part.cluster) : 1)]);
       yield checksum;
     }
     // The encoder reuses its buffer.

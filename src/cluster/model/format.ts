@@ -13,9 +13,12 @@ export const FORMAT = 6;
 const inFormat1 =
   /^(name|(pod|service)Cidr|clusterDomain|network|flannelBackend|loadBalancers|featureGates|controlPlane.*|nodes|nodeName|simulatedNodes|runtime|containerRuntimeEndpoint|port|etcd.*|storageMediaType|backup.*|historySize)$/;
 
+/** A release that ignored these would rename the nodes, or let their pods write to the machine. */
+export const hasPerNodeSettings = ({ isolateNodes, perNode = [] }: ClusterFile): boolean => isolateNodes || perNode.length > 0;
+
 /** The oldest format that suffices, so that going back to an earlier kubun stays possible where it is safe. */
 export function formatOf(cluster: ClusterFile): number {
-  if (cluster.isolateNodes || cluster.perNode?.length) return 6;
+  if (hasPerNodeSettings(cluster)) return 6;
   if (cluster.generation) return 5;
   if (cluster.wireguard) return 4;
   if (needsVersionedFormat(cluster)) return 3;

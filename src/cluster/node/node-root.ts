@@ -6,7 +6,7 @@ import { existsSync, lstatSync, mkdirSync, statSync, symlinkSync } from "node:fs
 import { join, relative } from "node:path";
 import type { NodePaths } from "../../kubelet/model/node-paths.ts";
 import { readText } from "../../platform/files.ts";
-import { detachAllUnder, detachMount, MountFlag, mount, mountsUnder } from "../../platform/linux/mount.ts";
+import { detachAllUnder, detachMount, MountFlag, makeReadOnly, mount, mountsUnder } from "../../platform/linux/mount.ts";
 import { createNamespaces, inNamespace, setHostname } from "../../platform/linux/netns.ts";
 import { makePrivateDirectory } from "../../platform/linux/private-directory.ts";
 import { realPath } from "../../platform/real-path.ts";
@@ -54,6 +54,7 @@ function mountBasics(tree: MountTree, netns: string): void {
   tree.tmpfs("/run", 0o755);
   // sysfs shows the links of the network namespace that mounts it.
   inNamespace("net", netns, () => mount("sysfs", tree.directory("/sys"), "sysfs", MountFlag.NOSUID | MountFlag.NODEV | MountFlag.NOEXEC));
+  makeReadOnly(tree.resolve("/sys"));
   for (const path of ["/proc", "/dev", "/sys/fs/cgroup"]) tree.bind({ source: path, path });
   tree.tmpfs("/dev/shm", 0o1777);
 }
