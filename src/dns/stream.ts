@@ -3,7 +3,7 @@ import { connectTcp, connectTls, type TcpHandler, type TcpSocket } from "../plat
 import { flush, framed } from "./frames.ts";
 import { type UpstreamAddress, upstreamName } from "./model/upstream.ts";
 
-/** Seconds. */
+/** Seconds after which an idle connection is closed. */
 const IDLE_TIMEOUT = 10;
 
 /** The server closed the connection. A new one may succeed. */

@@ -92,13 +92,14 @@ export class Caches {
 
   async start(): Promise<void> {
     this.informers.start();
-    // Without their KMS plugin, Secrets cannot be listed. Routes that need none work meanwhile.
+    // Do not require every informer to sync: Secrets cannot be listed while their KMS plugin is down, and routes without
+    // Secrets must work meanwhile.
     await this.informers.settled();
-    // The CRDs that were found have added informers.
+    // Wait again, for the informers of the CRDs that were just found.
     await this.informers.settled();
   }
 
-  /** A plan made now would withdraw what the missing objects define. */
+  /** Whether Gateway API objects are still being listed. A plan made now would withdraw their routes. */
   get isLoading(): boolean {
     return Object.values(this.#gatewayApi).some(({ isLoading }) => isLoading);
   }

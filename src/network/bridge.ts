@@ -70,7 +70,7 @@ export const bridge: PodNetwork = {
   routes: (others) => others.map(({ podCidr, address }) => ({ to: podCidr, via: address })),
   async join(node) {
     const wiring = await prepareBridge(node);
-    // Pods of the first machine may be older than the overlay. Their host reports its smaller MTU to them.
+    // Pods on the first machine may predate the overlay, so they keep the full MTU. Their host reports the smaller path MTU.
     const mtu = (uplink?: Uplink): number => Math.min(node.mtu, uplink?.mtu ?? node.mtu) - (node.hasJoined ? overlayOverhead(node) : 0);
     return {
       wiring,

@@ -3,7 +3,7 @@ import { bridge } from "./bridge.ts";
 import type { PodNetwork } from "./pod-network.ts";
 
 export const none: PodNetwork = {
-  // Plugins that put pods on a bridge expect this of the machine.
+  // CNI plugins that attach pods to a bridge expect these sysctls.
   sysctls: bridge.sysctls,
   checkKernel: async () => undefined,
   links: () => [],

@@ -72,7 +72,7 @@ export interface NodeNetwork {
 /** Another host's pod CIDR and address. */
 export interface PodHost {
   podCidr: string;
-  /** Where the other hosts reach it. */
+  /** The address at which other hosts reach this host. */
   address: string;
 }
 

@@ -9,7 +9,7 @@ import type { Metrics } from "./metrics.ts";
 import { localhost } from "./node-port-addresses.ts";
 import type { Endpoint, ServicePort } from "./service-ports.ts";
 
-/** Milliseconds. */
+/** The timeout for connecting to an endpoint, in milliseconds. */
 const CONNECT_TIMEOUT = 5000;
 
 export interface ListenerOptions {

@@ -130,7 +130,7 @@ export function createRpcHandler(options: RpcOptions): RpcHandler {
     reflected ??= bindMethods(loadReflection().reflection(described, options.reflection));
     return reflected.get(path);
   };
-  /** All but native gRPC, over either version of HTTP. */
+  /** Handles every protocol except native gRPC, over HTTP/1.1 or HTTP/2. */
   const web = (plain: Exchange, fields: readonly string[], end: boolean, head: RequestHead, peer: Peer): StreamListener => {
     const exchange = cors?.wrap(plain, fields) ?? plain;
     if (head.method === "OPTIONS" && cors) {

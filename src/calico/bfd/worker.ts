@@ -78,7 +78,7 @@ class BfdServer {
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "EADDRINUSE")
         throw new Error(`UDP port ${PORT} is in use by another program`, { cause: error });
-      // A kernel without IPv6.
+      // Fall back to IPv4 on a kernel without IPv6.
       return await bindGtsmUdp({ host: IPV4_ANY, port: PORT }, take);
     }
   }

@@ -219,7 +219,7 @@ export class Bgp implements Component {
       const [fib, { prefixes }] = [this.speaker.fibs[family], this.speaker.ribs[family]];
       for (const { change, errno } of kernel.apply(fib, prefixes) ?? []) {
         fib.failed(change);
-        // The metric counts them all.
+        // Only the first failures are logged. The metric counts all of them.
         if (++this.refused <= MAX_LOGGED_FAILURES)
           this.#log.warn("Failed to program route into the kernel", { route: prefixes.textOf(change.prefix), errno });
       }

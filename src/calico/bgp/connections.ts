@@ -65,7 +65,7 @@ export class Connections {
       } catch (error) {
         const { code, message } = error as NodeJS.ErrnoException;
         if (code === "EADDRINUSE") throw new Error(`TCP port ${port} is in use by another program, such as BIRD`, { cause: error });
-        // A kernel without IPv6 has no peers there either.
+        // Ignore the error on a kernel without IPv6, which can have no IPv6 peers.
         if (address !== IPV6_ANY) throw new Error(`failed to listen on ${address}: ${message}`, { cause: error });
         this.#log.info("Failed to listen on IPv6; accepting only IPv4 BGP peers", { reason: message });
       }

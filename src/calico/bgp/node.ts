@@ -113,7 +113,7 @@ export class BgpNode implements Component {
       const { message } = error as Error;
       if (message !== this.#error) this.#log.error("Failed to apply BGP configuration; keeping the previous configuration", error);
       this.#error = message;
-      // The speaker did not start, as when its address is missing for a moment.
+      // Retry if the speaker did not start, for example because its address was briefly missing.
       if (this.#identity === "") this.#retry = setTimeout(() => this.#enqueue(resources), RETRY_DELAY);
     }
   }

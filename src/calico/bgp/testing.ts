@@ -99,7 +99,7 @@ export class Simulation {
   readonly nodes = new Map<string, Node>();
   readonly #cut = new Set<string>();
   readonly #silent = new Set<string>();
-  /** It stays sorted, because all events have the same delay. */
+  /** The event queue. It stays sorted, because all events have the same delay. */
   readonly #queue: Event[] = [];
   #first = 0;
 

@@ -57,7 +57,7 @@ export class Enforcement {
   readonly #byAddress = new Map<string, CalicoHostEndpoint>();
   #interfacePoll: Timer | undefined;
   #hostBackends: readonly HostBackend[] = [];
-  /** False until all pods are known. Applying rules earlier would cut them off. */
+  /** False until all pods are known. Applying rules earlier would block the traffic of unknown pods. */
   #isInSync = false;
   #running: Promise<void> = Promise.resolve();
   #next: Promise<void> | undefined;

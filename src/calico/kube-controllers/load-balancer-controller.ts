@@ -17,7 +17,7 @@ const BY_SERVICE = "service";
 /** The queue key for releasing the blocks of deleted pools. It cannot collide with a Service's key, which has a slash. */
 const BLOCKS = "blocks";
 
-/** The blocks of nodes, which change with every pod, are of no interest here. */
+/** Drops the allocations of the nodes' blocks, which change with every pod. */
 const withoutPods = (block: IpamBlock): IpamBlock =>
   block.spec.affinity?.startsWith("host:")
     ? { ...block, spec: { ...block.spec, allocations: [], unallocated: [], attributes: [] } }

@@ -49,7 +49,7 @@ function renamed<O>(received: O): O {
 function routeToV1<T extends Target>(target: T): Route<T> {
   if (target.group !== V3_GROUP) return { target, sent: identity, received: renamed };
   const next: T = { ...target, group: V1_GROUP, version: "v1", resource: nameIn(V1_GROUP, target.resource) };
-  // Its v1 CRD has no status subresource.
+  // The v1 CRD of CalicoNodeStatus has no status subresource.
   if (target.resource === "caliconodestatuses") delete next.subresource;
   return { target: next, sent: (object) => objectIn(V1_GROUP, object as KubeObject), received: fromV1 };
 }

@@ -69,7 +69,7 @@ export class CalicoNode implements Component {
     });
     const report = (classes: readonly ReportClass[]) => this.#bgp.report(classes);
     this.#reporter = new Reporter({ transport, nodeName, report, clock: this.#clock, log: this.#log });
-    // The blocks of a deleted Node are released.
+    // Claim the block for each new Node object, because deleting a Node releases its blocks.
     const registered = async () => options.announced && this.#ipam.claimBlockOf(parseAddress(options.announced)!, nodeName);
     this.#publisher = new Publisher({ ...options, registered, clock: this.#clock, log: this.#log });
   }

@@ -178,7 +178,7 @@ export class Overlay {
       }));
       const podPools = pools.filter((pool) => !isForLoadBalancers(pool));
       this.#podPools = podPools.map(({ spec }) => parseNetwork(spec.cidr));
-      // This comes first, because the tunnels may need the API server.
+      // Sync NAT first, because the tunnels may have to wait for the API server.
       done.push(...(await this.#syncNat(podPools)));
       const nodeNetworks = await this.#nodeNetworks();
       for (const family of families) done.push(...(await this.#syncWireGuard(family, nodeNetworks, problems)));

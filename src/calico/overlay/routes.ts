@@ -6,7 +6,7 @@ import type { Encapsulation } from "../ipam/model/resources.ts";
 
 export interface OverlayHost {
   name: string;
-  /** Where other hosts reach it. */
+  /** The address at which other hosts reach this host. */
   address: Address;
   /** Its VXLAN tunnel endpoint, once it is published. */
   vtep?: { address: Address; mac: string };

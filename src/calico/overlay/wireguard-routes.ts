@@ -7,7 +7,7 @@ import type { NodeNetwork } from "./routes.ts";
 
 export interface WireGuardHost {
   name: string;
-  /** Where the other hosts reach it. */
+  /** The address at which other hosts reach this host. */
   address: Address;
   /** The key that the peer's Node publishes. */
   publicKey: string | undefined;

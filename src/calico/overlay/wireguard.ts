@@ -114,7 +114,7 @@ export class WireGuard {
   readonly #family: Family;
   readonly #options: WireGuardOptions;
   readonly #device: WireGuardDevice;
-  /** Set once all of its state is known to be removed. */
+  /** Set once all WireGuard state of this family is known to be removed. */
   #isOff = false;
 
   constructor(family: Family, options: WireGuardOptions) {

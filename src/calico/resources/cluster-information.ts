@@ -8,7 +8,7 @@ export const clusterInformationDefinition = definition(
     clusterType: text(),
     calicoVersion: text(),
     variant: text(),
-    // Upstream sets it to false during a datastore migration, which is not supported.
+    // Upstream sets this field to false during a datastore migration, which is not supported.
     datastoreReady: { ...flag, enum: [true] },
   }),
   { optionalSpec: true },

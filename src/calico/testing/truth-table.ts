@@ -18,7 +18,7 @@ const SYNC_TIMEOUT = 120_000;
 /** Milliseconds. On a busy machine a late answer looks like a denial, so tables that differ are probed again with the next. */
 const probeTimeouts = [700, 2000, 5000, 15_000] as const;
 const MAC = "ee:ee:ee:ee:ee:ee";
-/** Each set of policies opens the next of these ports between the first two pods, which shows that a Felix has got to it. */
+/** Each set of policies opens the next of these ports between the first two pods, which shows that Felix has applied that set. */
 const markers = [9000, 9001];
 
 async function sh(prefix: readonly string[], script: string): Promise<void> {

@@ -23,7 +23,7 @@ export function plainPath({ path = "", pathType }: networking.HTTPIngressPath, h
 }
 
 /**
- * ingress-nginx matches at the start in any case, whatever the pathType, and tries the longest expression first.
+ * ingress-nginx anchors the expression at the start and ignores case, regardless of the pathType, and tries the longest expression first.
  * @throws {UnsupportedValue}
  */
 export const regexPath = (path: string): RankedPath => ({
@@ -31,7 +31,7 @@ export const regexPath = (path: string): RankedPath => ({
   rank: path === "/" ? 0 : path.length,
 });
 
-/** Covers what an invalid expression may be meant for, so that no wider rule serves those requests without its restrictions. */
+/** Matches the literal prefix of an invalid expression, so that no wider rule serves those requests without its restrictions. */
 export function invalidPath(path: string): RankedPath {
   const prefix = literalPrefix(path).slice(0, MAX_PREFIX);
   return { match: regexPath(prefix).match, rank: prefix.length };

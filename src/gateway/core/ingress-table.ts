@@ -14,14 +14,14 @@ import { type IngressOptions, readOptions } from "./nginx-options.ts";
 import { literalPrefix } from "./pattern.ts";
 import { isProblem, resolveBackend, resolveSecret } from "./references.ts";
 
-/** As in ingress-nginx, such a path needs neither HTTPS nor a password, so that a certificate can be issued. */
+/** As in ingress-nginx, an ACME challenge path needs neither HTTPS nor a password, so that a certificate can be issued. */
 const ACME_PATH = "/.well-known/acme-challenge";
 const LOOKS_LIKE_REGEX = /[*(|[^]|\.\+/;
 
 /** A rule before it is compiled. */
 interface Entry {
   readonly options: IngressOptions;
-  /** With ingress-nginx's "/" for an empty path. */
+  /** The path. As in ingress-nginx, an empty one becomes "/". */
   readonly path: string;
   readonly backend: networking.IngressBackend;
   canary?: Entry;

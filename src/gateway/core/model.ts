@@ -38,7 +38,7 @@ export interface Snapshot {
 export interface Exposure {
   readonly metadata: KubeObject["metadata"];
   readonly ports: readonly number[];
-  /** It needs no address beyond its cluster IP. */
+  /** Whether the Service needs only a cluster IP. */
   readonly isInternal?: boolean;
 }
 

@@ -18,7 +18,7 @@ export interface AccessContext {
 }
 
 const URL_PARTS = /^(https?):\/\/([^\s/?#@]+?)((?:[/?]|\$\{?(?:request_)?uri\b)[^\s#]*)?$/;
-/** The subrequest has this header anyway. */
+/** Matches a snippet that sets a header which the subrequest already has. */
 const REDUNDANT_SNIPPET = /^proxy_set_header\s+X-Forwarded-Host\s+\$(http_)?host;$/i;
 
 const network: Parser<Network> = (text) => {

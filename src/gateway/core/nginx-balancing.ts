@@ -25,7 +25,7 @@ export interface Connection {
 export function readConnection(reader: AnnotationReader): Connection {
   const [read, send] = ["read", "send"].map((phase) => reader.get(`proxy-${phase}-timeout`, milliseconds));
   const protocol = reader.get("backend-protocol", oneOf(...(Object.keys(protocols) as (keyof typeof protocols)[])));
-  // The gateway always ends the client's TLS, but such a backend expects TLS too.
+  // The gateway always terminates the client's TLS, so it re-encrypts for an ssl-passthrough backend.
   const isPassthrough = reader.get("ssl-passthrough", bool);
   return {
     protocol: protocol ?? (isPassthrough ? "HTTPS" : undefined),

@@ -1,4 +1,4 @@
-// What the annotations of ingress-nginx ask for one Ingress.
+// Reads the ingress-nginx annotations of one Ingress into its options.
 import type * as networking from "../../api/gen/networking/v1.ts";
 import { UnsupportedValue } from "../model/errors.ts";
 import { classNameOf, ingresses } from "../model/ownership.ts";
@@ -11,7 +11,7 @@ import { Filters } from "./nginx-filters.ts";
 import { AnnotationReader, PREFIX } from "./nginx-reader.ts";
 import { checkAnnotations } from "./refusal.ts";
 
-/** These tune what kubun does not have: it streams bodies, and accepts large headers. */
+/** Buffer tuning annotations, which have no effect: kubun streams bodies, and accepts large headers. */
 const needless = [
   "client-body-buffer-size",
   "proxy-buffering",
@@ -24,9 +24,9 @@ const needless = [
 
 export interface IngressOptions {
   readonly ingress: networking.Ingress;
-  /** Its class is one of ingress-nginx. */
+  /** Whether the Ingress has an ingress-nginx class, and so gets that controller's defaults. */
   readonly hasDefaults: boolean;
-  /** It has that class, or such an annotation. No other Ingress is affected by its neighbors' regular expressions. */
+  /** Whether the Ingress has an ingress-nginx class or annotation. Only then do regex paths of other Ingresses affect it. */
   readonly isForNginx: boolean;
   readonly filters: Filters;
   readonly connection: Connection;
@@ -71,7 +71,7 @@ export function readOptions(
   } catch (error) {
     if (!(error instanceof UnsupportedValue)) throw error;
     warn(`Responding with 503, because of ${error.message}`);
-    // The cause may name Secrets and Services, which are not for clients.
+    // Clients get only the annotation's name, because the full error may name Secrets and Services.
     return { ...options, access: undefined, refusal: `the Ingress has an invalid access restriction: ${/^[^\s:]+/.exec(error.message)}` };
   }
 }

@@ -11,10 +11,10 @@ const MAX_GROUPS = 32;
 /** Limits the time to compile. The CRDs of routes allow no more. */
 const MAX_LENGTH = 4096;
 
-/** "whole" must match all of a text. "location" must match at its start, in any case. "search" may match anywhere. */
+/** "whole" must match all of a text. "location" must match at its start, ignoring case. "search" may match anywhere. */
 type Mode = "whole" | "location" | "search";
 
-/** Every change of an object leads to a new plan. */
+/** Compiled patterns are cached, because every change of an object triggers a new plan. */
 const compiled = new LruCache<Pattern | UnsupportedValue>(4096);
 
 /** Text that every match at the start of a text begins with. It is "" where the expression is not simple enough to know. */

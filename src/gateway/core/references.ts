@@ -24,7 +24,7 @@ const protocolOf = (port: core.ServicePort | undefined): Backend["protocol"] =>
 export function resolveService(snapshot: Snapshot, key: string, port: number | string | undefined): Backend | Problem {
   const spec = snapshot.services.get(key)?.spec;
   if (!spec) return { reason: "BackendNotFound", message: `Service ${key} not found` };
-  // Gateway API advises against them (CVE-2021-25740). Ingresses use `resolveBackend`.
+  // Gateway API advises against ExternalName backends (CVE-2021-25740). Ingresses use `resolveBackend`.
   if (spec.type === "ExternalName")
     return { reason: "InvalidKind", message: `Service ${key} is of type ExternalName, which is not supported` };
   const found = spec.ports?.find((p) => (p.port === port || p.name === port) && (p.protocol ?? "TCP") === "TCP");

@@ -25,7 +25,7 @@ const age = { name: "Age", type: "date", jsonPath: ".metadata.creationTimestamp"
 const routeColumns = [column("Hostnames", ".spec.hostnames"), age];
 
 interface Row {
-  /** Its version is the storage version. */
+  /** The collection, whose version is the storage version. */
   of: Collection;
   description: string;
   fields: Parameters<typeof object>[0];

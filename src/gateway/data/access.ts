@@ -16,7 +16,7 @@ import { Subrequest } from "./subrequest.ts";
 
 export interface AccessContext extends StepContext {
   readonly balancer: Balancer;
-  /** Sends a request through the gateway's own routes. Undefined if this request is one already. */
+  /** Sends a subrequest through the gateway's own routes. Undefined if this request is itself a subrequest. */
   readonly route: ((exchange: Exchange, scheme: "http" | "https", request: ProxyRequest) => StreamListener | undefined) | undefined;
   /** Set while a subrequest is in flight. */
   subrequest?: Subrequest;
@@ -30,7 +30,7 @@ export interface Denial {
   readonly error?: Error;
 }
 
-/** These describe the body, which a subrequest lacks. A gRPC request would also get its errors with the status 200. */
+/** Headers that describe the body, which a subrequest lacks. With a gRPC content type, errors would also have the status 200. */
 const bodyHeaders = new Set(["content-length", "content-type", "upgrade", "te"]);
 
 const valuesOf = (fields: readonly string[], name: string): string[] => fields.filter((_, i) => i % 2 === 1 && fields[i - 1] === name);

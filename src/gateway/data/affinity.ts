@@ -1,4 +1,4 @@
-// Which target and endpoint a client stays with: canaries and affinity cookies.
+// Session affinity: selects a client's target and endpoint from canary rules and affinity cookies.
 import { randomBytes } from "node:crypto";
 import { fieldValue } from "../../rpc/model/fields.ts";
 import type { Origin } from "../../rpc/proxy/origin.ts";

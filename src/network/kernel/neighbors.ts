@@ -2,10 +2,10 @@
 
 /** A remote VXLAN tunnel endpoint. */
 export interface Vtep {
-  /** Its address in the overlay, which is the gateway to its subnet. */
+  /** The VTEP's overlay address, which is the gateway to its subnet. */
   gateway: string;
   mac: string;
-  /** Its underlay address. */
+  /** The VTEP's underlay address. */
   host: string;
 }
 

@@ -82,7 +82,7 @@ export class PacketLog implements Disposable {
 
   /**
    * Reads pending packets, up to about `max`.
-   * @param take gets the rule's prefix and the IP packet, which is valid only during the call
+   * @param onPacket gets the rule's prefix and the IP packet, which is valid only during the call
    */
   read(max: number, onPacket: (prefix: string, packet: Buffer) => void): void {
     for (let count = 0; count < max; ) {

@@ -1,4 +1,5 @@
-// The streaming protocols of exec, attach and port-forward.
+// The streaming protocols of exec, attach and port-forward. Start with protocol.ts, then exec-server.ts and
+// portforward-server.ts. proxy.ts forwards these streams.
 
 export { type ByteStream, copy } from "../model/bytes.ts";
 export { queryOf, refuse, type Upgrade } from "./accept.ts";

@@ -231,7 +231,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
     },
   };
   const { certificateFor } = options;
-  // Bun's types lack this handler. It is the one behind the SNICallback of its node:tls.
+  // Bun's types lack this handler, which Bun's node:tls uses to implement SNICallback.
   if (certificateFor) Object.assign(handler, { serverName: (_: unknown, name: string) => certificateFor(name)?.context });
   let { tls } = options;
   const open = (at: Address) => {

@@ -1,16 +1,14 @@
-// Images on disk. Manifests and configs are blobs under their digest. A layer is
-// unpacked once, under the digest of its tar, and shared by all images; one whose
-// directories are as the layers below have them is shared by those with the same
-// layers below, under a name made of all of them:
+// The image store. Manifests and configs are blobs named by their digest. A layer is unpacked once, named by its diff ID,
+// and shared by all images. If its content depends on its lower layers, as the metadata of implicit directories does, it is
+// named by the whole chain, and shared only by images with the same lower layers.
 //
-//   images.json            names, and what they stand for
+//   images.json            the image records, with their tags and digests
 //   blobs/sha256/<hex>     manifests and configs
 //   layers/<hex>/diff      a layer's files, as an overlayfs lower directory
-//   layers/<hex>/fits      "any" layers below it, or the "same". Earlier versions
-//                          unpacked without a look below and wrote no such file:
-//                          their images keep their layers, and new ones get others
-//   layers/<hex>/size      bytes; written last, so a layer without it isn't whole
-//   layers/<hex>/unsynced  there until the disk has the layer (unsynced.ts)
+//   layers/<hex>/fits      whether the layer is valid on "any" lower layers or only on the "same" ones. Layers of earlier
+//                          versions lack this file: their images keep them, and new images do not share them
+//   layers/<hex>/size      the size in bytes; written last, so a layer without it is incomplete
+//   layers/<hex>/unsynced  exists until the layer is synced to disk (unsynced.ts)
 //   tmp/                   work in progress; emptied on open
 
 import { createHash } from "node:crypto";

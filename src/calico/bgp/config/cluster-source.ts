@@ -19,7 +19,7 @@ const custom: Readonly<Partial<Record<keyof Resources, Collection>>> = {
   affinities: ofCalico("blockaffinities", "BlockAffinity"),
 };
 
-/** In milliseconds. */
+/** Milliseconds for which changes are batched. */
 const DEBOUNCE = 50;
 
 export interface ClusterSourceOptions {

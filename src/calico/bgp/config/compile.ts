@@ -42,7 +42,7 @@ const HOLD_TIME = 90 * SECOND;
  * its power loss, the peer would keep its old session until a keepalive fails.
  */
 const nodeTimers = { passiveTime: 5 * SECOND, idleHoldTime: [SECOND, 5 * SECOND] } as const;
-/** Seconds. */
+/** The default graceful restart time, in seconds. */
 const RESTART_TIME = 120;
 
 const unsupported = {

@@ -4,9 +4,9 @@ import { type Family, IPV4 } from "../model/family.ts";
 import { DEFAULT_LOCAL_PREF, type Source } from "../rib/decision.ts";
 
 export interface Recipient {
-  /** Whether it is an iBGP peer. */
+  /** Whether the recipient is an iBGP peer. */
   internal: boolean;
-  /** Whether it is a route reflector client. */
+  /** Whether the recipient is a route reflector client. */
   client: boolean;
   as: number;
   identifier: number;

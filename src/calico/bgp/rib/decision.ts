@@ -8,7 +8,7 @@ export interface Source {
   /** The peer's BGP Identifier. */
   readonly identifier: number;
   readonly address: Uint8Array;
-  /** Whether it is a route reflector client (RFC 4456). */
+  /** Whether the peer is a route reflector client (RFC 4456). */
   readonly client: boolean;
 }
 

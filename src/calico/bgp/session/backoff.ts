@@ -5,7 +5,7 @@ export class Backoff {
   readonly #max: number;
   #failures = 0;
 
-  /** Milliseconds. */
+  /** Takes the initial and the maximum idle time, in milliseconds. */
   constructor([first, max]: readonly [first: number, most: number]) {
     this.#first = first;
     this.#max = max;

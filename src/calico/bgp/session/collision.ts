@@ -9,7 +9,7 @@ export interface Contender {
   state: State;
   /** Whether this side initiated the connection. */
   ours: boolean;
-  /** Whether it arrived well after a session was established, which suggests that the peer restarted. */
+  /** Whether the connection arrived well after a session was established, which suggests that the peer restarted. */
   isLate: boolean;
 }
 

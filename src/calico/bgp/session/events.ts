@@ -6,29 +6,29 @@ export const states = ["Idle", "Connect", "Active", "OpenSent", "OpenConfirm", "
 export type State = (typeof states)[number];
 
 export type Event =
-  /** 1 and 3 to 7: a manual or automatic start, optionally delayed by `after` milliseconds. */
+  /** Events 1 and 3 to 7: a manual or automatic start, optionally delayed by `after` milliseconds. */
   | { type: "start"; passive?: boolean; after?: number }
-  /** 2 */
+  /** Event 2: ManualStop. */
   | { type: "stop"; reason: Notification }
-  /** 8 */
+  /** Event 8: AutomaticStop. */
   | { type: "automaticStop"; reason: Notification }
-  /** 9 to 13 */
+  /** Events 9 to 13: a timer has expired. */
   | { type: "expired"; timer: TimerName }
-  /** 16 and 17: an outgoing or incoming connection. Events 14 and 15 are handled before the FSM. */
+  /** Events 16 and 17: an outgoing or incoming connection. Events 14 and 15 are handled before the FSM. */
   | { type: "connected" }
-  /** 18 */
+  /** Event 18: TcpConnectionFails. */
   | { type: "disconnected" }
-  /** 19 and 20 */
+  /** Events 19 and 20: BGPOpen. */
   | { type: "open"; open: OpenMessage }
-  /** 21, 22 and 28: an invalid message, with the NOTIFICATION to send. */
+  /** Events 21, 22 and 28: an invalid message, with the NOTIFICATION to send. */
   | { type: "wrongMessage"; reason: Notification }
-  /** 23 */
+  /** Event 23: OpenCollisionDump. */
   | { type: "collisionDump"; reason: Notification }
-  /** 24 and 25 */
+  /** Events 24 and 25: NotifMsgVerErr and NotifMsg. */
   | { type: "notification"; notification: Notification }
-  /** 26 */
+  /** Event 26: KeepAliveMsg. */
   | { type: "keepalive" }
-  /** 27, and ROUTE-REFRESH */
+  /** Event 27: UpdateMsg. A ROUTE-REFRESH counts as one too. */
   | { type: "update" };
 
 export type TimerName = "connectRetry" | "hold" | "keepalive" | "delayOpen" | "idleHold";

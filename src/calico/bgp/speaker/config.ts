@@ -17,7 +17,7 @@ export interface NeighborConfig {
   passive: boolean;
   /** Milliseconds after which a passive session connects after all. */
   passiveTime?: number;
-  /** Milliseconds. */
+  /** This and the following timers are in milliseconds. */
   holdTime: number;
   keepaliveTime?: number;
   connectRetryTime: number;
@@ -25,7 +25,7 @@ export interface NeighborConfig {
   idleHoldTime: readonly [first: number, most: number];
   /** The graceful restart time in seconds. 0 disables it. */
   restartTime: number;
-  /** Whether it is a route reflector client. */
+  /** Whether the peer is a route reflector client. */
   client: boolean;
   nextHop: "auto" | "self" | "keep";
   allowedLocalAs: number;
@@ -33,7 +33,7 @@ export interface NeighborConfig {
   addPaths: boolean;
   /** The session ends if the peer sends more routes of one family. */
   maxPrefixes?: number;
-  /** By family. */
+  /** The import and export filters, indexed by family. */
   import: readonly [Filter, Filter];
   export: readonly [Filter, Filter];
 }

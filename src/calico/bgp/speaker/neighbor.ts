@@ -43,7 +43,7 @@ const SEND_HOLD_TIME = 480_000;
 
 export class Neighbor implements Source {
   config: NeighborConfig;
-  /** Its source ID in the RIB. */
+  /** The neighbour's source ID in the RIB. */
   readonly number: number;
   readonly peer: Peer;
   readonly #host: NeighborHost;

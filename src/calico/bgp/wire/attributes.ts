@@ -37,7 +37,7 @@ interface Row {
   /** Decodes the value into the draft. Returns false if it is malformed. */
   read(draft: Draft, value: Uint8Array, session: Session): boolean;
   fault: Fault;
-  /** It is ignored from eBGP peers. */
+  /** Whether the attribute is ignored if it comes from an eBGP peer. */
   internal?: true;
 }
 

@@ -68,7 +68,7 @@ export interface CalicoPolicy extends KubeObject {
 export interface CalicoHostEndpoint extends KubeObject {
   spec: {
     node: string;
-    /** Without it, the endpoint is for the interfaces that have one of the expected IPs. */
+    /** If this is absent, the endpoint covers the interfaces that have one of the expected IPs. */
     interfaceName?: string;
     expectedIPs?: string[];
     profiles?: string[];
@@ -130,7 +130,7 @@ function entitySelector(e: CalicoEntity, namespace: string | undefined): Selecto
     serviceAccounts?.selector ? parseAccountSelector(serviceAccounts.selector) : undefined,
     serviceAccounts?.names?.length ? { op: "in", key: SERVICE_ACCOUNT, values: [...serviceAccounts.names].sort() } : undefined,
     selector ? parseSelector(selector) : undefined,
-    // Both must hold for the same object, where a pod and a network set share an address.
+    // selector and notSelector must match the same object, which matters if a pod and a network set share an address.
     notSelector ? { op: "not", term: parseSelector(notSelector) } : undefined,
   );
 }

@@ -111,7 +111,7 @@ export const withPorts: readonly number[] = [6, 17, 132, 136];
 /** The labels that Calico adds to endpoints. */
 export const NAMESPACE = "projectcalico.org/namespace";
 export const SERVICE_ACCOUNT = "projectcalico.org/serviceaccount";
-/** Its value is KUBERNETES for all pods. */
+/** The orchestrator label, whose value is KUBERNETES for all pods. */
 export const ORCHESTRATOR = "projectcalico.org/orchestrator";
 export const KUBERNETES = "k8s";
 export const NAMESPACE_PREFIX = "pcns.";

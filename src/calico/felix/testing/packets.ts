@@ -12,7 +12,7 @@ export interface Packet {
   icmp?: { type: number; code: number };
   iifname?: string;
   oifname?: string;
-  /** A rule has kept it from being tracked. */
+  /** Whether a notrack rule has matched the packet. */
   untracked?: boolean;
 }
 

@@ -55,7 +55,7 @@ export interface BlockAffinity extends KubeObject {
     cidr: string;
     node: string;
     type?: string;
-    /** Written before the block is, so that no block belongs to a node that doesn't know of it. */
+    /** The affinity is written before its block, so that a node can find every block that it owns. */
     state: "confirmed" | "pending" | "pendingDeletion" | "";
     deleted: boolean;
   };
