@@ -14,7 +14,7 @@ const describe = ({ name, id, state, path, cluster }: KnownCluster, isCurrent: b
   id: id ?? "",
   status: state,
   current: isCurrent,
-  context: contextName(path, name),
+  context: contextName(path, { ...cluster, name }),
   server: cluster?.server ?? "",
   nodes: cluster && (cluster.runtime === "none" ? 0 : cluster.nodes),
   simulatedNodes: cluster && (cluster.simulatedNodes ?? 0),

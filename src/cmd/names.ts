@@ -14,7 +14,10 @@ export const aliases: Record<string, string> = {
 };
 
 /** The commands for symlink names. "calico" is not an alias, because `kubun calico` is the prefix of several commands. */
-const links: Record<string, string> = { ...aliases, calico: "calico cni", "calico-ipam": "calico cni ipam" };
+const links: Record<string, string> = { ...aliases, kind: "kind", calico: "calico cni", "calico-ipam": "calico cni ipam" };
+
+/** The names under which projects keep their own copy of kind: kind-v0.32.0, kind_0.32.0, kind-linux-amd64. */
+const KIND_DOWNLOAD = /^kind[-_@](v?\d|linux).*/;
 
 function longest(words: readonly string[]): Row | undefined {
   for (let n = Math.min(words.length, 3); n > 0; n--) {
@@ -48,7 +51,7 @@ function calledAs(): string | undefined {
   // bin/kubun passes the name that it was called by, which is lost when it executes Bun. Child processes must not inherit it.
   const names = [process.env.KUBUN_CALLED, process.argv0, process.argv[1]];
   delete process.env.KUBUN_CALLED;
-  return names.map((name) => links[basename(name ?? "")]).find((command) => command !== undefined);
+  return names.map((name) => links[basename(name ?? "").replace(KIND_DOWNLOAD, "kind")]).find((command) => command !== undefined);
 }
 
 /** The words that this process was started with, the command's name first. */

@@ -222,6 +222,12 @@ export const groups: readonly Group[] = [
         load: async () => (await import("./run.ts")).default,
       },
       {
+        name: "kind",
+        needsBun: true,
+        summary: "Behaves as the kind command, for scripts and test frameworks that call it",
+        load: async () => (await import("./kind.ts")).default,
+      },
+      {
         name: "envtest",
         needsBun: true,
         summary: "Prints a directory for KUBEBUILDER_ASSETS",

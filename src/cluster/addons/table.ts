@@ -102,6 +102,8 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
   // These two run inside the controller manager and the API server. `controlPlane` checks whether they are enabled.
   "load-balancers": {},
   console: {},
+  // Each node checks whether it is enabled.
+  "kube-proxy": {},
 };
 
 /** The components of a node's add-ons, not yet started. */

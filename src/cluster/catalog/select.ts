@@ -11,6 +11,8 @@ import type { KnownCluster } from "./catalog.ts";
 export const flagFor = ({ name, path, state, id }: KnownCluster): string =>
   name ? `--name ${name}` : state === "orphaned" ? `--name ${id}` : `--data-dir ${shellWord(path)}`;
 
+const contextOf = ({ path, name, cluster }: KnownCluster): string => contextName(path, { ...cluster, name });
+
 const isUp = ({ state }: KnownCluster): boolean => state === "running" || state === "orphaned";
 
 /** Finds a cluster by name or ID. A newer cluster takes precedence over an orphan with the same name. */
@@ -21,12 +23,12 @@ export function byName(known: readonly KnownCluster[], name: string): KnownClust
 
 /** Finds a cluster by the name of its kubeconfig context, such as "kubun-dev". */
 export const byContextName = (known: readonly KnownCluster[], context: string): KnownCluster | undefined =>
-  known.find((c) => c.state !== "orphaned" && contextName(c.path, c.name) === context);
+  known.find((c) => c.state !== "orphaned" && contextOf(c) === context);
 
 /** Finds the cluster of a kubeconfig context, by the name that `up` wrote or else by the URL of a running cluster. */
 export function byContext(known: readonly KnownCluster[], context: CurrentContext | undefined): KnownCluster | undefined {
   if (!context) return undefined;
-  const named = known.filter((c) => contextName(c.path, c.name) === context.cluster);
+  const named = known.filter((c) => contextOf(c) === context.cluster);
   // A kubeconfig copied from another machine may have the same name.
   const here = named.find((c) => c.cluster?.server === undefined || c.cluster.server === context.server);
   return here ?? known.find((c) => c.state === "running" && c.cluster?.server === context.server);

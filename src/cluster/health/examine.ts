@@ -24,7 +24,7 @@ const TIMEOUT = 10_000;
 export type HealthReport = ClusterStatus & { problems: Problem[] };
 
 /** Makes a request that needs authentication, with the entry that `up` wrote to a kubeconfig. */
-async function clientProblems(dir: DataDir, { name, kubeconfig: file }: ClusterFile & RunState): Promise<Problem[]> {
+async function clientProblems(dir: DataDir, { kubeconfig: file, ...cluster }: ClusterFile & RunState): Promise<Problem[]> {
   try {
     accessSync(file, constants.R_OK);
   } catch (error) {
@@ -34,7 +34,7 @@ async function clientProblems(dir: DataDir, { name, kubeconfig: file }: ClusterF
   try {
     const text = readTextFile(file);
     if (!text.trim()) throw new Error("the file is empty");
-    const context = (await Entries.read(file, text)).contextOf(contextName(dir.path, name));
+    const context = (await Entries.read(file, text)).contextOf(contextName(dir.path, cluster));
     if (!context) return [problem("KubeconfigMissing", file, "has no context for this cluster")];
     const config = await parseKubeconfig(text, file, { context });
     const expiring = config.cert ? certificateProblems(`in ${file}`, expiryOf(config.cert), Date.now()) : [];

@@ -23,7 +23,7 @@ export async function readableKubeconfig(dir: DataDir, cluster: ClusterFile): Pr
   const failures: string[] = [];
   for (const file of new Set([cluster.kubeconfig, ...(cluster.kubeconfigs ?? [])])) {
     try {
-      const context = (await Entries.read(file, readTextFile(file))).contextOf(contextName(dir.path, cluster.name));
+      const context = (await Entries.read(file, readTextFile(file))).contextOf(contextName(dir.path, cluster));
       if (context) return { file, context };
       failures.push(`${file} has no context for it`);
     } catch (error) {
@@ -34,7 +34,7 @@ export async function readableKubeconfig(dir: DataDir, cluster: ClusterFile): Pr
 }
 
 /** Reads the credentials from the cluster's keys or, if the owner cannot read those, from a kubeconfig. */
-async function access(dir: DataDir, cluster: ClusterFile): Promise<ClusterAccess> {
+export async function readAdminAccess(dir: DataDir, cluster: ClusterFile): Promise<ClusterAccess> {
   const { server } = cluster;
   try {
     if (server && !cluster.worker) return adminAccess(dir, { ...cluster, server });
@@ -43,11 +43,12 @@ async function access(dir: DataDir, cluster: ClusterFile): Promise<ClusterAccess
   }
   const { file, context } = await readableKubeconfig(dir, cluster);
   const { ca = "", cert = "", key = "" } = await parseKubeconfig(readTextFile(file), file, { context });
-  return { name: contextName(dir.path, cluster.name), server: server!, caPem: ca, certPem: cert, keyPem: key };
+  return { name: contextName(dir.path, cluster), server: server!, caPem: ca, certPem: cert, keyPem: key };
 }
 
 /** Returns a kubeconfig with only this cluster, even if `up` wrote it to a file that has others. */
-export const adminKubeconfig = async (dir: DataDir, cluster: ClusterFile): Promise<string> => kubeconfigText(await access(dir, cluster));
+export const adminKubeconfig = async (dir: DataDir, cluster: ClusterFile): Promise<string> =>
+  kubeconfigText(await readAdminAccess(dir, cluster));
 
 /**
  * Adds a named cluster to the user's own kubeconfig and makes it the current context. Returns the file.
@@ -77,5 +78,5 @@ export async function isCurrentCluster(dir: DataDir, cluster: ClusterFile): Prom
   if (!context.ca || roleOf(cluster) === "worker") return true;
   return Buffer.from(context.ca, "base64")
     .toString()
-    .includes((await access(dir, cluster)).caPem.trim());
+    .includes((await readAdminAccess(dir, cluster)).caPem.trim());
 }

@@ -18,8 +18,8 @@ const base64 = (text: string) => Buffer.from(text).toString("base64");
  * The name of a cluster in kubeconfigs. An unnamed cluster uses its data directory's name (the parent's, if it is
  * hidden) and four hex digits of the path's hash.
  */
-export function contextName(dataDir: string, name?: string): string {
-  if (name) return `kubun-${name}`;
+export function contextName(dataDir: string, { name, contextPrefix = "kubun" }: Pick<ClusterFile, "name" | "contextPrefix"> = {}): string {
+  if (name) return `${contextPrefix}-${name}`;
   const path = resolve(dataDir);
   const labelDir = basename(path).startsWith(".") ? dirname(path) : path;
   const label = basename(labelDir).replace(/[^\p{L}\p{N}._-]+/gu, "-");
@@ -107,7 +107,7 @@ export async function maintainKubeconfigs(
       await renewKubeconfig(path, credentials(pair)).catch((e: unknown) => failures.push(e));
     if (failures.length > 0) throw failures[0];
   };
-  await writeKubeconfig(file, { name: contextName(dir.path, cluster?.name), server, ...credentials(admin.current) }, cluster?.owner);
+  await writeKubeconfig(file, { name: contextName(dir.path, cluster), server, ...credentials(admin.current) }, cluster?.owner);
   admin.onRenewed(renew);
   // This start may have renewed the certificate.
   await renew(admin.current).catch((error: unknown) => logger("kubun").error("Failed to update the certificate in a kubeconfig", error));
@@ -123,7 +123,7 @@ export function recordKubeconfig<C extends Pick<ClusterFile, "kubeconfig" | "kub
 export function adminAccess(dir: DataDir, cluster: ClusterFile & Pick<RunState, "server">): ClusterAccess {
   const read = (name: string) => readFileSync(dir.file("pki", name), "utf8");
   const credentials = { caPem: read("ca.crt"), copyId: copyIdOf(cluster), certPem: read("admin.crt"), keyPem: read("admin.key") };
-  return { name: contextName(dir.path, cluster.name), server: cluster.server, ...credentials };
+  return { name: contextName(dir.path, cluster), server: cluster.server, ...credentials };
 }
 
 /** Writes the administrator's credentials of a running cluster to one more file. */

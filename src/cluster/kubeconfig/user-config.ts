@@ -16,15 +16,15 @@ export interface CurrentContext {
 }
 
 /** In kubectl's order of precedence. Devices such as /dev/null are left out. */
-export function userKubeconfigs(): string[] {
-  const listed = (process.env.KUBECONFIG ?? "").split(":").filter((file) => file !== "");
+export function userKubeconfigs(paths = process.env.KUBECONFIG ?? ""): string[] {
+  const listed = paths.split(":").filter((file) => file !== "");
   const files = listed.length > 0 ? listed.map((file) => resolve(file)) : [join(invokingHome(), ".kube/config")];
   return files.filter((file) => !existsSync(file) || statSync(file).isFile());
 }
 
 /** Where kubectl would add an entry: the first file that exists, or else the last. */
-export function kubeconfigToExtend(): string | undefined {
-  const files = userKubeconfigs();
+export function kubeconfigToExtend(paths?: string): string | undefined {
+  const files = userKubeconfigs(paths);
   return files.find((file) => existsSync(file)) ?? files.at(-1);
 }
 

@@ -24,3 +24,7 @@ export function upCommand(dataDir: string, request: SpecValues, { detach, verbos
   };
   return selfCommand("up", ...Object.entries(flags).flatMap(([name, value]) => (value === undefined ? [] : `--${name}=${value}`)));
 }
+
+/** The command that stops a cluster without waiting for its pods. */
+export const downCommand = (dataDir: string, ...flags: string[]): string[] =>
+  selfCommand("down", "--grace-period=0", `--data-dir=${dataDir}`, ...flags);

@@ -2,7 +2,7 @@
 // library produce it; cluster.json stores it; control planes, nodes and add-ons read it.
 
 import { kubernetesVersion, planeGates } from "../../api/features/option.ts";
-import { bool, integer, list, optionalText } from "../../api/options/option.ts";
+import { bool, choice, integer, list, optionalText } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import type { StorageMediaType } from "../../api/options/storage-media-type.ts";
 import { DEFAULT_VERSION, LATEST_VERSION } from "../../api/version.ts";
@@ -37,6 +37,7 @@ export const addonNames = [
   "backups",
   "load-balancers",
   "console",
+  "kube-proxy",
 ] as const;
 
 function addonName(name: string): string {
@@ -52,6 +53,11 @@ export const specSettings = {
       "name of the cluster; keeps its data outside the current directory, and adds the context kubun-NAME to your kubeconfig",
     ),
     parse: parseClusterName,
+    isExclusive: true,
+  }),
+  contextPrefix: machineSetting("metadata.contextPrefix", "never", {
+    ...choice(["kubun", "kind"], "kubun", "prefix of a named cluster's context; 'kubun kind' lists and deletes only clusters with kind"),
+    hidden: true,
     isExclusive: true,
   }),
   kubernetesVersion: clusterSetting("kubernetesVersion", "increase", {

@@ -247,7 +247,9 @@ async function startComponents(
   };
   await Promise.all([
     startRuntime().then(() => group.start(kubelet)),
-    ...[...reconcilers, proxy, ...(isBuiltInNetwork ? [felix] : []), ...addons].map((component) => group.start(component)),
+    ...[...reconcilers, ...(isEnabled(cluster, "kube-proxy") ? [proxy] : []), ...(isBuiltInNetwork ? [felix] : []), ...addons].map(
+      (component) => group.start(component),
+    ),
     // This waits for the Node that the kubelet registers.
     daemon && group.start(daemon),
   ]);

@@ -30,6 +30,7 @@ writeFileSync(pem, "");
 /** A non-default value for each row of the spec. A new row does not compile without one. */
 const samples: Record<SettingKey, string> = {
   name: "sample",
+  contextPrefix: "kind",
   kubernetesVersion: "1.36",
   featureGates: "ImageVolume=false",
   podCidr: "198.18.0.0/16,fd00:1::/56",
@@ -113,6 +114,7 @@ const notCloned: SettingKey[] = [
   ...notRestored,
   "nodeMounts",
   "portMappings",
+  "contextPrefix",
   "port",
   "ingressHttpPort",
   "ingressHttpsPort",
@@ -127,6 +129,7 @@ const notCloned: SettingKey[] = [
 const notShared: SettingKey[] = [
   ...isolation,
   "name",
+  "contextPrefix",
   "nodeName",
   "nodeIp",
   "nodeLabels",

@@ -1,4 +1,4 @@
-// What `kubun run --keep-on-failure` saves of a cluster.
+// What `kubun run --keep-on-failure` and `kind export logs` save of a cluster.
 import { cpSync, existsSync, mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { encodeYaml } from "../../api/codec/yaml.ts";
@@ -41,7 +41,7 @@ function redacted({ group, resource }: Target, { metadata: { managedFields: _, .
 }
 
 async function saveObjects(api: ApiTransport, dir: string, note: Note): Promise<void> {
-  mkdirSync(dir);
+  mkdirSync(dir, { recursive: true });
   for (const target of await listable(api, note)) {
     const name = target.group ? `${target.resource}.${target.group}` : target.resource;
     const list = await api.list(target).catch(note(name));
@@ -89,21 +89,25 @@ async function saveState({ dataDir, kubeconfig }: Started, dir: string, note: No
   if (existsSync(join(dataDir, "node"))) await savePodLogs(api, join(dir, "pods"), note).catch(note("pod logs"));
 }
 
+/** Writes into an existing directory. What cannot be read from the cluster is listed in errors.txt. */
+export async function writeArtifacts(cluster: Started, dir: string, isRunning: boolean): Promise<void> {
+  const problems: string[] = [];
+  const note: Note = (what) => (error) => void problems.push(`${what}: ${error instanceof Error ? error.message : String(error)}\n`);
+  const timedOut = () => new Error(`no result after ${TIMEOUT / 1000} s`);
+  if (isRunning) await withTimeout(saveState(cluster, dir, note), TIMEOUT, timedOut).catch(note("API server"));
+  cpSync(join(cluster.dataDir, "log"), join(dir, "logs"), { recursive: true });
+  if (problems.length > 0) writeFileSync(join(dir, "errors.txt"), problems.join(""));
+}
+
 /**
  * Saves into a new directory below `parent`, so that nothing is overwritten.
  * @param isRunning false for a cluster that did not start, which has only logs
  */
 export async function saveArtifacts(cluster: Started, parent: string, isRunning: boolean): Promise<void> {
-  const logs = join(cluster.dataDir, "log");
-  if (!existsSync(logs)) return;
+  if (!existsSync(join(cluster.dataDir, "log"))) return;
   makeDirectories(parent, sudoUser());
   const dir = mkdtempSync(join(parent, `${new Date().toISOString().replace(/[-:]|\.\d+/g, "")}-`));
-  const problems: string[] = [];
-  const note: Note = (what) => (error) => void problems.push(`${what}: ${error instanceof Error ? error.message : String(error)}\n`);
-  const timedOut = () => new Error(`no result after ${TIMEOUT / 1000} s`);
-  if (isRunning) await withTimeout(saveState(cluster, dir, note), TIMEOUT, timedOut).catch(note("API server"));
-  cpSync(logs, join(dir, "logs"), { recursive: true });
-  if (problems.length > 0) writeFileSync(join(dir, "errors.txt"), problems.join(""));
+  await writeArtifacts(cluster, dir, isRunning);
   await chownTree(dir, sudoUser());
   process.stderr.write(`kubun: saved the cluster's ${isRunning ? "logs, events and objects" : "logs"} in ${dir}\n`);
 }

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type FileLock, tryLockDirectory } from "../../platform/file-lock.ts";
 import { run } from "../../platform/process.ts";
-import { selfCommand } from "../../platform/program.ts";
+import { downCommand } from "../lifecycle/launch-options.ts";
 import { Access, shareOpenFile, sudoUser } from "../model/owner.ts";
 
 const PREFIX = "kubun-run-";
@@ -43,7 +43,7 @@ export class Scratch {
 
   /** Stops the cluster. Throws the error message of `down`. */
   async down(...flags: string[]): Promise<void> {
-    const { code, stderr } = await run(selfCommand("down", "--grace-period=0", `--data-dir=${this.dataDir}`, ...flags));
+    const { code, stderr } = await run(downCommand(this.dataDir, ...flags));
     if (code !== 0) throw new Error(`failed to delete the cluster in ${this.dataDir}: ${stderr.replace(/^kubun: /, "").trim()}`);
   }
 

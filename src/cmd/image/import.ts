@@ -5,11 +5,28 @@ import { isatty } from "node:tty";
 import { standardInput } from "../../platform/runtime/stdin.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command, text, UsageError } from "../model/flags.ts";
-import { importAndPrint, spool } from "./progress.ts";
+import { type Destination, importAndPrint, spool } from "./progress.ts";
 import { scratchDirectory } from "./scratch.ts";
 import { openTarget } from "./targets.ts";
 
 const stdinNames = ["-", "/dev/stdin"];
+
+/** @param names replace those in the archive, if there are any */
+export async function importArchive(archive: string, names: readonly string[], { open, imported }: Destination): Promise<void> {
+  const isStdin = stdinNames.includes(archive);
+  if (isStdin && isatty(0)) throw new UsageError("standard input is a terminal: pipe an archive into it, or name a file");
+  const file = resolve(archive);
+  const found = isStdin ? undefined : statSync(file, { throwIfNoEntry: false });
+  if (!isStdin && !found) throw new UsageError(`${file}: no such file`);
+  await using target = await open();
+  if (found?.isFile() || found?.isDirectory()) return await importAndPrint(target, file, names, imported);
+  using scratch = scratchDirectory();
+  const [copy, source] = [join(scratch.path, "archive"), isStdin ? "standard input" : file];
+  if ((await spool("reading", isStdin ? standardInput() : createReadStream(file), copy)) === 0) throw new Error(`${source} is empty`);
+  await importAndPrint(target, copy, names, imported).catch((error: Error) => {
+    throw new Error(error.message.replace(copy, source), { cause: error });
+  });
+}
 
 export default command({
   name: "image import",
@@ -28,19 +45,6 @@ It may be compressed with gzip or zstd.`,
   },
   async run(values, [archive]) {
     if (archive === undefined) throw new UsageError("expected the archive to import, or - for standard input");
-    const isStdin = stdinNames.includes(archive);
-    if (isStdin && isatty(0)) throw new UsageError("standard input is a terminal: pipe an archive into it, or name a file");
-    const file = resolve(archive);
-    const found = isStdin ? undefined : statSync(file, { throwIfNoEntry: false });
-    if (!isStdin && !found) throw new UsageError(`${file}: no such file`);
-    const names = values.tag === "" ? [] : [values.tag];
-    await using target = await openTarget(values);
-    if (found?.isFile() || found?.isDirectory()) return await importAndPrint(target, file, names);
-    using scratch = scratchDirectory();
-    const [copy, source] = [join(scratch.path, "archive"), isStdin ? "standard input" : file];
-    if ((await spool("reading", isStdin ? standardInput() : createReadStream(file), copy)) === 0) throw new Error(`${source} is empty`);
-    await importAndPrint(target, copy, names).catch((error: Error) => {
-      throw new Error(error.message.replace(copy, source), { cause: error });
-    });
+    await importArchive(archive, values.tag === "" ? [] : [values.tag], { open: () => openTarget(values) });
   },
 });

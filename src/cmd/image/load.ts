@@ -2,12 +2,12 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { withDefaultTag } from "../../api/rules/image-reference.ts";
-import { type EngineImage, enginePrograms, engines, inspectImage } from "../../cluster/images/builders/engines.ts";
+import { type Engine, type EngineImage, enginePrograms, engines, inspectImage } from "../../cluster/images/builders/engines.ts";
 import { hex } from "../../runtime/images/oci.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { choice, command, UsageError } from "../model/flags.ts";
 import { checkedName } from "./names.ts";
-import { importAndPrint, spool } from "./progress.ts";
+import { type Destination, importAndPrint, spool } from "./progress.ts";
 import { scratchDirectory } from "./scratch.ts";
 import { openTarget } from "./targets.ts";
 
@@ -22,6 +22,28 @@ function namesFor(asked: string, { id, tags, program }: EngineImage): string[] {
   throw new Error(`the image ${asked} has no name; give it one with '${program.name} tag ${asked} NAME'`);
 }
 
+export async function loadImages(names: readonly string[], wanted: readonly Engine[], { open, imported }: Destination): Promise<void> {
+  if (names.length === 0) throw new UsageError("expected the names of the images to load");
+  for (const name of names.filter((name) => !IMAGE_ID.test(name)))
+    if (checkedName(name, "NAME").includes("@"))
+      throw new UsageError(`a saved image loses its digest, so pods would not find ${name}: load it by a tag, or use 'kubun image pull'`);
+  const programs = enginePrograms(wanted);
+  if (programs.length === 0) throw new UsageError(`${wanted.join(" or ")} must be installed; to load an archive, use 'kubun image import'`);
+  await using target = await open();
+  using scratch = scratchDirectory();
+  const archive = join(scratch.path, "image.tar");
+  for (const name of names) {
+    const image = await inspectImage(name, programs);
+    if ("problems" in image) {
+      const hint = existsSync(name) ? `\nTo import the file ${name}, use 'kubun image import'.` : "";
+      throw new Error(`cannot load ${name}:\n  ${image.problems.join("\n  ")}${hint}`);
+    }
+    const tags = namesFor(name, image);
+    await spool(`reading from ${image.program.name}`, image.program.stream("save", tags[0]!), archive);
+    await importAndPrint(target, archive, tags, imported);
+  }
+}
+
 export default command({
   name: "image load",
   summary: "Copies images from Docker or Podman into every node",
@@ -34,27 +56,5 @@ export default command({
     ...clusterFlags,
     from: choice(["auto", ...engines], "auto", "where to take the images from; auto is the first that has the image"),
   },
-  async run(values, names) {
-    if (names.length === 0) throw new UsageError("expected the names of the images to load");
-    for (const name of names.filter((name) => !IMAGE_ID.test(name)))
-      if (checkedName(name, "NAME").includes("@"))
-        throw new UsageError(`a saved image loses its digest, so pods would not find ${name}: load it by a tag, or use 'kubun image pull'`);
-    const wanted = values.from === "auto" ? engines : [values.from];
-    const programs = enginePrograms(wanted);
-    if (programs.length === 0)
-      throw new UsageError(`${wanted.join(" or ")} must be installed; to load an archive, use 'kubun image import'`);
-    await using target = await openTarget(values);
-    using scratch = scratchDirectory();
-    const archive = join(scratch.path, "image.tar");
-    for (const name of names) {
-      const image = await inspectImage(name, programs);
-      if ("problems" in image) {
-        const hint = existsSync(name) ? `\nTo import the file ${name}, use 'kubun image import'.` : "";
-        throw new Error(`cannot load ${name}:\n  ${image.problems.join("\n  ")}${hint}`);
-      }
-      const tags = namesFor(name, image);
-      await spool(`reading from ${image.program.name}`, image.program.stream("save", tags[0]!), archive);
-      await importAndPrint(target, archive, tags);
-    }
-  },
+  run: (values, names) => loadImages(names, values.from === "auto" ? engines : [values.from], { open: () => openTarget(values) }),
 });

@@ -59,8 +59,17 @@ export async function spool(what: string, source: AsyncIterable<Uint8Array>, fil
   return output.bytesWritten;
 }
 
+/** Where images are imported to. The nodes are opened only once the arguments have been checked. */
+export interface Destination {
+  open(): Promise<ImageTarget>;
+  /** Reports an image, instead of printing its name. */
+  imported?: (name: string) => void;
+}
+
+const printName = (name: string): void => void process.stdout.write(`${name}\n`);
+
 /** Imports an archive and prints the names of its images. */
-export async function importAndPrint(nodes: ImageTarget, file: string, names: readonly string[]): Promise<void> {
+export async function importAndPrint(nodes: ImageTarget, file: string, names: readonly string[], print = printName): Promise<void> {
   const imported = await withTransfers("importing", nodes, nodes.import(file, names));
-  for (const name of new Set(imported)) process.stdout.write(`${name}\n`);
+  for (const name of new Set(imported)) print(name);
 }

@@ -79,3 +79,16 @@ export async function openTarget(choice: ClusterChoice): Promise<OpenNodes> {
     [Symbol.asyncDispose]: () => opened.disposeAsync(),
   };
 }
+
+/** One or more of this machine's nodes as one. */
+export async function openNamedNodes(dir: DataDir, cluster: ClusterFile, names: readonly string[]): Promise<Nodes> {
+  await using stack = new AsyncDisposableStack();
+  const nodes: ImageTarget[] = [];
+  for (const name of new Set(names)) {
+    const home = nodeHomes(dir, cluster).find(({ index }) => nodeName(cluster, index) === name);
+    if (!home) throw new UsageError(`unknown node: "${name}"`);
+    nodes.push(stack.use(await openNode(dir, cluster, home)));
+  }
+  const opened = stack.move();
+  return { ...onEvery(nodes[0]!, nodes.slice(1)), [Symbol.asyncDispose]: () => opened.disposeAsync() };
+}

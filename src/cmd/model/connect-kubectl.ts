@@ -24,7 +24,7 @@ export async function connectKubectl(dir: DataDir, kubeconfig: string): Promise<
   const exportLine = kubeconfigHint(kubeconfig, cluster.runDir);
   warnIfPublic(kubeconfig);
   if (!cluster.name || kubeconfig !== dir.file("admin.kubeconfig")) return exportLine;
-  const context = contextName(dir.path, cluster.name);
+  const context = contextName(dir.path, cluster);
   try {
     const file = await addToUserKubeconfig(dir, cluster);
     warnIfPublic(file);

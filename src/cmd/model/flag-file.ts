@@ -9,7 +9,8 @@ import { type AnyCommand, type Flag, type FlagTable, optionalText, type Parsed, 
 const configFlag = optionalText("FILE", 'YAML file with one flag per line, such as "v: 2"; command-line flags take precedence');
 
 /** Adds --config unless the command defines it. */
-export const withConfigFlag = (c: AnyCommand): AnyCommand => (c.flags.config ? c : { ...c, flags: { ...c.flags, config: configFlag } });
+export const withConfigFlag = (c: AnyCommand): AnyCommand =>
+  c.flags.config || c.forwardsConfig ? c : { ...c, flags: { ...c.flags, config: configFlag } };
 
 /** YAML 1.1 has more words for booleans than the command line. */
 const spellBoolean = (text: string): string => text.replace(/(?<=^|=)(y|yes|on)$/i, "true").replace(/(?<=^|=)(n|no|off)$/i, "false");

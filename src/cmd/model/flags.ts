@@ -49,6 +49,8 @@ export interface Command<F extends FlagTable> {
   readonly maxArguments?: number;
   /** Everything from the first argument on is passed to another command. With "flags too", an unknown flag counts as that argument. */
   readonly forwardsArguments?: true | "flags too";
+  /** --config is passed on too, instead of naming a file of flags. */
+  readonly forwardsConfig?: true;
   /** The progress message: "stopping the cluster". */
   readonly progressMessage?: string;
   /** Shell completions for the argument after `args`, given the flags that were typed so far. */

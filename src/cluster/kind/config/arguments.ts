@@ -1,0 +1,60 @@
+// Translates the components' flags and configuration fields one at a time, so that an error names its place in kind's file.
+import { isIP, isIPv6 } from "node:net";
+import { metricsPorts } from "../../../api/rules/metrics-ports.ts";
+import { type ComponentFlags, expandConfig, resolveArguments, splitArgument } from "../../components/model/arguments.ts";
+import { isNotEnforced } from "../../components/model/unused-flags.ts";
+import type { Draft } from "./draft.ts";
+import { setProxyMode } from "./networking.ts";
+import type { Change } from "./patched-document.ts";
+
+/** Matches "COMPONENT FLAG=VALUE" for what the cluster does anyway. */
+const implied: readonly RegExp[] = [
+  /^(apiserver|controller-manager|scheduler) bind-address=(0\.0\.0\.0|::)$/,
+  /^apiserver service-account-(signing-)?key-file=\/etc\/kubernetes\/pki\/sa\.(key|pub)$/,
+  /^\S+ (client-ca|root-ca|cluster-signing-(cert|key))-file=\/etc\/kubernetes\/pki\/ca\.(crt|key)$/,
+];
+
+/** Flags that the cluster decides, and that make no difference to clients and workloads. */
+const ignored: readonly [flag: RegExp, why: string][] = [
+  [/^v$/, "all components log with the verbosity of the command's -v"],
+  [/^leader-elect-/, "leader election has upstream's defaults"],
+  [/^cgroup-(driver|root)$/, "each node has a cgroup of its own"],
+];
+
+const defaultPorts: Readonly<Record<string, number>> = {
+  "metrics-bind-address": metricsPorts["kube-proxy"],
+  "healthz-bind-address": 10256,
+};
+
+/** The arguments of a change in `extraArgs`. */
+export const argumentsOf = ({ path, value }: Change): string[] => [value].flat().map((item) => `${path.at(-1)}=${item}`);
+
+/** The arguments of a change in a KubeletConfiguration or KubeProxyConfiguration. */
+export const argumentsOfField = (component: ComponentFlags, { path, value }: Change): Promise<string[]> =>
+  expandConfig(component, [], { [path[0]!]: value }, () => {
+    throw new Error("kubun has no such setting");
+  });
+
+/** Returns the argument for kubun's component, or undefined if it needs none. Throws for one that is invalid or not supported. */
+export async function translateArgument(
+  component: ComponentFlags,
+  written: string,
+  place: string,
+  draft: Draft,
+): Promise<string | undefined> {
+  const [flag, value = ""] = splitArgument(written);
+  if (implied.some((pattern) => pattern.test(`${component.name} ${written}`))) return undefined;
+  if (flag === "proxy-mode") return void setProxyMode(draft, value, place);
+  if (flag === "cluster-domain") return void draft.set("clusterDomain", value, place);
+  const [, why] = ignored.find(([pattern]) => pattern.test(flag)) ?? [];
+  if (why) return void draft.warn(place, `ignored: ${why}`);
+
+  const port = component.name === "proxy" && isIP(value) !== 0 && defaultPorts[flag];
+  const argument = port ? `${flag}=${isIPv6(value) ? `[${value}]` : value}:${port}` : written;
+  const isUnused = flag in component.unused;
+  await resolveArguments(component, [argument], draft.values, (warning) => {
+    if (isNotEnforced(warning)) throw new Error(warning);
+    if (isUnused) draft.warn(place, warning);
+  });
+  return isUnused ? undefined : argument;
+}

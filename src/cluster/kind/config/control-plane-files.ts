@@ -1,0 +1,37 @@
+// In kind, a file reaches a control plane component through two mounts: `extraMounts` and kubeadm's `extraVolumes`.
+// kubun's control plane reads the machine's files, so its flags get the paths at the other end.
+import { basename, join, relative, resolve } from "node:path";
+import type { PathUse } from "../../components/model/paths.ts";
+import type { KindMount } from "./types.ts";
+
+export interface ExtraVolume {
+  hostPath?: string;
+  mountPath?: string;
+}
+
+export interface ControlPlaneFiles {
+  mounts: readonly KindMount[];
+  volumes: readonly ExtraVolume[];
+  cwd: string;
+  /** The cluster's log directory. */
+  logDir: string;
+}
+
+/** Follows the innermost mount that contains the path. */
+function sourceOf(path: string, mounts: readonly (readonly [source: string, target: string])[]): string | undefined {
+  const [innermost] = mounts
+    .map(([source, target]) => ({ source, rest: relative(resolve("/", target), resolve("/", path)) }))
+    .filter(({ rest }) => !/^\.\.(\/|$)/.test(rest))
+    .sort((a, b) => a.rest.length - b.rest.length);
+  return innermost && join(innermost.source, innermost.rest);
+}
+
+/** @throws Error for an input that is not mounted from the machine */
+export function machinePath(path: string, use: PathUse, { mounts, volumes, cwd, logDir }: ControlPlaneFiles): string {
+  const ofPod = volumes.map(({ hostPath = "", mountPath = "" }) => [hostPath, mountPath] as const);
+  const ofNode = mounts.map(({ hostPath = "", containerPath = "" }) => [resolve(cwd, hostPath), containerPath] as const);
+  const found = sourceOf(sourceOf(path, ofPod) ?? path, ofNode);
+  if (found) return found;
+  if (use === "output") return join(logDir, basename(path));
+  throw new Error(`${path} does not come from the extraMounts of the first control plane node`);
+}

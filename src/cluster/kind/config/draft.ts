@@ -1,0 +1,34 @@
+import type { SettingKey, SpecValues } from "../../model/spec.ts";
+import { specSettings } from "../../model/spec.ts";
+import { at, type Warn } from "./field-error.ts";
+
+type ListKey = { [K in SettingKey]: NonNullable<SpecValues[K]> extends readonly unknown[] ? K : never }[SettingKey];
+
+/** The settings that a kind configuration has been translated to so far. Each value passes through its row's parser. */
+export class Draft {
+  readonly values: { -readonly [K in SettingKey]?: SpecValues[K] };
+  /** The fields of kind's file that each setting comes from. */
+  readonly sources = new Map<SettingKey, string[]>();
+  readonly warnings = new Set<string>();
+  readonly warn: Warn = (place, message) => void this.warnings.add(`${place}: ${message}`);
+
+  constructor(defaults: SpecValues) {
+    this.values = { ...defaults };
+  }
+
+  /** @param value as on the command line, or as in JSON */
+  set(key: SettingKey, value: unknown, place: string): void {
+    Object.assign(this.values, { [key]: this.#parse(key, value, place) });
+    this.sources.set(key, [place]);
+  }
+
+  add<K extends ListKey>(key: K, item: NonNullable<SpecValues[K]>[number], place: string): void {
+    const items = this.#parse(key, typeof item === "string" ? item : [item], place) as unknown[];
+    Object.assign(this.values, { [key]: [...(this.values[key] ?? []), ...items] });
+    this.sources.set(key, [...(this.sources.get(key) ?? []), place]);
+  }
+
+  #parse(key: SettingKey, value: unknown, place: string): unknown {
+    return at(place, () => specSettings[key].parse(typeof value === "string" ? value : JSON.stringify(value)));
+  }
+}

@@ -1,0 +1,24 @@
+import { UsageError } from "../../../api/options/usage-error.ts";
+
+/** Reports a setting that has no effect. `place` is its path in kind's file. */
+export type Warn = (place: string, message: string) => void;
+
+/** A setting of kind's file that is invalid, or that kubun has no equivalent of. */
+export class FieldError extends UsageError {
+  constructor(place: string, problem: string) {
+    super(`${place}: ${problem}`);
+  }
+}
+
+/** Runs `work`, and attributes what it throws or rejects with to a place. */
+export function at<T>(place: string, work: () => T): T {
+  const rethrow = (error: unknown): never => {
+    throw error instanceof FieldError ? error : new FieldError(place, (error as Error).message);
+  };
+  try {
+    const result = work();
+    return result instanceof Promise ? (result.catch(rethrow) as T) : result;
+  } catch (error) {
+    return rethrow(error);
+  }
+}

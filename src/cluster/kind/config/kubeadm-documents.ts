@@ -1,0 +1,63 @@
+// The documents that kind gives kubeadm, with the fields that patches replace or add to.
+import { minorOf } from "../../../api/version.ts";
+import { kubeletConfig } from "../../components/upstream/kubelet.ts";
+import { proxyConfig } from "../../components/upstream/proxy.ts";
+import { argumentList } from "./kubeadm-patches.ts";
+import { type Json, PatchedDocument } from "./patched-document.ts";
+
+/** @param version of Kubernetes */
+export function kubeadmApiVersion(version: string): string {
+  const minor = minorOf(version);
+  return `kubeadm.k8s.io/${minor < 23 ? "v1beta2" : minor < 36 ? "v1beta3" : "v1beta4"}`;
+}
+
+const argumentsIn = (apiVersion: string, args: Json): unknown => (apiVersion.endsWith("v1beta4") ? argumentList(args) : args);
+
+export const clusterConfiguration = (apiVersion: string): PatchedDocument =>
+  new PatchedDocument({
+    apiVersion,
+    kind: "ClusterConfiguration",
+    apiServer: { certSANs: ["localhost", "127.0.0.1"], extraArgs: argumentsIn(apiVersion, { "runtime-config": "" }) },
+    controllerManager: { extraArgs: argumentsIn(apiVersion, { "enable-hostpath-provisioner": "true" }) },
+    scheduler: { extraArgs: argumentsIn(apiVersion, {}) },
+    networking: { podSubnet: "", serviceSubnet: "" },
+  });
+
+export const nodeConfiguration = (apiVersion: string, isFirst: boolean): PatchedDocument =>
+  new PatchedDocument({
+    apiVersion,
+    kind: isFirst ? "InitConfiguration" : "JoinConfiguration",
+    nodeRegistration: {
+      criSocket: "unix:///run/containerd/containerd.sock",
+      kubeletExtraArgs: argumentsIn(apiVersion, { "node-ip": "", "provider-id": "", "node-labels": "" }),
+    },
+    skipPhases: ["preflight"],
+  });
+
+export const kubeletConfiguration = (): PatchedDocument =>
+  new PatchedDocument(
+    {
+      apiVersion: kubeletConfig.apiVersion,
+      kind: kubeletConfig.kind,
+      cgroupDriver: "systemd",
+      cgroupRoot: "/kubelet",
+      failSwapOn: false,
+      imageGCHighThresholdPercent: 100,
+      evictionHard: { "nodefs.available": "0%", "nodefs.inodesFree": "0%", "imagefs.available": "0%" },
+      featureGates: {},
+    },
+    1,
+  );
+
+export const proxyConfiguration = (): PatchedDocument =>
+  new PatchedDocument(
+    {
+      apiVersion: proxyConfig.apiVersion,
+      kind: proxyConfig.kind,
+      mode: "iptables",
+      iptables: { minSyncPeriod: "1s" },
+      conntrack: { maxPerCore: 0 },
+      featureGates: {},
+    },
+    1,
+  );

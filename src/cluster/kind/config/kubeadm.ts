@@ -1,0 +1,166 @@
+// Translates what patches change in kubeadm's configuration. Import it lazily: it loads every component's flags.
+import { conform } from "../../../api/config/shape.ts";
+import { apiServerFlags } from "../../components/apiserver/flags.ts";
+import { managerFlags } from "../../components/controller-manager.ts";
+import { kubeletFlags } from "../../components/kubelet.ts";
+import { mapPaths } from "../../components/model/paths.ts";
+import { proxyFlags } from "../../components/proxy.ts";
+import { schedulerFlags } from "../../components/scheduler.ts";
+import { splitPair } from "../../model/setting-values.ts";
+import { argumentsOf, argumentsOfField, translateArgument } from "./arguments.ts";
+import { type ControlPlaneFiles, type ExtraVolume, machinePath } from "./control-plane-files.ts";
+import type { Draft } from "./draft.ts";
+import { at } from "./field-error.ts";
+import * as documents from "./kubeadm-documents.ts";
+import { applyPatches, type Patch, patchesOf } from "./kubeadm-patches.ts";
+import { setSubnet } from "./networking.ts";
+import type { Registration } from "./nodes.ts";
+import type { Change, Json, PatchedDocument } from "./patched-document.ts";
+import type { KindConfig, NamedNode } from "./types.ts";
+
+/** Translates the fields whose dotted path matches. The first match counts. */
+type Rule = readonly [field: RegExp, translate: (change: Change) => unknown];
+
+const controlPlane = {
+  apiServer: [apiServerFlags, "apiServerArgs"],
+  controllerManager: [managerFlags, "controllerManagerArgs"],
+  scheduler: [schedulerFlags, "schedulerArgs"],
+} as const;
+
+const addonsByPhase: Readonly<Record<string, readonly string[]>> = {
+  preflight: [],
+  "show-join-command": [],
+  addon: ["dns", "kube-proxy"],
+  "addon/coredns": ["dns"],
+  "addon/kube-proxy": ["kube-proxy"],
+};
+
+const strings = (value: unknown): string[] => conform(value, ["string"], "reject");
+const items = (value: unknown): string[] =>
+  String(value)
+    .split(",")
+    .map((item) => item.trim())
+    .filter(Boolean);
+
+const ignore =
+  (draft: Draft, why: string) =>
+  ({ place }: Change) =>
+    draft.warn(place, `ignored: ${why}`);
+
+function clusterRules(document: PatchedDocument, files: Omit<ControlPlaneFiles, "volumes">, draft: Draft): Rule[] {
+  async function addArguments(change: Change): Promise<void> {
+    const section = change.path[0] as keyof typeof controlPlane;
+    const [flags, key] = controlPlane[section];
+    const { extraVolumes } = document.value[section] as Json;
+    const volumes = conform<ExtraVolume[]>(extraVolumes ?? [], [{ hostPath: "string", mountPath: "string" }], "ignore");
+    for (const written of argumentsOf(change)) {
+      const argument = await translateArgument(flags, written, change.place, draft);
+      for (const mapped of mapPaths(flags, argument ? [argument] : [], (path, use) => machinePath(path, use, { ...files, volumes })))
+        draft.add(key, mapped, change.place);
+    }
+  }
+  return [
+    [/^(apiServer|controllerManager|scheduler)\.extraArgs\./, addArguments],
+    // They matter only to the arguments that name a file in them.
+    [/^(apiServer|controllerManager|scheduler)\.extraVolumes$/, () => {}],
+    [/^apiServer\.certSANs$/, ({ value, place }) => draft.add("tlsSans", strings(value).join(), place)],
+    [/^networking\.podSubnet$/, ({ value, place }) => setSubnet(draft, "podCidr", String(value), place)],
+    [/^networking\.serviceSubnet$/, ({ value, place }) => setSubnet(draft, "serviceCidr", String(value), place)],
+    [/^networking\.dnsDomain$/, ({ value, place }) => draft.set("clusterDomain", value, place)],
+    [/^dns\.disabled$/, ({ value, place }) => value === true && draft.add("disable", "dns", place)],
+    [/^proxy\.disabled$/, ({ value, place }) => value === true && draft.add("disable", "kube-proxy", place)],
+    [/^(dns\.|etcd\.local\.)?image(Repository|Tag)$/, ignore(draft, "the components do not run from images")],
+    [/^etcd\.local\./, ignore(draft, "etcd runs in the API server's process with its own settings, and has no metrics port")],
+    [/^(clusterName|apiServer\.timeoutForControlPlane)$/, ignore(draft, "kubeadm does not run")],
+  ];
+}
+
+function nodeRules(node: Registration, draft: Draft): Rule[] {
+  async function addArguments(change: Change): Promise<void> {
+    for (const written of argumentsOf(change)) {
+      const argument = await translateArgument(kubeletFlags, written, change.place, draft);
+      if (argument) node.kubeletArgs.push(argument);
+    }
+  }
+  function setLabels({ value, place }: Change): void {
+    if (Object.keys(node.labels).length > 0) draft.warn(place, "replaces the node's labels field, as in kind");
+    node.labels = Object.fromEntries(
+      items(value)
+        .map(splitPair)
+        .map(([key, text = ""]) => [key, text]),
+    );
+  }
+  function setTaints({ value }: Change): void {
+    const taints = conform<Json[]>(value, [{ key: "string", value: "string", effect: "string" }], "reject");
+    node.taints = taints.map(({ key = "", value: text, effect }) => `${key}${text ? `=${text}` : ""}:${effect}`);
+  }
+  function skipPhases({ value, place }: Change): void {
+    for (const phase of strings(value)) {
+      if (!Object.hasOwn(addonsByPhase, phase)) throw new Error(`${phase} cannot be skipped`);
+      draft.add("disable", addonsByPhase[phase]!.join(), place);
+    }
+  }
+  return [
+    [/^nodeRegistration\.kubeletExtraArgs\.node-labels$/, setLabels],
+    [/^nodeRegistration\.kubeletExtraArgs\.register-with-taints$/, ({ value }) => (node.kubeletTaints = items(value))],
+    [/^nodeRegistration\.kubeletExtraArgs\./, addArguments],
+    [/^nodeRegistration\.taints$/, setTaints],
+    [/^nodeRegistration\.name$/, ({ value }) => (node.name = String(value))],
+    [/^skipPhases$/, skipPhases],
+    [/^(timeouts\.|nodeRegistration\.(ignorePreflightErrors|imagePull))/, ignore(draft, "kubeadm does not run")],
+  ];
+}
+
+function componentRules(key: "kubeletArgs" | "proxyArgs", draft: Draft): Rule[] {
+  const flags = key === "kubeletArgs" ? kubeletFlags : proxyFlags;
+  async function addArguments(change: Change): Promise<void> {
+    for (const written of await argumentsOfField(flags, change)) {
+      const argument = await translateArgument(flags, written, change.place, draft);
+      if (argument) draft.add(key, argument, change.place);
+    }
+  }
+  return [[/^/, addArguments]];
+}
+
+async function translateChanges({ changes }: PatchedDocument, rules: readonly Rule[]): Promise<void> {
+  for (const change of changes.filter(({ value }) => value !== undefined))
+    await at(change.place, () => {
+      const [, translate] = rules.find(([field]) => field.test(change.path.join("."))) ?? [];
+      if (!translate) throw new Error("kubun has no such setting");
+      return translate(change);
+    });
+}
+
+export interface KubeadmContext extends Pick<ControlPlaneFiles, "cwd" | "logDir"> {
+  /** The Kubernetes version of the node image, which selects kubeadm's API version. */
+  tagged: string;
+}
+
+/** @param nodes the first one runs `kubeadm init`. Their registrations are changed in place */
+export async function translateKubeadm(
+  config: KindConfig,
+  nodes: ReadonlyMap<NamedNode, Registration>,
+  { tagged, ...directories }: KubeadmContext,
+  draft: Draft,
+): Promise<void> {
+  const apiVersion = documents.kubeadmApiVersion(tagged);
+  const shared = patchesOf(config, "");
+  const unused = new Set<Patch>(shared);
+  for (const [index, [node, registration]] of [...nodes].entries()) {
+    const own = patchesOf(node, `${node.place}.`);
+    for (const patch of own) unused.add(patch);
+    const translate = (document: PatchedDocument, rules: readonly Rule[]): Promise<void> => {
+      for (const patch of applyPatches(document, [...shared, ...own])) unused.delete(patch);
+      return translateChanges(document, rules);
+    };
+    await translate(documents.nodeConfiguration(apiVersion, index === 0), nodeRules(registration, draft));
+    // A node that joins downloads the other documents from the cluster.
+    if (index > 0) continue;
+    const cluster = documents.clusterConfiguration(apiVersion);
+    await translate(cluster, clusterRules(cluster, { ...directories, mounts: node.extraMounts ?? [] }, draft));
+    await translate(documents.kubeletConfiguration(), componentRules("kubeletArgs", draft));
+    await translate(documents.proxyConfiguration(), componentRules("proxyArgs", draft));
+  }
+  for (const { place, kind = "document without a kind", apiVersion: version } of unused)
+    draft.warn(place, `ignored, as in kind: no ${kind}${version ? ` of ${version}` : ""} is used here`);
+}

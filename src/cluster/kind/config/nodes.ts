@@ -1,0 +1,78 @@
+// Translates `nodes`: names, roles, mounts and port mappings.
+import { resolve } from "node:path";
+import type { NodeOverrides } from "../../model/per-node.ts";
+import type { Draft } from "./draft.ts";
+import { FieldError } from "./field-error.ts";
+import type { KindConfig, KindMount, KindPortMapping, NamedNode } from "./types.ts";
+
+const ROLE = "node-role.kubernetes.io/control-plane";
+const NO_LOAD_BALANCERS = "node.kubernetes.io/exclude-from-external-load-balancers";
+
+/** What kubeadm's `nodeRegistration` and the kubelet's flags say about a node. */
+export interface Registration {
+  name: string;
+  labels: Record<string, string>;
+  /** Undefined for those of the node's role. */
+  taints?: string[];
+  /** From --register-with-taints. */
+  kubeletTaints?: string[];
+  kubeletArgs: string[];
+}
+
+/** The nodes with kind's names. Control plane nodes come first. */
+export function namedNodes({ nodes }: KindConfig, cluster: string): NamedNode[] {
+  const counts = { "control-plane": 0, worker: 0 };
+  const named = (nodes?.length ? nodes : [{}]).map((node, index): NamedNode => {
+    const [role, place] = [node.role || "control-plane", `nodes[${index}]`];
+    if (role !== "control-plane" && role !== "worker") throw new FieldError(`${place}.role`, "must be control-plane or worker");
+    const count = ++counts[role];
+    return { ...node, role, place, name: `${cluster}-${role}${count > 1 ? count : ""}` };
+  });
+  if (counts["control-plane"] === 0) throw new FieldError("nodes", "must have at least one control-plane node");
+  return named.toSorted((a, b) => Number(a.role === "worker") - Number(b.role === "worker"));
+}
+
+/** Adds kubeadm's labels and taint. kind removes those that would keep a single node from running workloads. */
+export function withRole({ kubeletTaints, ...node }: Registration, role: NamedNode["role"], isOnlyNode: boolean): NodeOverrides {
+  if (role === "worker") return { ...node, taints: kubeletTaints ?? node.taints };
+  const taints = [...(node.taints ?? [`${ROLE}:NoSchedule`]), ...(kubeletTaints ?? [])];
+  return {
+    ...node,
+    labels: { ...node.labels, [ROLE]: "", ...(!isOnlyNode && { [NO_LOAD_BALANCERS]: "" }) },
+    taints: taints.filter((taint) => !(isOnlyNode && taint.startsWith(ROLE))),
+  };
+}
+
+/** Paths that configure a kind node, and that kubun's components do not read. */
+const unreadPaths: readonly [path: RegExp, why: string][] = [
+  [/^\/var\/local-path-provisioner(\/|$)/, "provisioned volumes stay in the data directory; mount another path for a hostPath volume"],
+  [/^\/var\/lib\/kubelet\/config\.json$/, "the kubelet reads no registry credentials from it; use imagePullSecrets"],
+  [/^\/(var\/lib\/kubelet|var\/log\/(pods|containers)|etc\/cni|opt\/cni)(\/|$)/, "this directory of a node is in the data directory"],
+  [/^\/etc\/kubernetes\/pki(\/(ca|sa|front-proxy-ca|apiserver)\.\w+)?$/, "the cluster creates its own keys and certificates"],
+  [/^\/etc\/containerd(\/config\.toml)?$/, "nodes do not run containerd; mount /etc/containerd/certs.d for registries"],
+  [/^\/(usr\/(local\/)?bin\/kube(let|adm)|etc\/default\/kubelet|etc\/systemd\/.*)$/, "nodes run neither systemd nor upstream's programs"],
+];
+
+export function translateMount(mount: KindMount, node: Registration, place: string, cwd: string, draft: Draft): void {
+  const { hostPath, containerPath, readOnly, propagation, selinuxRelabel } = mount;
+  if (!hostPath) throw new FieldError(`${place}.hostPath`, "is required");
+  if (!containerPath?.startsWith("/")) throw new FieldError(`${place}.containerPath`, "must be an absolute path");
+  if (propagation && !["None", "HostToContainer"].includes(propagation))
+    throw new FieldError(`${place}.propagation`, "must be None or HostToContainer: a node's mounts never reach the machine");
+  if (selinuxRelabel) draft.warn(`${place}.selinuxRelabel`, "ignored: files keep their labels");
+  const nodePath = resolve(containerPath);
+  const [, why] = unreadPaths.find(([path]) => path.test(nodePath)) ?? [];
+  if (why) throw new FieldError(`${place}.containerPath`, `${nodePath} is not supported: ${why}`);
+  if (/^\/var\/lib\/(etcd|containerd)$/.test(nodePath)) draft.warn(place, "objects and images are stored in the data directory, not here");
+  if (/^\/etc\/kubernetes\/manifests(\/|$)/.test(nodePath)) node.kubeletArgs.unshift("pod-manifest-path=/etc/kubernetes/manifests");
+  draft.add("nodeMounts", { node: node.name, hostPath: resolve(cwd, hostPath), nodePath, readOnly }, place);
+}
+
+export function translatePortMapping(mapping: KindPortMapping, node: string, place: string, anyAddress: string, draft: Draft): void {
+  const { containerPort: nodePort, hostPort, listenAddress } = mapping;
+  const protocol = mapping.protocol?.toUpperCase() || "TCP";
+  if (!nodePort) throw new FieldError(`${place}.containerPort`, "is required");
+  if (protocol !== "TCP" && protocol !== "UDP") throw new FieldError(`${place}.protocol`, "must be TCP or UDP");
+  const onMachine = { hostPort: hostPort === -1 ? 0 : hostPort, listenAddress: listenAddress || anyAddress };
+  draft.add("portMappings", { node, nodePort, protocol, ...onMachine }, place);
+}

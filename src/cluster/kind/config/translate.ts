@@ -1,0 +1,91 @@
+// Translates kind's configuration to the settings of a cluster. It does no I/O.
+import { gatesOf } from "../../../api/features/gates.ts";
+import type { KubernetesVersion } from "../../../api/version.ts";
+import { runtimeConfig } from "../../../apiserver/model/runtime-config.ts";
+import type { SettingKey, SpecValues } from "../../model/spec.ts";
+import { Draft } from "./draft.ts";
+import { at } from "./field-error.ts";
+import { versionOfImages } from "./image.ts";
+import { translateNetworking } from "./networking.ts";
+import { namedNodes, type Registration, translateMount, translatePortMapping, withRole } from "./nodes.ts";
+import type { KindConfig, KubeadmPatches, NamedNode } from "./types.ts";
+
+export interface TranslateOptions {
+  /** The prefix of the nodes' names. */
+  name: string;
+  /** Replaces the image of every node. */
+  image?: string | undefined;
+  /** Runs where no image is given, and in place of a version that kubun lacks. */
+  substitute?: KubernetesVersion | undefined;
+  /** The base of relative paths. */
+  cwd: string;
+  /** Gets an audit log that kind would write inside its node. */
+  logDir: string;
+}
+
+export interface Translation {
+  values: SpecValues;
+  /** The fields that each setting comes from, for errors of the start. */
+  places: ReadonlyMap<SettingKey, string>;
+  warnings: readonly string[];
+}
+
+/** Users of kind install their own Ingress controller and metrics-server, and their tests expect no others. */
+const likeKind: SpecValues = {
+  isolateNodes: true,
+  systemPods: true,
+  port: 0,
+  disable: ["gateway"],
+  apiServerArgs: ["runtime-config=metrics.k8s.io/v1beta1=false,metrics.k8s.io/v1=false"],
+};
+
+const hasKubeadmPatches = (owner: KubeadmPatches): boolean =>
+  Boolean(owner.kubeadmConfigPatches?.length || owner.kubeadmConfigPatchesJSON6902?.length);
+
+function translateFeatures({ featureGates = {}, runtimeConfig: apis = {} }: KindConfig, draft: Draft): void {
+  const pairs = (map: object): string =>
+    Object.entries(map)
+      .map((pair) => pair.join("="))
+      .join();
+  if (pairs(featureGates)) {
+    draft.set("featureGates", pairs(featureGates), "featureGates");
+    at("featureGates", () => gatesOf(draft.values));
+  }
+  if (pairs(apis)) {
+    at("runtimeConfig", () => runtimeConfig.parse(pairs(apis)));
+    draft.add("apiServerArgs", `runtime-config=${pairs(apis)}`, "runtimeConfig");
+  }
+}
+
+function translateNodes(config: KindConfig, nodes: ReadonlyMap<NamedNode, Registration>, cwd: string, draft: Draft): void {
+  draft.set("nodes", nodes.size, "nodes");
+  draft.set("controlPlanes", [...nodes.keys()].filter(({ role }) => role !== "worker").length, "nodes: the number of control planes");
+  const anyAddress = config.networking?.ipFamily === "ipv6" ? "::" : "0.0.0.0";
+  for (const [{ place, role, extraMounts = [], extraPortMappings = [] }, node] of nodes) {
+    for (const [i, mount] of extraMounts.entries()) translateMount(mount, node, `${place}.extraMounts[${i}]`, cwd, draft);
+    for (const [i, mapping] of extraPortMappings.entries())
+      translatePortMapping(mapping, node.name, `${place}.extraPortMappings[${i}]`, anyAddress, draft);
+    draft.add("perNode", withRole(node, role, nodes.size === 1), place);
+  }
+}
+
+/** @throws FieldError for a setting that is invalid or has no equivalent */
+export async function translate(config: KindConfig, { name, image, substitute, cwd, logDir }: TranslateOptions): Promise<Translation> {
+  const draft = new Draft(likeKind);
+  const named = namedNodes(config, name);
+  const ownImages = named.flatMap((node) => (node.image ? { image: node.image, place: `${node.place}.image` } : []));
+  const { version, tagged } = versionOfImages(image ? [{ image, place: "--image" }] : ownImages, substitute, draft.warn);
+  draft.values.kubernetesVersion = version;
+  translateFeatures(config, draft);
+  translateNetworking(config.networking ?? {}, draft);
+  const nodes = new Map<NamedNode, Registration>(
+    named.map((node) => [node, { name: node.name, labels: { ...node.labels }, kubeletArgs: [] }]),
+  );
+  if ([config, ...named].some(hasKubeadmPatches))
+    await (await import("./kubeadm.ts")).translateKubeadm(config, nodes, { tagged, cwd, logDir }, draft);
+  if (config.containerdConfigPatches || config.containerdConfigPatchesJSON6902)
+    (await import("./containerd.ts")).translateContainerd(config, draft);
+  translateNodes(config, nodes, cwd, draft);
+  const places = new Map(draft.sources.entries().map(([key, sources]) => [key, [...new Set(sources)].join(" or ")]));
+  return { values: draft.values, places, warnings: [...draft.warnings] };
+}

@@ -1,0 +1,80 @@
+// Creates and deletes the clusters of `kubun kind`. `up` and `down` do the work, in a process that may run under sudo.
+import { createHash } from "node:crypto";
+import { once } from "node:events";
+import { createServer } from "node:net";
+import { join } from "node:path";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { type RunResult, run } from "../../platform/process.ts";
+import { knownClusters } from "../catalog/catalog.ts";
+import { byName } from "../catalog/select.ts";
+import { downCommand, upCommand } from "../lifecycle/launch-options.ts";
+import { environmentVersion } from "../model/default-version.ts";
+import { runsAsRoot } from "../model/remedy.ts";
+import type { SpecValues } from "../model/spec.ts";
+import { namedDir, SYSTEM_STATE_DIR } from "../model/state-dir.ts";
+import { isRoot } from "../model/user.ts";
+import { findKindCluster, type KindCluster } from "./clusters.ts";
+import { type Translation, translate } from "./config/translate.ts";
+import type { KindConfig } from "./config/types.ts";
+import { createHostPaths } from "./host-paths.ts";
+import { checkSudo, whyNotRootless, withSudo } from "./privileges.ts";
+
+export interface CreationPlan extends Translation {
+  name: string;
+  dataDir: string;
+  usesSudo: boolean;
+}
+
+export interface StartOptions {
+  /** The file that gets the cluster's context. */
+  kubeconfig: string | undefined;
+  verbosity: number;
+}
+
+async function runStep(command: readonly string[], usesSudo: boolean, env: NodeJS.ProcessEnv = process.env): Promise<RunResult> {
+  const result = await run(usesSudo ? withSudo(command, env) : command, { env });
+  if (result.code !== 0) throw new Error(result.stderr.replace(/^kubun: /gm, "").trim() || `exit code ${result.code}`);
+  return result;
+}
+
+/**
+ * Throws if the name is taken. Otherwise it stays reserved, so that a creation that fails deletes only its own cluster.
+ * The lock is an abstract socket, because there is no directory yet that both the user and root can write.
+ */
+export async function reserveName(name: string): Promise<Disposable> {
+  const exists = new UsageError(`node(s) already exist for a cluster with the name "${name}"`);
+  const scope = createHash("sha256").update(`${process.env.KUBUN_HOME}/${name}`).digest("hex");
+  const lock = createServer().listen(`\0kubun-kind-${scope}`);
+  await once(lock, "listening").catch((error: NodeJS.ErrnoException) => Promise.reject(error.code === "EADDRINUSE" ? exists : error));
+  if (!byName(knownClusters(), name)) return { [Symbol.dispose]: () => void lock.close() };
+  lock.close();
+  throw findKindCluster(name) ? exists : new UsageError(`'kubun list' shows another cluster named ${name}: choose another --name`);
+}
+
+/** Translates the configuration, and chooses between this user and sudo. Changes nothing. */
+export async function planCreation(config: KindConfig, name: string, image: string | undefined): Promise<CreationPlan> {
+  const planIn = async (dataDir: string, usesSudo: boolean): Promise<CreationPlan> => {
+    const options = { name, image, substitute: environmentVersion(), cwd: process.cwd(), logDir: join(dataDir, "log") };
+    return { ...(await translate(config, options)), name, dataDir, usesSudo };
+  };
+  const own = await planIn(namedDir(name), false);
+  const reason = whyNotRootless(own.values);
+  if (!reason) return own;
+  await checkSudo(reason);
+  return planIn(process.env.KUBUN_HOME ? own.dataDir : namedDir(name, SYSTEM_STATE_DIR), true);
+}
+
+/** Resolves with the output of `up` once the cluster is ready. */
+export async function startCluster(plan: CreationPlan, { kubeconfig = "/dev/null", verbosity }: StartOptions): Promise<RunResult> {
+  const request: SpecValues = { ...plan.values, name: plan.name, contextPrefix: "kind" };
+  const denied = createHostPaths(request);
+  if (denied.length > 0 && plan.usesSudo) await runStep(["mkdir", "-p", "--", ...denied], true);
+  return runStep(upCommand(plan.dataDir, request, { detach: true, verbosity }), plan.usesSudo, { ...process.env, KUBECONFIG: kubeconfig });
+}
+
+/** Kills the pods, as kind does, and deletes all data. */
+export async function deleteCluster({ dir, cluster }: KindCluster): Promise<RunResult> {
+  const usesSudo = runsAsRoot(cluster) && !isRoot();
+  if (usesSudo) await checkSudo("The cluster runs as root.");
+  return runStep(downCommand(dir.path, "--purge"), usesSudo);
+}

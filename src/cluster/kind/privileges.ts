@@ -1,0 +1,41 @@
+// Scripts call kind without sudo, so these commands get the privileges for a node themselves.
+import { UsageError } from "../../api/options/usage-error.ts";
+import { readText } from "../../platform/files.ts";
+import { run } from "../../platform/process.ts";
+import { which } from "../../platform/runtime/which.ts";
+import { renderChecks } from "../doctor/finding.ts";
+import { packagesByRuntime } from "../doctor/packages.ts";
+import { gatherRootlessFacts, rootlessProblems } from "../doctor/rootless.ts";
+import { boundAddress } from "../model/bind-address.ts";
+import { isIPv6Only } from "../model/dual-stack.ts";
+import type { SpecValues } from "../model/spec.ts";
+import { specFrom } from "../model/spec-values.ts";
+import { isRoot } from "../model/user.ts";
+
+/** The variables that a cluster reads, and that sudo would remove. */
+const PRESERVED = /^(KUBECONFIG|KUBUN_(HOME|DEBUG)|SSL_CERT_(FILE|DIR)|(HTTPS?|NO)_PROXY|(https?|no)_proxy)$/;
+
+/** Why this user cannot run the cluster without root, as lines. Empty if it can. */
+export function whyNotRootless(values: SpecValues): string {
+  if (isRoot()) return "";
+  const lowestPort = Number(readText("/proc/sys/net/ipv4/ip_unprivileged_port_start") ?? 1024);
+  const privileged = values.portMappings?.find(({ hostPort }) => hostPort && hostPort < lowestPort);
+  if (privileged) return `Only root can listen on port ${privileged.hostPort}.\n`;
+  if ((values.controlPlanes ?? 1) > 1) return "Several control plane nodes need root.\n";
+  if (isIPv6Only(specFrom(values))) return "An IPv6-only cluster needs root.\n";
+  if (boundAddress(values)) return "An API server on one address of this machine needs root.\n";
+  const problems = rootlessProblems(gatherRootlessFacts(packagesByRuntime.embedded));
+  return problems.length > 0 ? `To run nodes without root, this machine needs:\n${renderChecks(problems)}` : "";
+}
+
+/** Throws a UsageError with the reason unless sudo works without a password. */
+export async function checkSudo(reason: string): Promise<void> {
+  if (!which("sudo")) throw new UsageError(`this needs root, and sudo is not installed: run the command as root.\n${reason}`.trim());
+  if ((await run(["sudo", "-n", "true"])).code !== 0)
+    throw new UsageError(`this needs root, and sudo does not work without a password: run 'sudo -v' first.\n${reason}`.trim());
+}
+
+export function withSudo(command: readonly string[], env: NodeJS.ProcessEnv): string[] {
+  const preserved = Object.keys(env).filter((name) => PRESERVED.test(name));
+  return ["sudo", "-n", ...preserved.map((name) => `--preserve-env=${name}`), ...command];
+}

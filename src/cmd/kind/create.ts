@@ -1,0 +1,76 @@
+// `kind create cluster`
+import { at } from "../../cluster/kind/config/field-error.ts";
+import type { Translation } from "../../cluster/kind/config/translate.ts";
+import type { KindConfig } from "../../cluster/kind/config/types.ts";
+import { planCreation, reserveName, startCluster } from "../../cluster/kind/lifecycle.ts";
+import { checkKubeconfig } from "../../cluster/kubeconfig/kubeconfig.ts";
+import { checkLinux } from "../../cluster/model/needs-linux.ts";
+import { specSettings } from "../../cluster/model/spec.ts";
+import { parseClusterName } from "../../cluster/model/state-dir.ts";
+import { standardInput } from "../../platform/runtime/stdin.ts";
+import { shellWord } from "../../platform/shell-word.ts";
+import { decodeText, readTextFile } from "../../platform/text-file.ts";
+import { bool, duration, type FlagValues, optionalText } from "../model/flags.ts";
+import { flagOf } from "../up/flags.ts";
+import { deleteIfExists } from "./delete.ts";
+import { clusterName, existingCluster, type globalFlags, kubeconfigFile, kubeconfigFlag, nameFlag, subcommand } from "./flags.ts";
+import { exportKubeconfig } from "./kubeconfig.ts";
+import { log } from "./log.ts";
+
+const MAX_VERBOSITY = 10;
+
+const flags = {
+  name: nameFlag,
+  config: optionalText("FILE", "kind's configuration file; - is standard input"),
+  image: optionalText("IMAGE", "node image, whose tag selects the Kubernetes version"),
+  kubeconfig: kubeconfigFlag,
+  retain: bool(false, "keep the cluster's logs and data if it fails to start"),
+  wait: duration(0, "not needed: the command always waits until the cluster is ready"),
+};
+
+async function readConfig(file: string): Promise<KindConfig> {
+  const text = file === "-" ? decodeText(Buffer.concat(await Array.fromAsync(standardInput()))) : readTextFile(file);
+  return (await import("../../cluster/kind/config/parse.ts")).parseKindConfig(text);
+}
+
+/** Replaces the settings that a message of `up` names with their fields in kind's file. */
+function withPlaces(message: string, places: Translation["places"]): string {
+  const byName = new Map(
+    places.entries().flatMap(([key, place]) => [`--${flagOf(key)}`, specSettings[key].field].map((name) => [name, place])),
+  );
+  return message.replace(/--[\w-]+|\b[a-z]\w+\.\w+/g, (name) => byName.get(name) ?? name);
+}
+
+async function create(values: FlagValues<typeof flags & typeof globalFlags>): Promise<void> {
+  checkLinux("a node");
+  const config = values.config ? await at(`--config ${values.config}`, () => readConfig(values.config!)) : {};
+  const name = at("name", () => parseClusterName(clusterName(values.name, config.name)));
+  const kubeconfig = kubeconfigFile(values.kubeconfig);
+  if (kubeconfig) await checkKubeconfig(kubeconfig);
+  using _ = await reserveName(name);
+  const plan = await planCreation(config, name, values.image);
+
+  log(`Creating cluster "${name}" ...`);
+  for (const warning of plan.warnings) log(`WARNING: ${warning}`);
+  if (plan.usesSudo) log(" • Using sudo, because this cluster cannot run rootless here");
+  try {
+    const { stdout, stderr } = await startCluster(plan, { kubeconfig, verbosity: Math.min(values.verbosity, MAX_VERBOSITY) });
+    log((values.verbosity > 0 ? stdout : "") + withPlaces(stderr, plan.places));
+  } catch (cause) {
+    if (!values.retain) await deleteIfExists(name, kubeconfig).catch((error: Error) => log(error.message));
+    const { message } = cause as Error;
+    const hint = !values.retain && message.includes(plan.dataDir) ? "\n--retain keeps the log." : "";
+    throw new Error(withPlaces(message, plan.places) + hint, { cause });
+  }
+  log(` ✓ Started Kubernetes ${plan.values.kubernetesVersion} with kubun`);
+  await exportKubeconfig(existingCluster(name), kubeconfig);
+  const file = values.kubeconfig ? ` --kubeconfig ${shellWord(values.kubeconfig)}` : "";
+  log(`You can now use your cluster with:\n\nkubectl cluster-info --context kind-${name}${file}`);
+}
+
+export const cluster = subcommand({
+  description: "KUBUN_KUBERNETES_VERSION chooses the version where no image does, and in place of one that kubun lacks.",
+  flags,
+  run: (values) =>
+    create(values).catch((cause: Error) => Promise.reject(new Error(`failed to create cluster: ${cause.message}`, { cause }))),
+});

@@ -1,0 +1,24 @@
+// `kind get clusters` and `kind get nodes`
+import { kindClusters, nodeNames } from "../../cluster/kind/clusters.ts";
+import { bool } from "../model/flags.ts";
+import { clusterName, nameFlag, subcommand } from "./flags.ts";
+import { log, printLines } from "./log.ts";
+
+export const clusters = subcommand({
+  flags: {},
+  async run() {
+    const names = kindClusters().map(({ name }) => name);
+    if (names.length === 0) log("No kind clusters found.");
+    printLines(names.sort());
+  },
+});
+
+export const nodes = subcommand({
+  flags: { name: nameFlag, "all-clusters": { ...bool(false, "list the nodes of all clusters"), short: "A" } },
+  async run({ name: flag, "all-clusters": isAll }) {
+    const name = clusterName(flag);
+    const names = kindClusters().flatMap((each) => (isAll || each.name === name ? nodeNames(each) : []));
+    if (names.length === 0) log(isAll ? "No kind nodes for any cluster." : `No kind nodes found for cluster "${name}".`);
+    printLines(names);
+  },
+});

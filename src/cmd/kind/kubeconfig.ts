@@ -1,0 +1,36 @@
+// `kind get kubeconfig` and `kind export kubeconfig`
+import type { KindCluster } from "../../cluster/kind/clusters.ts";
+import { adminKubeconfig, readAdminAccess } from "../../cluster/kubeconfig/admin.ts";
+import { writeKubeconfig } from "../../cluster/kubeconfig/kubeconfig.ts";
+import { bool, UsageError } from "../model/flags.ts";
+import { existingCluster, kubeconfigFile, kubeconfigFlag, nameFlag, subcommand } from "./flags.ts";
+import { log } from "./log.ts";
+
+const internalFlag = { ...bool(false, ""), hidden: true };
+
+function checkExternal(isInternal: boolean): void {
+  if (isInternal) throw new UsageError("--internal is not supported: there is no Docker network; use the kubeconfig with --network=host");
+}
+
+export async function exportKubeconfig({ name, dir, cluster }: KindCluster, file: string | undefined): Promise<void> {
+  if (!file) return;
+  await writeKubeconfig(file, await readAdminAccess(dir, cluster), cluster.owner);
+  log(`Set kubectl context to "kind-${name}"`);
+}
+
+export const print = subcommand({
+  flags: { name: nameFlag, internal: internalFlag },
+  async run({ name, internal }) {
+    checkExternal(internal);
+    const { dir, cluster } = existingCluster(name);
+    process.stdout.write(await adminKubeconfig(dir, cluster));
+  },
+});
+
+export const merge = subcommand({
+  flags: { name: nameFlag, kubeconfig: kubeconfigFlag, internal: internalFlag },
+  async run({ name, kubeconfig, internal }) {
+    checkExternal(internal);
+    await exportKubeconfig(existingCluster(name), kubeconfigFile(kubeconfig));
+  },
+});
