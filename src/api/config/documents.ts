@@ -2,6 +2,7 @@
 // components do, so `no` is false. Read the text with `readTextFile`, and check the result with shape.ts.
 // Import it lazily: the parser is large.
 import { decodeYaml, YamlError } from "../codec/yaml.ts";
+import { noBreakSpaceHint } from "./no-break-space.ts";
 
 export interface ParseOptions {
   /** The last of a repeated key wins, instead of being an error. */
@@ -24,10 +25,7 @@ function withFilePosition(error: unknown, before: string, document: string): unk
   if (!(error instanceof YamlError)) return error;
   const offset = before.split("\n").length - 1;
   const message = error.message.replace(/^yaml: line (\d+)/, (_, line: string) => `yaml: line ${Number(line) + offset}`);
-  // Text copied from a web page often has no-break spaces, which look like ordinary ones.
-  const invisible = document.split("\n").findIndex((line) => /^ *\u00a0|[:-]\u00a0/.test(line));
-  const hint = invisible < 0 ? "" : `; line ${offset + invisible + 1} has a no-break space (U+00A0) in place of a space`;
-  return new YamlError(message + hint, { cause: error });
+  return new YamlError(message + noBreakSpaceHint(document, offset), { cause: error });
 }
 
 /** The values of all documents that are not empty. @throws YamlError with the line */

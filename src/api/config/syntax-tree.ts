@@ -1,6 +1,7 @@
 // YAML as a syntax tree, for files that are edited in place and for errors that name the line of a key.
 // Import it lazily: the parser is large.
 import { type Document, isScalar, LineCounter, parseAllDocuments, parseDocument } from "yaml";
+import { noBreakSpaceHint } from "./no-break-space.ts";
 
 export { type Document, isMap, isSeq, YAMLMap, type YAMLSeq } from "yaml";
 
@@ -34,7 +35,8 @@ export function parseTree(text: string, scalars: keyof typeof schemas): SyntaxTr
     return { document: comments, lineAt };
   }
   const [first] = document.errors;
-  if (first !== undefined) return { document, lineAt, error: { line: lineAt(first.pos[0]), message: first.message } };
+  if (first !== undefined)
+    return { document, lineAt, error: { line: lineAt(first.pos[0]), message: first.message + noBreakSpaceHint(text) } };
   return {
     document,
     lineAt,

@@ -48,17 +48,18 @@ export async function withFile(c: AnyCommand, parsed: Parsed): Promise<Parsed> {
   }
   const isOwn = c.flags.config !== configFlag;
   if (isOwn && (await hasKind(text))) return parsed;
+  if (text.trim() === "") process.stderr.write(`kubun: warning: --config ${path} is empty\n`);
   const file = await readFlags(c, path, text);
   // The flag file may set `config` to a component configuration file.
   const line = { values: { ...parsed.values, config: undefined }, given: new Set([...parsed.given].filter((name) => name !== "config")) };
   return { ...parsed, ...overlay(c.flags, line, file) };
 }
 
-/** Whether YAML or JSON has a `kind`. An invalid file that mentions one counts, so that the component's parser reports the error. */
+/** Whether YAML or JSON has a `kind` or an `apiVersion`. An invalid file that mentions one counts, so that the component's parser reports the error. */
 async function hasKind(text: string): Promise<boolean> {
-  if (!/\bkind["']?\s*:/.test(text)) return false;
+  if (!/\b(kind|apiVersion)["']?\s*:/.test(text)) return false;
   const { document, error } = (await import("../../api/config/syntax-tree.ts")).parseTree(text, "strings");
-  return error !== undefined || document.has("kind");
+  return error !== undefined || document.has("kind") || document.has("apiVersion");
 }
 
 export async function readFlags(c: AnyCommand, path: string, text: string): Promise<FlagSource> {
@@ -77,6 +78,9 @@ export async function readFlags(c: AnyCommand, path: string, text: string): Prom
   } catch (cause) {
     throw fault(contents, (cause as Error).message);
   }
+  // A file of another tool, such as k3s' config.yaml, gets all its equivalents at once.
+  const foreign = contents.items.filter(({ key }) => !c.flags[String(key)] && c.suggestions?.[`--${key}`]);
+  if (foreign.length > 0) throw new UsageError(foreign.map(({ key }) => fault(key, unknown(c, String(key))).message).join("\n"));
   for (const [key, value] of entries) {
     const at = contents.items.find((item) => String(item.key) === key)?.key ?? contents;
     const name = key.replace(/^--/, "").replaceAll("_", "-");
@@ -101,7 +105,7 @@ export function parseValue(name: string, flag: Flag<unknown>, value: unknown): u
 
 function unknown(c: AnyCommand, name: string): string {
   const known = Object.keys(c.flags).filter((other) => c.flags[other] !== configFlag && !c.flags[other]!.hidden);
-  const suggestion = nearest(dashed(name), known);
+  const suggestion = c.suggestions?.[`--${name}`]?.replace(/^--/, "") ?? nearest(dashed(name), known);
   return `unknown flag ${JSON.stringify(name)}; ${suggestion ? `did you mean ${JSON.stringify(suggestion)}?` : `'kubun ${c.name} --help' lists them`}`;
 }
 

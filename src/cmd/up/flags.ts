@@ -24,7 +24,7 @@ export const flags = {
   owner,
   config: optionalText(
     "FILE",
-    'ClusterSpec file, or a YAML file with one flag per line, such as "nodes: 3"; command-line flags take precedence',
+    'ClusterSpec file, configuration file of kind, or a YAML file with one flag per line, such as "nodes: 3"; command-line flags take precedence',
   ),
   detach: bool(false, "run the cluster in the background, and return when it is ready"),
   v: verbosity,

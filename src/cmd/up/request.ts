@@ -38,7 +38,7 @@ export async function withRequest<T>(line: FlagSource, work: (request: SpecValue
   const { config, request } = line.values as { config?: string; request?: string };
   const flags = request ? decodeValues(request) : await requestOf(line, cwd);
   if (!config) return work(flags);
-  const { values, places } = await (await import("./spec-file.ts")).readSpecFile(cwd === "." ? config : resolve(cwd, config));
+  const { values, places } = await (await import("./spec-file.ts")).readSpecFile(cwd === "." ? config : resolve(cwd, config), flags);
   try {
     return await work({ ...values, ...flags, featureGates: { ...values.featureGates, ...flags.featureGates } });
   } catch (error) {

@@ -70,7 +70,8 @@ class Source {
 
 function checkKind(source: Source): void {
   const { apiVersion, kind } = source.written;
-  const remedy = "'kubun config' prints an example";
+  const remedy = "docs/configuration.md has an example";
+  if (kind === undefined) throw new UsageError(`${source.placeOf("kind")}: is missing: add the line "kind: ${KIND}"; ${remedy}`);
   if (kind !== KIND) throw new UsageError(`${source.placeOf("kind")}: must be ${KIND}, not ${JSON.stringify(kind)}; ${remedy}`);
   if (apiVersion !== API_VERSION)
     throw new UsageError(`${source.placeOf("apiVersion")}: this version of kubun reads ${API_VERSION}, not ${JSON.stringify(apiVersion)}`);
@@ -124,11 +125,21 @@ function parseField(source: Source, field: Field, written: unknown): unknown {
 const isPath = ({ placeholder = "" }: Field, written: unknown): written is string =>
   typeof written === "string" && /\b(FILE|DIR)\b/.test(placeholder) && !written.includes("://");
 
-/** Paths are relative to the file. Throws a UsageError that names the file, the line and the field. */
-export async function readSpecFile(path: string): Promise<SpecFile> {
+/**
+ * Paths are relative to the file. Throws a UsageError that names the file, the line and the field.
+ * @param flags the command line's settings, on which the translation of a kind file depends
+ */
+export async function readSpecFile(path: string, flags: SpecValues = {}): Promise<SpecFile> {
   const source = new Source(path);
+  const { apiVersion, kind: _, ...rest } = source.written;
+  if (String(apiVersion).startsWith("kind.")) return (await import("./other-tools.ts")).readKindFile(path, flags);
+  if (String(apiVersion).startsWith("k3d.io/")) {
+    const fields = (await import("./other-tools.ts")).k3dEquivalents(rest).join("\n");
+    throw new UsageError(
+      `${path} is a file of k3d: write a ${KIND} (docs/coming-from-kind-or-k3s.md) with these fields instead:\n${fields}`,
+    );
+  }
   checkKind(source);
-  const { apiVersion: _, kind: __, ...rest } = source.written;
   const values: Record<string, unknown> = {};
   const places = new Map<SettingKey, string>();
   const absolute = (file: string) => absolutePath(dirname(path), file);

@@ -14,7 +14,7 @@ export interface ControlPlaneFiles {
   volumes: readonly ExtraVolume[];
   cwd: string;
   /** The cluster's log directory. */
-  logDir: string;
+  logDir: string | undefined;
 }
 
 /** Follows the innermost mount that contains the path. */
@@ -32,6 +32,6 @@ export function machinePath(path: string, use: PathUse, { mounts, volumes, cwd, 
   const ofNode = mounts.map(({ hostPath = "", containerPath = "" }) => [resolve(cwd, hostPath), containerPath] as const);
   const found = sourceOf(sourceOf(path, ofPod) ?? path, ofNode);
   if (found) return found;
-  if (use === "output") return join(logDir, basename(path));
+  if (use === "output" && logDir) return join(logDir, basename(path));
   throw new Error(`${path} does not come from the extraMounts of the first control plane node`);
 }

@@ -19,8 +19,8 @@ export interface TranslateOptions {
   substitute?: KubernetesVersion | undefined;
   /** The base of relative paths. */
   cwd: string;
-  /** Gets an audit log that kind would write inside its node. */
-  logDir: string;
+  /** Gets an audit log that kind would write inside its node. Without it, such a log is refused. */
+  logDir?: string;
 }
 
 export interface Translation {
