@@ -130,6 +130,23 @@ kubelet:
     },
     isUntyped: true,
   },
+  "kind's Cluster": {
+    text: `kind: Cluster
+apiVersion: kind.x-k8s.io/v1alpha4
+networking:
+  <<: { apiServerPort: 7443 }
+featureGates:
+  MemoryQoS: no
+kubeadmConfigPatches:
+- |
+  kind: KubeletConfiguration
+  maxPods: 250
+name: dev
+`,
+    read: async (file) => (await readSpecFile((await flagsOf(up, file)).values.config as string)).values,
+    expected: { port: 7443, featureGates: { MemoryQoS: false }, kubeletArgs: ["max-pods=250"] },
+    isUntyped: true,
+  },
   "static pod": {
     text: `apiVersion: v1
 kind: Pod

@@ -6,7 +6,6 @@ import { which } from "../../platform/runtime/which.ts";
 import { renderChecks } from "../doctor/finding.ts";
 import { packagesByRuntime } from "../doctor/packages.ts";
 import { gatherRootlessFacts, rootlessProblems } from "../doctor/rootless.ts";
-import { boundAddress } from "../model/bind-address.ts";
 import { isIPv6Only } from "../model/dual-stack.ts";
 import type { SpecValues } from "../model/spec.ts";
 import { specFrom } from "../model/spec-values.ts";
@@ -23,7 +22,6 @@ export function whyNotRootless(values: SpecValues): string {
   if (privileged) return `Only root can listen on port ${privileged.hostPort}.\n`;
   if ((values.controlPlanes ?? 1) > 1) return "Several control plane nodes need root.\n";
   if (isIPv6Only(specFrom(values))) return "An IPv6-only cluster needs root.\n";
-  if (boundAddress(values)) return "An API server on one address of this machine needs root.\n";
   const problems = rootlessProblems(gatherRootlessFacts(packagesByRuntime.embedded));
   return problems.length > 0 ? `To run nodes without root, this machine needs:\n${renderChecks(problems)}` : "";
 }

@@ -42,7 +42,8 @@ test.each([
   [`${HEAD}apiServer:\n  tlsSANs: ["https://a.test"]\n`, "without a scheme or port"],
   [`${HEAD}addons: { disable: [traefik] }\n`, "must be among dns, "],
   [`${HEAD}kubelet: { config: a.yaml }\n`, "must be the fields of a KubeletConfiguration"],
-  ["apiVersion: kind.x-k8s.io/v1alpha4\nkind: Cluster\n", 'cluster.yaml:2: kind: must be ClusterSpec, not "Cluster"'],
+  ["apiVersion: kubun.dev/v1alpha1\nkind: Cluster\n", 'cluster.yaml:2: kind: must be ClusterSpec, not "Cluster"'],
+  ["apiVersion: kind.x-k8s.io/v1alpha4\nkind: Cluster\nnodes: [{ role: agent }]\n", "cluster.yaml: nodes[0].role: must be"],
   ["apiVersion: kubun.dev/v2\nkind: ClusterSpec\n", "cluster.yaml:1: apiVersion: this version of kubun reads kubun.dev/v1alpha1"],
 ])("%j is rejected with its file and line", async (text, message) => {
   await expect(readSpecFile(save(text))).rejects.toThrow(message);
@@ -134,4 +135,25 @@ test("an installed service reads its ClusterSpec, whose fields replace the flags
   writeFileSync(join(dir, "up.yaml"), saved);
   const line = await withFile(up, parseFlags(up, [`--config=${join(dir, "up.yaml")}`]));
   expect(await withRequest(line, async (values) => values)).toMatchObject({ nodes: 2, port: 7443 });
+});
+
+const requestFrom = async (text: string, ...flags: string[]) =>
+  withRequest(await withFile(up, parseFlags(up, ["--config", save(text), ...flags])), async (request) => request);
+
+test("kind's file describes the cluster, but leaves its version and context to up", async () => {
+  const request = await requestFrom("kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\nnodes: [{}, { role: worker }]\n", "--name=dev");
+  expect(request).toMatchObject({ nodes: 2, isolateNodes: true, perNode: [{ name: "dev-control-plane" }, { name: "dev-worker" }] });
+  expect(request).not.toContainAnyKeys(["kubernetesVersion", "contextPrefix"]);
+});
+
+test.each([
+  [
+    "apiVersion: k3d.io/v1alpha5\nkind: Simple\nagents: 2\nkubeAPI: { hostPort: 1 }\n",
+    /agents: nodes.count\n {2}kubeAPI.hostPort: apiServer.port/,
+  ],
+  ["cluster-cidr: 10.42.0.0/16\nkube-apiserver-arg: [a=b]\n", /:1: .*"pod-cidr"\?\n.*:2: .*"apiserver-arg"\?/],
+  ["apiVersion: kubun.dev/v1alpha1\nKind: ClusterSpec\n", /add the line "kind: ClusterSpec"/],
+  [`${HEAD}nodes:\u00a0\n  count: 2\n`, /line 3 has a no-break space/],
+])("%j is rejected with what to write instead", async (text, message) => {
+  await expect(requestFrom(text)).rejects.toThrow(message);
 });

@@ -6,7 +6,8 @@ export type Warn = (place: string, message: string) => void;
 /** A setting of kind's file that is invalid, or that kubun has no equivalent of. */
 export class FieldError extends UsageError {
   constructor(place: string, problem: string) {
-    super(`${place}: ${problem}`);
+    // The parser of a list names the field of the one item that it was given.
+    super(problem.startsWith("[0].") ? place + problem.slice(3) : `${place}: ${problem}`);
   }
 }
 
