@@ -10,11 +10,46 @@ inputs:
   url:
     description: URL or directory of a release to install. By default, kubun runs from the sources of this action
     default: ""
+  # The inputs of helm/kind-action. With any of them, the cluster is created by `kind create cluster`.
+  cluster_name:
+    description: "Name of the kind cluster (default: chart-testing)"
+  config:
+    description: Path of kind's configuration file
+  node_image:
+    description: Node image, whose tag selects the Kubernetes version
+  kubeconfig:
+    description: "Kubeconfig to add the cluster to (default: $KUBECONFIG or ~/.kube/config)"
+  wait:
+    description: Not needed, because the action always waits until the cluster is ready
+  verbosity:
+    description: Log verbosity of kind and of the cluster's components
+  version:
+    description: The version that `kind version` prints
+  kubectl_version:
+    description: "Version of kubectl to download, such as v1.36.2 (default: the runner's kubectl)"
+  install_only:
+    description: Set to `true` to put kind on PATH without creating a cluster
+  ignore_failed_clean:
+    description: Set to `true` to let the job succeed if the cluster cannot be deleted
+  registry:
+    description: Set to `true` to run a registry in Docker, from which the nodes can pull
+  registry_image:
+    description: "Image of that registry (default: registry:2)"
+  registry_name:
+    description: "Name of its container (default: kind-registry)"
+  registry_port:
+    description: "Its port on localhost (default: 5000)"
+  registry_enable_delete:
+    description: Set to `true` to let clients delete its images
+  cloud_provider:
+    description: Not needed for LoadBalancer Services to get IPs. Only pods and nodes can reach them
 outputs:
   kubeconfig:
-    description: Path of the administrator's kubeconfig, which is also exported as KUBECONFIG
+    description: Path of the administrator's kubeconfig, which is also exported as KUBECONFIG except for a kind cluster
   data-dir:
     description: The cluster's data directory, which is also exported as KUBUN_CLUSTER
+  LOCAL_REGISTRY:
+    description: The address of the registry, as localhost:PORT
 runs:
   using: node24
   main: release/action/main.mjs

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { mustRun, run } from "../src/platform/process.ts";
-import { lacks } from "../src/testing/needs.ts";
+import { containers, lacks } from "../src/testing/needs.ts";
 
 const root = join(import.meta.dirname, "..");
 const { runs } = Bun.YAML.parse(readFileSync(join(root, "action.yml"), "utf8")) as { runs: { main: string; post: string } };
@@ -40,3 +40,33 @@ test.skipIf(lacks("node"))("a wrong input fails the step with an annotation, and
   expect([code, stdout]).toEqual([1, expect.stringContaining("::error::args must not have --data-dir or --name")]);
   expect(await run(["node", join(root, runs.post)], { env })).toMatchObject({ code: 0, stdout: "" });
 });
+
+test.skipIf(lacks("node", "slirp4netns", ...containers))(
+  "the inputs of helm/kind-action create a kind cluster, and later steps find kind and kubectl",
+  async () => {
+    const kubectl = "#!/bin/sh\necho downloaded\n";
+    const checksum = Bun.SHA256.hash(kubectl, "hex");
+    using mirror = Bun.serve({
+      hostname: "127.0.0.1",
+      port: 0,
+      fetch: ({ url }) => new Response(url.endsWith(".sha256") ? checksum : kubectl),
+    });
+    const inputs = { INPUT_VERSION: "v0.29.0", INPUT_KUBECTL_VERSION: "v1.36.2", INPUT_KUBECONFIG: "kind.conf", INPUT_WAIT: "60s" };
+    const main = await run(["node", join(root, runs.main)], {
+      cwd: temp,
+      env: { ...env, ...inputs, KUBUN_KUBECTL_MIRROR: mirror.url.origin },
+    });
+    try {
+      expect(main).toMatchObject({ code: 0 });
+      const step = { ...env, ...variables("ENV"), PATH: `${lines("PATH").at(-1)}:${process.env.PATH}` };
+      const output = await mustRun(["sh", "-ec", "kind --version; kind get nodes -A; kubectl"], { env: step });
+      expect(output).toBe("kind version 0.29.0\nchart-testing-control-plane\ndownloaded\n");
+      expect(lines("kind.conf")).toContain("current-context: kind-chart-testing");
+      expect(existsSync(variables("OUTPUT").kubeconfig!)).toBe(true);
+    } finally {
+      await mustRun(["node", join(root, runs.post)], { env: { ...env, STATE_cluster: variables("STATE").cluster } });
+    }
+    expect(existsSync(variables("OUTPUT")["data-dir"]!)).toBe(false);
+  },
+  180_000,
+);

@@ -1,6 +1,7 @@
 // Installs kubun and starts a cluster: see action.yml.
 import { mkdirSync, mkdtempSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
+import { setUpKind, usesKind } from "./kind.mjs";
 import { emit, fail, input, run } from "./runner.mjs";
 
 const root = join(import.meta.dirname, "../..");
@@ -17,9 +18,11 @@ const url = input("url");
 if (!url) symlinkSync(join(root, "bin/kubun"), kubun);
 const install = url ? [join(root, "release/install.sh"), `--url=${url}`, `--dir=${bin}`] : [join(root, "scripts/run"), "install"];
 if (!run(["sh", ...install])) fail("Failed to install kubun");
+symlinkSync(kubun, join(bin, "kind"));
 emit("PATH", bin);
 
-if (input("start") === "true") {
+if (usesKind()) setUpKind(bin);
+else if (input("start") === "true") {
   const args = input("args").split(/\s+/).filter(Boolean);
   if (args.some((arg) => /^--(data-dir|name)\b/.test(arg)))
     fail("args must not have --data-dir or --name: the action chooses the directory");
