@@ -1,17 +1,8 @@
 // An ordinary user with real sudo and several clusters: the commands that kubun prints, and who owns what it writes.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { chmodSync } from "node:fs";
-import { dirname, join } from "node:path";
 import { containers, lacks } from "../../src/testing/needs.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
-
-/** The host gets an /etc of its own. */
-const ADD_USER = `mkdir /run/etc /run/etc-work
-mount -t overlay overlay -o lowerdir=/etc,upperdir=/run/etc,workdir=/run/etc-work /etc
-echo 127.0.0.1 localhost laptop >/etc/hosts
-useradd --create-home --home-dir /var/lib/jo --no-log-init --groups users jo
-printf 'jo ALL=(ALL) NOPASSWD: ALL\\nDefaults secure_path="%s"\\n' "$PATH" >/etc/sudoers.d/jo
-mkdir -m 1777 /var/lib/shared`;
+import { addUser, runAsUser } from "./support/sudo-user.ts";
 
 const UP = "kubun up --detach --control-plane-only --port 0";
 
@@ -19,12 +10,7 @@ describe.skipIf(lacks(...containers, "sudo", "setpriv"))("a user with sudo", () 
   let network: TestNetwork;
   let host: TestHost;
 
-  const user = (script: string): Promise<string> => {
-    const env = ["env", "-i", "-C", "/var/lib/jo", "HOME=/var/lib/jo", `PATH=/var/lib/jo/bin:${join(host.dir, "bin")}:${process.env.PATH}`];
-    return host.ok(["setpriv", "--reuid=jo", "--regid=jo", "--init-groups", ...env, "sh", "-ec", `exec 2>&1; ${script}`], {
-      timeout: 180_000,
-    });
-  };
+  const user = (script: string): Promise<string> => runAsUser(host, script);
 
   /** The command in the message of a line that fails: in quotes, or on a line of its own. */
   async function remedyOf(line: string): Promise<string> {
@@ -42,8 +28,7 @@ describe.skipIf(lacks(...containers, "sudo", "setpriv"))("a user with sudo", () 
   beforeAll(async () => {
     network = await TestNetwork.create();
     host = await network.host("laptop");
-    chmodSync(dirname(host.dir), 0o755);
-    await host.sh(ADD_USER);
+    await addUser(host);
   });
   afterAll(() => network?.[Symbol.asyncDispose]());
 
