@@ -1,5 +1,6 @@
 // What `kubun run --keep-on-failure` and `kind export logs` save of a cluster.
-import { cpSync, existsSync, mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, writeFileSync } from "node:fs";
+import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { encodeYaml } from "../../api/codec/yaml.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -95,7 +96,8 @@ export async function writeArtifacts(cluster: Started, dir: string, isRunning: b
   const note: Note = (what) => (error) => void problems.push(`${what}: ${error instanceof Error ? error.message : String(error)}\n`);
   const timedOut = () => new Error(`no result after ${TIMEOUT / 1000} s`);
   if (isRunning) await withTimeout(saveState(cluster, dir, note), TIMEOUT, timedOut).catch(note("API server"));
-  cpSync(join(cluster.dataDir, "log"), join(dir, "logs"), { recursive: true });
+  const logs = join(cluster.dataDir, "log");
+  for (const name of readdirSync(logs)) await cp(join(logs, name), join(dir, "logs", name), { recursive: true }).catch(note(name));
   if (problems.length > 0) writeFileSync(join(dir, "errors.txt"), problems.join(""));
 }
 

@@ -47,7 +47,7 @@ export function withRole({ kubeletTaints, ...node }: Registration, role: NamedNo
 const unreadPaths: readonly [path: RegExp, why: string][] = [
   [/^\/var\/local-path-provisioner(\/|$)/, "provisioned volumes stay in the data directory; mount another path for a hostPath volume"],
   [/^\/var\/lib\/kubelet\/config\.json$/, "the kubelet reads no registry credentials from it; use imagePullSecrets"],
-  [/^\/(var\/lib\/kubelet|var\/log\/(pods|containers)|etc\/cni|opt\/cni)(\/|$)/, "this directory of a node is in the data directory"],
+  [/^\/(var\/log\/(pods|containers)|etc\/cni|opt\/cni)(\/|$)/, "this directory of a node is in the data directory"],
   [/^\/etc\/kubernetes\/pki(\/(ca|sa|front-proxy-ca|apiserver)\.\w+)?$/, "the cluster creates its own keys and certificates"],
   [/^\/etc\/containerd(\/config\.toml)?$/, "nodes do not run containerd; mount /etc/containerd/certs.d for registries"],
   [/^\/(usr\/(local\/)?bin\/kube(let|adm)|etc\/default\/kubelet|etc\/systemd\/.*)$/, "nodes run neither systemd nor upstream's programs"],
