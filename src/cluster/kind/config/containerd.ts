@@ -3,7 +3,7 @@ import { conform } from "../../../api/config/shape.ts";
 import { applyJsonPatch } from "../../../api/patch/json.ts";
 import { applyMergePatch } from "../../../api/patch/merge.ts";
 import { parseToml } from "../../../platform/runtime/toml.ts";
-import { isLoopback,  } from "../../../runtime/images/registry-hosts.ts";
+import { defaultConfigDirs, isLoopback } from "../../../runtime/images/registry-hosts.ts";
 import type { Draft } from "./draft.ts";
 import { at, FieldError } from "./field-error.ts";
 import { type Change, type Json, PatchedDocument } from "./patched-document.ts";
@@ -76,9 +76,9 @@ export function translateContainerd(config: KindConfig, draft: Draft): void {
       if (
         !String(value)
           .split(":")
-          .every((dir) => .includes(dir.replace(/\/$/, "")))
+          .every((dir) => defaultConfigDirs.includes(dir.replace(/\/$/, "")))
       )
-        throw new FieldError(place, `must be ${.join(" or ")}`);
+        throw new FieldError(place, `must be ${defaultConfigDirs.join(" or ")}`);
     } else if (/^registry\.mirrors\.[^/]+\.endpoint$/.test(field))
       registries.set(domain, { ...registry, endpoints: at(place, () => reachableEndpoints(domain, change, draft)) });
     else if (/^registry\.configs\.[^/]+\.tls\.(insecure_skip_verify|(ca|cert|key)_file)$/.test(field))
@@ -88,7 +88,7 @@ export function translateContainerd(config: KindConfig, draft: Draft): void {
     else throw new FieldError(place, "nodes do not run containerd, and take only its registry mirrors and TLS settings");
   }
   for (const [domain, registry] of registries) {
-    const nodePath = `${[0]}/${domain === "*" ? "_default" : domain}/hosts.toml`;
+    const nodePath = `${defaultConfigDirs[0]}/${domain === "*" ? "_default" : domain}/hosts.toml`;
     const content = hostsToml(registry, registries);
     if (content) draft.add("nodeFiles", { nodePath, content }, registry.place);
   }
