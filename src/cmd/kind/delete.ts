@@ -2,7 +2,7 @@
 import { findKindCluster, kindClusters, nodeNames } from "../../cluster/kind/clusters.ts";
 import { deleteCluster } from "../../cluster/kind/lifecycle.ts";
 import { readAdminAccess } from "../../cluster/kubeconfig/admin.ts";
-import { leaveKubeconfig } from "../../cluster/kubeconfig/kubeconfig.ts";
+import { removeFromKubeconfig } from "../../cluster/kubeconfig/kubeconfig.ts";
 import { userKubeconfigs } from "../../cluster/kubeconfig/user-config.ts";
 import { bool, UsageError } from "../model/flags.ts";
 import { clusterName, kubeconfigFlag, nameFlag, subcommand } from "./flags.ts";
@@ -23,7 +23,7 @@ export async function deleteIfExists(name: string, kubeconfig: string | undefine
   }
   log(`Deleted nodes: ${quoted(nodeNames(found))}`);
   // The cluster has no record of the files that `export kubeconfig` wrote.
-  if (access) for (const file of userKubeconfigs(kubeconfig || undefined)) await leaveKubeconfig(file, access.caPem, access.copyId);
+  if (access) for (const file of userKubeconfigs(kubeconfig || undefined)) await removeFromKubeconfig(file, access.caPem, access.copyId);
 }
 
 export const cluster = subcommand({
