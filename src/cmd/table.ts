@@ -265,7 +265,7 @@ export const groups: readonly Group[] = [
       },
       {
         name: "hosts exec",
-        summary: "Runs a command in the network namespace of a host",
+        summary: "Runs a command on a host or an isolated node",
         load: async () => (await import("./hosts/exec.ts")).default,
       },
       {

@@ -44,7 +44,7 @@ export interface EmbeddedRuntimeOptions extends layout.RuntimePaths {
   installedPlugins?: InstalledPluginsOptions;
   /** Translates the paths in CDI specs to host paths. */
   hostPathOf?: HostPathOf;
-  /** See `ensureBunImage`. */
+  /** The path of the machine's root directory, on a node that has its own. */
   machineRoot?: string | undefined;
   /** The default parent cgroup of pods. */
   cgroupParent: string;
@@ -159,7 +159,7 @@ export class EmbeddedRuntime implements Component {
             return thePuller;
           },
         }),
-        importService(images),
+        importService(images, o.machineRoot),
       ],
       // The kubelet's limit for the same messages.
       maxReceiveSize: 16 << 20,

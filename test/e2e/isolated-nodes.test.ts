@@ -134,6 +134,11 @@ describe.skipIf(lacks(...containers, "setpriv", "newuidmap", "slirp4netns", "cur
     expect(await ask(chosen!, host.address)).toMatch(ANY_NODE);
   });
 
+  test.each(clusters)("the nodes of %s get images from the machine's files", async (_, sh) => {
+    await sh("mkdir scratch; ln -s $PWD/scratch link");
+    expect(await sh("TMPDIR=$PWD/link kubun image build shared -t box:built")).toContain("box:built");
+  });
+
   test("each node has its own settings", async () => {
     const columns = ":metadata.labels.node-role\\.kubernetes\\.io/edge,:status.capacity.pods,:spec.taints[*].key";
     expect(await root(`kubectl get nodes --no-headers -o 'custom-columns=${columns}' | tr -s ' '`)).toBe(
@@ -157,6 +162,8 @@ describe.skipIf(lacks(...containers, "setpriv", "newuidmap", "slirp4netns", "cur
         expect(await starts()).toBe("second\n");
 
         const { rootless, namespaces = rootless } = JSON.parse(await sh("cat .kubun/cluster.json"));
+        // The next start writes below this path, and must not follow the link out of the node.
+        await sh("kubun hosts exec second -- sh -c 'rm -r /etc/given; ln -s /mnt /etc/given'");
         await sh(`kill -9 ${namespaces.holder.pid}; kubun up --detach`);
         expect(await askNodes(port)).toEqual(names);
         expect(await starts()).toBe("second\nsecond\n");

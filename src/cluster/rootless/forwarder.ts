@@ -29,7 +29,7 @@ export class Forwarder {
   readonly #runDir: string;
   /** The open listeners, by holder and then by `keyOf`. */
   readonly #open = new Map<string, Map<string, OpenPort>>();
-  readonly #control = createServer((socket) => void this.#answer(socket));
+  readonly #control = createServer({ allowHalfOpen: true }, (socket) => void this.#answer(socket));
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(runDir: string) {

@@ -1,11 +1,15 @@
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
+import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Server } from "node:net";
+import { readJson } from "../../platform/files.ts";
 import { freePort } from "../../testing/ports.ts";
+import { throughForwarder } from "../node/localhost-registries.ts";
 import { Forwarder } from "./forwarder.ts";
 import { HostPorts } from "./host-ports.ts";
+import { type ForwardRequest, forwarderSocket, forwardsFile } from "./port-protocol.ts";
 
 const HOST = "127.0.0.1";
 
@@ -65,4 +69,25 @@ test("a new forwarder reopens its predecessor's ports", async () => {
   forwarder = new Forwarder(dir);
   await forwarder.start();
   expect(String(await exchange(port, Buffer.from("again")))).toBe("again");
+});
+
+test("each UDP client gets the replies to its own datagrams, whole", async () => {
+  await using server = createSocket("udp4", (datagram, { port, address }) => server.send(datagram, port, address));
+  await once(server.bind(0, HOST), "listening");
+  const address = (port: number) => ({ host: HOST, port, protocol: "UDP" as const });
+  await ports.publish("a", [{ from: address(0), to: address(server.address().port) }]);
+  const { openPort } = readJson<ForwardRequest[]>(forwardsFile(dir))![0]!.forwards[0]!;
+  const datagrams = [1, 300, 60_000].map((size) => randomBytes(size));
+  const replies = datagrams.map(async (datagram) => {
+    await using client = createSocket("udp4");
+    client.send(datagram, openPort, HOST);
+    return (await once(client, "message"))[0];
+  });
+  expect(await Promise.all(replies)).toEqual(datagrams);
+});
+
+test("an isolated node reaches a registry on the machine's loopback, or learns why not", async () => {
+  const dial = async (port: number) => (await throughForwarder(forwarderSocket(dir))(port))!();
+  expect((await Array.fromAsync((await dial(echoPort())).end("pull"))).join("")).toBe("pull");
+  await expect(dial(freePort())).rejects.toThrow("connect");
 });

@@ -9,15 +9,16 @@ import { message } from "../model/errors.ts";
 /** The number of files in one message. The event loop runs between messages. */
 const BATCH = 100;
 
-export function importService(images: ImageStore): Service {
+/** @param machineRoot a prefix for the paths of archives, if this process has another root directory than its clients */
+export function importService(images: ImageStore, machineRoot = ""): Service {
   return service(Images, {
     async import({ path, names }) {
       const { importArchive } = await import("../images/archive.ts");
       try {
-        const added = await importArchive(images, path, names);
+        const added = await importArchive(images, machineRoot + path, names);
         return { images: added.map((i) => ({ id: i.id, names: i.tags })) };
       } catch (error) {
-        throw new RpcError(Code.InvalidArgument, message(error), { cause: error });
+        throw new RpcError(Code.InvalidArgument, message(error).replaceAll(machineRoot, ""), { cause: error });
       }
     },
     async *listFiles({ image: name }) {

@@ -2,6 +2,7 @@
 
 import { existsSync, mkdirSync } from "node:fs";
 import { tryLockFile } from "../../platform/file-lock.ts";
+import { realPath } from "../../platform/real-path.ts";
 import { connect, createClient } from "../../rpc/client.ts";
 import { ImageService, RuntimeService } from "../../rpc/gen/cri/runtime_pb.ts";
 import { Images } from "../../rpc/gen/kubun/runtime/images_pb.ts";
@@ -79,7 +80,8 @@ export async function remoteTarget(socket: string): Promise<ImageTarget> {
         ...common,
         async import(file, names) {
           try {
-            const done = await images.import({ path: file, names: [...names] }, { timeout: TIMEOUT });
+            // An isolated node would resolve an absolute link in its own root directory.
+            const done = await images.import({ path: realPath(file), names: [...names] }, { timeout: TIMEOUT });
             return done.images.flatMap((i) => i.names);
           } catch (error) {
             // Show the server's message without the gRPC status.
