@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { copy, deepEqual, deepFreeze, deepFreezeLike } from "./equal.ts";
+import { copy, deepEqual, deepFreeze, deepFreezeSharing } from "./equal.ts";
 
 test("absent and undefined members are equal, null and absent are not", () => {
   expect(deepEqual({ a: 1, b: undefined }, { a: 1 })).toBe(true);
@@ -43,16 +43,16 @@ test("values are equal exactly when their sorted JSON is", () => {
   );
 });
 
-test("deepFreezeLike shares the equal parts of the other value", () => {
+test("deepFreezeSharing shares the equal parts of the other value", () => {
   const like = deepFreeze({ name: "a", spec: { ports: [{ port: 80 }, { port: 81 }], env: [{ name: "X" }] } });
-  const value = deepFreezeLike({ name: "b", spec: { added: {}, ports: [{ port: 80 }, { port: 82 }], env: [{ name: "X" }] } }, like);
+  const value = deepFreezeSharing({ name: "b", spec: { added: {}, ports: [{ port: 80 }, { port: 82 }], env: [{ name: "X" }] } }, like);
   expect(value.spec.env).toBe(like.spec.env);
   expect(value.spec.ports[0]).toBe(like.spec.ports[0]!);
   expect(value.spec.ports[1]).toEqual({ port: 82 });
-  expect(deepFreezeLike(copy(like), like)).toBe(like);
+  expect(deepFreezeSharing(copy(like), like)).toBe(like);
 });
 
-test("deepFreezeLike freezes the whole value and preserves its JSON", () => {
+test("deepFreezeSharing freezes the whole value and preserves its JSON", () => {
   // Few names and values, so that parts are often equal, or differ only in their order.
   const { tree } = fc.letrec((tie) => ({
     tree: fc.oneof(
@@ -67,11 +67,11 @@ test("deepFreezeLike freezes the whole value and preserves its JSON", () => {
   const isFrozen = (v: unknown): boolean => typeof v !== "object" || v === null || (Object.isFrozen(v) && Object.values(v).every(isFrozen));
   fc.assert(
     fc.property(tree, tree, (text, other) => {
-      const value = deepFreezeLike(JSON.parse(text), deepFreeze(JSON.parse(other)));
+      const value = deepFreezeSharing(JSON.parse(text), deepFreeze(JSON.parse(other)));
       expect(JSON.stringify(value)).toBe(JSON.stringify(JSON.parse(text)));
       expect(isFrozen(value)).toBe(true);
     }),
     { numRuns: 2000 },
   );
-  expect(Object.keys(deepFreezeLike({ b: 1, a: 1 }, deepFreeze({ a: 1, b: 1 })))).toEqual(["b", "a"]);
+  expect(Object.keys(deepFreezeSharing({ b: 1, a: 1 }, deepFreeze({ a: 1, b: 1 })))).toEqual(["b", "a"]);
 });

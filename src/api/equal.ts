@@ -45,13 +45,13 @@ export function deepFreeze<T>(value: T): T {
 }
 
 /**
- * Like `deepFreeze`, but reuses the equal parts of the frozen value `like`. Parts are equal if their JSON is, including
+ * Like `deepFreeze`, but reuses the equal parts of the frozen value `previous`. Parts are equal if their JSON is, including
  * the order of keys.
  */
-export function deepFreezeLike<T>(value: T, like: unknown): T {
-  if (typeof value !== "object" || value === null || value === like || Object.isFrozen(value)) return value;
-  if (typeof like !== "object" || like === null || Array.isArray(value) !== Array.isArray(like)) return deepFreeze(value);
-  const [own, other] = [value as Record<string | number, unknown>, like as Record<string | number, unknown>];
+export function deepFreezeSharing<T>(value: T, previous: unknown): T {
+  if (typeof value !== "object" || value === null || value === previous || Object.isFrozen(value)) return value;
+  if (typeof previous !== "object" || previous === null || Array.isArray(value) !== Array.isArray(previous)) return deepFreeze(value);
+  const [own, other] = [value as Record<string | number, unknown>, previous as Record<string | number, unknown>];
   let isSame: boolean;
   if (Array.isArray(value)) {
     isSame = value.length === other.length;
@@ -66,14 +66,14 @@ export function deepFreezeLike<T>(value: T, like: unknown): T {
       isSame = shareMember(own, key, isInPlace || Object.hasOwn(other, key) ? other[key] : undefined) && isInPlace && isSame;
     }
   }
-  return isSame ? (like as T) : Object.freeze(value);
+  return isSame ? (previous as T) : Object.freeze(value);
 }
 
-/** Freezes a member, and replaces it with `like` if they are equal. Returns whether it did. */
-function shareMember(holder: Record<string | number, unknown>, key: string | number, like: unknown): boolean {
-  if (deepFreezeLike(holder[key], like) !== like) return false;
+/** Freezes a member, and replaces it with `previous` if they are equal. Returns whether it did. */
+function shareMember(holder: Record<string | number, unknown>, key: string | number, previous: unknown): boolean {
+  if (deepFreezeSharing(holder[key], previous) !== previous) return false;
   // Equal strings can still be separate copies in memory.
-  holder[key] = like;
+  holder[key] = previous;
   return true;
 }
 

@@ -68,14 +68,14 @@ class Parser {
     const steps: Step[] = [];
     let wasRecursive = false;
     while (this.#at < this.#text.length) {
-      const recursive: boolean = this.#takes("..");
+      const recursive: boolean = this.#consume("..");
       if (recursive) {
         if (wasRecursive) throw new PathError("invalid multiple recursive descent");
         steps.push(descend);
         if (/[\p{L}\p{Nd}_]/u.test(this.#next)) steps.push(this.#field());
-      } else if (this.#takes("[?(")) steps.push(this.#filter());
-      else if (this.#takes(".")) steps.push(this.#field());
-      else if (this.#takes("[")) steps.push(...this.#brackets());
+      } else if (this.#consume("[?(")) steps.push(this.#filter());
+      else if (this.#consume(".")) steps.push(this.#field());
+      else if (this.#consume("[")) steps.push(...this.#brackets());
       else if (/["']/.test(this.#next)) steps.push(this.#quoted());
       else if (/[-+\d]/.test(this.#next)) steps.push(this.#number());
       else if (/[ @$]/.test(this.#next)) {
@@ -91,7 +91,7 @@ class Parser {
     return this.#text[this.#at] ?? "";
   }
 
-  #takes(what: string): boolean {
+  #consume(what: string): boolean {
     if (!this.#text.startsWith(what, this.#at)) return false;
     this.#at += what.length;
     return true;
@@ -159,7 +159,7 @@ class Parser {
       else if (this.#next === quote && this.#text[this.#at - 1] !== "\\") quote = "";
     }
     const text = this.#text.slice(from, this.#at++);
-    if (!this.#takes("]")) throw new PathError("unclosed array expect ]");
+    if (!this.#consume("]")) throw new PathError("unclosed array expect ]");
     const [, left = text, operator, right = ""] = /^([^!<>=]+)([!<>=]+)(.+?)$/.exec(text) ?? [];
     return filter(sequence(new Parser(left).steps()), operator, sequence(new Parser(right).steps()));
   }

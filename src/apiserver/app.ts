@@ -17,7 +17,7 @@ import type { Authenticator } from "./auth/authenticator.ts";
 import { allows, Impersonation } from "./auth/impersonation.ts";
 import type { NodeRevocation } from "./auth/node-revocation.ts";
 import type { Fairness, ReleaseSeats } from "./fairness/fairness.ts";
-import { estimateWork, oneSeat } from "./fairness/work.ts";
+import { estimateWork, oneSeat } from "./fairness/work-estimator.ts";
 import type { FaultInjector } from "./faults/injector.ts";
 import type { Documents } from "./http/documents.ts";
 import { Failure } from "./http/failure.ts";
@@ -157,7 +157,7 @@ export class App {
     const started = performance.now();
     const { inflight, connect, aggregation, stalls } = this.#options;
     let requestInfo: RequestInfo | undefined;
-    let leave: (() => void) | undefined;
+    let release: (() => void) | undefined;
     let reply: Response;
     try {
       requestInfo = parseRequestInfo(incoming);
@@ -167,13 +167,13 @@ export class App {
       const known = await this.#identify(incoming, requestInfo);
       const user = await this.#impersonate(incoming, requestInfo, known);
       const dropResponse = this.#options.faults && (await injectFaults(this.#options.faults, incoming, requestInfo, user));
-      if (!incoming.longRunning) leave = inflight.acquire(!isRead(incoming.method));
+      if (!incoming.longRunning) release = inflight.acquire(!isRead(incoming.method));
       const seats = this.#options.fairness && this.#acquireSeats(this.#options.fairness, incoming, requestInfo, user);
       if (seats) {
-        const uncount = leave;
+        const releaseInflight = release;
         const done = seats instanceof Promise ? await incoming.waits.during(seats) : seats;
-        leave = () => {
-          uncount?.();
+        release = () => {
+          releaseInflight?.();
           done();
         };
       }
@@ -194,14 +194,14 @@ export class App {
     if (plain instanceof Failure && requestInfo && !isUpgrade) reply = await plain.negotiated(incoming, requestInfo).catch(() => plain);
     stalls.mark(undefined);
     // A long-running request holds its seats only during initialization.
-    if (incoming.longRunning) leave?.();
+    if (incoming.longRunning) release?.();
     const code = reply instanceof Reply ? reply.code : reply.status;
     const { audit } = incoming;
     if (audit) reply = auditResponse(audit, incoming.longRunning, code, reply);
     else incoming.responseHeaders = [...incoming.responseHeaders, "audit-id", incoming.header("audit-id") || crypto.randomUUID()];
     const labels = labelsOf(incoming, this.#served(requestInfo));
     if (requestInfo?.target && labels.resource && this.#options.api.kind(requestInfo.target)?.deprecated) this.metrics.deprecated(labels);
-    const left = incoming.longRunning ? this.metrics.enter(labels) : leave;
+    const left = incoming.longRunning ? this.metrics.enter(labels) : release;
     incoming.onDone = (bytes) => {
       left?.();
       audit?.emitStage("ResponseComplete");

@@ -72,8 +72,8 @@ describe.each([
   });
 
   test("of a custom kind is pruned, defaulted and validated, and keeps 64-bit integers", async () => {
-    const body = (withRule: string) =>
-      JSON.stringify(widget(name, { map: keys(n), numbers: [0], defaulted: [{}], ruled: withRule, stray: 1 })).replace(
+    const body = (ruled: string) =>
+      JSON.stringify(widget(name, { map: keys(n), numbers: [0], defaulted: [{}], ruled, stray: 1 })).replace(
         "[0]",
         "[9007199254740993]",
       );

@@ -15,7 +15,7 @@ function counted(client: EtcdClient): { client: EtcdClient; asked: number; atOnc
   const watch = client.watch.bind(client);
   client.watch = (...args) => {
     const made = watch(...args);
-    result.atOnce = () => made.progressAtOnce;
+    result.atOnce = () => made.hasImmediateProgress;
     const request = made.requestProgress.bind(made);
     made.requestProgress = () => {
       result.asked++;

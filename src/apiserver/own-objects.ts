@@ -87,11 +87,11 @@ export class OwnObjects {
   }
 
   async stop(): Promise<void> {
-    const leave = async () => {
+    const releaseLeases = async () => {
       await this.#controller.stop();
       await Promise.all([this.#identity?.release(), this.#peerLease?.release()]);
     };
-    const left = leave().catch((error: unknown) =>
+    const left = releaseLeases().catch((error: unknown) =>
       log.warn("Failed to release the API server identity lease; it will expire", { err: error as Error }),
     );
     await waitAtMost(left, RELEASE_TIMEOUT);

@@ -114,11 +114,11 @@ export class ApiServer implements Component {
   #etcdMaintenance(): Member[] {
     const { storages, sizes } = this.#parts;
     const { compactionInterval, sizeInterval } = this.#options;
-    const every = (interval: number, name: string, part: Compactor | StorageSizes): Member[] =>
+    const periodic = (interval: number, name: string, part: Compactor | StorageSizes): Member[] =>
       interval === 0 ? [] : [{ name, start: () => part.start(interval), stop: () => part.stop() }];
     return [
-      ...storages.all.flatMap(({ client }) => every(compactionInterval, "compaction", new Compactor(client))),
-      ...every(sizeInterval, "etcd size", sizes),
+      ...storages.all.flatMap(({ client }) => periodic(compactionInterval, "compaction", new Compactor(client))),
+      ...periodic(sizeInterval, "etcd size", sizes),
     ];
   }
 

@@ -91,7 +91,7 @@ async function hasWrittenAll(admin: ApiTransport): Promise<boolean> {
   return JSON.stringify(stored).includes("192.0.2.2") && (await admin.list(leases)).items.length === 1;
 }
 
-test.concurrent.each(obstacles)("it starts under %s, and writes its own objects once that is deleted", async (_, list) => {
+test.concurrent.each(obstacles)("the API server starts despite %s, and writes its own objects once that is deleted", async (_, list) => {
   await using server = await started(await storeWith(list), "192.0.2.2");
   expect(server.api.notReady()).toBeUndefined();
   expect(await hasWrittenAll(server.admin)).toBe(false);
@@ -99,7 +99,7 @@ test.concurrent.each(obstacles)("it starts under %s, and writes its own objects 
   await until("the identity lease and the endpoints", () => hasWrittenAll(server.admin));
 });
 
-test.concurrent("it does not wait for a webhook that never answers", async () => {
+test.concurrent("the API server's start does not wait for a webhook that never responds", async () => {
   const url = `https://127.0.0.1:${(silent.address() as { port: number }).port}`;
   await using server = await started(await storeWith([webhook("validatingwebhookconfigurations", { url })]), "192.0.2.2");
   expect(server.api.notReady()).toBeUndefined();

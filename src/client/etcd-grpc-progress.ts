@@ -61,7 +61,7 @@ const inRange = ({ key, options }: TrackedWatch, candidate: Uint8Array) =>
 export class ProgressEmulator {
   readonly #watch: TrackedWatch;
   #running = false;
-  #again = false;
+  #needsRerun = false;
   /** Progress to `revision` is reported once the watch has delivered `lastEvent`. */
   #pending: { lastEvent: number; revision: number; done: () => void } | undefined;
 
@@ -72,7 +72,7 @@ export class ProgressEmulator {
   /** Reports progress to the watch once all events up to the current revision have been delivered. */
   request(): void {
     if (this.#running) {
-      this.#again = true;
+      this.#needsRerun = true;
       return;
     }
     this.#running = true;
@@ -80,8 +80,8 @@ export class ProgressEmulator {
       .catch((error: unknown) => logger("etcd-client").info("Watch progress request failed", { err: error as Error }, 1))
       .finally(() => {
         this.#running = false;
-        if (!this.#again) return;
-        this.#again = false;
+        if (!this.#needsRerun) return;
+        this.#needsRerun = false;
         this.request();
       });
   }

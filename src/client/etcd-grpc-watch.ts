@@ -19,7 +19,7 @@ const read = (bytes: Uint8Array): WatchEvents | WatchResponse => decodeEvents(by
 const isEvents = (response: WatchEvents | WatchResponse): response is WatchEvents => typeof response.watchId === "number";
 
 /** Selects all keys when used as both key and range end (etcd's WithFromKey). */
-const everything = Uint8Array.of(0);
+const allKeys = Uint8Array.of(0);
 
 /** The watch ID of a progress notification for the whole stream. */
 const NO_WATCH = -1n;
@@ -54,12 +54,12 @@ class RemoteWatch implements Watch, TrackedWatch {
     this.#mux.requestProgress(this);
   }
 
-  get progressAtOnce(): boolean {
-    return this.#mux.progressAtOnce;
+  get hasImmediateProgress(): boolean {
+    return this.#mux.hasImmediateProgress;
   }
 
   watchAll(handler: WatchHandler): Watch {
-    return this.#mux.watch(everything, { end: everything, startRevision: this.next }, handler);
+    return this.#mux.watch(allKeys, { end: allKeys, startRevision: this.next }, handler);
   }
 
   revision(): Promise<number> {
@@ -87,7 +87,7 @@ export class WatchMux {
   /** Whether the stream's member supports progress requests. */
   #inOrder: Promise<boolean> | undefined;
   /** The resolved value of #inOrder. */
-  progressAtOnce = true;
+  hasImmediateProgress = true;
   #running = false;
   #closed = false;
   #stop = new AbortController();
@@ -131,7 +131,7 @@ export class WatchMux {
 
   #supportsProgress(requests: Requests<Request>): Promise<boolean> {
     this.#inOrder ??= supportsProgressRequests(this.#endpoints.channel).then((inOrder) => {
-      if (this.#requests === requests) this.progressAtOnce = inOrder;
+      if (this.#requests === requests) this.hasImmediateProgress = inOrder;
       return inOrder;
     });
     return this.#inOrder;

@@ -52,7 +52,7 @@ class ReverseWriter {
 /** An upper bound on the bytes for tags, lengths and numbers in one operation or comparison. */
 const OVERHEAD = 64;
 const targets = { version: 0, createRevision: 1, modRevision: 2 } as const;
-const signs = { "=": 0, ">": 1, "<": 2, "!=": 3 } as const;
+const compareResults = { "=": 0, ">": 1, "<": 2, "!=": 3 } as const;
 
 /** Returns undefined if the transaction uses an option that this fast path lacks. */
 export function encodeTxn(compare: readonly Compare[], success: readonly Op[], failure: readonly Op[]): Uint8Array | undefined {
@@ -77,7 +77,7 @@ export function encodeTxn(compare: readonly Compare[], success: readonly Op[], f
     out.number(4 + kind, value);
     out.data(3, key);
     if (kind) out.number(2, kind);
-    if (op !== "=") out.number(1, signs[op]);
+    if (op !== "=") out.number(1, compareResults[op]);
     out.message(1, end);
   }
   return out.bytes.subarray(out.at);
@@ -104,10 +104,10 @@ function readHeader(r: Reader): number {
   return revision;
 }
 
-const nothing = new Uint8Array(0);
+const noBytes = new Uint8Array(0);
 
 function readKeyValue(r: Reader): KeyValue {
-  const kv: KeyValue = { key: nothing, value: nothing, createRevision: 0, modRevision: 0, version: 0, lease: 0n };
+  const kv: KeyValue = { key: noBytes, value: noBytes, createRevision: 0, modRevision: 0, version: 0, lease: 0n };
   for (let field = r.next(); field !== 0; field = r.next()) {
     if (field === 1) kv.key = r.bytes();
     else if (field === 2) kv.createRevision = r.uint();

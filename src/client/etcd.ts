@@ -101,7 +101,7 @@ export interface Watch {
   /** Asks for a progress call soon, whether idle or not. */
   requestProgress(): void;
   /** Whether progress requests are answered immediately. Emulating one takes up to 100 ms and adds load. */
-  readonly progressAtOnce: boolean;
+  readonly hasImmediateProgress: boolean;
   cancel(): void;
 }
 
@@ -160,7 +160,7 @@ export interface StoreClient {
 }
 
 /** A store whose values may be in an outdated form, such as encrypted with an old key. */
-export interface RenewingStore extends StoreClient {
+export interface TransformingStore extends StoreClient {
   isOutdated(key: Uint8Array): Promise<boolean>;
   /** Retries decrypting the pairs that have a `decryptionError`. */
   decrypt(kvs: readonly KeyValue[]): Promise<KeyValue[]>;

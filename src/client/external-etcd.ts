@@ -26,7 +26,7 @@ export function checkEndpoints(endpoints: readonly string[], flag = "etcd-server
 }
 
 /** Whether etcd timed out or was unavailable, as during an election. Also unwraps the API server's errors. */
-export function isUnanswered(error: unknown): boolean {
+export function isUnavailable(error: unknown): boolean {
   const cause = error instanceof StatusError ? error.cause : error;
   return cause instanceof StoreError && ["timeout", "deadline", "unavailable"].includes(cause.reason);
 }

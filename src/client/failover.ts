@@ -20,8 +20,8 @@ export interface ServerPoolOptions {
   /** URLs without a path, such as "https://10.0.0.1:6443". The first is used until it fails. */
   servers: readonly string[];
   /**
-   * Whether the pool may use a server of this generation of the cluster. It is asked for every response, also of a
-   * health check. By default, it may use any.
+   * Whether the pool may use a server of this generation of the cluster. Called for every response, including health checks. By default,
+   * every generation is accepted.
    */
   accepts?: (generation: number, server: string) => boolean;
   clock?: Clock;
@@ -77,7 +77,7 @@ export class ServerPool implements Disposable {
     return this.#session.server;
   }
 
-  /** Replaces the servers. The one in use is left as soon as another is ready, if it is no longer among them. */
+  /** Replaces the servers. If the current one is no longer listed, the pool switches as soon as another is ready. */
   setServers(servers: readonly string[]): void {
     const next = [...new Set(servers)];
     if (next.length === 0 || next.join() === this.#servers.join()) return;
@@ -86,7 +86,7 @@ export class ServerPool implements Disposable {
     this.#schedule();
   }
 
-  /** Calls `listener` whenever `servers` has changed; returns what removes it. */
+  /** Calls `listener` whenever `servers` changes. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
@@ -177,7 +177,7 @@ export class ServerPool implements Disposable {
       const init = { ...this.#latest, method: "GET", body: undefined, timeout: true, signal: timeout.signal };
       const response = await this.#send(server, "/readyz", init);
       await response.arrayBuffer();
-      // Refused credentials would be refused everywhere.
+      // Rejected credentials would be rejected by every server.
       if (response.status >= 500) throw new Error(`/readyz returned ${response.status}`);
       return server;
     } finally {

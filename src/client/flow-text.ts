@@ -1,6 +1,6 @@
 // Formats flows for `kubun flows` and the console. In Connect's JSON, fields with default values are absent.
 
-interface End {
+interface Endpoint {
   ip?: string;
   namespace?: string;
   name?: string;
@@ -22,13 +22,13 @@ interface Recorder {
   evicted?: bigint | string;
 }
 
-export const endText = ({ ip = "", namespace, name }: End = {}): string =>
+export const endpointText = ({ ip = "", namespace, name }: Endpoint = {}): string =>
   namespace ? `${namespace}/${name}` : name ? `${ip} (${name})` : ip;
 
 export const portText = ({ protocol = "", port }: { protocol?: string; port?: number }): string =>
   port ? `${protocol}/${port}` : protocol;
 
-/** The rules that allow a flow, or the first end that denies it. */
+/** The rules that allow a flow, or the first endpoint that denies it. */
 export function reasonText({ allowed, egress, ingress }: Verdict = {}): string {
   const reasons = Object.entries({ egress, ingress }).flatMap(([direction, decision]) => {
     if (!decision || (!allowed && decision.allowed)) return [];
@@ -41,7 +41,7 @@ export function reasonText({ allowed, egress, ingress }: Verdict = {}): string {
 export const stagedText = (staged: Verdict | undefined): string =>
   staged ? `would ${staged.allowed ? "allow" : "deny"}: ${reasonText(staged)}` : "";
 
-/** What is missing from the nodes' logs. */
+/** Describes the gaps in the nodes' flow logs. */
 export const gapTexts = (nodes: readonly Recorder[]): string[] =>
   nodes.flatMap(({ node, problem, dropped, evicted }) => [
     ...(problem ? [`No flows from node ${node}: ${problem}`] : []),

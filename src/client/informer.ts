@@ -161,11 +161,11 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
         else settle();
       } catch (error) {
         if (signal.aborted) return;
-        // The server is back after a restart: the delays of its outage no longer apply.
+        // The server is back after a restart, so reset the backoff.
         if (isGone(error) && listed) backoff.reset();
         if (isGone(error)) listed = false;
         else if (!listed && this.#streamInitial && error instanceof StatusError && (error.code === 400 || error.code === 422)) {
-          this.#streamInitial = false; // An apiserver before KEP-3157.
+          this.#streamInitial = false; // The API server predates KEP-3157.
           continue;
         }
         if (isNotFound(error) || isReason(error, "InternalError")) this.#unserved.resolve();
@@ -308,7 +308,7 @@ export class InformerFactory implements AsyncDisposable {
   readonly transport: ApiTransport;
   readonly #options: InformerOptions;
   readonly #informers = new Map<string, Informer<KubeObject>>();
-  readonly #troubles = new Map<string, string>();
+  readonly #errors = new Map<string, string>();
   #started = false;
 
   constructor(transport: ApiTransport, options: Omit<InformerOptions, keyof Selection | "onTrouble"> = {}) {
@@ -335,8 +335,8 @@ export class InformerFactory implements AsyncDisposable {
       ...this.#options,
       ...selection,
       onTrouble: (trouble) => {
-        if (trouble === undefined) this.#troubles.delete(key);
-        else this.#troubles.set(key, trouble);
+        if (trouble === undefined) this.#errors.delete(key);
+        else this.#errors.set(key, trouble);
       },
     });
     this.#informers.set(key, created as unknown as Informer<KubeObject>);
@@ -346,15 +346,15 @@ export class InformerFactory implements AsyncDisposable {
 
   /** Whether the collection has an informer. */
   has(of: GroupVersionResource): boolean {
-    return [...this.#informers.keys()].some((key) => isOf(key, of));
+    return [...this.#informers.keys()].some((key) => isKeyOf(key, of));
   }
 
   /** Stops and removes a collection's informers. */
   async drop(of: GroupVersionResource): Promise<void> {
     for (const [key, informer] of this.#informers) {
-      if (!isOf(key, of)) continue;
+      if (!isKeyOf(key, of)) continue;
       this.#informers.delete(key);
-      this.#troubles.delete(key);
+      this.#errors.delete(key);
       await informer.stop();
     }
   }
@@ -377,7 +377,7 @@ export class InformerFactory implements AsyncDisposable {
 
   /** The error of a failing list or watch, if any. */
   get trouble(): string | undefined {
-    return this.#troubles.values().next().value;
+    return this.#errors.values().next().value;
   }
 
   async stop(): Promise<void> {
@@ -392,7 +392,7 @@ export class InformerFactory implements AsyncDisposable {
 }
 
 /** Whether a key of the factory names an informer of the collection. */
-function isOf(key: string, of: GroupVersionResource): boolean {
+function isKeyOf(key: string, of: GroupVersionResource): boolean {
   const [group, version, name] = JSON.parse(key) as string[];
   return group === of.group && version === of.version && name === of.resource;
 }

@@ -22,7 +22,7 @@ const WRITE_DELAY = 500;
 const WRITE_RATE = 20;
 
 /** Drops the spec of a CRD, because its schemas can take megabytes. The CRD informers drop them too. */
-const essentials = (object: KubeObject): KubeObject =>
+const withoutCrdSpec = (object: KubeObject): KubeObject =>
   object.kind === "CustomResourceDefinition" ? ({ ...object, spec: undefined } as KubeObject) : object;
 
 function readObjects(file: string): KubeObject[] | undefined {
@@ -73,7 +73,7 @@ class Mirror {
 
 export interface LastKnownOptions {
   dir: string;
-  /** While it is true, requests that the disk cannot answer fail at once. */
+  /** While this returns true, requests that cannot be served from disk fail immediately. */
   isDown(): boolean;
   clock?: Clock;
 }
@@ -101,7 +101,7 @@ export function withLastKnown(inner: ApiTransport, { dir, isDown, clock = realCl
     const listed = await online().list(target, options);
     const mirror = mirrors.getOrInsertComputed(file, () => new Mirror(file, clock));
     mirror.objects.clear();
-    for (const object of listed.items) mirror.objects.set(keyOf(object), essentials(object));
+    for (const object of listed.items) mirror.objects.set(keyOf(object), withoutCrdSpec(object));
     mirror.changed();
     return listed;
   }
@@ -123,7 +123,7 @@ export function withLastKnown(inner: ApiTransport, { dir, isDown, clock = realCl
     if (options.resourceVersion === STORED) throw gone("the last list came from disk");
     for await (const event of api.watch(target, options, signal)) {
       if (event.type === "DELETED") mirror?.objects.delete(keyOf(event.object));
-      else if (event.type !== "BOOKMARK") mirror?.objects.set(keyOf(event.object), essentials(event.object));
+      else if (event.type !== "BOOKMARK") mirror?.objects.set(keyOf(event.object), withoutCrdSpec(event.object));
       if (event.type !== "BOOKMARK") mirror?.changed();
       yield event;
     }

@@ -141,11 +141,11 @@ export class LeaderElector {
       }
       this.#observe(held);
       const holder = held.spec.holderIdentity ?? "";
-      const ours = holder === identity;
+      const isHolder = holder === identity;
       const duration = (held.spec.leaseDurationSeconds ?? 0) * 1000;
-      if (!ours && holder !== "" && this.#observed.at + Math.max(duration, 1) > this.#clock.elapsed()) return false;
-      spec.acquireTime = ours ? held.spec.acquireTime : spec.acquireTime;
-      spec.leaseTransitions = (held.spec.leaseTransitions ?? 0) + (ours ? 0 : 1);
+      if (!isHolder && holder !== "" && this.#observed.at + Math.max(duration, 1) > this.#clock.elapsed()) return false;
+      spec.acquireTime = isHolder ? held.spec.acquireTime : spec.acquireTime;
+      spec.leaseTransitions = (held.spec.leaseTransitions ?? 0) + (isHolder ? 0 : 1);
       const next = { ...held, spec: { ...held.spec, ...spec } };
       try {
         this.#observe(await this.#transport.update<coordinationV1.Lease>({ ...leases, namespace, name }, next));

@@ -29,7 +29,7 @@ export class QueueMeter implements QueueMetrics {
   );
   readonly #queues = new Map<string, Queue>();
 
-  #of(name: string): Queue {
+  #queueNamed(name: string): Queue {
     let queue = this.#queues.get(name);
     if (!queue) {
       const labels = labelText({ name });
@@ -41,19 +41,19 @@ export class QueueMeter implements QueueMetrics {
   }
 
   add(queue: string): void {
-    this.#adds.inc(1, this.#of(queue).labels);
+    this.#adds.inc(1, this.#queueNamed(queue).labels);
   }
   depth(queue: string, n: number): void {
-    this.#of(queue).depth = n;
+    this.#queueNamed(queue).depth = n;
   }
   latency(queue: string, ms: number): void {
-    this.#of(queue).wait.observe(ms / 1000);
+    this.#queueNamed(queue).wait.observe(ms / 1000);
   }
   duration(queue: string, ms: number): void {
-    this.#of(queue).work.observe(ms / 1000);
+    this.#queueNamed(queue).work.observe(ms / 1000);
   }
   retry(queue: string): void {
-    this.#retries.inc(1, this.#of(queue).labels);
+    this.#retries.inc(1, this.#queueNamed(queue).labels);
   }
 
   text(): string {

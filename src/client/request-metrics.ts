@@ -27,7 +27,7 @@ export class RequestMeter {
   /** Returns a transport that counts its calls. A call that `inner` retries counts once, and a watch counts when it opens. */
   wrap(inner: ApiTransport): ApiTransport {
     const [get, post, put, patch, remove] = ["GET", "POST", "PUT", "PATCH", "DELETE"].map((method) =>
-      this.#of(inner.host ?? "in-process", method),
+      this.#seriesFor(inner.host ?? "in-process", method),
     ) as [Requests, Requests, Requests, Requests, Requests];
     return {
       get: (...args) => this.#measure(get, 200, performance.now(), inner.get(...args)),
@@ -55,7 +55,7 @@ export class RequestMeter {
     return this.#set.text();
   }
 
-  #of(host: string, method: string): Requests {
+  #seriesFor(host: string, method: string): Requests {
     const requests = this.#requests.get(`${method} ${host}`) ?? { host, method, codes: new Map() };
     this.#requests.set(`${method} ${host}`, requests);
     return requests;

@@ -89,12 +89,12 @@ export function withType(of: GroupVersionResource & { kind?: string }, object: o
 /** The verbs on one collection, in one namespace or over all. Every method throws StatusError when refused. */
 export class Resource<T = KubeObject> {
   readonly #transport: ApiTransport;
-  readonly #of: GroupVersionResource;
+  readonly #collection: GroupVersionResource;
   readonly #target: GroupVersionResource & { namespace?: string };
 
   constructor(transport: ApiTransport, of: GroupVersionResource & { item?: T }, namespace?: string) {
     this.#transport = transport;
-    this.#of = of;
+    this.#collection = of;
     this.#target = { group: of.group, version: of.version, resource: of.resource, ...(namespace === undefined ? {} : { namespace }) };
   }
 
@@ -105,15 +105,15 @@ export class Resource<T = KubeObject> {
     return this.#transport.list<T>(this.#target, options);
   }
   create(object: T & object, options?: WriteOptions): Promise<T> {
-    return this.#transport.create<T>(this.#target, withType(this.#of, object), options);
+    return this.#transport.create<T>(this.#target, withType(this.#collection, object), options);
   }
   update(object: T & KubeObject, options?: WriteOptions): Promise<T> {
-    return this.#transport.update<T>({ ...this.#target, name: object.metadata.name ?? "" }, withType(this.#of, object), options);
+    return this.#transport.update<T>({ ...this.#target, name: object.metadata.name ?? "" }, withType(this.#collection, object), options);
   }
   updateStatus(object: T & KubeObject, options?: WriteOptions): Promise<T> {
     return this.#transport.update<T>(
       { ...this.#target, name: object.metadata.name ?? "", subresource: "status" },
-      withType(this.#of, object),
+      withType(this.#collection, object),
       options,
     );
   }

@@ -11,7 +11,7 @@ export interface WaitOptions {
   namespace?: string;
   /** Milliseconds. Default 30,000. */
   timeout?: number;
-  /** Ends the wait, which then throws its reason. */
+  /** Aborts the wait, which then throws the signal's reason. */
   signal?: AbortSignal;
 }
 

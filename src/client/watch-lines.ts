@@ -19,7 +19,7 @@ export class JsonLines {
       if (line.length > 0) values.push(JSON.parse(Buffer.from(line.buffer, line.byteOffset, line.byteLength).toString("utf8")));
       start = end + 1;
     }
-    // A copy: the chunk's memory may be used again by the reader.
+    // Copy the bytes, because the reader may reuse the chunk's memory.
     if (start < chunk.length) this.#rest.push(chunk.slice(start));
     return values;
   }

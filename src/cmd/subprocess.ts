@@ -1,6 +1,6 @@
 // Defines the command of a subprocess of `up`. The subprocess reads its settings from the data directory and reports progress on stdout.
 
-import { isUnanswered } from "../client/external-etcd.ts";
+import { isUnavailable } from "../client/external-etcd.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
 import { setSubject } from "../cluster/model/remedy.ts";
@@ -87,7 +87,7 @@ export const subprocessCommand = ({ name, summary, index: [value, what, range], 
         return code;
       } catch (e) {
         const message = e instanceof Error ? e.message : String(e);
-        progress.send({ type: "failed", message, usage: e instanceof UsageError, again: isUnanswered(e) });
+        progress.send({ type: "failed", message, usage: e instanceof UsageError, again: isUnavailable(e) });
         throw e;
       }
     },

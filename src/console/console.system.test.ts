@@ -26,7 +26,7 @@ beforeAll(async () => {
   s = await startApiServer({
     // The API server has no controllers, so that tests can write statuses. The page is the one built into the executable.
     async console({ target }) {
-      // The command asks this server for them.
+      // The command asks this server for the cluster's facts.
       if (target === FACTS_PATH) return { status: 200, headers: { "content-type": "application/json" }, body: '{"name": "dev"}' };
       const response = await fetch(new URL(target, shipped.signInUrl), { headers: { "accept-encoding": "identity" } });
       const headers = Object.fromEntries([...response.headers].filter(([name]) => /^content-(type|security-policy)$/.test(name)));

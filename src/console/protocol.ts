@@ -39,7 +39,7 @@ export interface ForwardRequest {
 
 export interface Forward extends ForwardRequest {
   localPort: number;
-  /** Why its last connection failed. */
+  /** Why the forward's last connection failed. */
   problem?: string | undefined;
 }
 

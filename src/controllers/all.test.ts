@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 const text = (file: string) => readFileSync(join(import.meta.dirname, file), "utf8");
 
-/** These run only in some Kubernetes versions, so other clusters do not load them. */
+/** These controllers run only in some Kubernetes versions, so other clusters do not load them. */
 const loadedAlone = ["./certificates/pod-request-cleaner.ts", "./devicetainteviction/controller.ts", "./rootca/trust-bundle.ts"];
 
 test("all.ts imports every other controller in the table", () => {

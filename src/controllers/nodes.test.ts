@@ -102,13 +102,13 @@ describe("the node controller", () => {
     await manager.start();
     const taintsOf = async (name: string) => keys((await resource(api, nodes).get(name)).spec?.taints) ?? [];
     /** Advances the clock by this many seconds, letting the controller run in between. */
-    const pass = async (duration: number) => {
+    const advanceSeconds = async (duration: number) => {
       for (let s = 0; s < duration; s += 5) {
         clock.advance(5000);
         await new Promise((resolve) => setTimeout(resolve, 2));
       }
     };
-    return { api, clock, pass, taintsOf };
+    return { api, clock, advanceSeconds, taintsOf };
   };
 
   test("does not evict from the only node when it stops reporting", async () => {

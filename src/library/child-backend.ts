@@ -18,7 +18,7 @@ class MirroredClock extends OffsetClock {
     this.#advanceChild = advanceChild;
   }
 
-  /** Moves only this side to another clock's time: the child has done so already. */
+  /** Sets only the parent's clock to another clock's time. The child's clock is already there. */
   catchUp(other: OffsetClock): Promise<void> {
     return super.advance(Math.max(0, other.now() - this.now()));
   }
@@ -36,7 +36,7 @@ async function* watch(connection: Connection, call: Call, opened: WatchOptions["
   let events: WatchEvent[] = [];
   let isOver = false;
   let wake = () => {};
-  const over = () => {
+  const finish = () => {
     isOver = true;
     wake();
   };
@@ -49,7 +49,7 @@ async function* watch(connection: Connection, call: Call, opened: WatchOptions["
     },
     end.signal,
   );
-  ended.then(over, over);
+  ended.then(finish, finish);
   try {
     while (!isOver || events.length > 0) {
       if (events.length === 0) await new Promise<void>((resolve) => (wake = resolve));
@@ -67,7 +67,7 @@ async function* watch(connection: Connection, call: Call, opened: WatchOptions["
   }
 }
 
-class InChild implements Backend {
+class ChildBackend implements Backend {
   readonly clock = new MirroredClock((ms) => this.#call("advance", ms));
   readonly #connection: Connection;
   readonly #cluster: number;
@@ -124,7 +124,7 @@ class InChild implements Backend {
   }
 
   async clone(): Promise<Backend> {
-    const clone = new InChild(this.#connection, await this.#call("clone"));
+    const clone = new ChildBackend(this.#connection, await this.#call("clone"));
     await clone.clock.catchUp(this.clock);
     return clone;
   }
@@ -146,5 +146,5 @@ export async function startBackend(options: ClusterOptions): Promise<Backend> {
   const connection = shared;
   // The child keeps the working directory that this process had at first.
   const from = options.from?.includes("/") ? resolve(options.from) : options.from;
-  return new InChild(connection, await connection.call({ method: "start", args: [{ ...options, from }] }));
+  return new ChildBackend(connection, await connection.call({ method: "start", args: [{ ...options, from }] }));
 }

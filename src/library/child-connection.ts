@@ -31,7 +31,7 @@ export class Connection {
     this.#child.once("close", (code, signal) =>
       this.#fail(new Error(`the process that runs the cluster exited with ${signal ?? `code ${code}`}`)),
     );
-    // Reported by "close".
+    // The "close" event reports the failure.
     this.#child.stdin.on("error", () => {});
     readMessages<Reply>(this.#child.stdout, (reply) => this.#receive(deepFreeze(reply)));
   }

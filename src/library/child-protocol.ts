@@ -12,7 +12,7 @@ export interface Call {
   args: readonly unknown[];
 }
 
-/** Without `call`, it ends the watch with this ID. */
+/** A request without `call` cancels the watch with this ID. */
 export interface Request {
   id: number;
   call?: Call;

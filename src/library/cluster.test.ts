@@ -207,7 +207,7 @@ test("invalid options are rejected", () => {
   expect(Cluster.start({ nodes: -1, simulated: true })).rejects.toThrow("a non-negative integer");
 });
 
-test("it has what the cluster of `up` has: the root CA, signed certificates, NodeRestriction and component settings", async () => {
+test("as with `up`, a cluster has the root CA, signed certificates, NodeRestriction and component settings", async () => {
   await using cluster = await Cluster.start({
     featureGates: { StorageVersionMigrator: true },
     apiServerArgs: ["enable-admission-plugins=AlwaysPullImages"],

@@ -84,7 +84,7 @@ export class Cluster implements AsyncDisposable {
 
   /** A client that acts as the given user, for testing RBAC permissions. */
   clientOf(user: string, ...groups: string[]): Client {
-    return new Client(this.#faults.around(this.#backend.transport(user, ...groups)), NAME);
+    return new Client(this.#faults.wrap(this.#backend.transport(user, ...groups)), NAME);
   }
 
   /**
@@ -113,8 +113,8 @@ export class Cluster implements AsyncDisposable {
     condition: string | Condition<ObjectOf<K>>,
     options?: WaitOptions,
   ): Promise<ObjectOf<K>> {
-    const holds = typeof condition === "string" ? hasCondition(condition) : (condition as Condition<KubeObject>);
-    return waitFor(this.client.transport, collectionOf(kind), name, holds, options) as Promise<ObjectOf<K>>;
+    const predicate = typeof condition === "string" ? hasCondition(condition) : (condition as Condition<KubeObject>);
+    return waitFor(this.client.transport, collectionOf(kind), name, predicate, options) as Promise<ObjectOf<K>>;
   }
 
   /** Stops a node's heartbeats, so that its lease expires. Throws StatusError if the node does not exist. */

@@ -45,7 +45,7 @@ export class Faults {
   }
 
   /** Wraps a transport so that the faults apply to it. */
-  around(transport: ApiTransport): ApiTransport {
+  wrap(transport: ApiTransport): ApiTransport {
     return intercept(transport, {
       before: (verb, target) => {
         for (const fault of this.#faults) {

@@ -24,7 +24,7 @@ test("dependents of a new CRD's object are collected before the garbage collecto
   await cluster.in(collection("example.com", "v1", "sites", "Site", "Namespaced"), "default").delete("shop");
 
   const owned = () => cluster.in("v1/ConfigMap", "default").list({ fieldSelector: "metadata.name=owned" });
-  // The period is 30 s.
+  // The garbage collector's discovery period is 30 s.
   await until("the collection", async () => (await owned()).items.length === 0, 25_000);
   expect((await owned()).items).toEqual([]);
 });

@@ -17,30 +17,30 @@ import { type SpecOptions, specOf } from "./spec.ts";
 
 type Start = Origin & Pick<ClusterOptions, "stages" | "strict">;
 
-class InProcess implements Backend {
+class InProcessBackend implements Backend {
   readonly clock: OffsetClock;
-  readonly #plane: ControlPlane;
+  readonly #controlPlane: ControlPlane;
   readonly #nodes: Simulation | undefined;
   readonly #start: Start;
   #access: Promise<Access> | undefined;
 
   constructor(plane: ControlPlane, nodes: Simulation | undefined, clock: OffsetClock, start: Start) {
     this.#start = start;
-    this.#plane = plane;
+    this.#controlPlane = plane;
     this.#nodes = nodes;
     this.clock = clock;
   }
 
   transport(user: string, ...groups: string[]): ApiTransport {
     // These requests do not pass the API server's port, which applies the same rules.
-    const { faults } = this.#plane;
+    const { faults } = this.#controlPlane;
     const requestOf = (verb: Verb, target: Target, options: ListOptions = {}): FaultTarget => ({
       ...target,
       user,
       verb: verb.toLowerCase(),
       resumes: resumes(verb, options),
     });
-    return intercept(this.#plane.transport(user, ...groups), {
+    return intercept(this.#controlPlane.transport(user, ...groups), {
       before: (...request) => faults.admit(requestOf(...request)),
       after: (...request) => faults.afterWrite(requestOf(...request)),
       follow: (target, options, next, end) => faults.follow(requestOf("watch", target, options), next, end),
@@ -48,23 +48,23 @@ class InProcess implements Backend {
   }
 
   async addFault(rule: FaultRule): Promise<InjectedFault> {
-    return this.#plane.faults.add(rule);
+    return this.#controlPlane.faults.add(rule);
   }
 
   async listFaults(): Promise<InjectedFault[]> {
-    return this.#plane.faults.list();
+    return this.#controlPlane.faults.list();
   }
 
   async removeFault(id: number): Promise<void> {
-    this.#plane.faults.remove(id);
+    this.#controlPlane.faults.remove(id);
   }
 
   async clearFaults(): Promise<void> {
-    this.#plane.faults.clear();
+    this.#controlPlane.faults.clear();
   }
 
   async kubeconfig(): Promise<string> {
-    this.#access ??= import("./access.ts").then(({ openAccess }) => openAccess(this.#plane));
+    this.#access ??= import("./access.ts").then(({ openAccess }) => openAccess(this.#controlPlane));
     return (await this.#access).path;
   }
 
@@ -81,7 +81,7 @@ class InProcess implements Backend {
     const access = await this.#access?.catch(() => undefined);
     access?.close();
     await this.#nodes?.stop();
-    await this.#plane.stop();
+    await this.#controlPlane.stop();
   }
 }
 
@@ -92,7 +92,7 @@ async function start(from: Start, clock: OffsetClock): Promise<Backend> {
   const hasNodes = simulatedNodes > 0 || hadRealNodes;
   const transport = admin("kubun:simulation");
   const nodes = hasNodes ? simulationOf(spec, { transport, clock, simulatedNodes, stages, strict }) : undefined;
-  const backend = new InProcess(plane, nodes, clock, from);
+  const backend = new InProcessBackend(plane, nodes, clock, from);
   try {
     // Pods are not admitted until the default service account exists.
     await Promise.all([

@@ -5,9 +5,9 @@ import type { ApiTransport, ListOptions, Target, WatchEvent, WatchOptions } from
 export type Verb = Exclude<keyof ApiTransport, "raw">;
 
 export interface Interceptor {
-  /** Runs before each request. What it throws takes the place of the response. */
+  /** Runs before each request. If it throws, the request fails with that error. */
   before(verb: Verb, target: Target, options?: ListOptions): Promise<void> | void;
-  /** Runs after a write has succeeded. What it throws takes the place of the response. */
+  /** Runs after a write has succeeded. If it throws, the caller gets that error instead of the response. */
   after?(verb: Verb, target: Target): Promise<void>;
   /** Gets a function that reads a watch, and one that ends it, with or without an error. */
   follow?<T>(

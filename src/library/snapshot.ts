@@ -61,7 +61,7 @@ function withSimulatedNodes(snapshot: Snapshot): Snapshot {
 }
 
 /** Encryption and audit arguments refer to the source's files, which an in-memory clone does not use. */
-const isAboutFiles = (argument: string): boolean => argument.startsWith(ENCRYPTION_ARGUMENT) || argument.startsWith("audit-");
+const refersToFiles = (argument: string): boolean => argument.startsWith(ENCRYPTION_ARGUMENT) || argument.startsWith("audit-");
 
 /** @param source the name or the data directory of a running or stopped cluster of `kubun up` */
 export async function readOrigin(source: string): Promise<Origin> {
@@ -70,7 +70,7 @@ export async function readOrigin(source: string): Promise<Origin> {
   const snapshot = await readSource(dataDir, cluster, { note() {} });
   const { etcd, encryptionKey, secretsEncryption, loadBalancerAddress, ...kept } = cluster;
   return {
-    spec: { ...kept, storePrefix: snapshot.prefix.slice(0, -1), apiServerArgs: cluster.apiServerArgs?.filter((a) => !isAboutFiles(a)) },
+    spec: { ...kept, storePrefix: snapshot.prefix.slice(0, -1), apiServerArgs: cluster.apiServerArgs?.filter((a) => !refersToFiles(a)) },
     dataDir,
     store: storeOf(cluster.runtime === "none" ? snapshot : withSimulatedNodes(snapshot)),
     simulatedNodes: cluster.simulatedNodes ?? 0,

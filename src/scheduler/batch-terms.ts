@@ -16,8 +16,9 @@ export interface BatchTerm {
 
 export interface BatchTopology {
   terms: readonly BatchTerm[];
+  /** Whether the pods match their own affinity terms, so that the first may go anywhere if no other pod matches. */
   mayBeFirst: boolean;
-  needsAll: boolean;
+  requireAllTopologies: boolean;
   weights: { spread: number; affinity: number };
 }
 

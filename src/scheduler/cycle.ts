@@ -94,10 +94,10 @@ export class Cycle {
     this.#offsets.clear();
     const rules = infos.length > 0 ? this.#rules(infos[0]!) : undefined;
     this.#checksPinnedOnly = commit && !rules;
-    const alone = infos.length === 1 ? rules : undefined;
-    for (let i = 0; i < infos.length; i++) this.#write(infos[i]!, columns.pods + i * L.POD_BYTES, alone, pluginResults);
-    if (alone?.scores) this.#addScores(alone.scores);
-    else if (rules?.batch && !alone) {
+    const singlePodRules = infos.length === 1 ? rules : undefined;
+    for (let i = 0; i < infos.length; i++) this.#write(infos[i]!, columns.pods + i * L.POD_BYTES, singlePodRules, pluginResults);
+    if (singlePodRules?.scores) this.#addScores(singlePodRules.scores);
+    else if (rules?.batch && !singlePodRules) {
       const at = writeTopology(rules.batch(), columns);
       for (let i = 0; i < infos.length; i++) columns.i32[(columns.pods + i * L.POD_BYTES) / 4 + L.POD_TOPOLOGY] = at;
     }
@@ -144,7 +144,7 @@ export class Cycle {
     const fits = only?.node && matchesRequired(spec, only.node) && matchesAffinity(profile.addedAffinity, only.node);
     const mask = name === undefined ? this.#mask(info, topology, pluginResults) : 0;
     const preferred = this.#preferences(spec, profile);
-    const extra = this.#extra(info, pluginResults);
+    const extra = this.#extraScores(info, pluginResults);
     // Read the views only now, because the allocations above may have replaced them.
     const { i32, f64 } = columns;
     const word = at / 4;
@@ -274,17 +274,17 @@ export class Cycle {
     return this.#writeTable(`preferred ${key}`, bytesOf(weights));
   }
 
-  #extra(info: PodInfo, pluginResults: PluginResults | undefined): number {
+  #extraScores(info: PodInfo, pluginResults: PluginResults | undefined): number {
     const { profile } = info;
     const weight = profile.weight("ImageLocality");
     const key = `images ${weight} ${imagesOf(info).join(" ")}`;
     const { storageShape } = profile;
     const needs = info.hasClaims && storageShape ? this.#volumes?.needs(info.pod, profile.on.filter) : undefined;
-    const alone = pluginResults !== undefined || needs !== undefined || profile.fit !== undefined || profile.balanced !== undefined;
-    const placed = alone ? undefined : this.#offsets.get(key);
+    const isPodSpecific = pluginResults !== undefined || needs !== undefined || profile.fit !== undefined || profile.balanced !== undefined;
+    const placed = isPodSpecific ? undefined : this.#offsets.get(key);
     if (placed !== undefined) return placed;
     const images = weight === 0 ? undefined : imageScores(info, this.#cache);
-    if (!alone) return images ? this.#writeTable(key, bytesOf(weight === 1 ? images : images.map((s) => s * weight))) : 0;
+    if (!isPodSpecific) return images ? this.#writeTable(key, bytesOf(weight === 1 ? images : images.map((s) => s * weight))) : 0;
     const { columns } = this.#cache;
     const sums = new Int32Array(columns.rows);
     const add = (factor: number, score: (row: number) => number) => {

@@ -46,7 +46,7 @@ export interface Diagnosis {
   failedPreFilter?: boolean;
 }
 
-const notNamed: Rejection = { plugin: "NodeAffinity", reasons: ["node(s) didn't satisfy plugin(s) [NodeAffinity]"], resolvable: false };
+const excludedByName: Rejection = { plugin: "NodeAffinity", reasons: ["node(s) didn't satisfy plugin(s) [NodeAffinity]"], resolvable: false };
 
 /** Decodes the kernel's verdict on the node, and returns the first plugin's rejection. */
 export function firstRejection(info: PodInfo, nodeInfo: NodeInfo, cache: Cache, rules: Rules = {}): Rejection | undefined {
@@ -152,7 +152,7 @@ export function diagnose(info: PodInfo, cache: Cache, rules: Rules = {}): Diagno
   for (const nodeInfo of cache.nodes()) {
     if (cache.columns.verdict(nodeInfo.row) & VERDICT_ABSENT) continue;
     // Filters do not run on the nodes that a pod's affinity excludes by name.
-    const found = named && !named.has(nodeInfo.name) ? notNamed : firstRejection(info, nodeInfo, cache, rules);
+    const found = named && !named.has(nodeInfo.name) ? excludedByName : firstRejection(info, nodeInfo, cache, rules);
     if (!found) continue;
     plugins.add(found.plugin);
     for (const reason of found.reasons) counts.set(reason, (counts.get(reason) ?? 0) + 1);

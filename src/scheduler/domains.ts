@@ -44,7 +44,7 @@ export class Domains {
   }
 
   /** The nodes of `all` that pass `includes`, with the same domain numbers. `key` identifies `includes` in the cache. */
-  some(topologyKey: string, key: string, includes: (node: coreV1.Node) => boolean): Scope {
+  filtered(topologyKey: string, key: string, includes: (node: coreV1.Node) => boolean): Scope {
     const name = JSON.stringify([topologyKey, key]);
     let scope = this.#filteredScopes.get(name);
     if (!scope) {

@@ -146,7 +146,7 @@ function isElsewhere(event: ClusterEvent, node: string): boolean {
 export function isPodWorthRequeuing({ key, pod, profile }: PodInfo, plugins: ReadonlySet<string>, event: ClusterEvent): boolean {
   // A pod that frees its own reservation must not be retried for that, or it would starve other pods.
   if (event.resource === "pod" && event.change === "removed" && podKey(event.pod) === key) return false;
-  // Only its own node can make room for a resize.
+  // Only a change on the pod's own node can make room for a resize.
   if (pod.spec.nodeName && isElsewhere(event, pod.spec.nodeName)) return false;
   if (event.resource === "*" || plugins.size === 0) return true;
   for (const name of plugins) {

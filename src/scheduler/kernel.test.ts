@@ -35,7 +35,7 @@ interface Pod {
 interface Topology {
   terms: { kind: number; domains: number[]; counts: number[]; adds: boolean; value: number; list: readonly number[] }[];
   mayBeFirst: boolean;
-  needsAll: boolean;
+  requireAllTopologies: boolean;
   weights: number[];
 }
 
@@ -105,7 +105,7 @@ function writeInputs(
     i32.set(values, at / 4);
     return at;
   };
-  const writeTopology = ({ terms, mayBeFirst, needsAll, weights }: Topology) => {
+  const writeTopology = ({ terms, mayBeFirst, requireAllTopologies, weights }: Topology) => {
     const logarithms = take((capacity + 4) * 8);
     for (let n = 0; n < capacity + 4; n++) f64[logarithms / 8 + n] = Math.log(n + 2);
     const words = terms.flatMap((t) => {
@@ -117,7 +117,7 @@ function writeInputs(
       const at = put(domains);
       return [t.kind, at, counts, t.adds ? at : 0, t.value, list, t.kind === L.TERM_SPREAD ? t.list.length : 0, DOMAINS];
     });
-    return put([terms.length, SCRATCH, SCRATCH + 400, logarithms, mayBeFirst ? 1 : 0, needsAll ? 1 : 0, ...weights, ...words]);
+    return put([terms.length, SCRATCH, SCRATCH + 400, logarithms, mayBeFirst ? 1 : 0, requireAllTopologies ? 1 : 0, ...weights, ...words]);
   };
   pods.forEach((pod, p) => {
     const base = podsAt + p * L.POD_BYTES;
@@ -194,7 +194,7 @@ const term = fc.record({
 const topology: fc.Arbitrary<Topology> = fc.record({
   terms: fc.array(term, { minLength: 1, maxLength: 4 }),
   mayBeFirst: fc.boolean(),
-  needsAll: fc.boolean(),
+  requireAllTopologies: fc.boolean(),
   weights: fc.constantFrom([2, 2], [1, 5], [0, 1]),
 });
 /** Pods of one template are consecutive. */

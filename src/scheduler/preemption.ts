@@ -111,7 +111,7 @@ const earliestStart = (c: Candidate) =>
     .map(startOf)
     .sort()[0] ?? "";
 
-function better(a: Candidate, b: Candidate): boolean {
+function isBetterCandidate(a: Candidate, b: Candidate): boolean {
   if (a.violations !== b.violations) return a.violations < b.violations;
   if (highestPriority(a) !== highestPriority(b)) return highestPriority(a) < highestPriority(b);
   if (sumPriorities(a) !== sumPriorities(b)) return sumPriorities(a) < sumPriorities(b);
@@ -163,7 +163,7 @@ export function findCandidates(
 }
 
 export const pickOneNodeForPreemption = (candidates: readonly Candidate[]): Candidate =>
-  candidates.reduce((best, c) => (better(c, best) ? c : best));
+  candidates.reduce((best, c) => (isBetterCandidate(c, best) ? c : best));
 
 /** Tracks preemptions until the cache shows all their victims as terminating. */
 export class Preemptions {

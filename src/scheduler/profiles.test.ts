@@ -17,7 +17,7 @@ const errorOf = (config: object, plugins: readonly PluginFactory[] = []): string
   }
 };
 const args = (name: string, given: object): ProfileConfig => ({ pluginConfig: [{ name, args: given }] });
-const with1 = (profile: ProfileConfig) => ({ configuration: { profiles: [profile] } });
+const withProfile = (profile: ProfileConfig) => ({ configuration: { profiles: [profile] } });
 const custom = (name: string, plugin: SchedulerPlugin): PluginFactory => ({ name, create: () => plugin });
 
 describe("a configuration", () => {
@@ -103,7 +103,7 @@ describe("a profile", () => {
     const off = ["NodeResourcesBalancedAllocation"].map((name) => ({ name }));
     const profile = { ...args("NodeResourcesFit", { scoringStrategy: strategy }), plugins: { multiPoint: { disabled: off } } };
     await using c = await clusterWith(
-      with1(profile),
+      withProfile(profile),
       node("small", { cpu: "1" }),
       node("right", { cpu: "2" }),
       node("large", { cpu: "16" }),
@@ -144,7 +144,7 @@ describe("a profile", () => {
       preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 10, preference }],
     };
     const nodes = [node("a1", { labels: { team: "a" } }), node("a2", { labels: { team: "a", disk: "ssd" } }), node("b")];
-    await using c = await clusterWith(with1(args("NodeAffinity", { addedAffinity })), ...nodes);
+    await using c = await clusterWith(withProfile(args("NodeAffinity", { addedAffinity })), ...nodes);
     await c.create(pod("one"));
     expect(await c.bound("one")).toBe("a2");
     await c.create(pod("lost", { spec: { nodeSelector: { disk: "hdd" } } }));
@@ -156,7 +156,7 @@ describe("a profile", () => {
   test("spreads pods of a Service by its default constraints", async () => {
     const defaultConstraints = [{ maxSkew: 1, topologyKey: "zone", whenUnsatisfiable: "DoNotSchedule" }];
     const profile = args("PodTopologySpread", { defaultConstraints, defaultingType: "List" });
-    await using c = await clusterWith(with1(profile), node("a", { labels: { zone: "a" } }), node("b", { labels: { zone: "b" }, cpu: "1" }));
+    await using c = await clusterWith(withProfile(profile), node("a", { labels: { zone: "a" } }), node("b", { labels: { zone: "b" }, cpu: "1" }));
     await c.api.create(
       { ...services, namespace: "default" },
       { metadata: { name: "web", namespace: "default" }, spec: { selector: { app: "web" } } },
@@ -173,7 +173,7 @@ describe("a profile", () => {
 
   test("without preemption leaves others alone", async () => {
     const profile = { plugins: { postFilter: { disabled: [{ name: "DefaultPreemption" }] } } };
-    await using c = await clusterWith(with1(profile), node("a", { cpu: "1" }));
+    await using c = await clusterWith(withProfile(profile), node("a", { cpu: "1" }));
     await c.create(pod("low", { requests: { cpu: "1" } }));
     await c.bound("low");
     await c.create(pod("high", { requests: { cpu: "1" }, spec: { priority: 10 } }));

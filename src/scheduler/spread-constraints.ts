@@ -38,7 +38,7 @@ function withMatchLabelKeys(
     const value = labelOf(pod.metadata.labels, key);
     return value === undefined ? [] : [{ key, operator: "In", values: [value] }];
   });
-  // The apiserver has added them already, unless its gate is off.
+  // The API server has already merged matchLabelKeys into the selector, unless the feature gate is off.
   const known = selector?.matchExpressions ?? [];
   const missing = more.filter((m) => !known.some((k) => JSON.stringify(k) === JSON.stringify(m)));
   return selector && missing.length > 0 ? { ...selector, matchExpressions: [...known, ...missing] } : selector;

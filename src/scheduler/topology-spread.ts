@@ -19,7 +19,7 @@ export const REASON_NODE_LABEL = `${REASON_CONSTRAINTS} (missing required label)
 function scopeOf(c: SpreadConstraint, pod: coreV1.Pod, keys: readonly string[], domains: Domains): Scope {
   const affinity = c.honorsAffinity ? requiredKey(pod.spec) : undefined;
   const tolerations = c.honorsTaints ? (pod.spec.tolerations ?? []) : undefined;
-  return domains.some(
+  return domains.filtered(
     c.topologyKey,
     JSON.stringify([keys, affinity, tolerations]),
     (node) =>

@@ -134,11 +134,11 @@ export class Topology {
                 filters: filter.has("InterPodAffinity"),
                 scores: weights.affinity > 0,
               });
-              const needsAll = hasConstraints || !!profile.defaultConstraints;
+              const requireAllTopologies = hasConstraints || !!profile.defaultConstraints;
               return {
-                terms: [...spreadTerms(pod, hard, soft, needsAll, domains, pods), ...interPod.terms],
+                terms: [...spreadTerms(pod, hard, soft, requireAllTopologies, domains, pods), ...interPod.terms],
                 mayBeFirst: interPod.mayBeFirst,
-                needsAll,
+                requireAllTopologies,
                 weights,
               };
             },

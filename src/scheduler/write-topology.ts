@@ -12,7 +12,7 @@ function logarithmsFor(rows: number): Float64Array {
 }
 
 /** Returns the byte offset of the topology. May replace the views of `columns`. */
-export function writeTopology({ terms, mayBeFirst, needsAll, weights }: BatchTopology, columns: Columns): number {
+export function writeTopology({ terms, mayBeFirst, requireAllTopologies, weights }: BatchTopology, columns: Columns): number {
   const rows = Math.ceil(columns.rows / 4) * 4;
   const shared = new Map<Int32Array, number>();
   /** Padding rows have no domain. */
@@ -39,6 +39,6 @@ export function writeTopology({ terms, mayBeFirst, needsAll, weights }: BatchTop
   const logsAt = columns.allocate(logs.byteLength);
   columns.f64.set(logs, logsAt / 8);
   const [base, sums] = [columns.allocate(rows * 4), columns.allocate(rows * 8)];
-  const flags = [mayBeFirst ? 1 : 0, needsAll ? 1 : 0, weights.spread, weights.affinity];
+  const flags = [mayBeFirst ? 1 : 0, requireAllTopologies ? 1 : 0, weights.spread, weights.affinity];
   return put([terms.length, base, sums, logsAt, ...flags, ...words]);
 }

@@ -15,7 +15,7 @@ const PREFIX = "simulated-";
 const FIRST_NETWORK = 248 << 16;
 
 export interface NodeShape {
-  /** What its kubelet reports. */
+  /** The version that the node's kubelet reports. */
   version?: KubernetesVersion;
   /** "cpu=32,memory=256Gi" */
   capacity: string;

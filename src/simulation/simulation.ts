@@ -35,7 +35,7 @@ export interface SimulationOptions extends Partial<Settings<typeof simulationOpt
   transport: ApiTransport;
   /** Makes the created nodes strict: their pods are rejected, and wait for missing objects, as under a kubelet. */
   strict?: boolean | undefined;
-  /** Without it, Ingresses get no address. */
+  /** Selects the Ingresses that get an address. If absent, none does. */
   ingressFilter?: IngressFilter | undefined;
   /** Custom stages. They replace the default stages of their kind. */
   stages?: readonly Stage[];
@@ -43,7 +43,7 @@ export interface SimulationOptions extends Partial<Settings<typeof simulationOpt
   definesStages?: boolean;
   /** Simulates every node, not only those with the annotation kwok.x-k8s.io/node. */
   allNodes?: boolean;
-  /** From 0 to less than 1. */
+  /** Returns numbers in [0, 1). */
   random?: () => number;
   clock?: Clock;
   log?: Logger;
@@ -140,7 +140,7 @@ export class Simulation implements Component {
       taints: nodeTaints,
       version: this.#options.kubernetesVersion,
       isStrict: this.#options.strict ?? false,
-      nextAddress: () => (this.#isAlone ? this.#nodeAddresses.allocate() : undefined),
+      nextAddress: () => (this.#hasNoRealNodes ? this.#nodeAddresses.allocate() : undefined),
     };
     await ensureNodes(this.#api, this.#nodes.lister.list(), simulatedNodes, shape, timestamp(this.#clock.now()));
     this.#leases.start();
@@ -172,7 +172,7 @@ export class Simulation implements Component {
   }
 
   /** Beside real nodes, simulated ones publish no address, because network plugins would route to it. */
-  get #isAlone(): boolean {
+  get #hasNoRealNodes(): boolean {
     return this.#realNodes.size === 0;
   }
 
@@ -223,12 +223,12 @@ export class Simulation implements Component {
     for (const controller of this.#controllers) controller.start();
   }
 
-  /** For the kinds that have no Stages. */
+  /** Creates the controllers for the kinds that have no Stages. */
   #defaultControllers(staged: ReadonlyMap<string, unknown>): Controller[] {
     const { ingressFilter: filter, kubernetesVersion } = this.#options;
     const common = { informers: this.#informers, recorder: this.#recorder, clock: this.#clock, log: this.#log };
-    const candidates = () => (this.#isAlone ? this.#nodes.lister.list().filter((node) => this.#isFake(node)) : []);
-    const publishedIp = ({ metadata }: core.Node) => (this.#isAlone ? this.#nodeIp(metadata.name!) : undefined);
+    const candidates = () => (this.#hasNoRealNodes ? this.#nodes.lister.list().filter((node) => this.#isFake(node)) : []);
+    const publishedIp = ({ metadata }: core.Node) => (this.#hasNoRealNodes ? this.#nodeIp(metadata.name!) : undefined);
     const controllers: Controller[] = [];
     if (!staged.has("v1/Node")) controllers.push(this.#stageController(nodes, nodeStages(publishedIp, kubernetesVersion)));
     if (!staged.has("v1/Pod")) {

@@ -31,7 +31,7 @@ export interface StageControllerOptions {
 }
 
 interface Planned {
-  /** The version of the object that it was planned for. */
+  /** The resourceVersion for which the stage was planned. */
   version: string | undefined;
   /** Undefined once the stage has been applied. */
   rule: Rule | undefined;

@@ -1,5 +1,5 @@
-// Provisions, expands and deletes the volumes of kubun's StorageClasses on simulated nodes. They hold no data. Like a
-// cloud's disks, they are reachable within a zone; like its file shares, those for many nodes are reachable everywhere.
+// Provisions, expands and deletes the volumes of kubun's StorageClasses on simulated nodes. They hold no data. As in a cloud, single-node
+// volumes are zonal, and multi-node volumes are accessible from all zones.
 import type * as core from "../api/gen/core/v1.ts";
 import type * as storage from "../api/gen/storage/v1.ts";
 import { expandedSize, isWaitingForVolume, provisionedVolume, shouldDelete } from "../api/rules/local-volumes.ts";
@@ -60,7 +60,7 @@ export class SimulatedVolumes {
   readonly #volumeQueue: WorkQueue;
   #removeHandlers: (() => void)[] = [];
   /** Spreads volumes over the nodes. */
-  #turn = 0;
+  #nextNodeIndex = 0;
 
   constructor(options: VolumesOptions) {
     this.#options = options;
@@ -95,7 +95,7 @@ export class SimulatedVolumes {
     const storageClass = await api.get<storage.StorageClass>({ ...storageClasses, name: storageClassOf(claim) });
     const selected = claim.metadata.annotations?.[volumeAnnotations.selectedNode];
     const allowed = selected ? [nodeNamed(selected)] : candidates().filter((node) => isAllowed(storageClass, node));
-    const node = allowed[this.#turn++ % allowed.length];
+    const node = allowed[this.#nextNodeIndex++ % allowed.length];
     if (!node) return { requeueAfter: RETRY_PERIOD };
     try {
       const { metadata } = await api.create(persistentVolumes, volumeFor(claim, storageClass, node));

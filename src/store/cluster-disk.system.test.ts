@@ -30,7 +30,7 @@ test.skipIf(lacks("root", "mount"))(
       if (leader !== a) await leader.member.consensus.transfer(members.id("a"));
       await until("a leads", () => a.member.consensus.isLeader);
       let written = 0;
-      // Other members may have the entries that it can't write, so their outcome is unknown.
+      // Other members may have the entries that this member cannot write, so their outcome is unknown.
       await until("the disk is full", async () => {
         const done = put(members.get("b").client(), `k${written++}`, new Uint8Array(30_000));
         await Promise.race([done.catch(() => {}), until("it says so", () => a.member.failure, 10_000)]);

@@ -29,7 +29,7 @@ test("a leader does not transfer leadership to a member that announced its shutd
   for (const stays of [first!, second!]) {
     const stops = stays === first ? second! : first!;
     // The member has announced its shutdown, but is still running.
-    leader.member.stoppingAt(stops.member.identity.memberId);
+    leader.member.onPeerStopping(stops.member.identity.memberId);
     await leader.member.consensus.handOver();
     expect(stays.member.consensus.isLeader).toBe(true);
     await stays.member.consensus.transfer(leader.member.identity.memberId);

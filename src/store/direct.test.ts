@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { StoreError } from "../client/etcd.ts";
 import { storeError as overGrpc } from "../client/etcd-errors.ts";
-import { isUnanswered } from "../client/external-etcd.ts";
+import { isUnavailable } from "../client/external-etcd.ts";
 import { storeError } from "./direct.ts";
 import { rpcError } from "./model/rpc-errors.ts";
 import { type Refusal, Refused } from "./mvcc/errors.ts";
@@ -19,7 +19,7 @@ const withoutLeader: Refusal[] = [
 
 test.each(withoutLeader)("%s can be retried, and has the same reason in-process as over gRPC", (refusal) => {
   const error = storeError(new Refused(refusal)) as StoreError;
-  expect(isUnanswered(error)).toBe(true);
+  expect(isUnavailable(error)).toBe(true);
   expect(error.reason).toBe((overGrpc(rpcError(new Refused(refusal))) as StoreError).reason);
 });
 

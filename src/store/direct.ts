@@ -192,7 +192,7 @@ class DirectWatch implements Watch {
     });
   }
 
-  readonly progressAtOnce = true;
+  readonly hasImmediateProgress = true;
 
   requestProgress(): void {
     this.#progressRequested = true;

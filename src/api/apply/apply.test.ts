@@ -234,7 +234,7 @@ test("applied list elements keep the configuration's order, the others stay betw
   expect(names).toEqual(["s", "b", "c", "a"]);
 });
 
-test("an object from before managed fields gets an entry for what was there", () => {
+test("an object that predates managedFields gets an entry for its existing fields", () => {
   const live = canonical(config({ replicas: 1 }));
   expect(updated(live, config({ replicas: 2 }), "a").metadata.managedFields).toBeUndefined();
   expect(() => applied(live, config({ replicas: 2 }), "me")).toThrow('conflict with "before-first-apply" using apps/v1: .spec.replicas');

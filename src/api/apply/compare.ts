@@ -2,7 +2,7 @@
 import { valueOfJson } from "../codec/raw-json.ts";
 import { deepEqual, isObject } from "../equal.ts";
 import { type ListType, type MergeType, type SetType, untyped } from "../merge-type.ts";
-import { fieldSetText } from "./below.ts";
+import { fieldSetText } from "./fieldset-text.ts";
 import { emptySet, type FieldSet, insert } from "./sets.ts";
 import { keyOf } from "./types.ts";
 

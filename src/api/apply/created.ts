@@ -1,6 +1,6 @@
 // A fast path for the field set of a new object. It gives the same result as compare() against an empty object.
 import { type MergeType, untyped } from "../merge-type.ts";
-import { fieldSetText, quoted } from "./below.ts";
+import { fieldSetText, quoted } from "./fieldset-text.ts";
 import { unownedMetadata } from "./compare.ts";
 
 type Json = Record<string, unknown>;

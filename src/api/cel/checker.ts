@@ -116,11 +116,11 @@ class Checker {
       case "loop":
         return this.#loop(e);
       case "bind":
-        return this.#within(new Map([[e.name, this.check(e.value)]]), () => this.check(e.body));
+        return this.#withScope(new Map([[e.name, this.check(e.value)]]), () => this.check(e.body));
     }
   }
 
-  #within<T>(names: ReadonlyMap<string, Type>, inside: () => T): T {
+  #withScope<T>(names: ReadonlyMap<string, Type>, inside: () => T): T {
     const outer = this.#scope;
     this.#scope = { names, ...(outer && { outer }) };
     const result = inside();
@@ -289,8 +289,8 @@ class Checker {
   #loop(e: Loop): Type {
     const range = this.#bindings.resolve(this.check(e.range));
     const result = this.check(e.init);
-    return this.#within(new Map([[e.result, result]]), () => {
-      this.#within(this.#variables(e, range), () => {
+    return this.#withScope(new Map([[e.result, result]]), () => {
+      this.#withScope(this.#variables(e, range), () => {
         const condition = this.check(e.condition);
         if (!this.#bindings.accept([boolType], [condition])) this.#mismatch(e.condition.at, boolType, condition);
         const step = this.check(e.step);

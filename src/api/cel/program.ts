@@ -243,12 +243,12 @@ class Compiler {
     }
     const gathered = this.#accumulate(name, parts, args);
     if (gathered) return { run: gathered };
-    const within = name === "@in" ? second.constant : undefined;
-    if (within instanceof List)
+    const constantList = name === "@in" ? second.constant : undefined;
+    if (constantList instanceof List)
       return {
         run: (frame) => {
           const value = first.run(frame);
-          return within.items.some((item) => equal(item, value));
+          return constantList.items.some((item) => equal(item, value));
         },
       };
     const run = dispatch(

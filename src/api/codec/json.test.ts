@@ -100,7 +100,7 @@ test("values of the wrong type are rejected with Go's message", () => {
   for (const [value, text] of cases) expect(() => decodeJson(deployment, value)).toThrow(text);
 });
 
-test("duplicate members are found at every depth, and only they", () => {
+test("duplicate keys are found at every depth, without false positives", () => {
   expect(parseJsonStrict('{"a":{"b":1,"b":2},"c":[{"x:\\"":1,"x:\\"":2}]}').duplicates).toEqual(["a.b", 'c[0].x:"']);
   expect(parseJsonStrict('{"a":"x:y\\\\","b":{"a":1}}')).toEqual({ value: { a: "x:y\\", b: { a: 1 } }, duplicates: [] });
 });

@@ -113,7 +113,7 @@ function descriptors(): FileRegistry {
   }
 }
 
-test("another implementation reads what is written, knows every field, and writes what is read back", () => {
+test("objects round-trip through another protobuf implementation, without unknown fields", () => {
   const registry = descriptors();
   fc.assert(
     fc.property(anyKind, ({ info, value }) => {

@@ -23,7 +23,7 @@ test("equal field sets are shared, except those that a client sends", () => {
   expect(fieldsOf(decodeJson(schema, configMap("c")).object as unknown as Read)).not.toBe(fields);
 });
 
-test("fields of managers are written in Go's order, however they came", () => {
+test("managed fields are written in Go's key order, regardless of the input order", () => {
   const fields = sharedFields({ "f:metadata": { "f:labels": { "f:b": {}, "f:a": {}, ".": {} } } });
   expect(textOfJson(fields)).toBe('{"f:metadata":{"f:labels":{".":{},"f:a":{},"f:b":{}}}}');
 });

@@ -30,7 +30,7 @@ export function canonicalOnce(value: unknown, make: () => object): object {
   const known = typeof value === "object" && value !== null ? canonical.get(value) : undefined;
   if (known === undefined) return make();
   if (known !== value) return known;
-  const made = deepFreeze(make());
-  canonical.set(value as object, made);
-  return made;
+  const frozen = deepFreeze(make());
+  canonical.set(value as object, frozen);
+  return frozen;
 }

@@ -50,7 +50,7 @@ test("a message written backwards is read correctly, wherever the buffer has to 
   );
 });
 
-test("writers at the same time do not share a buffer, and what one returned stays as it was", () => {
+test("concurrent writers do not share a buffer, and returned bytes are not overwritten", () => {
   const [a, b] = [new BackWriter(), new BackWriter()];
   a.string("first");
   b.string("second");

@@ -126,8 +126,8 @@ export function pathsOf(info: Kind): Path[] {
   const name = nameParameter(info.kind);
   const out: Path[] = [];
   const add = (path: string, parameters: Parameter[], operations: (Operation | undefined)[]) => {
-    const some = operations.filter((o) => o !== undefined);
-    if (some.length > 0) out.push({ path, parameters, operations: some });
+    const supported = operations.filter((o) => o !== undefined);
+    if (supported.length > 0) out.push({ path, parameters, operations: supported });
   };
   const has = (verb: string) => info.verbs.includes(verb);
   add(`${scope}/${info.plural}`, shared, [

@@ -62,11 +62,11 @@ function keepOnly(original: Json, patch: Json): void {
 }
 
 function mergeMap(original: Json, patch: Json, schema: MessageSchema | undefined): Json {
-  const how = patch[DIRECTIVE];
-  if (how !== undefined) {
-    if (how === "replace") return withoutDirectives(patch) as Json;
-    if (how === "delete") return {};
-    throw internalPatchError(`unknown patch type: ${goText(how)} in map: ${goText(patch)}`);
+  const directive = patch[DIRECTIVE];
+  if (directive !== undefined) {
+    if (directive === "replace") return withoutDirectives(patch) as Json;
+    if (directive === "delete") return {};
+    throw internalPatchError(`unknown patch type: ${goText(directive)} in map: ${goText(patch)}`);
   }
   const out: Json = { ...original };
   keepOnly(out, patch);
@@ -130,16 +130,16 @@ function mergeElements(original: unknown[], patch: unknown[], rule: Rule): unkno
   let replace = false;
   for (const element of patch) {
     if (!isObject(element)) throw malformed(`delete patch type with no merge key defined: ${show(element)}`);
-    const how = element[DIRECTIVE];
-    if (how === undefined) {
+    const directive = element[DIRECTIVE];
+    if (directive === undefined) {
       if (!(key in element)) throw internalPatchError(`map: ${goText(element)} does not contain declared merge key: ${key}`);
       changes.push(element);
-    } else if (how === "delete") {
+    } else if (directive === "delete") {
       if (!(key in element)) throw internalPatchError(`map: ${goText(element)} does not contain declared merge key: ${key}`);
       deleted.add(identity(element, key));
-    } else if (how === "replace") replace = true;
-    else if (how === "merge") throw internalPatchError("merging lists cannot yet be specified in the patch");
-    else throw internalPatchError(`unknown patch type: ${goText(how)} in map: ${goText(element)}`);
+    } else if (directive === "replace") replace = true;
+    else if (directive === "merge") throw internalPatchError("merging lists cannot yet be specified in the patch");
+    else throw internalPatchError(`unknown patch type: ${goText(directive)} in map: ${goText(element)}`);
   }
   if (replace) return changes.map(withoutDirectives);
   const out = original.filter((x) => !(isObject(x) && deleted.has(identity(x, key))));

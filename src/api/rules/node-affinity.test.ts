@@ -22,7 +22,7 @@ test.each([
   expect(matchesTerm({ matchExpressions: [{ key, operator, values }] }, node)).toBe(expected);
 });
 
-test("one of the terms has to match, with all it asks for; an empty term matches nothing", () => {
+test("all requirements of one term must match, and an empty term matches nothing", () => {
   const here = { key: "metadata.name", operator: "In", values: ["n1"] } satisfies coreV1.NodeSelectorRequirement;
   const ssd = { key: "disk", operator: "In", values: ["ssd"] } satisfies coreV1.NodeSelectorRequirement;
   const pod = (...nodeSelectorTerms: coreV1.NodeSelectorTerm[]): coreV1.PodSpec => ({

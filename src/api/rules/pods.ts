@@ -40,7 +40,7 @@ export const isSidecar = (container: Pick<coreV1.Container, "restartPolicy">): b
 export const sidecarsOf = ({ initContainers }: Partial<Pick<coreV1.PodSpec, "initContainers">>): coreV1.Container[] =>
   (initContainers ?? []).filter(isSidecar);
 
-/** The containers that run side by side once the pod is up. */
+/** The containers that keep running after initialization: sidecars and regular containers. */
 export const lasting = (spec: Pick<coreV1.PodSpec, "containers" | "initContainers">): coreV1.Container[] => [
   ...sidecarsOf(spec),
   ...spec.containers,

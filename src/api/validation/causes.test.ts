@@ -7,7 +7,7 @@ import { decodeJson } from "../codec/json.ts";
 import { defaultGates } from "../features/gates.ts";
 import { kindNamed } from "../kinds/mod.ts";
 import type { KubeObject } from "../object.ts";
-import { mandatoryFlowSchemas, mandatoryPriorityLevels } from "./fixed-flow-control.ts";
+import { mandatoryFlowSchemas, mandatoryPriorityLevels } from "./mandatory-flow-control.ts";
 import { validate } from "./mod.ts";
 
 type Loose = Record<string, unknown>;

@@ -4,7 +4,7 @@ import { deepEqual, repeatedIndexes } from "../equal.ts";
 import type * as flowcontrol from "../gen/flowcontrol/v1.ts";
 import { dns1123Label, dns1123Subdomain } from "../names.ts";
 import type { Errors } from "./errors.ts";
-import { mandatoryFlowSchemas, mandatoryPriorityLevels } from "./fixed-flow-control.ts";
+import { mandatoryFlowSchemas, mandatoryPriorityLevels } from "./mandatory-flow-control.ts";
 
 const ALL = "*";
 const verbs = ["create", "delete", "deletecollection", "get", "list", "patch", "proxy", "update", "watch"];

@@ -8,7 +8,7 @@ const hasTrueCondition = (job: batch.Job, type: string): boolean =>
   job.status?.conditions?.some((c) => c.type === type && c.status === "True") ?? false;
 
 /** Reports invalid conditions. As upstream, the error shows no value. */
-const badConditions = (errors: Errors, why: string) =>
+const reportConditions = (errors: Errors, why: string) =>
   errors.list.push({ reason: "FieldValueInvalid", field: "status.conditions", message: `Invalid value: ${why}` });
 
 const exclusiveConditions = [
@@ -27,14 +27,14 @@ const interimConditions = [
 function validateConditions(job: batch.Job, old: batch.Job, errors: Errors): void {
   for (const [one, other] of exclusiveConditions)
     if (hasTrueCondition(job, one) && hasTrueCondition(job, other))
-      badConditions(errors, `cannot set ${one}=True and ${other}=true conditions`);
+      reportConditions(errors, `cannot set ${one}=True and ${other}=true conditions`);
   for (const [end, before] of interimConditions)
     if (hasTrueCondition(job, end) && !hasTrueCondition(job, before))
-      badConditions(errors, `cannot set ${end}=True condition without the ${before}=true condition`);
+      reportConditions(errors, `cannot set ${end}=True condition without the ${before}=true condition`);
   const isRevoked = (type: string) => hasTrueCondition(old, type) && !hasTrueCondition(job, type);
   for (const type of ["Failed", "Complete", "FailureTarget"].filter(isRevoked))
-    badConditions(errors, `cannot disable the terminal ${type}=True condition`);
-  if (isRevoked("SuccessCriteriaMet")) badConditions(errors, "cannot disable the SuccessCriteriaMet=True condition");
+    reportConditions(errors, `cannot disable the terminal ${type}=True condition`);
+  if (isRevoked("SuccessCriteriaMet")) reportConditions(errors, "cannot disable the SuccessCriteriaMet=True condition");
 }
 
 function validateTimes(job: batch.Job, old: batch.Job, errors: Errors): void {
@@ -102,9 +102,9 @@ function validateIndexes({ spec, status = {} }: batch.Job, errors: Errors): void
     }
   }
   if (errors.list.length > before || spec.completions === undefined || !completedIndexes || !failedIndexes) return;
-  const both = firstCommonIndex(completedIndexes, failedIndexes);
-  if (both !== undefined)
-    errors.invalid("status.failedIndexes", failedIndexes, `failedIndexes and completedIndexes overlap at index: ${both}`);
+  const commonIndex = firstCommonIndex(completedIndexes, failedIndexes);
+  if (commonIndex !== undefined)
+    errors.invalid("status.failedIndexes", failedIndexes, `failedIndexes and completedIndexes overlap at index: ${commonIndex}`);
 }
 
 /** The lowest index that two valid index lists share. */

@@ -111,7 +111,7 @@ test("some causes have another field or reason", () => {
   ]);
 });
 
-test("some objects that were refused already get other causes", () => {
+test("some objects that earlier versions rejected too get different causes", () => {
   const both = (kind: string, body: object) => [new FeatureGates({}, "1.36"), older].map((gates) => causes(kind, body, { gates }));
   const attachment = (attacher: string) => ({ spec: { attacher, nodeName: "n", source: { persistentVolumeName: "v" } } });
   const changed = (version: "1.35" | "1.36") =>

@@ -9,7 +9,7 @@ import { validateAnnotations, validateLabels } from "./meta.ts";
 import { validateAnnotationsMatchFields, validatePodAnnotations } from "./pod-annotations.ts";
 import { validatePodResources } from "./pod-resources.ts";
 import { validatePodRules } from "./pod-rules.ts";
-import { overhead } from "./quantities.ts";
+import { validateOverhead } from "./quantities.ts";
 import { validateRestarts } from "./restarts.ts";
 import { validateTolerations } from "./tolerations.ts";
 import { validateAffinity, validateTopologySpreadConstraints } from "./topology.ts";
@@ -58,7 +58,7 @@ export function validatePodSpec(spec: core.PodSpec, field: string, errors: Error
   if (spec.activeDeadlineSeconds !== undefined && (spec.activeDeadlineSeconds < 1 || spec.activeDeadlineSeconds > 2 ** 31 - 1)) {
     errors.invalid(`${field}.activeDeadlineSeconds`, spec.activeDeadlineSeconds, "must be between 1 and 2147483647, inclusive");
   }
-  if (spec.overhead) overhead(spec.overhead, `${field}.overhead`, errors);
+  if (spec.overhead) validateOverhead(spec.overhead, `${field}.overhead`, errors);
   validatePodResources(spec, field, errors);
   validatePodRules(spec, field, errors);
   validateWindows(spec, field, errors);

@@ -49,7 +49,7 @@ function sizeOfPage(name: string): number | undefined {
 }
 
 /** Pod overhead follows the rules for a container's limits. */
-export const overhead = (list: Record<string, string> | undefined, field: string, errors: Errors): void =>
+export const validateOverhead = (list: Record<string, string> | undefined, field: string, errors: Errors): void =>
   validateResourceRequirements({ limits: list }, field, errors);
 
 /** @param checkName which resources can be asked for here */

@@ -64,7 +64,7 @@ function validateScsiName(name: string, field: string, errors: Errors, isPersist
 }
 
 /** Validates a partition number or a SCSI LUN. */
-const unit = (number: number | undefined, field: string, errors: Errors, first = 0) => {
+const validateUnitNumber = (number: number | undefined, field: string, errors: Errors, first = 0) => {
   if (number !== undefined && (number < 0 || number > 255)) errors.invalid(field, number, `must be between ${first} and 255, inclusive`);
 };
 
@@ -73,7 +73,7 @@ export function validateCsiDriverName(name: string, field: string, errors: Error
   errors.names(field, name, dns1123Subdomain(name.toLowerCase()));
 }
 
-const partition = (s: { partition?: number }, field: string, errors: Errors) => unit(s.partition, `${field}.partition`, errors, 1);
+const validatePartition = (s: { partition?: number }, field: string, errors: Errors) => validateUnitNumber(s.partition, `${field}.partition`, errors, 1);
 
 const noBacksteps: Rule<{ path: string }> = ({ path }, field, errors) => {
   if (path?.split("/").includes("..")) errors.invalid(`${field}.path`, path, "must not contain '..'");
@@ -98,7 +98,7 @@ function validatePersistentCsi(csi: core.CSIPersistentVolumeSource, field: strin
 }
 
 const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
-  awsElasticBlockStore: partition,
+  awsElasticBlockStore: validatePartition,
   azureDisk({ kind, diskURI = "" }, field, errors) {
     const [prefix, form] =
       kind === "Managed"
@@ -130,7 +130,7 @@ const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
     if (!names && !ids) errors.required(`${field}.targetWWNs`, "must specify either targetWWNs or wwids, but not both");
     if (names && ids) errors.invalid(`${field}.targetWWNs`, s.targetWWNs, "targetWWNs and wwids can not be specified simultaneously");
     if (names && s.lun === undefined) errors.required(`${field}.lun`, "lun is required if targetWWNs is specified");
-    if (names) unit(s.lun, `${field}.lun`, errors);
+    if (names) validateUnitNumber(s.lun, `${field}.lun`, errors);
   },
   flexVolume({ options }, field, errors) {
     for (const key in options)
@@ -143,7 +143,7 @@ const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
       errors.invalid(field, "resource", "datasetName and datasetUUID can not be specified simultaneously");
     if (s.datasetName?.includes("/")) errors.invalid(`${field}.datasetName`, s.datasetName, "must not contain '/'");
   },
-  gcePersistentDisk: partition,
+  gcePersistentDisk: validatePartition,
   gitRepo: (s, field, errors) => validateRelativePath(s.directory ?? "", `${field}.directory`, errors),
   glusterfs({ endpointsNamespace: name }: core.GlusterfsPersistentVolumeSource, field, errors) {
     if (name !== undefined) errors.names(`${field}.endpointsNamespace`, name, dns1123Label(name));
@@ -159,7 +159,7 @@ const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
   iscsi(s, field, errors, isPersistent) {
     if (isPersistent) secretRef(s, field, errors, false);
     if (s.iqn) validateScsiName(s.iqn, `${field}.iqn`, errors, isPersistent);
-    unit(s.lun, `${field}.lun`, errors);
+    validateUnitNumber(s.lun, `${field}.lun`, errors);
     if ((s.chapAuthDiscovery || s.chapAuthSession) && !s.secretRef) errors.required(`${field}.secretRef`);
     if (s.initiatorName !== undefined) validateScsiName(s.initiatorName, `${field}.initiatorname`, errors, isPersistent);
   },

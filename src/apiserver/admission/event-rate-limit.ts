@@ -16,8 +16,8 @@ const keys: Readonly<Record<EventLimit["type"], (request: AdmissionRequest) => s
   Namespace: ({ object }) => object.metadata.namespace ?? "",
   User: ({ context }) => context.user.name,
   SourceAndObject({ object }) {
-    const { source, involvedObject: about } = object as core.Event;
-    return [source?.component, source?.host, about?.kind, about?.namespace, about?.name, about?.uid, about?.apiVersion].join("");
+    const { source, involvedObject: involved } = object as core.Event;
+    return [source?.component, source?.host, involved?.kind, involved?.namespace, involved?.name, involved?.uid, involved?.apiVersion].join("");
   },
 };
 

@@ -86,7 +86,7 @@ export class AvailabilityController {
       storage.onReset(all),
     );
     const { resources } = this.#registry;
-    const behind = (service: string | undefined) => {
+    const enqueueForService = (service: string | undefined) => {
       for (const { key, object } of watchCache.all()) {
         const known = object as apiregistration.APIService;
         if (isRemote(known) && `${known.spec.service.namespace}/${known.spec.service.name}` === service) this.#queue.add(key);
@@ -94,10 +94,10 @@ export class AvailabilityController {
     };
     const labelled = (labels: Readonly<Record<string, string>> = {}) => labels["kubernetes.io/service-name"];
     this.#undo.push(
-      resources.mustFind("", "v1", "services").watchCache.listen(({ entry }) => behind(entry.key)),
+      resources.mustFind("", "v1", "services").watchCache.listen(({ entry }) => enqueueForService(entry.key)),
       resources.mustFind("discovery.k8s.io", "v1", "endpointslices").watchCache.listen(({ entry: { object } }) => {
         const name = labelled(object.metadata.labels);
-        if (name) behind(`${object.metadata.namespace}/${name}`);
+        if (name) enqueueForService(`${object.metadata.namespace}/${name}`);
       }),
     );
     all();

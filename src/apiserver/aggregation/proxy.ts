@@ -100,11 +100,11 @@ export class AggregationProxy {
     return this.#forward(request, backend, [], { apiService: service.metadata.name });
   }
 
-  /** @param about names the other server in the log */
-  async #forward(request: Forwarded, backend: Backend, more: Fields, about: Record<string, string | undefined>): Promise<Reply> {
+  /** @param logFields names the other server in the log */
+  async #forward(request: Forwarded, backend: Backend, extraHeaders: Fields, logFields: Record<string, string | undefined>): Promise<Reply> {
     const { incoming, target, path } = request;
     const isDiscovery = !target && path.split("/").filter(Boolean).length === 3;
-    const to = { ...backend, path: pathOf(request), headers: [...headersOf(request), ...more] };
+    const to = { ...backend, path: pathOf(request), headers: [...headersOf(request), ...extraHeaders] };
     try {
       const answer = await forwardRequest(
         incoming,
@@ -122,7 +122,7 @@ export class AggregationProxy {
       return new Reply(reply.code, fields, await new Response(answer.body).bytes());
     } catch (error) {
       if (incoming.signal.aborted) throw error;
-      log.error("Error while proxying request", error, about);
+      log.error("Error while proxying request", error, logFields);
       return text(503, `error trying to reach service: ${(error as Error).message}\n`);
     }
   }

@@ -22,10 +22,10 @@ import { priorities } from "./priorities.ts";
 const MANAGED = "kube-aggregator.kubernetes.io/automanaged";
 const self: RequestContext = { user: loopback, fieldManager: "kube-apiserver" };
 
-const localService = (group: string, version: string, how: "onstart" | "true", priority: { group: number; version: number }) => ({
+const localService = (group: string, version: string, syncMode: "onstart" | "true", priority: { group: number; version: number }) => ({
   apiVersion: "apiregistration.k8s.io/v1",
   kind: "APIService",
-  metadata: { name: `${version}.${group}`, labels: { [MANAGED]: how } },
+  metadata: { name: `${version}.${group}`, labels: { [MANAGED]: syncMode } },
   spec: { group, version, groupPriorityMinimum: priority.group, versionPriority: priority.version },
 });
 

@@ -45,12 +45,12 @@ export interface AuditConfig {
   readonly omitManagedFields: boolean;
 }
 
-const nothing: AuditConfig = { level: "None", omitStages: [], omitManagedFields: false };
+const notAudited: AuditConfig = { level: "None", omitStages: [], omitManagedFields: false };
 
 /** The first matching rule wins. A request that matches none is not audited. */
 export function evaluatePolicy({ rules, omitStages = [], omitManagedFields = false }: Policy, attributes: Attributes): AuditConfig {
   const rule = rules.find((r) => ruleMatches(r, attributes));
-  if (!rule) return nothing;
+  if (!rule) return notAudited;
   return {
     level: rule.level,
     omitStages: [...omitStages, ...(rule.omitStages ?? [])],

@@ -117,9 +117,9 @@ export class Encryption {
   /** Decrypts a value. Rejects if no key fits. */
   async unseal(prefix: string, path: string, value: Uint8Array): Promise<Uint8Array> {
     if (!isEncrypted(value)) return value;
-    const sealings = transformersFor(this.#loaded.rules, resourceAt(path));
-    await sealings.fetchKey(value);
-    return sealings.open(Buffer.from(prefix + path), value);
+    const transformers = transformersFor(this.#loaded.rules, resourceAt(path));
+    await transformers.fetchKey(value);
+    return transformers.open(Buffer.from(prefix + path), value);
   }
 
   /** The health error of the KMS plugins, if any. */

@@ -7,7 +7,7 @@ import {
   type OpResult,
   type RangeOptions,
   type RangeResult,
-  type RenewingStore,
+  type TransformingStore,
   type StoreClient,
   type TxnResult,
   type Watch,
@@ -27,7 +27,7 @@ const MAX_WRITTEN_BYTES = 1024 * 1024;
 /** Milliseconds that events wait for a KMS plugin. One watch feeds all resources, so a plugin that hangs must not stall it. */
 const MAX_EVENT_DELAY = 1000;
 
-export class EncryptedStore implements RenewingStore {
+export class EncryptedStore implements TransformingStore {
   readonly #store: StoreClient;
   readonly #prefix: string;
   #rules: Rules;

@@ -4,7 +4,7 @@
 import { deepEqual } from "../../api/equal.ts";
 import type * as flowcontrol from "../../api/gen/flowcontrol/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
-import { mandatoryFlowSchemas, mandatoryPriorityLevels } from "../../api/validation/fixed-flow-control.ts";
+import { mandatoryFlowSchemas, mandatoryPriorityLevels } from "../../api/validation/mandatory-flow-control.ts";
 
 /** If this annotation is "true", the server keeps the object's spec up to date. */
 export const AUTOUPDATE = "apf.kubernetes.io/autoupdate-spec";

@@ -7,7 +7,7 @@ import { levels, schemas } from "./defaults.ts";
 import { Fairness } from "./fairness.ts";
 import { QueueSet, type Ticket } from "./queues.ts";
 import { deal, flowHash } from "./shuffle-sharding.ts";
-import { estimateWork } from "./work.ts";
+import { estimateWork } from "./work-estimator.ts";
 
 const masters = { name: "root", groups: ["system:masters", "system:authenticated"] };
 const node = { name: "system:node:a", groups: ["system:nodes", "system:authenticated"] };

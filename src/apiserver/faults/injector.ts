@@ -3,7 +3,7 @@
 import type { StatusError } from "../../api/status.ts";
 import { checkFaultRule, type FaultRule, type InjectedFault } from "../../client/fault-rule.ts";
 import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
-import { DelayedReader } from "./paced.ts";
+import { DelayedReader } from "./delayed-reader.ts";
 import { errorOf, type FaultTarget, matches } from "./rules.ts";
 
 interface Active {

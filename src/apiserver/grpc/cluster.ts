@@ -11,7 +11,7 @@ import { type Service, service } from "../../rpc/model/service.ts";
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
 import type { Explainers } from "../model/explainers.ts";
 import { type Recorder, readLatency } from "../usage/recorder.ts";
-import { invalid, rpcErrorFromStatus } from "./refusal.ts";
+import { invalid, rpcErrorFromStatus } from "./errors.ts";
 import type { Rest } from "./rest.ts";
 import { type NodeStatus, type Pool, topologyOf } from "./topology.ts";
 

@@ -9,7 +9,7 @@ import { type FoundChange, findChanges, isCore, type ObjectName, type Page, type
 import type { HistoryRecorder } from "../history/recorder.ts";
 import type { Resources } from "../registry/registry.ts";
 import { pathOf } from "./paths.ts";
-import { invalid } from "./refusal.ts";
+import { invalid } from "./errors.ts";
 import type { Rest } from "./rest.ts";
 
 const types = { created: Change_Type.CREATED, updated: Change_Type.UPDATED, deleted: Change_Type.DELETED } as const;

@@ -9,9 +9,9 @@ import {
 } from "../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
 import { type Service, service } from "../../rpc/model/service.ts";
 import type { HandlerContext } from "../../rpc/model/types.ts";
-import { encodingOf, type KindName } from "./forms.ts";
+import { codecFor, type KindName } from "./codecs.ts";
 import { type ObjectLocation, type Paths, segment } from "./paths.ts";
-import { invalid } from "./refusal.ts";
+import { invalid } from "./errors.ts";
 import type { Rest } from "./rest.ts";
 
 /** Builds a query string from the parameters that are set. */
@@ -80,24 +80,24 @@ export function objects(rest: Rest, paths: Paths): Service {
 
   return service(Objects, {
     async get(request, context) {
-      const form = encodingOf(request.encoding);
-      return form.object(nameOf(request), await rest.request(context, { path: await pathFor(context, request), accept: form.accept }));
+      const codec = codecFor(request.encoding);
+      return codec.object(nameOf(request), await rest.request(context, { path: await pathFor(context, request), accept: codec.accept }));
     },
 
     async list(request, context) {
       const { apiVersion, kind, namespace, limit, continue: from, labelSelector, fieldSelector } = request;
-      const form = encodingOf(request.encoding);
+      const codec = codecFor(request.encoding);
       const query = queryOf({ limit, continue: from, labelSelector, fieldSelector });
       const path = (await pathFor(context, { apiVersion, kind, namespace })) + query;
-      return form.list(nameOf(request), await rest.request(context, { path, accept: form.accept }));
+      return codec.list(nameOf(request), await rest.request(context, { path, accept: codec.accept }));
     },
 
     async *watch(request, context) {
       const { apiVersion, kind, namespace, resourceVersion, labelSelector, fieldSelector } = request;
-      const form = encodingOf(request.encoding);
+      const codec = codecFor(request.encoding);
       const query = queryOf({ watch: true, allowWatchBookmarks: true, resourceVersion, labelSelector, fieldSelector });
       const path = (await pathFor(context, { apiVersion, kind, namespace })) + query;
-      yield* form.events(nameOf(request), rest.chunks(context, { path, accept: form.accept }));
+      yield* codec.events(nameOf(request), rest.chunks(context, { path, accept: codec.accept }));
     },
 
     async apply(request: ApplyRequest, context) {
@@ -105,17 +105,17 @@ export function objects(rest: Rest, paths: Paths): Service {
       if (!given) throw invalid("the object is missing");
       const { text, object } = manifestOf(given);
       const { apiVersion = "", kind = "", metadata } = object;
-      const form = encodingOf(request.encoding);
+      const codec = codecFor(request.encoding);
       const query = queryOf({ fieldManager, force, dryRun: dryRun && "All" });
       const path = await pathFor(context, { apiVersion, kind, namespace: metadata?.namespace ?? "", name: metadata?.name ?? "" });
       const answer = await rest.request(context, {
         method: "PATCH",
         path: `${path}${subresource ? `/${segment(subresource)}` : ""}${query}`,
-        accept: form.accept,
+        accept: codec.accept,
         contentType: "application/apply-patch+yaml",
         body: text,
       });
-      return form.object({ apiVersion, kind }, answer);
+      return codec.object({ apiVersion, kind }, answer);
     },
 
     async delete(request, context) {

@@ -4,8 +4,8 @@ import { type GroupVersionKind, parseApiVersion } from "../../api/object.ts";
 import type { Target } from "../../client/transport.ts";
 import type { Documents } from "../http/documents.ts";
 import type { Api } from "../verbs/api.ts";
-import type { KindName } from "./forms.ts";
-import { invalid } from "./refusal.ts";
+import type { KindName } from "./codecs.ts";
+import { invalid } from "./errors.ts";
 
 export interface ObjectLocation extends KindName {
   /** Empty for cluster-scoped kinds, and for all namespaces. */

@@ -9,7 +9,7 @@ import { Incoming } from "../http/incoming.ts";
 import type { Port } from "../http/listener.ts";
 import { responseOf } from "../http/response.ts";
 import type { Grant } from "../model/request.ts";
-import { rpcErrorFromBody, rpcErrorFromStatus } from "./refusal.ts";
+import { rpcErrorFromBody, rpcErrorFromStatus } from "./errors.ts";
 
 /** The REST handler chain. Only `authorize` rejects. */
 export interface RestHandler {
@@ -105,10 +105,10 @@ export class Rest {
    */
   async guarded<T>(context: HandlerContext, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const { done } = await this.#request(context, { path: "/api" });
-    const late = new AbortController();
-    const timer = setTimeout(() => late.abort(timeout("request did not complete within the allotted timeout")), this.#timeout);
+    const deadline = new AbortController();
+    const timer = setTimeout(() => deadline.abort(timeout("request did not complete within the allotted timeout")), this.#timeout);
     try {
-      return await work(AbortSignal.any([context.signal, late.signal]));
+      return await work(AbortSignal.any([context.signal, deadline.signal]));
     } catch (error) {
       throw error instanceof StatusError ? rpcErrorFromStatus(error.status) : error;
     } finally {
@@ -166,20 +166,20 @@ export class Rest {
   async #respond(incoming: Incoming): Promise<Response> {
     const answer = this.#handler.fetch(incoming);
     if (incoming.longRunning) return answer;
-    const leave = this.#port.enter();
-    const late = Promise.withResolvers<Response>();
+    const release = this.#port.enter();
+    const deadline = Promise.withResolvers<Response>();
     const timer = setTimeout(() => {
-      late.resolve(this.#handler.timeoutResponse(incoming));
+      deadline.resolve(this.#handler.timeoutResponse(incoming));
       // Release the flow control seats when the handler ends.
       void answer.then(() => finish(incoming, 0));
       // The running handler sees this as a client disconnect.
       incoming.rest.failed();
     }, this.#timeout);
     try {
-      return await Promise.race([answer, late.promise]);
+      return await Promise.race([answer, deadline.promise]);
     } finally {
       clearTimeout(timer);
-      leave();
+      release();
     }
   }
 

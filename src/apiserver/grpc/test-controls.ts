@@ -4,7 +4,7 @@ import { Clock, Faults } from "../../rpc/gen/kubun/test/v1/test_pb.ts";
 import { type Service, service } from "../../rpc/model/service.ts";
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
 import type { TestControls } from "../faults/controls.ts";
-import { invalid } from "./refusal.ts";
+import { invalid } from "./errors.ts";
 import type { Rest } from "./rest.ts";
 
 /** Advancing the clock runs every timer that falls due, so a much longer step would keep the cluster busy for hours. */

@@ -7,9 +7,9 @@ export class BodyError extends Error {
   override name = "BodyError";
   /** Whether the cause is a timeout. */
   readonly isTimeout: boolean;
-  constructor(message: string, late = false) {
+  constructor(message: string, isTimeout = false) {
     super(message);
-    this.isTimeout = late;
+    this.isTimeout = isTimeout;
   }
 }
 
@@ -20,7 +20,7 @@ interface Waiting {
   timer: ReturnType<typeof setTimeout>;
 }
 
-const nothing = new Uint8Array(0);
+const noBytes = new Uint8Array(0);
 /** Bytes of an oversized body that are read and discarded: few clients read the response before they finish sending. */
 const MAX_DRAIN_BYTES = 16 * 1024 * 1024;
 /** The maximum number of bytes that a body stream buffers, apart from the last chunk. */
@@ -139,7 +139,7 @@ export class BodyReader implements StreamListener {
     const chunks = this.#chunks;
     this.#chunks = [];
     this.#closed = true;
-    return chunks.length === 1 ? chunks[0]! : chunks.length === 0 ? nothing : Buffer.concat(chunks);
+    return chunks.length === 1 ? chunks[0]! : chunks.length === 0 ? noBytes : Buffer.concat(chunks);
   }
 
   #settle(body: Uint8Array | undefined): void {
@@ -162,7 +162,7 @@ export class BodyReader implements StreamListener {
 
   /** Trailers are ignored. */
   headers(_fields: readonly string[], end: boolean): void {
-    if (end) this.data(nothing, true);
+    if (end) this.data(noBytes, true);
   }
 
   data(chunk: Uint8Array, end: boolean): void {

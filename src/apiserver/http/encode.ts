@@ -54,9 +54,9 @@ export const jsonEncoder: Encoder = {
     const [head, end] = JSON.stringify(listOf(info, metadata, [])).split('"items":[');
     const parts: Uint8Array[] = [utf8(`${head}"items":[`)];
     const named = utf8(`{"kind":${JSON.stringify(info.kind)},"apiVersion":${JSON.stringify(apiVersion(info))},`);
-    const keeps = itemsHaveKind(info);
+    const keepsKind = itemsHaveKind(info);
     items.forEach((item, i) => {
-      const isNamed = !keeps && named.compare(item, 0, named.length) === 0;
+      const isNamed = !keepsKind && named.compare(item, 0, named.length) === 0;
       if (isNamed) parts.push(i > 0 ? next : open, item.subarray(named.length));
       else if (i > 0) parts.push(comma, item);
       else parts.push(item);

@@ -108,7 +108,7 @@ export class Listener {
 
   constructor(options: ListenerOptions) {
     this.#options = options;
-    this.#activeRequests = new Deadlines(options.requestTimeout, (late) => this.#timeOut(late));
+    this.#activeRequests = new Deadlines(options.requestTimeout, (expired) => this.#timeOut(expired));
     this.#activeCalls = new Deadlines(options.requestTimeout, () => undefined);
   }
 

@@ -386,7 +386,7 @@ test("clients that are killed during a response leak nothing", async () => {
   await untilTrue(() => seen.ended === before.ended + 8);
 });
 
-test("a large answer comes whole to slow and fast readers", async () => {
+test("a large response reaches slow and fast readers intact", async () => {
   const w = await wire();
   w.socket.write("GET /large HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
   w.socket.pause();

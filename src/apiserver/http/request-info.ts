@@ -83,8 +83,8 @@ export function attributesOf({ path, query, target, watch }: RequestInfo, method
   const selector = selects ? fieldRequirements(query.get("fieldSelector") ?? "") : [];
   const name = target.name ?? selector.find((r) => r.field === "metadata.name" && r.operator === "=")?.value;
   // A Namespace is authorized within its own namespace.
-  const home = namespace ?? (group === "" && resource === "namespaces" ? target.name : undefined);
-  const more = { ...(subresource && { subresource }), ...(home && { namespace: home }), ...(name && { name }) };
+  const effectiveNamespace = namespace ?? (group === "" && resource === "namespaces" ? target.name : undefined);
+  const more = { ...(subresource && { subresource }), ...(effectiveNamespace && { namespace: effectiveNamespace }), ...(name && { name }) };
   return { user, verb, path, resource: { group, version, resource, ...more } };
 }
 

@@ -128,7 +128,7 @@ test("the command of exec may be long: a head of 500 KB is read", async () => {
   expect(one.status).toBe(200);
 });
 
-test.skipIf(lacks("kubectl"))("kubectl sends a long one over HTTP/2", async () => {
+test.skipIf(lacks("kubectl"))("kubectl sends a long exec command over HTTP/2", async () => {
   expect(await s.kubectl(["get", "--raw", `/version?${"x".repeat(120_000)}`])).toContain('"gitVersion"');
 });
 

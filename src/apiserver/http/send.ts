@@ -119,7 +119,7 @@ function* chunksOf(parts: readonly Uint8Array[], maxBytes: number): Generator<Ui
 }
 
 function bytesOf(payload: Exclude<Payload, (...args: never[]) => unknown>): Uint8Array {
-  if (payload === undefined) return nothing;
+  if (payload === undefined) return noBytes;
   if (typeof payload === "string") return Buffer.from(payload);
   if (payload instanceof Uint8Array) return payload;
   return payload.length === 1 ? payload[0]! : Buffer.concat(payload as Uint8Array[]);
@@ -178,7 +178,7 @@ export function fail(exchange: Exchange, request: Incoming): void {
   if (request.headersSent) exchange.reset(ErrorCode.INTERNAL_ERROR);
   else exchange.sendHeaders([":status", "500", "content-length", "0", "date", date()], true);
 }
-const nothing = new Uint8Array(0);
+const noBytes = new Uint8Array(0);
 const PLAIN = /^[\x20-\x7e]*$/;
 const CONTROL = /\p{Cc}/gu;
 

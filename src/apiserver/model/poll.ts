@@ -6,12 +6,12 @@
 export function startPolling(pause: () => number, poll: () => Promise<void>): () => void {
   let timer: ReturnType<typeof setTimeout> | undefined;
   let ended = false;
-  const again = () => {
+  const scheduleNext = () => {
     if (ended) return;
-    timer = setTimeout(() => void poll().finally(again), pause());
+    timer = setTimeout(() => void poll().finally(scheduleNext), pause());
     timer.unref?.();
   };
-  again();
+  scheduleNext();
   return () => {
     ended = true;
     clearTimeout(timer);

@@ -118,7 +118,7 @@ test("a kind is served from when it is added", async () => {
   expect([patched.code, patched.body.spec, patched.body.metadata.generation]).toEqual([200, { colour: "red", size: 2 }, 2]);
 });
 
-test("it is in discovery, and in the OpenAPI documents", async () => {
+test("an added kind is in discovery and in the OpenAPI documents", async () => {
   const discovered = await s.call("GET", "/apis/example.com/v1");
   expect(discovered.body.resources).toMatchObject([{ name: "widgets", kind: "Widget", shortNames: ["wd"], namespaced: true }]);
   expect((await s.call("GET", "/apis")).body.groups.map((g: { name: string }) => g.name)).toContain("example.com");
@@ -159,7 +159,7 @@ test("another server finds the existing objects, and sees the first one's writes
   expect((await seen.next()).done).toBe(true);
 });
 
-test("it is not served after its removal, and its objects return with it", async () => {
+test("a removed kind is not served, and its objects return when it is added again", async () => {
   s.api.resources.remove(widgets);
   expect((await s.call("GET", `${AT}/a`)).code).toBe(404);
   expect((await s.call("GET", "/apis/example.com/v1")).code).toBe(404);

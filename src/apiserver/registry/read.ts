@@ -100,11 +100,11 @@ export async function list(
   if (!resource.strategy.versions?.convertByWebhook) return listed(resource, selection, options);
   const { limit } = options;
   // With a conversion webhook, a page is converted in one call.
-  let about: ListPosition = {};
+  let position: ListPosition = {};
   return withViews(
     resource,
-    () => candidates(resource, selection, { ...about, limit: limit || undefined }),
-    () => listed(resource, selection, options, (where) => (about = where)),
+    () => candidates(resource, selection, { ...position, limit: limit || undefined }),
+    () => listed(resource, selection, options, (where) => (position = where)),
   );
 }
 

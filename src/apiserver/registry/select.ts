@@ -107,9 +107,9 @@ function indexTermsOf(
   read: (field: string, entry: Entry) => string,
 ): IndexTerm[] {
   const { versions } = resource.strategy;
-  const traits: IndexTerm[] = name === undefined ? [] : [{ ...nameTerm, value: name }];
+  const terms: IndexTerm[] = name === undefined ? [] : [{ ...nameTerm, value: name }];
   // Webhook conversion is asynchronous, so the cache cannot index its results.
-  if (versions?.convertByWebhook) return traits;
+  if (versions?.convertByWebhook) return terms;
   let prefix = "";
   if (versions) {
     if (!converted.has(resource)) converted.set(resource, ++conversions);
@@ -123,7 +123,7 @@ function indexTermsOf(
     return value === undefined ? [] : [{ name: `metadata.labels ${key}`, of: ({ object }) => labelOf(object.metadata.labels, key), value }];
   });
   const declared = (t: IndexTerm) => resource.stored.indexes.includes(t.name);
-  return [...traits, ...fields.filter(declared), ...labels, ...fields.filter((t) => !declared(t))];
+  return [...terms, ...fields.filter(declared), ...labels, ...fields.filter((t) => !declared(t))];
 }
 
 /** Narrows a selection to a shard, if there is one. */

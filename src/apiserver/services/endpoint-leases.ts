@@ -69,12 +69,12 @@ export class EndpointLeases {
     this.#unlisten();
     this.#unlisten = undefined;
     const { registry, address } = this.#options;
-    const leave = async () => {
+    const release = async () => {
       await this.#running;
       await registry.storage.update(this.#watchCache, address, (current) => (current ? { delete: true } : { keep: true }));
       await this.#publish();
     };
-    const left = leave().catch((error: unknown) =>
+    const left = release().catch((error: unknown) =>
       log.warn("Failed to remove this API server from the kubernetes service endpoints; its lease will expire", { err: error as Error }),
     );
     await waitAtMost(left, RELEASE_TIMEOUT);

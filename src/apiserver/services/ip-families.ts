@@ -19,9 +19,9 @@ const keepsFamilies = (spec: Spec, before: Spec): boolean =>
   deepEqual(spec.ipFamilies, before.ipFamilies);
 
 /** Only a change to SingleStack releases the secondary address or family. */
-function release<T>(now: T[] | undefined, had: T[] | undefined, what: string, policy: string, errors: Errors): T[] | undefined {
-  if (policy === "SingleStack") return deepEqual(now, had) ? now?.slice(0, 1) : now;
-  if (now && now.length > 0 && now.length < (had?.length ?? 0))
+function release<T>(now: T[] | undefined, previous: T[] | undefined, what: string, policy: string, errors: Errors): T[] | undefined {
+  if (policy === "SingleStack") return deepEqual(now, previous) ? now?.slice(0, 1) : now;
+  if (now && now.length > 0 && now.length < (previous?.length ?? 0))
     errors.invalid(POLICY, policy, `must be 'SingleStack' to release the secondary ${what}`);
   return now;
 }

@@ -68,8 +68,8 @@ export function planPorts(spec: Spec, before: Spec | undefined, taken: PortBitma
   if (wantsPorts(spec))
     for (const [i, p] of wanted.entries()) {
       // TCP and UDP on the same port, as for DNS, share a node port.
-      const twin = ports.find((port, k) => k !== i && port !== undefined && sharesNumber(wanted[k]!, p));
-      ports[i] ??= twin ?? free();
+      const sharedPort = ports.find((port, k) => k !== i && port !== undefined && sharesNumber(wanted[k]!, p));
+      ports[i] ??= sharedPort ?? free();
     }
   return { ports, health: wantsHealthPort(spec) ? spec.healthCheckNodePort || free() : undefined };
 }

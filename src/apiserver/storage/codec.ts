@@ -3,7 +3,7 @@
 import { parseExact } from "../../api/codec/exact.ts";
 import { objectJson } from "../../api/codec/object-json.ts";
 import { sharedFields } from "../../api/codec/raw-json.ts";
-import { deepFreezeLike } from "../../api/equal.ts";
+import { deepFreezeSharing } from "../../api/equal.ts";
 import { kindRows, rowName } from "../../api/kind-rows.ts";
 import { type KubeObject, parseApiVersion } from "../../api/object.ts";
 import type { KeyValue } from "../../client/etcd.ts";
@@ -57,9 +57,9 @@ export class Codec {
 
   /**
    * Decodes a stored key-value pair to a frozen object with its resourceVersion set.
-   * @param like a frozen object with which it shares the parts that are equal
+   * @param similar a frozen object with which it shares the parts that are equal
    */
-  decode(kv: Pick<KeyValue, "value" | "modRevision" | "decryptionError">, like?: KubeObject): KubeObject {
+  decode(kv: Pick<KeyValue, "value" | "modRevision" | "decryptionError">, similar?: KubeObject): KubeObject {
     const problem = decryptionErrorOf(kv);
     if (problem) throw new Error(problem);
     const resourceVersion = String(kv.modRevision);
@@ -67,7 +67,7 @@ export class Codec {
     this.#written.delete(kv.value);
     const object = known ? { ...known } : this.#parse(kv.value);
     object.metadata = { ...object.metadata, resourceVersion };
-    return deepFreezeLike(object, like);
+    return deepFreezeSharing(object, similar);
   }
 
   #parse(value: Uint8Array): KubeObject {

@@ -1,6 +1,6 @@
 // Loads the cached collections from etcd, and routes watch events to them by key.
 import type { KubeObject } from "../../api/object.ts";
-import { type KeyValue, type RenewingStore, type WatchEvent, withValue } from "../../client/etcd.ts";
+import { type KeyValue, type TransformingStore, type WatchEvent, withValue } from "../../client/etcd.ts";
 import { logger } from "../../platform/log.ts";
 import { type Codec, decryptionErrorOf } from "./codec.ts";
 import { Entry } from "./entry.ts";
@@ -136,7 +136,7 @@ export class Collections {
    * Retries the values that could not be decrypted, and adds those that succeed to the cache.
    * @param revision returns the cache's current revision
    */
-  async decryptAgain(store: Pick<RenewingStore, "decrypt">, revision: () => number): Promise<void> {
+  async decryptAgain(store: Pick<TransformingStore, "decrypt">, revision: () => number): Promise<void> {
     const waiting = [...this.#watchCaches.values()].flatMap((watchCache) =>
       [...watchCache.undecrypted].map(([key, kv]) => ({ watchCache, key, kv })),
     );

@@ -30,7 +30,7 @@ class Pair {
       requestProgress: () => {
         this.asked++;
       },
-      progressAtOnce: false,
+      hasImmediateProgress: false,
     },
     { key: first },
   );

@@ -15,7 +15,7 @@ export interface Feed {
   /** Requests a progress notification for the cache's watch. */
   requestProgress(): void;
   /** Whether the store answers progress requests immediately. */
-  readonly progressAtOnce: boolean;
+  readonly hasImmediateProgress: boolean;
 }
 
 /** A key range, and the number of its keys in the cache. */
@@ -96,7 +96,7 @@ export class ConsistentReader {
   async consistentRead<T>(part: CachedRange, read: () => T, direct?: () => Promise<T>): Promise<T> {
     const now = await this.#storeRevision();
     if (this.#revision >= now) return read();
-    if (this.#feed.progressAtOnce) {
+    if (this.#feed.hasImmediateProgress) {
       await this.waitForRevision(now);
       return read();
     }

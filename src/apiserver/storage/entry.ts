@@ -30,13 +30,13 @@ export class Entry<T extends KubeObject = KubeObject> {
   }
 
   /** Bytes in another form, made by `encode` when first asked for. */
-  encoded(form: string, encode: (object: T) => Uint8Array): Uint8Array {
+  encoded(format: string, encode: (object: T) => Uint8Array): Uint8Array {
     this.#wasRead = true;
     this.#encoded ??= new Map();
-    let bytes = this.#encoded.get(form);
+    let bytes = this.#encoded.get(format);
     if (!bytes) {
       bytes = encode(this.object);
-      this.#encoded.set(form, bytes);
+      this.#encoded.set(format, bytes);
     }
     return bytes;
   }

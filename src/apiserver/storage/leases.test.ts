@@ -11,7 +11,7 @@ const counted = (fails = 0) => {
   return { granted, grant };
 };
 
-test("objects that live equally long share a lease that outlives them, up to a thousand of them", async () => {
+test("up to a thousand objects with the same TTL share a lease that outlives them", async () => {
   const { granted, grant } = counted();
   const leases = new Leases(grant);
   const ids = new Set(await Promise.all(Array.from({ length: 1001 }, () => leases.of(3600))));

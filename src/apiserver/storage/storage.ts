@@ -7,7 +7,7 @@ import {
   type Compare,
   type KeyValue,
   type Op,
-  type RenewingStore,
+  type TransformingStore,
   type StoreClient,
   StoreError,
   type TxnResult,
@@ -88,8 +88,8 @@ export class Storage {
       {
         range: (key, o) => this.#call(this.client.range(key, o)),
         requestProgress: () => watch()?.requestProgress(),
-        get progressAtOnce() {
-          return watch()?.progressAtOnce ?? true;
+        get hasImmediateProgress() {
+          return watch()?.hasImmediateProgress ?? true;
         },
       },
       { key: Buffer.from(this.#prefix) },
@@ -154,11 +154,11 @@ export class Storage {
 
   #foundUndecrypted(watchCache: WatchCache): void {
     for (const listener of this.#undecrypted) listener(watchCache);
-    if (!this.#isDecrypting && "decrypt" in this.client) void this.#keepDecrypting(this.client as RenewingStore);
+    if (!this.#isDecrypting && "decrypt" in this.client) void this.#keepDecrypting(this.client as TransformingStore);
   }
 
   /** Retries decryption with backoff, because a KMS plugin may recover or a reload may add the key. */
-  async #keepDecrypting(store: RenewingStore): Promise<void> {
+  async #keepDecrypting(store: TransformingStore): Promise<void> {
     this.#isDecrypting = true;
     for (let retries = 0; this.#collections.hasUndecrypted; retries++) {
       await sleep(backoffDelay(decryptionBackoff, retries), undefined, { ref: false });
@@ -257,7 +257,7 @@ export class Storage {
 
   /** Whether an unchanged object must be rewritten, because its encryption provider or key is outdated. */
   async isOutdated(watchCache: WatchCache, key: string): Promise<boolean> {
-    return "isOutdated" in this.client && (this.client as RenewingStore).isOutdated(this.key(watchCache, key));
+    return "isOutdated" in this.client && (this.client as TransformingStore).isOutdated(this.key(watchCache, key));
   }
 
   /** A consistent read of one key. It uses the cache if that is current, so concurrent requests share one revision check. */
@@ -356,8 +356,8 @@ export class Storage {
           txnPart === noPart ? [] : [{ type: "range", key: storeKey, countOnly: true }],
         ),
       );
-      const [there] = result.results;
-      if (!result.succeeded && there?.type === "range" && there.count === 0) throw new TxnPartConflict();
+      const [existing] = result.results;
+      if (!result.succeeded && existing?.type === "range" && existing.count === 0) throw new TxnPartConflict();
       if (!result.succeeded) return undefined;
       await this.#waitForEvent(result.revision);
       return this.#written(watchCache, key, value, result.revision);

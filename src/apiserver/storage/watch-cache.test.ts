@@ -171,9 +171,9 @@ test("every retained revision can be listed, from any key and by index", () => {
           const inPart = then[revision]!.filter((e) => e.key >= part.from && (!("end" in part) || e.key < part.end!));
           expect(visited(b, { ...part, revision })).toEqual(inPart);
           expect(b.count({ ...part, revision })).toBe(inPart.length);
-          for (const trait of [on("n1"), made("n2")])
-            expect(visited(b, { ...part, revision, indexTerms: [trait] }).filter((e) => nodeOf(e) === trait.value)).toEqual(
-              inPart.filter((e) => nodeOf(e) === trait.value),
+          for (const term of [on("n1"), made("n2")])
+            expect(visited(b, { ...part, revision, indexTerms: [term] }).filter((e) => nodeOf(e) === term.value)).toEqual(
+              inPart.filter((e) => nodeOf(e) === term.value),
             );
         }
     }),

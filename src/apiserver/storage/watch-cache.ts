@@ -113,8 +113,8 @@ export class WatchCache {
   visit({ indexTerms = [], revision, ...span }: CacheRange, visit: (entry: Entry) => boolean | void): void {
     let rows = this.#sorted;
     let fewest = indexTerms.length > 0 ? rows.count(span) : 0;
-    for (const trait of indexTerms) {
-      const found = this.#indexer.find(trait, this.#rows.values(), this.#now);
+    for (const term of indexTerms) {
+      const found = this.#indexer.find(term, this.#rows.values(), this.#now);
       const count = found.count(span);
       if (count >= fewest) continue;
       rows = found;

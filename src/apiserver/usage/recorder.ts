@@ -51,13 +51,13 @@ export async function readLatency(store: StoreClient): Promise<number | undefine
 }
 
 export class Recorder {
-  readonly #of: RecorderSource;
+  readonly #source: RecorderSource;
   readonly #samples: Sample[] = [];
   #last = { time: performance.now(), count: 0, seconds: 0 };
   #timer: ReturnType<typeof setInterval> | undefined;
 
   constructor(of: RecorderSource) {
-    this.#of = of;
+    this.#source = of;
   }
 
   /** The oldest first. */
@@ -75,7 +75,7 @@ export class Recorder {
   }
 
   async look(): Promise<void> {
-    const { store, pods, requests } = this.#of;
+    const { store, pods, requests } = this.#source;
     const [used, storeLatency] = await Promise.all([this.#used(), readLatency(store)]);
     const now = { time: performance.now(), ...requests() };
     const count = now.count - this.#last.count;
@@ -92,7 +92,7 @@ export class Recorder {
   }
 
   async #used(): Promise<Pick<Sample, "cpu" | "memory">> {
-    const { api, nodes } = this.#of;
+    const { api, nodes } = this.#source;
     if (nodes() === 0 || nodes() > MAX_NODES) return {};
     try {
       const [metrics, all] = await Promise.all([

@@ -89,16 +89,16 @@ export class Api {
 
   /** Like `authorize`, but retries a node's denial after the cache has caught up: another API server may have just bound a pod to it. */
   #permit(context: RequestContext, verb: string, target: Target, authorizedTarget?: AuthorizationTarget): Promise<void> | void {
-    const again = async (error: unknown) => {
+    const retryWhenFresh = async (error: unknown) => {
       if (nodeOf(context.user) === undefined || !isForbidden(error)) throw error;
       await this.registry.resources.mustFind("", "v1", "pods").storage.waitUntilFresh();
       await this.authorize(context, verb, target, authorizedTarget);
     };
     try {
       const wait = this.authorize(context, verb, target, authorizedTarget);
-      if (wait) return wait.catch(again);
+      if (wait) return wait.catch(retryWhenFresh);
     } catch (error) {
-      return again(error);
+      return retryWhenFresh(error);
     }
   }
 

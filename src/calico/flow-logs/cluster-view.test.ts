@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from "bun:test";
 import type { KubeObject } from "../../api/object.ts";
-import { endText, reasonText, stagedText } from "../../client/flow-text.ts";
+import { endpointText, reasonText, stagedText } from "../../client/flow-text.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import { type Collection, collection, networkPolicies, nodes, pods } from "../../client/resources.ts";
 import { logger } from "../../platform/log.ts";
@@ -46,7 +46,7 @@ test("one node records a flow: that of the source pod, or else that of the desti
   const { flow } = await start();
   expect(flow()).toMatchObject({ source: { workload: "web" }, destination: { workload: "db" }, protocol: "TCP", port: 5432 });
   expect([flow(DB, WEB), flow(NODE, DB)]).toEqual([undefined, undefined]);
-  expect([NODE, "203.0.113.9"].map((ip) => endText(flow(ip, WEB)!.source))).toEqual(["192.0.2.1 (n2)", "203.0.113.9"]);
+  expect([NODE, "203.0.113.9"].map((ip) => endpointText(flow(ip, WEB)!.source))).toEqual(["192.0.2.1 (n2)", "203.0.113.9"]);
 });
 
 test.each<[Collection, object, string]>([

@@ -1,5 +1,5 @@
 // Flows as text and as JSON.
-import { endText, portText, reasonText, stagedText } from "../../client/flow-text.ts";
+import { endpointText, portText, reasonText, stagedText } from "../../client/flow-text.ts";
 import { type Flow, type FlowEnd, FlowEnd_Kind } from "../../rpc/gen/kubun/cluster/v1/flows_pb.ts";
 import { localTime } from "../model/time.ts";
 
@@ -11,8 +11,8 @@ export function rowOf(flow: Flow): string[] {
   const time = localTime(Number(lastSeen)).slice(11, 19);
   return [
     time,
-    endText(source),
-    endText(destination),
+    endpointText(source),
+    endpointText(destination),
     portText(flow),
     String(connections),
     verdict?.allowed ? "allowed" : "denied",

@@ -1,6 +1,6 @@
 // Computes the narrowest NetworkPolicies that allow a namespace's recorded flows.
 import type * as networkingV1 from "../../api/gen/networking/v1.ts";
-import { endText } from "../../client/flow-text.ts";
+import { endpointText } from "../../client/flow-text.ts";
 import { type Flow, type FlowEnd, FlowEnd_Kind } from "../../rpc/gen/kubun/cluster/v1/flows_pb.ts";
 
 type Peer = networkingV1.NetworkPolicyPeer;
@@ -64,7 +64,7 @@ export function suggestPolicies(flows: readonly Flow[], namespace: string): Sugg
     if (!flow.verdict?.allowed || source.ip === destination.ip) continue;
     const ports = portsOf(flow);
     if (!ports) {
-      warnings.add(`A NetworkPolicy cannot allow ${flow.protocol} from ${endText(source)} to ${endText(destination)}.`);
+      warnings.add(`A NetworkPolicy cannot allow ${flow.protocol} from ${endpointText(source)} to ${endpointText(destination)}.`);
       continue;
     }
     for (const [direction, own, other] of [

@@ -19,7 +19,7 @@ export function parseForwardRequest(text: string): ForwardRequest {
   return { namespace, pod, port, localPort };
 }
 
-/** Returns the port that it got. Only a port that the user did not choose gives way to a free one. */
+/** Returns the bound port. Falls back to a free port only if the user did not choose one. */
 async function listen(server: Server, { port, localPort }: ForwardRequest): Promise<number> {
   const on = (wanted: number) => once(server.listen(wanted, "127.0.0.1"), "listening");
   await on(localPort ?? defaultLocalPort(port)).catch(({ code }: NodeJS.ErrnoException) => {
@@ -48,7 +48,7 @@ export class Forwards implements Disposable {
     return [...this.#open.values()].map(({ forward }) => forward);
   }
 
-  /** Throws if the API server refuses it, or the local port is in use. */
+  /** Throws if the API server rejects the forward, or the local port is in use. */
   async add(request: ForwardRequest): Promise<Forward> {
     (await this.#dial(request)).close();
     const server = createServer({ allowHalfOpen: true, noDelay: true });
@@ -90,7 +90,7 @@ export class Forwards implements Disposable {
     socket.on("close", () => tunnel.close());
     const connection = await tunnel.connect(forward.port);
     forward.problem = undefined;
-    // A client that goes away is no problem of the forward. The pod's problems come on the error stream.
+    // A client disconnect is not an error of the forward. Errors from the pod arrive on the error stream.
     const hangUp = () => void socket.destroy();
     copy(socket.iterator({ destroyOnReturn: false }), connection).catch(hangUp);
     const received = pipeline(connection.readable, socket, { end: false }).catch(hangUp);

@@ -5,7 +5,7 @@ import { pause } from "./client/api.ts";
 import { listNames, MAX_NAMES } from "./client/names.ts";
 import { useLoaded } from "./client/objects.ts";
 import { type Kind, titleOf } from "./model/kind.ts";
-import { isCertain, type Match, search } from "./model/search.ts";
+import { isBestPossible, type Match, search } from "./model/search.ts";
 import { linkTo, listLink, useNamespace } from "./ui/route.ts";
 
 const MAX_SHOWN = 100;
@@ -34,7 +34,7 @@ export function Finder({ kinds, close }: { kinds: readonly Kind[]; close(): void
   useEffect(() => void document.getElementById(`match-${selected}`)?.scrollIntoView({ block: "nearest" }), [selected]);
   useLayoutEffect(() => {
     const match = shown[selected];
-    if (isEntered && match && (names || selected > 0 || isCertain(match, text))) open(match);
+    if (isEntered && match && (names || selected > 0 || isBestPossible(match, text))) open(match);
   }, [isEntered, names]);
 
   const onKeyDown = (event: KeyboardEvent) => {

@@ -68,7 +68,7 @@ function View({ route, kind }: { route: Route; kind: Kind | undefined }) {
   return <TableView kind={kind} query={route.query} />;
 }
 
-export function Frame({ user, leave }: { user: string; leave(): void }) {
+export function Frame({ user, onSignOut }: { user: string; onSignOut(): void }) {
   const route = useRoute();
   const kinds = useKinds();
   const kind = kinds.find(({ id }) => id === route.kind);
@@ -128,7 +128,7 @@ export function Frame({ user, leave }: { user: string; leave(): void }) {
             {user.replace(/^system:serviceaccount:/, "")}
           </span>
           {token.get() && (
-            <button type="button" class="leave" onClick={leave}>
+            <button type="button" class="leave" onClick={onSignOut}>
               Sign out
             </button>
           )}

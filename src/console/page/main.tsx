@@ -38,7 +38,7 @@ function takeCode(): string | undefined {
   return code;
 }
 
-function SignedIn({ session, leave }: { session: Session; leave(): void }) {
+function SignedIn({ session, onSignOut }: { session: Session; onSignOut(): void }) {
   const kinds = useRef(session.kinds);
   const { kind: wanted } = useRoute();
   const missing = wanted?.includes(".") && !kinds.current.some(({ id }) => id === wanted) ? wanted : undefined;
@@ -50,7 +50,7 @@ function SignedIn({ session, leave }: { session: Session; leave(): void }) {
   usePolled(refresh, [missing], DISCOVERY_PERIOD);
   return (
     <Kinds.Provider value={kinds.current}>
-      <Frame user={session.user} leave={leave} />
+      <Frame user={session.user} onSignOut={onSignOut} />
     </Kinds.Provider>
   );
 }
@@ -102,7 +102,7 @@ function App() {
   };
 
   if (!state) return null;
-  return "user" in state ? <SignedIn session={state} leave={leave} /> : <SignIn enter={enter} {...state} />;
+  return "user" in state ? <SignedIn session={state} onSignOut={leave} /> : <SignIn enter={enter} {...state} />;
 }
 
 addEventListener("beforeunload", (event) => drafts.value.size > 0 && event.preventDefault());

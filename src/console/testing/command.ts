@@ -1,6 +1,6 @@
 // `kubun console` as a process, for tests in Chromium.
 export interface ConsoleCommand extends AsyncDisposable {
-  /** The link that it printed, which works once. */
+  /** The single-use sign-in link that the command printed. */
   signInUrl: string;
 }
 

@@ -11,7 +11,7 @@ import { hasCondition, isSigner, pemOf, signers, signingPolicy } from "./core.ts
 /** @param maxDuration The longest validity of a certificate, in milliseconds. */
 export function certificateSigningController(
   ctx: ControllerContext,
-  authorityOf: NonNullable<ManagerSettings["authorityOf"]>,
+  signingCaOf: NonNullable<ManagerSettings["authorityOf"]>,
   maxDuration: number,
   workers: number,
 ): Controller {
@@ -27,7 +27,7 @@ export function certificateSigningController(
       if (!request || !needsSigning(request)) return;
       const { signerName: signer } = request.spec;
       if (!isSigner(signer)) return;
-      const ca = authorityOf(signer);
+      const ca = signingCaOf(signer);
       if (!ca) return;
       const [pem, { usages = [] }] = [pemOf(request), request.spec];
       const invalid = signers[signer](readRequest(pem), usages);

@@ -114,18 +114,18 @@ function podsShouldBeOnNode(
   if (shouldRun && alive.length === 0) create();
   if (alive.length <= 1) return;
   // During a surge, the old pod stays until the new one is available.
-  const [fresh, ...moreFresh] = alive.filter(rollout.isNew);
-  const [old, ...moreOld] = alive.filter((pod) => !rollout.isNew(pod));
-  plan.remove.push(...moreFresh, ...moreOld);
+  const [fresh, ...extraNew] = alive.filter(rollout.isNew);
+  const [old, ...extraOld] = alive.filter((pod) => !rollout.isNew(pod));
+  plan.remove.push(...extraNew, ...extraOld);
   if (fresh && old && (!isReady(old) || rollout.isAvailable(fresh))) plan.remove.push(old);
 }
 
 /** The node's new pod and old pod, or undefined if it has several of either. */
 function findUpdatedPodsOnNode({ pods }: NodePods, { isNew }: Rollout): { fresh?: coreV1.Pod; old?: coreV1.Pod } | undefined {
   const present = pods.filter((pod) => !pod.metadata.deletionTimestamp);
-  const [fresh, ...moreFresh] = present.filter(isNew);
-  const [old, ...moreOld] = present.filter((pod) => !isNew(pod));
-  return moreFresh.length + moreOld.length > 0 ? undefined : { ...(fresh ? { fresh } : {}), ...(old ? { old } : {}) };
+  const [fresh, ...extraNew] = present.filter(isNew);
+  const [old, ...extraOld] = present.filter((pod) => !isNew(pod));
+  return extraNew.length + extraOld.length > 0 ? undefined : { ...(fresh ? { fresh } : {}), ...(old ? { old } : {}) };
 }
 
 /** A rolling update without surge: returns the old pods to delete. A later sync replaces them. */

@@ -26,7 +26,7 @@ test("DisruptionTarget is reset on a pod that is not deleted within two minutes"
   });
 });
 
-test("it is kept on a pod that is terminating, terminal, or terminated by its kubelet", () => {
+test("DisruptionTarget is kept on a pod that is terminating, terminal, or terminated by its kubelet", () => {
   const others = [
     disrupted({}, { deletionTimestamp: "2026-01-01T00:00:10Z" }),
     disrupted({}, {}, "Failed"),

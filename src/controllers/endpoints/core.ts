@@ -33,13 +33,13 @@ export function reconcileEndpoints(
   present: coreV1.Endpoints | undefined,
   changedAt?: string,
 ): Write | undefined {
-  const { subsets, cut } = truncate(subsetsOf(service, pods));
+  const { subsets, isTruncated } = truncate(subsetsOf(service, pods));
   const desired: Record<string, string> = { ...service.metadata.labels };
   delete desired[labels.headless];
   if (isHeadless(service)) desired[labels.headless] = "";
   desired[MANAGED_BY] = "endpoint-controller";
   const annotated = (others: Record<string, string>) => {
-    const annotations = withTriggerTime(cut ? { ...others, [OVER_CAPACITY]: "truncated" } : others, changedAt);
+    const annotations = withTriggerTime(isTruncated ? { ...others, [OVER_CAPACITY]: "truncated" } : others, changedAt);
     return Object.keys(annotations).length > 0 ? { annotations } : {};
   };
   if (!present) {
@@ -57,8 +57,8 @@ export function reconcileEndpoints(
   }
   const { annotations, ...metadata } = present.metadata;
   const { [OVER_CAPACITY]: overCapacity, ...others } = annotations ?? {};
-  const sameCut = (overCapacity === "truncated") === cut;
-  if (sameCut && deepEqual(sorted(present.subsets ?? []), subsets) && deepEqual(present.metadata.labels ?? {}, desired)) return undefined;
+  const sameTruncation = (overCapacity === "truncated") === isTruncated;
+  if (sameTruncation && deepEqual(sorted(present.subsets ?? []), subsets) && deepEqual(present.metadata.labels ?? {}, desired)) return undefined;
   return update(endpoints, { ...present, metadata: { ...metadata, labels: desired, ...annotated(others) }, subsets });
 }
 
@@ -139,10 +139,10 @@ function sorted(subsets: readonly coreV1.EndpointSubset[]): coreV1.EndpointSubse
 }
 
 /** Keeps 1000 addresses, preferring ready ones. Subsets shrink in proportion, so that no port loses all its addresses. */
-function truncate(subsets: coreV1.EndpointSubset[]): { subsets: coreV1.EndpointSubset[]; cut: boolean } {
+function truncate(subsets: coreV1.EndpointSubset[]): { subsets: coreV1.EndpointSubset[]; isTruncated: boolean } {
   const count = (key: "addresses" | "notReadyAddresses") => subsets.reduce((n, s) => n + (s[key]?.length ?? 0), 0);
   const [ready, unready] = [count("addresses"), count("notReadyAddresses")];
-  if (ready + unready <= MAX_CAPACITY) return { subsets, cut: false };
+  if (ready + unready <= MAX_CAPACITY) return { subsets, isTruncated: false };
   const short = ready > MAX_CAPACITY ? "addresses" : "notReadyAddresses";
   const [capacity, total] = short === "addresses" ? [MAX_CAPACITY, ready] : [MAX_CAPACITY - ready, unready];
   let left = capacity;
@@ -152,5 +152,5 @@ function truncate(subsets: coreV1.EndpointSubset[]): { subsets: coreV1.EndpointS
     left -= part.length;
     return short === "addresses" ? { ...subset, addresses: part, notReadyAddresses: [] } : { ...subset, notReadyAddresses: part };
   });
-  return { subsets: sorted(kept.filter((s) => s.addresses?.length || s.notReadyAddresses?.length)), cut: true };
+  return { subsets: sorted(kept.filter((s) => s.addresses?.length || s.notReadyAddresses?.length)), isTruncated: true };
 }

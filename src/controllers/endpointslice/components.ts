@@ -51,8 +51,8 @@ const placeholderPod = (component: MonitoredComponent, podIP: string): coreV1.Po
 });
 
 /**
- * Whether the Service selects the component. One that also has other ports is meant for real pods, such as those of another DNS server, and
- * does not.
+ * Whether the Service selects the component. A Service that also has other ports does not: it is meant for real pods, such as those of
+ * another DNS server.
  */
 function selects({ metadata, spec }: coreV1.Service, component: MonitoredComponent): boolean {
   if (metadata.namespace !== NAMESPACE || !spec?.ports?.length || !matchesLabels(spec.selector, table[component].labels)) return false;

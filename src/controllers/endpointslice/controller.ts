@@ -116,7 +116,7 @@ class EndpointSliceController implements Controller {
       this.#triggerTimes.forget(key);
       this.#throttle.forget(key);
       this.#lastEvents.delete(key);
-      return; // The garbage collector deletes its slices.
+      return; // The garbage collector deletes the Service's slices.
     }
     const selector = service.spec?.selector;
     if (service.spec?.type === "ExternalName" || !selector || Object.keys(selector).length === 0 || service.metadata.deletionTimestamp)

@@ -14,14 +14,14 @@ import type { History } from "./history.ts";
 export class Revisions<T extends KubeObject> {
   readonly #ctx: ControllerContext;
   readonly #events: EventSink;
-  readonly #of: Collection<T>;
+  readonly #ownerCollection: Collection<T>;
   readonly #matcher: (owner: T) => LabelMatcher;
   readonly #informer: Informer<appsV1.ControllerRevision>;
 
   constructor(ctx: ControllerContext, events: EventSink, of: Collection<T>, matcher: (owner: T) => LabelMatcher) {
     this.#ctx = ctx;
     this.#events = events;
-    this.#of = of;
+    this.#ownerCollection = of;
     this.#matcher = matcher;
     this.#informer = ctx.informers.for(controllerRevisions).addIndex(byController.name, byController.values);
   }
@@ -37,8 +37,8 @@ export class Revisions<T extends KubeObject> {
       ...lister.byIndex(byController.name, byController.of(owner)),
       ...lister.byIndex(byController.name, byController.orphans(owner.metadata.namespace)),
     ];
-    const claimed = claimObjects(this.#of, owner, controllerRevisions, known, this.#matcher(owner));
-    if (claimed.adopt.length > 0) await recheckDeletionTimestamp(transport, this.#of, owner);
+    const claimed = claimObjects(this.#ownerCollection, owner, controllerRevisions, known, this.#matcher(owner));
+    if (claimed.adopt.length > 0) await recheckDeletionTimestamp(transport, this.#ownerCollection, owner);
     const adopted = await adoptAndRelease(transport, this.#events, claimed);
     return claimed.owned.map((r) => adopted.get(r.metadata.uid ?? "") ?? r);
   }

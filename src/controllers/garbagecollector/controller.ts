@@ -183,10 +183,10 @@ class GarbageCollector implements Controller {
     for (const n of effects.attemptToDelete) this.#deletions.add(n.identity.uid);
     for (const n of effects.attemptToOrphan) this.#orphanings.add(n.identity.uid);
     for (const { dependent, ref } of effects.invalidNamespace) {
-      const { namespace, ...about } = dependent.identity;
+      const { namespace, ...involved } = dependent.identity;
       const owner = formatIdentity(ownerIdentity(ref, namespace));
       const message = `ownerRef ${owner} does not exist in namespace ${JSON.stringify(namespace ?? "")}`;
-      this.#events.event({ ...about, ...(namespace ? { namespace } : {}) }, "Warning", "OwnerRefInvalidNamespace", message);
+      this.#events.event({ ...involved, ...(namespace ? { namespace } : {}) }, "Warning", "OwnerRefInvalidNamespace", message);
     }
   }
 
@@ -223,8 +223,8 @@ class GarbageCollector implements Controller {
     for (const ref of live.metadata.ownerReferences ?? [])
       owners.push([ref, await this.#classifyReference(ownerIdentity(ref, identity.namespace))]);
     const finalizers = live.metadata.finalizers ?? [];
-    const dependentsDelete = [...node.dependents].some((d) => d.deletingDependents);
-    await this.#execute(of, live, decideDeletion(owners, finalizers, node.dependents.size > 0, dependentsDelete));
+    const hasDeletingDependent = [...node.dependents].some((d) => d.deletingDependents);
+    await this.#execute(of, live, decideDeletion(owners, finalizers, node.dependents.size > 0, hasDeletingDependent));
   }
 
   async #execute(of: Collection, live: KubeObject, decision: Decision): Promise<void> {

@@ -14,19 +14,19 @@ export type Decision =
   | { do: "unlink"; keep: metaV1.OwnerReference[] }
   | { do: "delete"; policy: "Background" | "Foreground" | "Orphan"; unblock: boolean };
 
-/** @param dependentsDelete Whether one of the object's own dependents is in a foreground deletion. */
+/** @param hasDeletingDependent Whether one of the object's own dependents is in a foreground deletion. */
 export function decideDeletion(
   owners: readonly (readonly [metaV1.OwnerReference, OwnerState])[],
   finalizers: readonly string[],
   hasDependents: boolean,
-  dependentsDelete: boolean,
+  hasDeletingDependent: boolean,
 ): Decision {
   if (owners.length === 0) return { do: "nothing" };
   const keep = owners.filter(([, state]) => state === "solid").map(([ref]) => ref);
   if (keep.length > 0) return keep.length === owners.length ? { do: "nothing" } : { do: "unlink", keep };
   if (owners.some(([, state]) => state === "waiting") && hasDependents) {
     // A cycle of blocking references would deadlock, so unblock this object's references.
-    return { do: "delete", policy: "Foreground", unblock: dependentsDelete };
+    return { do: "delete", policy: "Foreground", unblock: hasDeletingDependent };
   }
   if (finalizers.includes(ORPHAN_FINALIZER)) return { do: "delete", policy: "Orphan", unblock: false };
   if (finalizers.includes(FOREGROUND_FINALIZER)) return { do: "delete", policy: "Foreground", unblock: false };

@@ -106,14 +106,14 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: Job
   }
 
   const leaving = new Set([...plan.remove, ...plan.removeUncounted]);
-  const staying = active.filter((p) => !leaving.has(p));
+  const remaining = active.filter((p) => !leaving.has(p));
   plan.status = {
     ...counts.status,
     ...(conditions.length > 0 ? { conditions } : {}),
     ...(startTime ? { startTime } : {}),
     ...(plan.finished?.type === "Complete" ? { completionTime: notBefore(startTime, plan.finished.lastTransitionTime!) } : {}),
-    ...(staying.length + plan.create.length > 0 ? { active: staying.length + plan.create.length } : {}),
-    ready: staying.filter(isReady).length,
+    ...(remaining.length + plan.create.length > 0 ? { active: remaining.length + plan.create.length } : {}),
+    ready: remaining.filter(isReady).length,
     terminating: pods.filter(isTerminating).length + leaving.size,
   };
   return plan;

@@ -23,12 +23,12 @@ export function nodeJoinController(ctx: ControllerContext, { clusterCidr }: Mana
   const allNodes = ctx.informers.for(nodes);
 
   async function factsAbout(name: string): Promise<ClusterFacts> {
-    const inSystem = resource(transport, configMaps, settingsConfigMap.namespace);
+    const systemConfigMaps = resource(transport, configMaps, settingsConfigMap.namespace);
     const [node, settings, departed, api, services] = await Promise.all([
       // Bypass the cache: a token must not get the identity of a node that registered a moment ago.
       name && resource(transport, nodes).get(name).catch(ignoreMissing),
-      inSystem.get(settingsConfigMap.name),
-      inSystem.get(departedConfigMap.name).catch(ignoreMissing),
+      systemConfigMaps.get(settingsConfigMap.name),
+      systemConfigMaps.get(departedConfigMap.name).catch(ignoreMissing),
       resource(transport, endpoints, "default").get("kubernetes").catch(ignoreMissing),
       resource(transport, serviceCidrs).list(),
     ]);

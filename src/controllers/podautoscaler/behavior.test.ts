@@ -23,7 +23,7 @@ function run(
   });
 }
 
-test("without a behavior it at most doubles, and scales down after five minutes without a higher recommendation", () => {
+test("by default, replicas at most double, and scale down after five minutes without a higher recommendation", () => {
   expect(
     run(3, undefined, [
       [15, 50],

@@ -25,20 +25,20 @@ export interface NormalizedReplicas {
 const withinRange: NormalizedReplicas["limitReason"] = ["DesiredWithinRange", "the desired count is within the acceptable range"];
 const tooMany: NormalizedReplicas["limitReason"] = ["TooManyReplicas", "the desired replica count is more than the maximum replica count"];
 const tooFew: NormalizedReplicas["limitReason"] = ["TooFewReplicas", "the desired replica count is less than the minimum replica count"];
-const tooFastUp: NormalizedReplicas["limitReason"] = [
+const scaleUpLimit: NormalizedReplicas["limitReason"] = [
   "ScaleUpLimit",
   "the desired replica count is increasing faster than the maximum scale rate",
 ];
-const tooFastDown: NormalizedReplicas["limitReason"] = [
+const scaleDownLimit: NormalizedReplicas["limitReason"] = [
   "ScaleDownLimit",
   "the desired replica count is decreasing faster than the maximum scale rate",
 ];
-const steady: NormalizedReplicas["ableToScale"] = ["ReadyForNewScale", "recommended size matches current size"];
-const wasHigher: NormalizedReplicas["ableToScale"] = [
+const readyForNewScale: NormalizedReplicas["ableToScale"] = ["ReadyForNewScale", "recommended size matches current size"];
+const scaleDownStabilized: NormalizedReplicas["ableToScale"] = [
   "ScaleDownStabilized",
   "recent recommendations were higher than current one, applying the highest recent recommendation",
 ];
-const wasLower: NormalizedReplicas["ableToScale"] = [
+const scaleUpStabilized: NormalizedReplicas["ableToScale"] = [
   "ScaleUpStabilized",
   "recent recommendations were lower than current one, applying the lowest recent recommendation",
 ];
@@ -82,12 +82,12 @@ export class History {
     const recent = this.#recommendations.filter((w) => w.at >= now - window);
     const stable = Math.max(wanted, ...recent.map((w) => w.replicas));
     this.#remember(now, wanted, now - window);
-    const ableToScale = stable === wanted ? steady : wasHigher;
+    const ableToScale = stable === wanted ? readyForNewScale : scaleDownStabilized;
     // At most double, to limit the effect of a wrong metric.
     const scaleLimit = Math.max(2 * current, 4);
     const top = Math.min(max, scaleLimit);
     if (stable < min) return { replicas: min, ableToScale, limited: true, limitReason: tooFew };
-    if (stable > top) return { replicas: top, ableToScale, limited: true, limitReason: max > scaleLimit ? tooFastUp : tooMany };
+    if (stable > top) return { replicas: top, ableToScale, limited: true, limitReason: max > scaleLimit ? scaleUpLimit : tooMany };
     return { replicas: stable, ableToScale, limited: false, limitReason: withinRange };
   }
 
@@ -104,15 +104,15 @@ export class History {
     const highest = Math.max(wanted, ...this.#recommendations.filter((w) => w.at > downSince).map((w) => w.replicas));
     const stable = Math.min(Math.max(current, lowest), highest);
     this.#remember(now, wanted, Math.min(upSince, downSince));
-    const ableToScale = stable === wanted ? steady : wanted >= current ? wasLower : wasHigher;
+    const ableToScale = stable === wanted ? readyForNewScale : wanted >= current ? scaleUpStabilized : scaleDownStabilized;
     if (stable > current) {
       const scaleLimit = Math.max(current, this.#calculateScaleLimit(now, current, scaleUp, 1));
       const top = Math.min(max, scaleLimit);
-      if (stable > top) return { replicas: top, ableToScale, limited: true, limitReason: max > scaleLimit ? tooFastUp : tooMany };
+      if (stable > top) return { replicas: top, ableToScale, limited: true, limitReason: max > scaleLimit ? scaleUpLimit : tooMany };
     } else if (stable < current) {
       const scaleLimit = Math.min(current, this.#calculateScaleLimit(now, current, scaleDown, -1));
       const bottom = Math.max(min, scaleLimit);
-      if (stable < bottom) return { replicas: bottom, ableToScale, limited: true, limitReason: min < scaleLimit ? tooFastDown : tooFew };
+      if (stable < bottom) return { replicas: bottom, ableToScale, limited: true, limitReason: min < scaleLimit ? scaleDownLimit : tooFew };
     }
     return { replicas: stable, ableToScale, limited: false, limitReason: withinRange };
   }

@@ -119,20 +119,20 @@ test("a busy Deployment gets the pods that bring it to its target", async () => 
   });
 });
 
-test("it does not scale within the tolerance, and a pod without metrics dampens scaling", async () => {
+test("an HPA does not scale within the tolerance, and a pod without metrics dampens scaling", async () => {
   expect((await cluster(2, ["53m", "53m"], {})).api.scaledTo).toEqual([]);
   // The two idle pods alone would scale to one, but the third is assumed to use its whole request.
   expect((await cluster(3, ["10m", "10m", ""], {})).status.desiredReplicas).toBe(3);
 });
 
-test("it enforces minReplicas and maxReplicas before it reads metrics", async () => {
+test("an HPA enforces minReplicas and maxReplicas before it reads metrics", async () => {
   expect((await cluster(12, [], {})).api.scaledTo).toEqual([10]);
   expect((await cluster(1, [], { minReplicas: 3 })).api.scaledTo).toEqual([3]);
   const off = await cluster(0, [], {});
   expect([off.api.scaledTo, conditions(off.status).ScalingActive]).toEqual([[], "False ScalingDisabled"]);
 });
 
-test("without metrics it says why, and leaves the pods alone", async () => {
+test("an HPA without metrics reports the reason, and does not scale", async () => {
   const { api, status } = await cluster(2, ["", ""], {});
   expect(api.scaledTo).toEqual([]);
   expect(conditions(status).ScalingActive).toBe("False FailedGetResourceMetric");
@@ -157,7 +157,7 @@ test("a conflict on the scale is retried within the same sync", async () => {
   expect(conditions(status).AbleToScale).toBe("True SucceededRescale");
 });
 
-test("since 1.37 it scales to zero and back, but leaves a target alone that a user scaled to zero", async () => {
+test("since 1.37 an HPA scales to zero and back, but ignores a target that a user scaled to zero", async () => {
   const [api, clock] = [new ScalingApi(), new SimulatedClock()];
   api.resources.push({ group: "apps", version: "v1", resource: "deployments", kind: "Deployment", namespaced: true });
   const queued = (value: string) =>

@@ -56,11 +56,11 @@ export function reserveForPod(claim: resource.ResourceClaim, { metadata }: core.
 /** Removes finished consumers, and deallocates the claim when none remains. Returns undefined if nothing changes. */
 export function removeConsumers(claim: resource.ResourceClaim, finished: ReadonlySet<string>): resource.ResourceClaim | undefined {
   const { reservedFor = [], ...status } = claim.status ?? {};
-  const staying = reservedFor.filter((r) => !finished.has(r.uid));
+  const remaining = reservedFor.filter((r) => !finished.has(r.uid));
   const isProtected = claim.metadata.finalizers?.includes(FINALIZER);
   const deallocates =
-    !!status.allocation && staying.length === 0 && isProtected && (reservedFor.length > 0 || !!claim.metadata.deletionTimestamp);
-  if (staying.length === reservedFor.length && !deallocates) return undefined;
+    !!status.allocation && remaining.length === 0 && isProtected && (reservedFor.length > 0 || !!claim.metadata.deletionTimestamp);
+  if (remaining.length === reservedFor.length && !deallocates) return undefined;
   const { allocation: _, ...without } = status;
-  return { ...claim, status: { ...(deallocates ? without : status), ...(staying.length > 0 ? { reservedFor: staying } : {}) } };
+  return { ...claim, status: { ...(deallocates ? without : status), ...(remaining.length > 0 ? { reservedFor: remaining } : {}) } };
 }

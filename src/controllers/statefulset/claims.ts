@@ -43,8 +43,8 @@ export interface Ownership {
   isForeign: boolean;
 }
 
-/** @param stays Whether the pod's ordinal is within the desired range. */
-export function ownership(set: StatefulSet, claim: Claim, pod: coreV1.Pod, stays: boolean): Ownership {
+/** @param isInRange Whether the pod's ordinal is within the desired range. */
+export function ownership(set: StatefulSet, claim: Claim, pod: coreV1.Pod, isInRange: boolean): Ownership {
   const { whenDeleted, whenScaled } = { whenDeleted: "Retain", whenScaled: "Retain", ...set.spec.persistentVolumeClaimRetentionPolicy };
   const present = claim.metadata.ownerReferences ?? [];
   // Stale owner references are left to the garbage collector.
@@ -52,8 +52,8 @@ export function ownership(set: StatefulSet, claim: Claim, pod: coreV1.Pod, stays
   const others = present.filter((ref) => !matchesRef(ref, statefulSets, set) && !matchesRef(ref, pods, pod));
   const isForeign = (whenDeleted === "Delete" || whenScaled === "Delete") && others.some((ref) => ref.controller);
   const desired = [
-    ...(whenDeleted === "Delete" && (stays || whenScaled === "Retain") ? [controllerReference(statefulSets, set)] : []),
-    ...(whenScaled === "Delete" && !stays ? [controllerReference(pods, pod)] : []),
+    ...(whenDeleted === "Delete" && (isInRange || whenScaled === "Retain") ? [controllerReference(statefulSets, set)] : []),
+    ...(whenScaled === "Delete" && !isInRange ? [controllerReference(pods, pod)] : []),
   ];
   const owners = isForeign ? others : [...others, ...desired];
   const key = (refs: readonly metaV1.OwnerReference[]) =>

@@ -62,7 +62,7 @@ class Connection {
           current?.cancel();
           current = undefined;
         };
-        return { requestProgress() {}, progressAtOnce: true, cancel };
+        return { requestProgress() {}, hasImmediateProgress: true, cancel };
       },
     };
   }

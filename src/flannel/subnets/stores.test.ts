@@ -153,7 +153,7 @@ for (const [name, start] of Object.entries(stores)) {
             await store.compact(revision);
             watch = store.watch(key, options, handler);
           })();
-          return { requestProgress() {}, progressAtOnce: true, cancel: () => watch?.cancel() };
+          return { requestProgress() {}, hasImmediateProgress: true, cancel: () => watch?.cancel() };
         },
       };
       const a = await follow(late, 1);

@@ -297,7 +297,7 @@ export class CsiController implements Component {
     // The cache may not show an expansion that has just finished.
     const volume = await transport.get<core.PersistentVolume>({ ...persistentVolumes, name });
     const csi = volume.spec.csi!;
-    // The kubelet does the rest.
+    // The kubelet completes the expansion on the node.
     if (toValue(volume.spec.capacity?.storage ?? "0") >= toValue(wanted)) return;
     this.#recordEvent(claim, "Normal", "Resizing", `External resizer is resizing volume ${volume.metadata.name}`);
     const target = { ...persistentVolumeClaims, namespace: claim.metadata.namespace, name: claim.metadata.name!, subresource: "status" };

@@ -65,10 +65,10 @@ export function pluginsAt(
   return (point) => {
     const { enabled = [], disabled = [] } = sets[point] ?? {};
     const off = new Set(disabled.map((p) => p.name));
-    const general = off.has("*") ? [] : multiPoint.filter((p) => has(p.name, point) && !off.has(p.name));
+    const fromMultiPoint = off.has("*") ? [] : multiPoint.filter((p) => has(p.name, point) && !off.has(p.name));
     const named = new Set(enabled.map((p) => p.name));
-    const isGeneral = (p: PluginRef) => general.some((g) => g.name === p.name);
-    return [...enabled.filter(isGeneral), ...general.filter((p) => !named.has(p.name)), ...enabled.filter((p) => !isGeneral(p))].map(
+    const isMultiPoint = (p: PluginRef) => fromMultiPoint.some((g) => g.name === p.name);
+    return [...enabled.filter(isMultiPoint), ...fromMultiPoint.filter((p) => !named.has(p.name)), ...enabled.filter((p) => !isMultiPoint(p))].map(
       (p) => ({ name: p.name, weight: p.weight || 1 }),
     );
   };

@@ -101,7 +101,7 @@ const unknown = (name: string) =>
 
 function validatePlugins({ plugins: sets = {} }: ProfileConfig, path: string, extendsPoint: Extends, errors: Errors): void {
   const builtIn = builtInWith(errors.gates);
-  const isAt = (name: string, point: ExtensionPoint) => builtIn[name]?.points.includes(point) ?? extendsPoint(name, point);
+  const implementsPoint = (name: string, point: ExtensionPoint) => builtIn[name]?.points.includes(point) ?? extendsPoint(name, point);
   for (const point of [...extensionPoints, "multiPoint"] as const) {
     const { enabled = [], disabled = [] } = sets[point] ?? {};
     const at = `${path}.plugins.${point}`;
@@ -109,7 +109,7 @@ function validatePlugins({ plugins: sets = {} }: ProfileConfig, path: string, ex
       const field = `${at}.enabled[${i}]`;
       if (removed.includes(name)) errors.invalid(field, name, WAS_REMOVED);
       else if (!(name in builtIn) && extendsPoint(name, "filter") === undefined) errors.invalid(field, name, unknown(name));
-      else if (point !== "multiPoint" && !isAt(name, point)) errors.invalid(field, name, `the plugin does not extend ${point}`);
+      else if (point !== "multiPoint" && !implementsPoint(name, point)) errors.invalid(field, name, `the plugin does not extend ${point}`);
       if (enabled.findIndex((p) => p.name === name) < i) errors.duplicate(field, name);
       if (weight < 0 || weight > 1000) errors.invalid(`${field}.weight`, weight, "not in valid range [0, 1000]");
     });
@@ -119,7 +119,7 @@ function validatePlugins({ plugins: sets = {} }: ProfileConfig, path: string, ex
         errors.invalid(`${at}.disabled[${i}]`, name, unknown(name));
     });
   }
-  const of = pluginsAt(sets, (name, point) => isAt(name, point) ?? false);
+  const of = pluginsAt(sets, (name, point) => implementsPoint(name, point) ?? false);
   const names = (point: ExtensionPoint) => new Set(of(point).map((p) => p.name));
   for (const [part, whole] of Object.entries(pairedPoints) as [ExtensionPoint, ExtensionPoint][]) {
     const [has, needs] = [names(part), names(whole)];

@@ -161,7 +161,7 @@ class Allocator {
     const choices = current.requests[requestAt];
     if (!choices) {
       const outcome = yield* this.allocateRequest(states, claimAt + 1, 0);
-      // Fewer devices for this claim don't help the next one.
+      // Allocating fewer devices for this claim would not help the next claim.
       return outcome === "too many" ? "none" : outcome;
     }
     let tooMany = true;

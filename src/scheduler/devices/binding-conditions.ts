@@ -4,10 +4,10 @@ import { deviceId } from "./model.ts";
 
 type Claim = resource.ResourceClaim;
 
-const conditional = ({ status }: Claim): resource.DeviceRequestAllocationResult[] =>
+const resultsWithConditions = ({ status }: Claim): resource.DeviceRequestAllocationResult[] =>
   (status?.allocation?.devices?.results ?? []).filter((result) => result.bindingConditions?.length);
 
-export const hasBindingConditions = (claim: Claim): boolean => conditional(claim).length > 0;
+export const hasBindingConditions = (claim: Claim): boolean => resultsWithConditions(claim).length > 0;
 
 /** When the claim's devices must be ready, in milliseconds since the epoch. */
 export const bindingDeadline = ({ status }: Claim, timeout: number): number =>
@@ -16,7 +16,7 @@ export const bindingDeadline = ({ status }: Claim, timeout: number): number =>
 /** @param timeout milliseconds from the allocation */
 export function readiness(claim: Claim, now: number, timeout: number): "ready" | "waiting" | Error {
   const { name } = claim.metadata;
-  for (const result of conditional(claim)) {
+  for (const result of resultsWithConditions(claim)) {
     const reported = claim.status?.devices?.find((device) => deviceId(device) === deviceId(result) && device.shareID === result.shareID);
     const met = (reported?.conditions ?? []).filter(({ status }) => status === "True");
     const failure = met.find(({ type }) => result.bindingFailureConditions?.includes(type));

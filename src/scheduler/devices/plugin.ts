@@ -358,13 +358,13 @@ export class DynamicResources implements SchedulerPlugin {
     if (found !== "ready") throw found === "waiting" ? new Error(`device binding timeout: claim=${claim.metadata.name}`) : found;
   }
 
-  /** Resolves when `holds` becomes true after a claim changes, at the deadline, or when the scheduler stops. */
-  async #until(holds: () => boolean, deadline: number): Promise<void> {
+  /** Resolves when `predicate` becomes true after a claim changes, at the deadline, or when the scheduler stops. */
+  async #until(predicate: () => boolean, deadline: number): Promise<void> {
     const { clock, end } = this.#options;
-    if (holds() || end?.aborted) return;
+    if (predicate() || end?.aborted) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     const wake = (): void => resolve();
-    const stopListening = this.#inventory.claims.onChange(() => holds() && wake());
+    const stopListening = this.#inventory.claims.onChange(() => predicate() && wake());
     const timer = clock.after(deadline - clock.now(), wake);
     end?.addEventListener("abort", wake);
     await promise;

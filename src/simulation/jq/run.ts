@@ -77,7 +77,7 @@ const operators: Readonly<Record<string, (a: unknown, b: unknown) => unknown>> =
 const simple =
   (of: (input: unknown) => unknown): Call =>
   (input) => [of(input)];
-const using = (of: (input: unknown, argument: unknown) => unknown): Call =>
+const withArgument = (of: (input: unknown, argument: unknown) => unknown): Call =>
   function* (input, [argument]) {
     for (const value of argument!(input)) yield of(input, value);
   };
@@ -126,21 +126,21 @@ const functions: Readonly<Record<string, Call>> = {
     for (const value of test!(v)) if (isTrue(value)) yield v;
   },
   "map/1": (v, [of]) => [each(v).flatMap((x) => [...of!(x)])],
-  "has/1": using((v, key) => (Array.isArray(v) ? (key as number) < v.length : Object.hasOwn(v as Dict, key as string))),
-  "contains/1": using(contains),
-  "inside/1": using((v, all) => contains(all, v)),
-  "startswith/1": using((v, s) => string(v).startsWith(string(s))),
-  "endswith/1": using((v, s) => string(v).endsWith(string(s))),
-  "ltrimstr/1": using((v, s) => (text(v).startsWith(text(s)) ? string(v).slice(string(s).length) : v)),
-  "rtrimstr/1": using((v, s) => (text(v).endsWith(text(s)) && s !== "" ? string(v).slice(0, -string(s).length) : v)),
-  "test/1": using((v, pattern) => new RegExp(string(pattern)).test(string(v))),
-  "split/1": using((v, s) => string(v).split(string(s))),
-  "join/1": using((v, s) =>
+  "has/1": withArgument((v, key) => (Array.isArray(v) ? (key as number) < v.length : Object.hasOwn(v as Dict, key as string))),
+  "contains/1": withArgument(contains),
+  "inside/1": withArgument((v, all) => contains(all, v)),
+  "startswith/1": withArgument((v, s) => string(v).startsWith(string(s))),
+  "endswith/1": withArgument((v, s) => string(v).endsWith(string(s))),
+  "ltrimstr/1": withArgument((v, s) => (text(v).startsWith(text(s)) ? string(v).slice(string(s).length) : v)),
+  "rtrimstr/1": withArgument((v, s) => (text(v).endsWith(text(s)) && s !== "" ? string(v).slice(0, -string(s).length) : v)),
+  "test/1": withArgument((v, pattern) => new RegExp(string(pattern)).test(string(v))),
+  "split/1": withArgument((v, s) => string(v).split(string(s))),
+  "join/1": withArgument((v, s) =>
     list(v)
       .map((x) => (x === null ? "" : text(x)))
       .join(string(s)),
   ),
-  "index/1": using((v, s) => (string(v).includes(string(s)) ? string(v).indexOf(string(s)) : null)),
+  "index/1": withArgument((v, s) => (string(v).includes(string(s)) ? string(v).indexOf(string(s)) : null)),
 };
 
 function compile(e: Expr): Filter {

@@ -7,11 +7,11 @@ import { annotationFor } from "../../api/rules/simulated.ts";
 export interface Behavior {
   /** Milliseconds from the pod's start until the container's. */
   readonly startAfter?: number;
-  /** Milliseconds until it exits. Without this and `exit`, it runs until it is stopped. */
+  /** Milliseconds until the container exits. If this and `exit` are absent, it runs until it is stopped. */
   readonly runFor?: number;
   readonly exit?: number;
   readonly isOutOfMemory?: boolean;
-  /** Its exit ends the pod, whatever the restart policy is. */
+  /** Whether the container's exit fails the pod, regardless of the restart policy. */
   readonly failsPod?: boolean;
   /** The number of runs that exit in this way. Later ones behave as without an annotation. */
   readonly times?: number;
@@ -74,7 +74,7 @@ const isOfJob = ({ metadata }: core.Pod): boolean => metadata.ownerReferences?.s
 const isHelmHook = ({ metadata, spec }: core.Pod): boolean =>
   metadata.annotations?.["helm.sh/hook"] !== undefined && spec.restartPolicy !== "Always";
 
-/** A pod that a test has only given a Job as its owner completes too, although its restart policy is the default. */
+/** Tests often set only a Job owner on a pod. Such a pod completes too, although it has the default restart policy. */
 export const completable = (pod: core.Pod): core.Pod =>
   (pod.spec.restartPolicy ?? "Always") === "Always" && isOfJob(pod) ? { ...pod, spec: { ...pod.spec, restartPolicy: "OnFailure" } } : pod;
 

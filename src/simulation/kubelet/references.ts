@@ -10,7 +10,7 @@ import { verifyNonRoot } from "../../pod/non-root.ts";
 import { usedVolumes } from "../../pod/volumes.ts";
 
 /** The objects in the pod's namespace. */
-export interface Referents {
+export interface ReferencedObjects {
   configmap(name: string): core.ConfigMap | undefined;
   secret(name: string): core.Secret | undefined;
   claim(name: string): core.PersistentVolumeClaim | undefined;
@@ -25,7 +25,7 @@ export interface Obstacles {
 
 type Keyed = Pick<core.ConfigMapProjection, "name" | "items" | "optional">;
 
-function missingFrom(objects: Referents, kind: "configmap" | "secret", { name = "", items = [], optional }: Keyed): string | undefined {
+function missingFrom(objects: ReferencedObjects, kind: "configmap" | "secret", { name = "", items = [], optional }: Keyed): string | undefined {
   if (optional) return undefined;
   const found: Pick<core.ConfigMap, "data" | "binaryData"> | undefined = objects[kind](name);
   if (!found) return `${kind} ${JSON.stringify(name)} not found`;
@@ -33,7 +33,7 @@ function missingFrom(objects: Referents, kind: "configmap" | "secret", { name = 
   return item && `references non-existent ${kind === "secret" ? "secret" : "config"} key: ${item.key}`;
 }
 
-function mountError(pod: core.Pod, volume: core.Volume, objects: Referents): string | undefined {
+function mountError(pod: core.Pod, volume: core.Volume, objects: ReferencedObjects): string | undefined {
   const claim = claimOf(pod, volume);
   if (claim !== undefined) {
     const phase = objects.claim(claim)?.status?.phase;
@@ -47,7 +47,7 @@ function mountError(pod: core.Pod, volume: core.Volume, objects: Referents): str
     .find(Boolean);
 }
 
-async function configError(pod: core.Pod, container: core.Container, objects: Referents): Promise<string | undefined> {
+async function configError(pod: core.Pod, container: core.Container, objects: ReferencedObjects): Promise<string | undefined> {
   const absent = (resource: string, name: string) => Promise.reject(notFound({ resource }, name));
   // No container has written the files that variables are read from.
   const env = container.env?.filter(({ valueFrom }) => !valueFrom?.fileKeyRef);
@@ -73,7 +73,7 @@ async function configError(pod: core.Pod, container: core.Container, objects: Re
   }
 }
 
-export async function obstaclesOf(pod: core.Pod, objects: Referents): Promise<Obstacles> {
+export async function obstaclesOf(pod: core.Pod, objects: ReferencedObjects): Promise<Obstacles> {
   const mounts = usedVolumes(pod).flatMap((volume) => {
     const error = mountError(pod, volume, objects);
     return error ? [`MountVolume.SetUp failed for volume ${JSON.stringify(volume.name)} : ${error}`] : [];

@@ -54,7 +54,7 @@ export function nodeStatus(node: core.Node, now: string, internalIp?: string, ku
   const machineID = hash("sha256", name).slice(0, 32);
   const uuid = machineID.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
   return {
-    // KWOK's Stages select nodes by it.
+    // KWOK's Stages select nodes by this field.
     phase: "Running",
     conditions: heartbeatConditions(node, now),
     addresses: [...addresses, ...own],
@@ -62,7 +62,7 @@ export function nodeStatus(node: core.Node, now: string, internalIp?: string, ku
     allocatable: allocatable ?? capacity ?? defaultCapacity,
     capacity: capacity ?? allocatable ?? defaultCapacity,
     features: { supplementalGroupsPolicy: true },
-    // The API server drops them where their feature gate is off.
+    // The API server drops the declared features if their feature gate is off.
     declaredFeatures: node.status?.declaredFeatures ?? [...supportedFeatures],
     nodeInfo: {
       architecture: nodeInfo?.architecture || "amd64",

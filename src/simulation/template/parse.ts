@@ -137,7 +137,7 @@ class Action {
 interface OpenBlock {
   nodes: Node[];
   close(): void;
-  /** Takes what follows {{else}}. */
+  /** Collects the nodes after {{else}}. */
   otherwise?: (action: Action) => void;
 }
 

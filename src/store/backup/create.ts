@@ -68,7 +68,7 @@ export function writeEmptyLog(walDir: string, { index, term }: StateMachine, { c
 /** @param dataDir must be absent or empty. It is filled atomically, so that no member starts from a partial directory. */
 export async function createStore(dataDir: string, state: StateMachine, cluster: NewCluster): Promise<void> {
   state.membership.restore(cluster.membership);
-  // As if the log had begun with an entry for each member.
+  // Start at the index that the log would have after one entry for each member.
   state.advance(cluster.membership.members.length, 1);
   mkdirSync(dirname(dataDir), { recursive: true, mode: 0o700 });
   const tempDir = mkdtempSync(`${dataDir}.restoring-`);

@@ -99,7 +99,7 @@ test("a damaged file is either read, or rejected with its name and offset", () =
     }),
     { numRuns: rounds(100) },
   );
-  // A header bit of the first page of pairs.
+  // Flip a header bit in the first page of key-value pairs.
   const damaged = Uint8Array.from(file);
   damaged[3 * PAGE_SIZE + 8]! ^= 0x40;
   expect(() => read(damaged)).toThrow(`file: corrupt at offset ${3 * PAGE_SIZE}: a page of kind 0x42`);

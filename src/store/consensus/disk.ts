@@ -23,7 +23,7 @@ export interface DiskEvents {
 
 export class Disk {
   /** Whether to flush messages before a write blocks the event loop, so that followers write in parallel. */
-  afterMessages = false;
+  flushesMessagesFirst = false;
   readonly #wal: Wal;
   readonly #events: DiskEvents;
   #queue: Write[] = [];
@@ -81,7 +81,7 @@ export class Disk {
 
   async #run(): Promise<void> {
     while (this.#queue.length > 0 && !this.#failed) {
-      if (this.afterMessages) {
+      if (this.flushesMessagesFirst) {
         writeOut();
         // Batch the other writes of this event loop turn.
         await new Promise((resolve) => setImmediate(resolve));

@@ -155,11 +155,11 @@ export class RaftConsensus implements Consensus {
     return this.#leadership.transfer(target);
   }
 
-  appliedIndex(index: number): Promise<void> {
+  waitForApplied(index: number): Promise<void> {
     return index <= this.#applied ? Promise.resolve() : this.#deadlines.waitForIndex(index);
   }
 
-  leaderKnown(): Promise<void> {
+  waitForLeader(): Promise<void> {
     return this.leader === 0n ? this.#deadlines.waitForLeader() : Promise.resolve();
   }
 
@@ -177,7 +177,7 @@ export class RaftConsensus implements Consensus {
       // A heartbeat's commit index never exceeds what this member acknowledged.
       if (message.type === "heartbeat" && message.commit > this.#raft.lastIndex) {
         this.#hasLostEntries = true;
-        return this.#host.lost(message.commit, this.#raft.lastIndex);
+        return this.#host.onDataLoss(message.commit, this.#raft.lastIndex);
       }
       this.#raft.step(message);
     }
@@ -294,8 +294,8 @@ export class RaftConsensus implements Consensus {
   #apply(entries: readonly Entry[]): void {
     for (const entry of entries) {
       if (entry.type === EntryType.normal) this.#applyCommand(entry);
-      else if (entry.type === EntryType.confChange) this.#host.changed(entry, decodeConfChange(entry.data));
-      else this.#host.passed(entry);
+      else if (entry.type === EntryType.confChange) this.#host.applyConfChange(entry, decodeConfChange(entry.data));
+      else this.#host.applyEmpty(entry);
       this.#deadlines.applied(entry);
     }
     this.#applied = entries.at(-1)!.index;
@@ -329,7 +329,7 @@ export class RaftConsensus implements Consensus {
   #updateSingleMember(): void {
     const { id, configuration } = this.#raft;
     this.#isSingleMember = this.isLeader && membersOf(configuration).every((member) => member === id);
-    this.#disk.afterMessages = !this.#isSingleMember;
+    this.#disk.flushesMessagesFirst = !this.#isSingleMember;
     // Keep ticking until requests that wait for a removed member have timed out.
     if (this.#isSingleMember) this.#ticker.stopAfter(this.#deadlines.requestTimeout);
     else this.#ticker.start();
@@ -381,11 +381,11 @@ export class RaftConsensus implements Consensus {
 
   /** Retries the write if the disk was full, or the leadership transfer if it is broken. */
   #retry(error: WalError): void {
-    const again = () => {
+    const retry = () => {
       if (!error.broken) return this.#disk.retry();
       this.#leadership.stepDown();
       this.#retry(error);
     };
-    this.#retrying = setTimeout(again, DISK_RETRY).unref();
+    this.#retrying = setTimeout(retry, DISK_RETRY).unref();
   }
 }

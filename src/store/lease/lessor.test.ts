@@ -35,7 +35,7 @@ test("leases expire when their time is over and no sooner, however they are rene
             expiry.delete(i);
           }
           const next = Math.min(...[...expiry.values()].map((e) => e.at));
-          // May be early for a renewed lease, never late.
+          // The next expiry may be early for a renewed lease, but is never late.
           if (expiry.size > 0) expect(lessor.nextExpiry()).toBeLessThanOrEqual(next);
         }
       }

@@ -28,7 +28,7 @@ function leader() {
     disk = promise;
     return resolve;
   };
-  const single = core(own.id, initial, { append: () => disk, host: { changed: (_, change) => state.membership.apply(change) } });
+  const single = core(own.id, initial, { append: () => disk, host: { applyConfChange: (_, change) => state.membership.apply(change) } });
   const identity = { memberId: own.id, clusterId: 1n };
   const full = () => Promise.reject(new Refused("no-space"));
   const host = { transport: { connected: [], peer: () => undefined }, changeMembers: full, metrics: new MemberMetrics() };

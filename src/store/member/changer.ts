@@ -47,7 +47,7 @@ export class MembershipChanger {
       },
     );
     // A removed member receives no more entries.
-    if (kind !== "remove" || id !== member.identity.memberId) await member.consensus.appliedIndex(done.index);
+    if (kind !== "remove" || id !== member.identity.memberId) await member.consensus.waitForApplied(done.index);
     return { id: done.id };
   }
 

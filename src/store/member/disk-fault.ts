@@ -78,7 +78,7 @@ export class DiskFault {
    */
   report(): void {
     const { consensus, transport } = this.#member;
-    // A leader reports it after stepping down. A single member only shows the alarm locally.
+    // A leader reports the full disk after stepping down. A single member only shows the alarm locally.
     const leader = !this.noSpace || consensus.isLeader ? undefined : transport.peer(consensus.leader);
     leader?.reportNoSpace({}, { timeout: REPORT_TIMEOUT }).catch((error: unknown) => {
       this.#log.info("Failed to report the NOSPACE alarm to the leader; will retry", { error: String(error) }, 1);

@@ -17,7 +17,7 @@ function paused(isLeader: boolean) {
   const consensus = {
     isLeader: true,
     leader: 1n,
-    leaderKnown: async () => {},
+    waitForLeader: async () => {},
     readBarrier: async () => {
       Object.assign(consensus, isLeader ? {} : { isLeader: false, leader: 2n });
     },

@@ -259,14 +259,14 @@ export class Member implements Host {
     return this.keeper.remainingAsLeader(id);
   }
 
-  async noSpaceAt(memberId: bigint): Promise<void> {
+  async raiseNoSpaceFor(memberId: bigint): Promise<void> {
     if (!this.#consensus.isLeader) throw new Refused("not-leader");
     if (!this.state.alarms.some((a) => a.kind === "nospace" && a.memberId === memberId))
       await this.propose({ type: "alarm", raise: true, alarm: { memberId, kind: "nospace" } });
   }
 
-  stoppingAt(id: bigint): void {
-    this.#transport.stoppingAt(id);
+  onPeerStopping(id: bigint): void {
+    this.#transport.onPeerStopping(id);
     this.#consensus.abortTransferTo(id);
   }
 
@@ -302,14 +302,14 @@ export class Member implements Host {
     return answer;
   }
 
-  changed(entry: Entry, change: ConfChange): void {
+  applyConfChange(entry: Entry, change: ConfChange): void {
     this.state.membership.apply(change);
     this.state.advance(entry.index, entry.term);
     this.#transport.configure(this.state.membership.members);
     if (this.#removal.isApplied) this.#removal.leave();
   }
 
-  passed(entry: Entry): void {
+  applyEmpty(entry: Entry): void {
     this.state.advance(entry.index, entry.term);
   }
 
@@ -362,7 +362,7 @@ export class Member implements Host {
     this.#fault.failed(error);
   }
 
-  lost(acknowledged: number, last: number): void {
+  onDataLoss(acknowledged: number, last: number): void {
     const error = new Error(
       `tocommit(${acknowledged}) is out of range [lastIndex(${last})]: this member acknowledged entries that are no longer in its log. Was its data directory lost, or replaced by an older copy? Remove the member and add it again`,
     );
@@ -380,7 +380,7 @@ export class Member implements Host {
   }
 
   /** Called when another member reports that this one was removed. */
-  refused(by: bigint): void {
+  onRemovalReported(by: bigint): void {
     this.#removal.confirm(by);
   }
 

@@ -10,7 +10,7 @@ export async function publish(member: Member, name: string, clientUrls: readonly
   while (member.running) {
     const known = member.state.membership.get(memberId);
     try {
-      if (known?.name === name && known.clientUrls.join() === clientUrls.join()) await member.consensus.leaderKnown();
+      if (known?.name === name && known.clientUrls.join() === clientUrls.join()) await member.consensus.waitForLeader();
       else await member.propose({ type: "memberPublish", id: memberId, name, clientUrls });
       return true;
     } catch (error) {

@@ -39,9 +39,9 @@ export interface Consensus {
    */
   change(make: () => ConfChange): Promise<Position>;
   /** Resolves once the entry at this index is applied here. Rejects with Refused. */
-  appliedIndex(index: number): Promise<void>;
+  waitForApplied(index: number): Promise<void>;
   /** Resolves when a leader is known. Rejects with Refused. */
-  leaderKnown(): Promise<void>;
+  waitForLeader(): Promise<void>;
   /** Resolves when this member has applied every write acknowledged before the call. Returns undefined if it already has. */
   readBarrier(): Promise<void> | undefined;
   /** Transfers leadership, and resolves once the target is the leader. Rejects with Refused, also on a follower. */
@@ -57,9 +57,9 @@ export interface Host {
   /** Applies a committed entry; throws Refused. */
   apply(entry: Entry, command: Command): unknown;
   /** Applies a committed conf change. */
-  changed(entry: Entry, change: ConfChange): void;
+  applyConfChange(entry: Entry, change: ConfChange): void;
   /** Applies an empty entry. */
-  passed(entry: Entry): void;
+  applyEmpty(entry: Entry): void;
   /** Called after each batch of committed entries. */
   applied(): void;
   /** Replaces the state with a received snapshot, and resolves once it is durable. */
@@ -69,7 +69,7 @@ export interface Host {
   /** Called for each failed write. If `error.broken` is set, writes fail until a restart. */
   failed(error: WalError): void;
   /** This member acknowledged entries up to `acknowledged`, but its log ends at `last`. It ignores all messages from now on. */
-  lost(acknowledged: number, last: number): void;
+  onDataLoss(acknowledged: number, last: number): void;
   /** Called after a successful write. */
   recovered(): void;
   /** Called repeatedly while this member is not in the configuration and the others do not need it. */

@@ -7,7 +7,7 @@ function successor() {
   const consensus = {
     isLeader: false,
     leader: 0n,
-    async leaderKnown() {
+    async waitForLeader() {
       Object.assign(consensus, { isLeader: true, leader: 1n });
     },
   };
@@ -23,7 +23,7 @@ test("a member that becomes the leader while it waits for one handles the reques
 test.each([
   ["no-space", 1],
   ["not-leader", 4],
-] as const)("a leader that refuses it as %p is asked %d times", async (refusal, times) => {
+] as const)("a request that the leader rejects with %p is sent %d times", async (refusal, times) => {
   let tries = 0;
   const lead = () => {
     tries++;

@@ -13,7 +13,7 @@ function refusalOf(error: unknown): unknown {
 }
 
 export interface ForwardingHost {
-  readonly consensus: Pick<Consensus, "isLeader" | "leader" | "leaderKnown">;
+  readonly consensus: Pick<Consensus, "isLeader" | "leader" | "waitForLeader">;
   readonly transport: Pick<Transport, "peer">;
 }
 
@@ -42,7 +42,7 @@ async function forwardToLeader<T>(
   { consensus, transport }: ForwardingHost,
   forward: (peer: Client<typeof Peer>) => Promise<T>,
 ): Promise<T> {
-  await consensus.leaderKnown();
+  await consensus.waitForLeader();
   if (consensus.isLeader) throw new Refused("not-leader");
   const peer = transport.peer(consensus.leader);
   if (!peer) throw new Refused(consensus.leader === 0n ? "no-leader" : "timeout");

@@ -25,7 +25,7 @@ export interface PeerHost {
   readonly state: StateMachine;
   readonly consensus: RaftConsensus;
   readonly metrics: MemberMetrics;
-  readonly transport: Pick<Transport, "calledBy">;
+  readonly transport: Pick<Transport, "recordCaller">;
   /** Where received snapshots are written. */
   readonly snapshotDir: string;
   holdHistory(): Promise<Disposable>;
@@ -36,9 +36,9 @@ export interface PeerHost {
   /** Returns a lease's remaining TTL in seconds, or -1 if it does not exist. Throws Refused on a follower. */
   remainingAsLeader(id: bigint): number;
   /** Raises NOSPACE for a member whose disk is full. Rejects with Refused on a follower. */
-  noSpaceAt(id: bigint): Promise<void>;
+  raiseNoSpaceFor(id: bigint): Promise<void>;
   /** Another member is about to stop. */
-  stoppingAt(id: bigint): void;
+  onPeerStopping(id: bigint): void;
 }
 
 const kinds = ["add", "addLearner", "promote", "remove", "update"] as const;
@@ -59,9 +59,9 @@ export async function servePeers(host: PeerHost, { listen, tls, allowed }: PeerO
       throw rpcError(error);
     }
   };
-  const calledBy = (context: HandlerContext) => {
+  const recordCaller = (context: HandlerContext) => {
     const from = check(context);
-    host.transport.calledBy(from, callerUrls(context), context.requestHeaders.get(URLS_ARE_CURRENT) === "true");
+    host.transport.recordCaller(from, callerUrls(context), context.requestHeaders.get(URLS_ARE_CURRENT) === "true");
     return from;
   };
   const raft = service(Raft, {
@@ -78,7 +78,7 @@ export async function servePeers(host: PeerHost, { listen, tls, allowed }: PeerO
           if (admission instanceof Error) throw admission;
           // Raft tolerates the loss of the messages that arrive during a DNS lookup.
           if (admission === "pending") return;
-          from ??= calledBy(call);
+          from ??= recordCaller(call);
           host.metrics.receivedFrom(from, bytes.length);
           const messages = decodeMessages(bytes);
           for (const m of messages) if (m.from !== from) throw new RpcError(Code.InvalidArgument, "a message is from another member");
@@ -130,12 +130,12 @@ export async function servePeers(host: PeerHost, { listen, tls, allowed }: PeerO
     renewLease: ({ id }, context) => authenticated(context, async () => ({ ttl: BigInt(await host.renewAsLeader(id)) })),
     reportNoSpace: (_, context) =>
       authenticated(context, async () => {
-        await host.noSpaceAt(check(context));
+        await host.raiseNoSpaceFor(check(context));
         return {};
       }),
     reportStopping: (_, context) =>
       authenticated(context, () => {
-        host.stoppingAt(check(context));
+        host.onPeerStopping(check(context));
         return {};
       }),
     leaseTimeToLive: ({ id }, context) => authenticated(context, () => ({ ttl: BigInt(host.remainingAsLeader(id)) })),

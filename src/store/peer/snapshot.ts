@@ -83,7 +83,7 @@ export async function receiveSnapshot(
     }
     if (!isComplete || !message) throw bad("it is truncated");
     const start = performance.now();
-    // Megabytes may have to reach the disk; the event loop does not wait for them.
+    // Syncing may write megabytes, so it must not block the event loop.
     await fdatasync(fd);
     synced.observe((performance.now() - start) / 1000);
   } catch (error) {

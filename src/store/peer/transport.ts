@@ -97,7 +97,7 @@ export class Transport implements Network {
   }
 
   /** Records a caller's peer URLs. */
-  calledBy(id: bigint, urls: readonly string[], areCurrent = false): void {
+  recordCaller(id: bigint, urls: readonly string[], areCurrent = false): void {
     if (this.#closed || id === this.#identity.memberId || urls.length === 0) return;
     this.#callers.set(id, urls);
     if (areCurrent) this.#moved.set(id, { from: this.#urlsOf(id)?.join(), to: urls });
@@ -117,7 +117,7 @@ export class Transport implements Network {
     for (const [id, link] of this.#links) {
       if (wanted.get(id)?.join() === link.options.urls.join()) continue;
       this.#links.delete(id);
-      // Let in-flight messages arrive, such as the one that commits its removal.
+      // Let in-flight messages arrive, such as the one that commits the peer's removal.
       setTimeout(() => link.close(), 1000).unref();
     }
     for (const [id, urls] of wanted) if (!this.#links.has(id)) this.#links.set(id, this.#link(module, id, urls));
@@ -143,7 +143,7 @@ export class Transport implements Network {
   }
 
   /** Called when a member announces that it is about to stop. */
-  stoppingAt(id: bigint): void {
+  onPeerStopping(id: bigint): void {
     const link = this.#links.get(id);
     if (link) link.stopping = true;
   }

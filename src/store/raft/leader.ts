@@ -41,7 +41,7 @@ export class Leader extends MemberRole {
     this.#replication = new Replication(node);
     this.#pendingConfIndex = node.log.last;
     for (let i = node.commit + 1; i <= node.log.last; i++) this.#uncommitted += bytesOf(node.log.at(i));
-    // Entries of earlier terms are committed along with one of its own (section 5.4.2 of the Raft paper).
+    // A leader commits entries of earlier terms only together with one of its own term (section 5.4.2 of the Raft paper).
     this.#append(EntryType.empty, noData);
     if (!isVoter(node.configuration, node.id)) this.#stepDownIndex = node.log.last;
   }

@@ -71,7 +71,7 @@ export class Node {
   snapshot: SnapshotMeta | undefined;
   /** Whether the term, the vote or the commit of a conf change still has to be written. */
   unsaved = false;
-  /** The number of the write that contains them. */
+  /** The number of the write that contains the current hard state. */
   #savedBy = 0;
   /** The configurations since the log's base, by the index at which each took effect. */
   #configurations: { index: number; configuration: Configuration }[];
@@ -225,7 +225,7 @@ export class Node {
     return { index, term, configuration: at.configuration };
   }
 
-  /** Whether its own vote is a majority. */
+  /** Whether this member's own vote is a majority. */
   get #isSingleVoter(): boolean {
     const { id, configuration } = this;
     return isVoter(configuration, id) && voteResult(configuration, (other) => (other === id ? true : undefined)) === "won";

@@ -9,7 +9,7 @@ export function majorityValue(members: readonly bigint[], progressOf: (id: bigin
   const n = members.length;
   if (n === 0) return Infinity;
   if (n === 1) return progressOf(members[0]!);
-  // Insertion sort, descending: there are a handful, and they are nearly in order.
+  // Use a descending insertion sort, because the values are few and nearly in order.
   for (let i = 0; i < n; i++) {
     const value = progressOf(members[i]!);
     let at = i;

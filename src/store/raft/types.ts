@@ -161,7 +161,7 @@ export interface FollowerStatus {
   readonly id: bigint;
   readonly learner: boolean;
   readonly state: "probe" | "replicate" | "snapshot";
-  /** The highest index known to be durably replicated on it. */
+  /** The highest index known to be durably replicated on the member. */
   readonly match: number;
   readonly next: number;
   /** Whether the member has responded within the last two election timeouts. */

@@ -22,7 +22,7 @@ export interface Damage {
   file: string;
   offset: number;
   bytes: number;
-  /** Keys of Kubernetes objects found in it, best effort. */
+  /** Keys of Kubernetes objects found in the damaged region, best effort. */
   keys: string[];
 }
 

@@ -15,7 +15,7 @@ async function read(member: Member, linearizable: boolean): Promise<void> {
 }
 
 /** Describes the first alarm that the query does not exclude. */
-function alarmed(member: Member, excluded: ReadonlySet<string>): string | undefined {
+function activeAlarm(member: Member, excluded: ReadonlySet<string>): string | undefined {
   const alarm = member.alarms.find((a) => !excluded.has(a.kind.toUpperCase()));
   return alarm && `ALARM ${alarm.kind.toUpperCase()}`;
 }
@@ -23,7 +23,7 @@ function alarmed(member: Member, excluded: ReadonlySet<string>): string | undefi
 /** /health?exclude=ALARM&serializable=true */
 export async function health(member: Member, query: URLSearchParams): Promise<Response> {
   const linearizable = query.get("serializable") !== "true";
-  let reason = alarmed(member, new Set(query.getAll("exclude")));
+  let reason = activeAlarm(member, new Set(query.getAll("exclude")));
   if (!reason && linearizable && member.consensus.leader === 0n) reason = "RAFT NO LEADER";
   reason ??= await read(member, linearizable).then(
     () => "",

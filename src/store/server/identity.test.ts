@@ -91,7 +91,7 @@ describe("JWT", () => {
       expect(await failure(s.kv.range({ key: bytes("a") }, { headers: { token: `${head}.${forged}.${signature}` } }))).toBe(INVALID);
       const none = `${Buffer.from('{"alg":"none"}').toString("base64url")}.${body}.`;
       expect(await failure(s.kv.range({ key: bytes("a") }, { headers: { token: none } }))).toBe(INVALID);
-      // Any change of users or roles invalidates it.
+      // Any change of users or roles invalidates the token.
       await s.auth.roleAdd({ name: "another" }, await s.token("root", "pw"));
       expect(await failure(s.kv.put({ key: bytes("a") }, alice))).toBe(OLD);
       expect(await failure(s.kv.range({ key: bytes("a") }, alice))).toBe(OLD);

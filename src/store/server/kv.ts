@@ -62,7 +62,7 @@ export function kvService(context: ServerContext) {
   const propose = (command: Txn, reply: Reply, answer: Encoder) => member.submit(command, new Write(reply, answer));
 
   /** Replies after a read barrier, unless the read is serializable. */
-  const reading = (reply: Reply, serializable: boolean, read: () => Uint8Array): void => {
+  const afterReadBarrier = (reply: Reply, serializable: boolean, read: () => Uint8Array): void => {
     const barrier = serializable ? undefined : member.consensus.readBarrier();
     if (!barrier) return reply.send(read());
     barrier.then(() => reply.send(read())).catch((error: unknown) => reply.fail(rpcError(error)));
@@ -104,7 +104,7 @@ export function kvService(context: ServerContext) {
     range: rawMethod((bytes, reply) => {
       const request = readRangeRequest(bytes) ?? rangeOf(decoded(RangeRequestSchema, bytes));
       checkRange(request);
-      reading(reply, request.serializable === true, () => range(request));
+      afterReadBarrier(reply, request.serializable === true, () => range(request));
     }),
 
     rangeStream: (request, call) => rangeStream(context, request, call),
@@ -129,7 +129,7 @@ export function kvService(context: ServerContext) {
       const txn = asSent ?? txnOf(decoded(TxnRequestSchema, bytes));
       checkTxn(txn, context.maxTxnOps);
       if (!isReadOnly(txn)) return propose({ type: "txn", by: anonymous, ...txn, sent: asSent && sent }, reply, encodeTxn);
-      reading(reply, false, () => {
+      afterReadBarrier(reply, false, () => {
         requireAuthDisabled();
         return encodeTxn(member.state.read(txn));
       });

@@ -116,10 +116,10 @@ export class Queue {
     const { watches } = this.#context.member;
     const { signal } = this.#call;
     let batches: { put: boolean; kv: Version }[][] = [];
-    let over: { error?: unknown } | undefined;
+    let ended: { error?: unknown } | undefined;
     let wake: (() => void) | undefined;
     const finish = (error?: unknown) => {
-      over ??= { error };
+      ended ??= { error };
       wake?.();
     };
     const watcher = watches.add(
@@ -144,8 +144,8 @@ export class Queue {
         yield* ready;
         if (ready.length >= MAX_PENDING_BATCHES) watches.resume(watcher);
         if (batches.length > 0) continue;
-        if (over) {
-          if (over.error !== undefined) throw over.error;
+        if (ended) {
+          if (ended.error !== undefined) throw ended.error;
           return;
         }
         await new Promise<void>((resolve) => {

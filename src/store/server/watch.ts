@@ -28,7 +28,7 @@ interface ActiveWatch {
   watcher: Watcher;
   form: EventFormat;
   progressNotify: boolean;
-  /** Whether it had no events since the last progress interval. */
+  /** Whether the watch had no events since the last progress interval. */
   isIdle: boolean;
 }
 

@@ -107,7 +107,7 @@ export async function writeSnapshot(dir: string, id: SnapshotId, chunks: Iterabl
     }
     put({ end: count });
     times?.snapMarshalling.observe(encoding / 1000);
-    // Megabytes may have to reach the disk; the event loop does not wait for them.
+    // Syncing may write megabytes, so it must not block the event loop.
     since = performance.now();
     await fdatasync(fd);
     times?.snapFsync.observe((performance.now() - since) / 1000);

@@ -16,13 +16,13 @@ const defaultTiming: Timing = { tickMillis: 10, electionMillis: 10 * ELECTION, r
 
 const noopHost: Host = {
   apply: (entry) => entry.index,
-  changed() {},
-  passed() {},
+  applyConfChange() {},
+  applyEmpty() {},
   applied() {},
   install: async () => {},
   status() {},
   failed() {},
-  lost() {},
+  onDataLoss() {},
   recovered() {},
   dismissed() {},
 };

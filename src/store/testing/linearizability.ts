@@ -4,7 +4,7 @@
 interface Span {
   client: number;
   key: string;
-  /** When it was called; any clock that all clients share. */
+  /** When the operation was called, on any clock that all clients share. */
   call: number;
   /** When the response arrived. Infinity means never, so the operation may take effect at any time after its call, or not at all. */
   return: number;

@@ -22,7 +22,7 @@ interface Call {
 export interface Write extends Call {
   /** The write's effects on keys, in the order of its operations. An acknowledged write that changed nothing has none. */
   changes: { key: string; value: Value }[];
-  /** The header's revision of the answer. */
+  /** The revision in the response's header. */
   revision?: number;
 }
 
@@ -31,7 +31,7 @@ export interface Read extends Call {
   /** The range's keys. */
   includes: (key: string) => boolean;
   found: { key: string; value: string; modRevision: number }[];
-  /** The header's revision of the answer. */
+  /** The revision in the response's header. */
   revision: number;
   /** A serializable read may be stale. */
   serializable?: boolean;
@@ -122,25 +122,25 @@ function matchWrites(revisions: ReadonlyMap<number, Change[]>, writes: readonly 
 
 /** A write that starts after a response must have a higher revision, and a read at least the same. */
 function checkRealTime(revisions: ReadonlyMap<number, Change[]>, writes: readonly Write[], reads: readonly Read[]): string[] {
-  interface Placed extends Call {
+  interface OrderedCall extends Call {
     revision: number;
     /** Whether the call created this revision. */
-    made: boolean;
+    createsRevision: boolean;
   }
   const { owner } = matchWrites(revisions, writes);
-  const placed: Placed[] = [
-    ...[...owner].map(([revision, w]) => ({ ...w, revision, made: true })),
-    ...writes.filter((w) => w.revision !== undefined && w.changes.length === 0).map((w) => ({ ...w, revision: w.revision!, made: false })),
-    ...reads.filter((r) => !r.serializable).map((r) => ({ ...r, made: false })),
+  const calls: OrderedCall[] = [
+    ...[...owner].map(([revision, w]) => ({ ...w, revision, createsRevision: true })),
+    ...writes.filter((w) => w.revision !== undefined && w.changes.length === 0).map((w) => ({ ...w, revision: w.revision!, createsRevision: false })),
+    ...reads.filter((r) => !r.serializable).map((r) => ({ ...r, createsRevision: false })),
   ];
-  const byCall = placed.toSorted((a, b) => a.call - b.call);
-  const byReturn = placed.toSorted((a, b) => a.return - b.return);
+  const byCall = calls.toSorted((a, b) => a.call - b.call);
+  const byReturn = calls.toSorted((a, b) => a.return - b.return);
   const violations: string[] = [];
-  let newest: Placed | undefined;
+  let newest: OrderedCall | undefined;
   let n = 0;
   for (const p of byCall) {
     for (; byReturn[n]!.return < p.call; n++) if (!newest || byReturn[n]!.revision > newest.revision) newest = byReturn[n];
-    if (!newest || newest.revision < p.revision || (newest.revision === p.revision && !p.made)) continue;
+    if (!newest || newest.revision < p.revision || (newest.revision === p.revision && !p.createsRevision)) continue;
     violations.push(`${nameOf(p)} has revision ${p.revision}, but began after ${nameOf(newest)} was told ${newest.revision}`);
   }
   return violations;

@@ -7,7 +7,7 @@ import { dropCached } from "./files.ts";
 export interface Segment {
   readonly path: string;
   readonly number: number;
-  /** The first index that it may contain. */
+  /** The first index that the segment may contain. */
   readonly firstIndex: number;
 }
 

@@ -96,7 +96,7 @@ test("entries of any size, the identity and the hard state round-trip", async ()
   );
 });
 
-test("a segment cut off anywhere loses no more than the batches that the cut is in", async () => {
+test("a segment truncated at any offset keeps all batches before that offset", async () => {
   const batches = [1, 3, 1, 2, 1];
   const dir = await written(batches);
   const path = join(dir, files(dir)[0]!);

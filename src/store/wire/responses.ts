@@ -34,7 +34,7 @@ function begin(size: number): void {
 
 function varint(n: number): void {
   let rest = n;
-  // Above 2^31 there are no bit operations.
+  // Bit operations do not work above 2^31.
   for (; rest > 0x7fff_ffff; rest = Math.floor(rest / 0x80)) out[at++] = (rest % 0x80) | 0x80;
   for (; rest >= 0x80; rest >>>= 7) out[at++] = (rest & 0x7f) | 0x80;
   out[at++] = rest;
@@ -61,7 +61,7 @@ function message(tag: number, size: number): void {
 
 /** The response header for one member and term. */
 export class ResponseHeader {
-  /** Cluster and member. */
+  /** The encoded cluster ID and member ID. */
   readonly #identity: Uint8Array;
   readonly term: number;
 
@@ -91,7 +91,7 @@ export class ResponseHeader {
   }
 }
 
-/** The header within the answers of a transaction has only the revision. */
+/** The headers of a transaction's inner responses have only the revision. */
 const inner = new ResponseHeader(0n, 0n, 0);
 
 function keyValueSize(v: Version): number {

@@ -5,7 +5,7 @@ import type * as networkingV1 from "../../../src/api/gen/networking/v1.ts";
 import { addressIn } from "../../../src/api/rules/ip.ts";
 import type { ModelPod } from "../../../src/calico/felix/testing/reference.ts";
 import { stagedKinds } from "../../../src/calico/flow-logs/staged.ts";
-import { endText, portText, reasonText } from "../../../src/client/flow-text.ts";
+import { endpointText, portText, reasonText } from "../../../src/client/flow-text.ts";
 import type { HttpTransport } from "../../../src/client/http.ts";
 import { defaultConfig } from "../../../src/client/kubeconfig.ts";
 import { collection, networkPolicies, services } from "../../../src/client/resources.ts";
@@ -32,7 +32,7 @@ export async function checkFlowLogs(
   using admin = servicesOf(config);
   const flowsOf = async (verdict: Filter) =>
     (await admin.flows.listFlows({ namespace: "x", verdict })).flows.map(
-      (flow) => `${endText(flow.source)} ${endText(flow.destination)} ${portText(flow)}: ${reasonText(flow.verdict)}`,
+      (flow) => `${endpointText(flow.source)} ${endpointText(flow.destination)} ${portText(flow)}: ${reasonText(flow.verdict)}`,
     );
   const logged = async (verdict: Filter, lines: readonly string[]) => {
     let found: string[] = [];

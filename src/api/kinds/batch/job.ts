@@ -87,13 +87,13 @@ function validateTemplateUpdate(template: batch.JobSpec["template"], old: batch.
 }
 
 function jobStatus(j: batch.Job): string {
-  const is = (type: string) => j.status?.conditions?.some((c) => c.type === type && c.status === "True");
-  if (is("Complete")) return "Complete";
-  if (is("Failed")) return "Failed";
+  const hasCondition = (type: string) => j.status?.conditions?.some((c) => c.type === type && c.status === "True");
+  if (hasCondition("Complete")) return "Complete";
+  if (hasCondition("Failed")) return "Failed";
   if (j.metadata.deletionTimestamp) return "Terminating";
-  if (is("Suspended")) return "Suspended";
-  if (is("FailureTarget")) return "FailureTarget";
-  return is("SuccessCriteriaMet") ? "SuccessCriteriaMet" : "Running";
+  if (hasCondition("Suspended")) return "Suspended";
+  if (hasCondition("FailureTarget")) return "FailureTarget";
+  return hasCondition("SuccessCriteriaMet") ? "SuccessCriteriaMet" : "Running";
 }
 
 function jobDuration(j: batch.Job): string {

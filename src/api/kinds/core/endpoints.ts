@@ -31,11 +31,11 @@ export const endpoints: Rules<core.Endpoints> = {
       if (!s.addresses?.length && !s.notReadyAddresses?.length) errors.required(at, "must specify `addresses` or `notReadyAddresses`");
       for (const key of ["addresses", "notReadyAddresses"] as const)
         (s[key] ?? []).forEach((a, j) => {
-          const each = `${at}.${key}[${j}]`;
-          if (a.hostname) errors.names(`${each}.hostname`, a.hostname, dns1123Label(a.hostname));
-          if (a.nodeName !== undefined) errors.names(`${each}.nodeName`, a.nodeName, dns1123Subdomain(a.nodeName));
-          validateEndpointIP(a.ip, `${each}.ip`, errors);
-          if (!isAddress(withoutLeadingZeros(a.ip))) errors.invalid(`${each}.ip`, a.ip, "must be a valid IP address");
+          const addressField = `${at}.${key}[${j}]`;
+          if (a.hostname) errors.names(`${addressField}.hostname`, a.hostname, dns1123Label(a.hostname));
+          if (a.nodeName !== undefined) errors.names(`${addressField}.nodeName`, a.nodeName, dns1123Subdomain(a.nodeName));
+          validateEndpointIP(a.ip, `${addressField}.ip`, errors);
+          if (!isAddress(withoutLeadingZeros(a.ip))) errors.invalid(`${addressField}.ip`, a.ip, "must be a valid IP address");
         });
       (s.ports ?? []).forEach((p, j) => errors.port(`${at}.ports[${j}].port`, p.port));
     });

@@ -43,10 +43,10 @@ export const event: Rules<core.Event> = {
   /** An event must be in its involved object's namespace. With eventTime, it also needs a reporter and a reason. */
   validate(e, errors) {
     const { namespace = "" } = e.metadata;
-    const about = e.involvedObject?.namespace ?? "";
+    const involvedNamespace = e.involvedObject?.namespace ?? "";
     const allowsClusterScoped = namespace === "default" || (e.eventTime && namespace === "kube-system");
-    if (about ? !e.eventTime && about !== namespace : !allowsClusterScoped)
-      errors.invalid("involvedObject.namespace", about, "does not match event.namespace");
+    if (involvedNamespace ? !e.eventTime && involvedNamespace !== namespace : !allowsClusterScoped)
+      errors.invalid("involvedObject.namespace", involvedNamespace, "does not match event.namespace");
     if (!e.eventTime) return;
     const { reportingComponent: reporter = "" } = e;
     if (!reporter) errors.required("reportingComponent");

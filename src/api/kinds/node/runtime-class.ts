@@ -4,7 +4,7 @@ import { dns1123Label } from "../../names.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
 import { IMMUTABLE } from "../../validation/errors.ts";
 import { validateLabels } from "../../validation/meta.ts";
-import { overhead } from "../../validation/quantities.ts";
+import { validateOverhead } from "../../validation/quantities.ts";
 import { validateTolerations } from "../../validation/tolerations.ts";
 import { deprecatedLabel } from "../../warnings/node-labels.ts";
 import type { Rules } from "../model/kind.ts";
@@ -21,7 +21,7 @@ export const runtimeClass: Rules<node.RuntimeClass> = {
     validateTolerations(taken, "scheduling.tolerations", errors);
     const keys = (taken ?? []).map(({ key, operator, value, effect }) => JSON.stringify([key, operator, value, effect]));
     for (const i of repeatedIndexes(keys)) errors.duplicate(`scheduling.tolerations[${i}]`, taken![i]);
-    if (r.overhead) overhead(r.overhead.podFixed, "overhead", errors);
+    if (r.overhead) validateOverhead(r.overhead.podFixed, "overhead", errors);
     if (old && r.handler !== old.handler) errors.invalid("handler", r.handler, IMMUTABLE);
   },
   warnings: ({ scheduling }) =>

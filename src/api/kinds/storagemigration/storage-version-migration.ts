@@ -7,7 +7,7 @@ import type { Rules } from "../model/kind.ts";
 
 type Migration = storagemigration.StorageVersionMigration;
 
-const is = (migration: Migration | undefined, type: string) =>
+const hasCondition = (migration: Migration | undefined, type: string) =>
   migration?.status?.conditions?.some((c) => c.type === type && c.status === "True") ?? false;
 
 export const storageVersionMigration: Rules<Migration> = {
@@ -30,15 +30,15 @@ export const storageVersionMigration: Rules<Migration> = {
     if (old?.status?.resourceVersion && old.status.resourceVersion !== resourceVersion)
       errors.invalid("status.resourceVersion", resourceVersion ?? "", IMMUTABLE);
     validateConditions(conditions, "status.conditions", errors);
-    const [running, succeeded, failed] = ["Running", "Succeeded", "Failed"].map((type) => is(migration, type));
+    const [running, succeeded, failed] = ["Running", "Succeeded", "Failed"].map((type) => hasCondition(migration, type));
     // From 1.36 on, the controller clears the Running condition in a second update.
     const isExclusive = running && !errors.gates.has("MigrationRunningWhileFinished");
     const contradictions = [
       [succeeded && failed, "Both success and failed conditions cannot be true at the same time"],
       [succeeded && isExclusive, "Running condition cannot be true when success condition is true"],
       [failed && isExclusive, "Running condition cannot be true when failed condition is true"],
-      [is(old, "Succeeded") && !succeeded, "Success condition cannot be set to false once it is true"],
-      [is(old, "Failed") && !failed, "Failed condition cannot be set to false once it is true"],
+      [hasCondition(old, "Succeeded") && !succeeded, "Success condition cannot be set to false once it is true"],
+      [hasCondition(old, "Failed") && !failed, "Failed condition cannot be set to false once it is true"],
     ] as const;
     for (const [holds, why] of contradictions) if (holds) errors.invalid("status.conditions", conditions, why);
   },
@@ -49,7 +49,7 @@ export const storageVersionMigration: Rules<Migration> = {
       return [
         name(m),
         group ? `${resource}.${group}` : resource,
-        ["Failed", "Succeeded", "Running"].find((type) => is(m, type)) ?? "Unknown",
+        ["Failed", "Succeeded", "Running"].find((type) => hasCondition(m, type)) ?? "Unknown",
       ];
     },
   },

@@ -41,16 +41,16 @@ class Authorizer extends AuthzValue {
 class Check extends AuthzValue {
   readonly type;
   readonly by: Authorizer;
-  readonly about: Omit<Attributes, "user" | "verb">;
+  readonly attributes: Omit<Attributes, "user" | "verb">;
   constructor(kind: typeof pathType, by: Authorizer, about: Omit<Attributes, "user" | "verb">) {
     super();
     this.type = kind;
     this.by = by;
-    this.about = about;
+    this.attributes = about;
   }
   /** A copy of this check with more attributes. */
   of(more: Partial<NonNullable<Attributes["resource"]>>): Check {
-    return new Check(resourceType, this.by, { path: "", resource: { ...this.about.resource!, ...more } });
+    return new Check(resourceType, this.by, { path: "", resource: { ...this.attributes.resource!, ...more } });
   }
 }
 
@@ -75,7 +75,7 @@ function pathCheck(by: Authorizer, path: string): Check {
   return new Check(pathType, by, { path });
 }
 
-const decide = ({ by, about }: Check, verb: string) => new Decision(by.allowed({ ...about, user: by.user, verb }));
+const decide = ({ by, attributes }: Check, verb: string) => new Decision(by.allowed({ ...attributes, user: by.user, verb }));
 
 const unitCost = fixed(1);
 /** The cost limit allows two checks per expression. */

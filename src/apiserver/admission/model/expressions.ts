@@ -22,7 +22,6 @@ import type { KubeObject } from "../../../api/object.ts";
 import { aggregated } from "../../../api/status.ts";
 import type { Attributes, UserInfo } from "../../model/request.ts";
 import { authorizerFunctions, authorizerTypes, authorizerValue, requestResource } from "./authorizer.ts";
-import { patchTypes } from "./patch-types.ts";
 
 const text: Schema = { type: "string" };
 const number: Schema = { type: "integer" };
@@ -89,6 +88,18 @@ const always: Readonly<Record<string, types.Type>> = {
   namespaceObject: declared(typeOfSchema(namespace)!),
 };
 const authorizer = { authorizer: authorizerTypes.authorizer, "authorizer.requestResource": authorizerTypes.resource };
+
+
+const jsonPatchType = types.object(
+  "JSONPatch",
+  new Map(Object.entries({ op: types.stringType, from: types.stringType, path: types.stringType, value: types.dynType })),
+);
+
+/** The CEL types that mutations construct: JSONPatch{…}, and Object{…}, Object.spec{…} and so on with any fields. */
+function patchTypes(name: string): types.Type | undefined {
+  if (name === jsonPatchType.name) return jsonPatchType;
+  return /^Object($|\.)/.test(name) ? types.object(name) : undefined;
+}
 
 const patching = { types: patchTypes, functions: { ...authorizerFunctions, ...jsonPatch } };
 

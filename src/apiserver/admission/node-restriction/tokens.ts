@@ -27,8 +27,8 @@ export async function podToken(nodeRequest: NodeRequest): Promise<void> {
   const { user } = request.context;
   const { name, namespace } = metadata;
   // An administrator can authorize more audiences (KEP-4412). The audience is checked as the resource.
-  const about = { group: "", version: "v1", resource: audience, ...(namespace && { namespace }), ...(name && { name }) };
-  if (await source.allowed({ user, verb: "request-serviceaccounts-token-audience", path: "", resource: about })) return;
+  const audienceResource = { group: "", version: "v1", resource: audience, ...(namespace && { namespace }), ...(name && { name }) };
+  if (await source.allowed({ user, verb: "request-serviceaccounts-token-audience", path: "", resource: audienceResource })) return;
   throw refuse(
     `audience ${JSON.stringify(audience)} not found in pod spec volume, ${user.name} is not authorized to request tokens for this audience`,
   );

@@ -148,7 +148,7 @@ describe("in a cluster", () => {
     expect((await s.call("PATCH", path, debug({}), type)).code).toBe(200);
   });
 
-  test("a template that would violate it is stored with a warning", async () => {
+  test("a template that would violate the standard is stored with a warning", async () => {
     const template = { metadata: { labels: { a: "b" } }, spec: { hostPID: true, containers: [container(hardened)] } };
     const spec = { selector: { matchLabels: { a: "b" } }, template };
     const { code, headers } = await s.call("POST", "/apis/apps/v1/namespaces/guarded/deployments", { metadata: { name: "d" }, spec });

@@ -89,12 +89,12 @@ export function checkMutatingPolicy(
   gates?: FeatureGates,
 ): readonly FieldError[] {
   const errors = new Errors(gates);
-  const { mutations = [], reinvocationPolicy: again } = spec;
+  const { mutations = [], reinvocationPolicy } = spec;
   const scope = checkCommon(spec, old?.spec, errors, true);
   if (mutations.length === 0) errors.required("spec.mutations", "mutations must contain at least one item");
   for (const [i, mutation] of mutations.entries()) checkMutation(mutation, scope, errors, `spec.mutations[${i}]`);
-  if (!again) errors.required("spec.reinvocationPolicy");
-  else if (!["IfNeeded", "Never"].includes(again)) errors.notSupported("spec.reinvocationPolicy", again, ["IfNeeded", "Never"]);
+  if (!reinvocationPolicy) errors.required("spec.reinvocationPolicy");
+  else if (!["IfNeeded", "Never"].includes(reinvocationPolicy)) errors.notSupported("spec.reinvocationPolicy", reinvocationPolicy, ["IfNeeded", "Never"]);
   return errors.list;
 }
 

@@ -53,21 +53,21 @@ export async function mutate(request: AdmissionRequest, sets: readonly PolicySet
     const found = await matchPolicy(policy, own, request, source, (why, binding) => failures.push(failure(policy, binding, why)));
     for (const use of found?.uses ?? []) invocations.push({ ...use, policy, as: found!.as });
   }
-  let again = false;
+  let needsReinvocation = false;
   for (const invocation of invocations) {
     const { policy, binding, param } = invocation;
     const key = [policy.name, binding.metadata.name, param?.metadata.namespace, param?.metadata.name].join("/");
     const { isMet, isApplied, changed, errors } = await invoke(invocation, request, source, !before || round.shouldReinvoke(key));
     if (policy.spec.failurePolicy !== "Ignore") failures.push(...errors.map((why) => failure(policy, binding, why, "Invalid")));
     if (changed) round.changed();
-    again ||= isApplied;
+    needsReinvocation ||= isApplied;
     if (isMet) round.recordInvocation(key, policy.spec.reinvocationPolicy);
   }
   // Unlike a webhook, a policy is also reinvoked for its own mutation, even one that changed nothing.
-  if (again) round.changed();
+  if (needsReinvocation) round.changed();
   round.saveSnapshot(request.object);
   if (failures.length > 0) throw refusal(request, failures);
-  return again ? "again" : undefined;
+  return needsReinvocation ? "again" : undefined;
 }
 
 /** @param shouldMutate if false, only the policy's match conditions are evaluated */

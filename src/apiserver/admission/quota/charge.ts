@@ -39,10 +39,10 @@ export function charge({ metadata, spec, status }: core.ResourceQuota, write: Qu
   const increased = names.filter((name) => added.has(name));
   if (increased.length === 0) return undefined;
   const next = new Map(increased.map((name) => [name, sumOf(parseQuantity(used[name]!), added.get(name)!)]));
-  const over = subresource === "status" ? [] : increased.filter((name) => next.get(name)!.nano > parseQuantity(hard[name]!).nano);
-  if (over.length > 0) {
-    const requested = formatUsage(over, (name) => formatQuantity(added.get(name)!));
-    const [usedText, limitedText] = [formatUsage(over, (name) => used[name]!), formatUsage(over, (name) => hard[name]!)];
+  const exceeded = subresource === "status" ? [] : increased.filter((name) => next.get(name)!.nano > parseQuantity(hard[name]!).nano);
+  if (exceeded.length > 0) {
+    const requested = formatUsage(exceeded, (name) => formatQuantity(added.get(name)!));
+    const [usedText, limitedText] = [formatUsage(exceeded, (name) => used[name]!), formatUsage(exceeded, (name) => hard[name]!)];
     throw new QuotaExceeded(`exceeded quota: ${metadata.name}, requested: ${requested}, used: ${usedText}, limited: ${limitedText}`);
   }
   return { ...used, ...Object.fromEntries([...next].map(([name, quantity]) => [name, formatQuantity(quantity)])) };

@@ -22,19 +22,19 @@ export async function mutate(
   const round = before ?? new ReinvocationContext<Hook>();
   before?.resume(request.object);
   rounds.set(request, round);
-  let again = false;
+  let needsReinvocation = false;
   for (const [i, hook] of hooksOf(configurations).entries()) {
     if (before && !round.shouldReinvoke(hook)) continue;
     const invocation = await invocationOf(hook, request, source, true);
     if (!invocation) continue;
     if (await callMutatingHook(request, invocation, `round_${before ? 1 : 0}_index_${i}`, source)) {
       round.changed();
-      again = true;
+      needsReinvocation = true;
     }
     round.recordInvocation(hook, hook.webhook.reinvocationPolicy);
   }
   round.saveSnapshot(request.object);
-  return again ? "again" : undefined;
+  return needsReinvocation ? "again" : undefined;
 }
 
 /** Calls a webhook, and resolves with whether it changed the object. `auditKeySuffix` is part of the audit annotation keys. */

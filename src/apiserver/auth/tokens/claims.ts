@@ -58,9 +58,9 @@ function textsOf(value: Value): string[] {
 
 /** Compiles an authenticator's expressions, and adds compilation errors to `errors`. */
 export function claimReader(config: JwtConfig, at: string, errors: Errors): ClaimReader {
-  const compile = (source: string | undefined, field: string, over: "claims" | "user", isRule = false): Compiled | undefined => {
+  const compile = (source: string | undefined, field: string, variable: "claims" | "user", isRule = false): Compiled | undefined => {
     if (!source) return undefined;
-    const compiled = compileExpression(source, { variables: variables[over] });
+    const compiled = compileExpression(source, { variables: variables[variable] });
     if ("error" in compiled) errors.invalid(`${at}.${field}`, source, compiled.error);
     else if (isRule && compiled.type.name !== "bool") errors.invalid(`${at}.${field}`, source, "must evaluate to bool");
     else return compiled;
@@ -71,13 +71,13 @@ export function claimReader(config: JwtConfig, at: string, errors: Errors): Clai
   const name = compile(username?.expression, `${maps}.username.expression`, "claims");
   const groupList = compile(groups?.expression, `${maps}.groups.expression`, "claims");
   const id = compile(uid?.expression, `${maps}.uid.expression`, "claims");
-  const more = extra.flatMap(({ key, valueExpression }, i) => {
+  const extraMappings = extra.flatMap(({ key, valueExpression }, i) => {
     const compiled = compile(valueExpression, `${maps}.extra[${i}].valueExpression`, "claims");
     return compiled ? [{ key, compiled }] : [];
   });
-  const rules = (list: readonly { expression?: string; message?: string }[] | undefined, field: string, over: "claims" | "user"): Rule[] =>
+  const rules = (list: readonly { expression?: string; message?: string }[] | undefined, field: string, variable: "claims" | "user"): Rule[] =>
     (list ?? []).flatMap(({ expression = "", message }, i) => {
-      const compiled = compile(expression, `${field}[${i}].expression`, over, true);
+      const compiled = compile(expression, `${field}[${i}].expression`, variable, true);
       return compiled ? [{ compiled, source: expression, message }] : [];
     });
   const claimRules = rules(config.claimValidationRules, "claimValidationRules", "claims");
@@ -93,7 +93,7 @@ export function claimReader(config: JwtConfig, at: string, errors: Errors): Clai
       if (typeof mappedUid !== "string") throw new Error("uid claim expression must return a string");
       const mappedExtra: Record<string, string[]> = {};
       if (typeof claims.jti === "string" && claims.jti) mappedExtra[CREDENTIAL_ID_KEY] = [`JTI=${claims.jti}`];
-      for (const { key, compiled } of more) {
+      for (const { key, compiled } of extraMappings) {
         const texts = textsOf(run(compiled, "claims", value));
         if (texts.length > 0) mappedExtra[key] = texts;
       }

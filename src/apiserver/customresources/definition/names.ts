@@ -16,8 +16,8 @@ export function acceptNames({ spec, status }: CustomResourceDefinition, others: 
   const resources = new Set(taken.flatMap(({ plural, singular = "", shortNames = [] }) => [plural, singular, ...shortNames]));
   const kinds = new Set(taken.flatMap(({ kind, listKind = "" }) => [kind, listKind]));
   const wanted = spec.names;
-  const had: Names = status?.acceptedNames ?? { plural: "", kind: "" };
-  const accepted: Names = { ...had };
+  const previous: Names = status?.acceptedNames ?? { plural: "", kind: "" };
+  const accepted: Names = { ...previous };
   let conflict: NamesVerdict["conflict"];
   const refuse = (what: string, names: readonly string[]) => {
     const messages = names.map((name) => `${JSON.stringify(name)} is already in use`);
@@ -25,13 +25,13 @@ export function acceptNames({ spec, status }: CustomResourceDefinition, others: 
   };
   const requestName = (field: "plural" | "singular" | "kind" | "listKind", used: ReadonlySet<string>) => {
     const name = wanted[field] ?? "";
-    if (name !== (had[field] ?? "") && used.has(name)) refuse(`${field[0]!.toUpperCase()}${field.slice(1)}`, [name]);
+    if (name !== (previous[field] ?? "") && used.has(name)) refuse(`${field[0]!.toUpperCase()}${field.slice(1)}`, [name]);
     else accepted[field] = name;
   };
   requestName("plural", resources);
   requestName("singular", resources);
-  if (!deepEqual(wanted.shortNames ?? [], had.shortNames ?? [])) {
-    const lost = (wanted.shortNames ?? []).filter((name) => !had.shortNames?.includes(name) && resources.has(name));
+  if (!deepEqual(wanted.shortNames ?? [], previous.shortNames ?? [])) {
+    const lost = (wanted.shortNames ?? []).filter((name) => !previous.shortNames?.includes(name) && resources.has(name));
     if (lost.length > 0) refuse("ShortNames", lost);
     else if (wanted.shortNames?.length) accepted.shortNames = wanted.shortNames;
     else delete accepted.shortNames;

@@ -89,7 +89,7 @@ export function checkDefinitionStatus({ status = {} }: CustomResourceDefinition)
 function leniencyFor(definition: CustomResourceDefinition, old: CustomResourceDefinition): Leniency {
   const before = unify(old.spec);
   const schemas = schemasOf(before);
-  const some = (holds: (schema: JSONSchemaProps) => boolean) => schemas.some((schema) => someSchema(schema, holds));
+  const some = (predicate: (schema: JSONSchemaProps) => boolean) => schemas.some((schema) => someSchema(schema, predicate));
   const versions = new Map(old.spec.versions.map((v) => [v.name, v]));
   const same = definition.spec.versions.filter((v) => versions.has(v.name) && deepEqual(v.schema, versions.get(v.name)!.schema));
   const now = unify(definition.spec);
@@ -148,7 +148,7 @@ function checkStored(stored: readonly string[], versions: readonly CustomResourc
 }
 
 function checkSpec(spec: Unified, errors: Errors, lenient: Leniency): void {
-  const { group, scope, versions, common, names, preserveUnknownFields: keeps = false } = spec;
+  const { group, scope, versions, common, names, preserveUnknownFields: preservesUnknown = false } = spec;
   if (!group) errors.required("spec.group");
   else if (dns1123Subdomain(group).length > 0) errors.invalid("spec.group", group, dns1123Subdomain(group).join(","));
   else if (!group.includes(".")) errors.invalid("spec.group", group, "should be a domain with at least one dot");
@@ -156,10 +156,10 @@ function checkSpec(spec: Unified, errors: Errors, lenient: Leniency): void {
   else if (scope !== "Cluster" && scope !== "Namespaced") errors.notSupported("spec.scope", scope, ["Cluster", "Namespaced"]);
   checkSchemasGiven(spec, errors, lenient);
   const schemas = schemasOf(spec);
-  const some = (holds: (schema: JSONSchemaProps) => boolean) => schemas.some((schema) => someSchema(schema, holds));
-  if (keeps && some((s) => s.default !== undefined && s.default !== null))
+  const some = (predicate: (schema: JSONSchemaProps) => boolean) => schemas.some((schema) => someSchema(schema, predicate));
+  if (preservesUnknown && some((s) => s.default !== undefined && s.default !== null))
     errors.invalid("spec.preserveUnknownFields", true, "must be false in order to use defaults in the schema");
-  const structural = !keeps || !lenient.notStructural || some(hasDefaultOrExtension);
+  const structural = !preservesUnknown || !lenient.notStructural || some(hasDefaultOrExtension);
   /** `name` is undefined for the shared fields, whose schema has another path. */
   const contents = (version: Unified["common"], name: string | undefined, at: string, hasStatus: boolean) => {
     const unchanged = { ...lenient, costs: lenient.unchanged.has(name ?? versions[0]?.name ?? "") };
@@ -194,7 +194,7 @@ function checkSpec(spec: Unified, errors: Errors, lenient: Leniency): void {
     "spec.",
     [common, ...versions].some((v) => v.subresources?.status),
   );
-  checkConversion(spec.conversion, keeps, errors, lenient);
+  checkConversion(spec.conversion, preservesUnknown, errors, lenient);
 }
 
 const hasDefaultOrExtension = (s: JSONSchemaProps): boolean =>
@@ -326,13 +326,13 @@ function checkSelectable(
 /** The decoder sets a missing required list to null. */
 const reviewsOf = (webhook: WebhookConversion | undefined): readonly string[] => webhook?.conversionReviewVersions ?? [];
 
-function checkConversion(conversion: CustomResourceConversion | undefined, keeps: boolean, errors: Errors, lenient: Leniency): void {
+function checkConversion(conversion: CustomResourceConversion | undefined, preservesUnknown: boolean, errors: Errors, lenient: Leniency): void {
   if (!conversion) return;
   const at = "spec.conversion";
   const { strategy, webhook } = conversion;
   const { clientConfig } = webhook ?? {};
   const reviews = reviewsOf(webhook);
-  if (strategy !== "None" && keeps) errors.invalid(`${at}.strategy`, strategy, "must be None if spec.preserveUnknownFields is true");
+  if (strategy !== "None" && preservesUnknown) errors.invalid(`${at}.strategy`, strategy, "must be None if spec.preserveUnknownFields is true");
   if (!strategy) errors.required(`${at}.strategy`);
   else if (strategy !== "None" && strategy !== "Webhook") errors.notSupported(`${at}.strategy`, strategy, ["None", "Webhook"]);
   if (strategy !== "Webhook") {

@@ -71,8 +71,8 @@ function published(schema: JSONSchemaProps, dialect: Dialect): Document {
   for (const name of publishedKeywords) if (schema[name] !== undefined) document[name] = schema[name];
   const { nullable, properties, additionalProperties } = schema;
   const items = itemsOf(schema);
-  const keeps = schema["x-kubernetes-preserve-unknown-fields"] === true;
-  const bare = dialect === 2 && (nullable || keeps);
+  const preservesUnknown = schema["x-kubernetes-preserve-unknown-fields"] === true;
+  const bare = dialect === 2 && (nullable || preservesUnknown);
   if (items && !bare) document.items = published(items, dialect);
   if (properties && !bare && Object.keys(properties).length > 0) document.properties = mapped(properties, dialect);
   if (typeof additionalProperties === "object") document.additionalProperties = published(additionalProperties, dialect);
@@ -84,12 +84,12 @@ function published(schema: JSONSchemaProps, dialect: Dialect): Document {
     if (schema.not) document.not = published(schema.not, dialect);
     if (schema["x-kubernetes-int-or-string"]) document.anyOf ??= [{ type: "integer" }, { type: "string" }];
   } else {
-    if (nullable || (document.type === "array" && !document.items) || (keeps && document.type === "object")) delete document.type;
+    if (nullable || (document.type === "array" && !document.items) || (preservesUnknown && document.type === "object")) delete document.type;
     const required = (schema.required ?? []).filter((name) => bare || !properties?.[name]?.nullable);
     if (required.length > 0) document.required = required;
     else delete document.required;
   }
-  if (schema["x-kubernetes-embedded-resource"] && !(dialect === 2 && keeps)) {
+  if (schema["x-kubernetes-embedded-resource"] && !(dialect === 2 && preservesUnknown)) {
     document.properties = { ...(document.properties as Document | undefined), ...resourceFields(dialect) };
     document.required = [...new Set([...((document.required as string[] | undefined) ?? []), "kind", "apiVersion"])];
   }

@@ -4,7 +4,7 @@ import type { CustomResourceDefinition, JSONSchemaProps } from "../../../api/gen
 import type { KubeObject } from "../../../api/object.ts";
 import type { MutableObject } from "../../model/object.ts";
 import type { Versions } from "../../registry/versions.ts";
-import { dropNulls, fillDefaults, fits, type Json, prune } from "../schema/fields.ts";
+import { dropNulls, fillDefaults, isNormalized, type Json, prune } from "../schema/fields.ts";
 import { Converter, type SendReview } from "./conversion.ts";
 import { schemaOfVersion } from "./schema.ts";
 
@@ -16,7 +16,7 @@ export function versionsOf(definition: CustomResourceDefinition, version: string
   /** Prunes and defaults an object with its own version's current schema. */
   const current = (stored: KubeObject) => {
     const schema = schemas.get(stored.apiVersion ?? "");
-    if (schema && stored.metadata.generation && fits(stored as unknown as Json, schema)) return stored;
+    if (schema && stored.metadata.generation && isNormalized(stored as unknown as Json, schema)) return stored;
     const object = copy(stored) as KubeObject;
     object.metadata.generation ??= 1;
     fit(object, schema);

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { deepEqual } from "../../../api/equal.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { rounds } from "../../../testing/seed.ts";
-import { dropNulls, fillDefaults, fits, type Json, prune } from "./fields.ts";
+import { dropNulls, fillDefaults, isNormalized, type Json, prune } from "./fields.ts";
 
 const names = fc.constantFrom("a", "b", "metadata");
 const { value, schema } = fc.letrec<{ value: Json; schema: JSONSchemaProps }>((tie) => ({
@@ -34,7 +34,7 @@ const { value, schema } = fc.letrec<{ value: Json; schema: JSONSchemaProps }>((t
 test("an object that fits its schema is left alone by pruning and defaulting", () => {
   let fitting = 0;
   const property = fc.property(fc.dictionary(names, value, { minKeys: 1 }), schema, (object, given) => {
-    if (!fits(object, given)) return true;
+    if (!isNormalized(object, given)) return true;
     fitting++;
     const next = structuredClone<Json>(object);
     prune(next, given);

@@ -28,18 +28,18 @@ export function prune(object: Json, schema: JSONSchemaProps | undefined): string
   return removed.sort();
 }
 
-/** @param keeping whether an enclosing list preserves unknown fields */
-function pruneValue(value: Json, schema: JSONSchemaProps | undefined, path: string, removed: string[], keeping = false): void {
-  const keeps = keeping || schema?.["x-kubernetes-preserve-unknown-fields"] === true;
-  if (keeps && !schema) return;
-  if (Array.isArray(value)) for (const [i, item] of value.entries()) pruneValue(item, itemsOf(schema), `${path}[${i}]`, removed, keeps);
+/** @param isInPreservingList whether an enclosing list preserves unknown fields */
+function pruneValue(value: Json, schema: JSONSchemaProps | undefined, path: string, removed: string[], isInPreservingList = false): void {
+  const preservesUnknown = isInPreservingList || schema?.["x-kubernetes-preserve-unknown-fields"] === true;
+  if (preservesUnknown && !schema) return;
+  if (Array.isArray(value)) for (const [i, item] of value.entries()) pruneValue(item, itemsOf(schema), `${path}[${i}]`, removed, preservesUnknown);
   if (!isObject(value)) return;
   for (const name in value) {
     if (schema?.["x-kubernetes-embedded-resource"] && metaFields.has(name)) continue;
     const known = schemaOf(schema, name);
     const at = child(path, name);
     if (known || schema?.additionalProperties === true) pruneValue(value[name]!, known, at, removed);
-    else if (!keeps) {
+    else if (!preservesUnknown) {
       delete value[name];
       if (removed.length < MAX_STRICT_ERRORS) removed.push(at);
     }
@@ -98,13 +98,13 @@ function fill(value: Json, schema: JSONSchemaProps | undefined, defaultOf: (sche
 }
 
 /** True only if pruning, dropping nulls and defaulting would all leave an object as it is. Copies nothing. */
-export const fits = (object: Json, schema: JSONSchemaProps): boolean => fitsValue(object, schema, false, true);
+export const isNormalized = (object: Json, schema: JSONSchemaProps): boolean => isValueNormalized(object, schema, false, true);
 
-function fitsValue(value: Json, schema: JSONSchemaProps | undefined, keeping: boolean, isResource = false): boolean {
+function isValueNormalized(value: Json, schema: JSONSchemaProps | undefined, isInPreservingList: boolean, isResource = false): boolean {
   if (typeof value !== "object" || value === null) return !isUnwantedNull(value, schema);
-  const keeps = keeping || schema?.["x-kubernetes-preserve-unknown-fields"] === true;
-  if (keeps && !schema) return true;
-  if (Array.isArray(value)) return value.every((item) => fitsValue(item, itemsOf(schema), keeps));
+  const preservesUnknown = isInPreservingList || schema?.["x-kubernetes-preserve-unknown-fields"] === true;
+  if (preservesUnknown && !schema) return true;
+  if (Array.isArray(value)) return value.every((item) => isValueNormalized(item, itemsOf(schema), preservesUnknown));
   const properties = schema?.properties;
   for (const name in properties) if (properties[name]!.default !== undefined && !Object.hasOwn(value, name)) return false;
   const hasMeta = isResource || schema?.["x-kubernetes-embedded-resource"] === true;
@@ -112,8 +112,8 @@ function fitsValue(value: Json, schema: JSONSchemaProps | undefined, keeping: bo
     const known = schemaOf(schema, name);
     const isMeta = hasMeta && metaFields.has(name);
     if (known || isMeta || schema?.additionalProperties === true) {
-      if (!fitsValue(value[name]!, known, isMeta)) return false;
-    } else if (!keeps) return false;
+      if (!isValueNormalized(value[name]!, known, isMeta)) return false;
+    } else if (!preservesUnknown) return false;
   }
   return true;
 }

@@ -30,7 +30,7 @@ function checkLevel(schema: JSONSchemaProps, errors: Errors, at: string, level: 
   const { type = "", properties = {}, additionalProperties } = schema;
   const items = itemsOf(schema);
   const embedded = schema["x-kubernetes-embedded-resource"] === true;
-  const keeps = schema["x-kubernetes-preserve-unknown-fields"] === true;
+  const preservesUnknown = schema["x-kubernetes-preserve-unknown-fields"] === true;
   const either = schema["x-kubernetes-int-or-string"] === true;
   if (type === "array" && !items) errors.required(`${at}.items`, "must be specified");
   if (items) checkLevel(items, errors, `${at}.items`, "item");
@@ -38,7 +38,7 @@ function checkLevel(schema: JSONSchemaProps, errors: Errors, at: string, level: 
   if (additionalProperties !== undefined && level === "root")
     errors.forbidden(`${at}.additionalProperties`, "must not be used at the root");
   if (typeof additionalProperties === "object") checkLevel(additionalProperties, errors, `${at}.additionalProperties`, "field");
-  if (either && keeps)
+  if (either && preservesUnknown)
     errors.invalid(`${at}.x-kubernetes-preserve-unknown-fields`, true, "must be false if x-kubernetes-int-or-string is true");
   if (either && embedded)
     errors.invalid(`${at}.x-kubernetes-embedded-resource`, true, "must be false if x-kubernetes-int-or-string is true");
@@ -47,12 +47,12 @@ function checkLevel(schema: JSONSchemaProps, errors: Errors, at: string, level: 
     const why = "must be object if x-kubernetes-embedded-resource is true";
     if (type === "") errors.required(`${at}.type`, why);
     else errors.invalid(`${at}.type`, type, why);
-  } else if (type === "" && !either && !keeps) errors.required(`${at}.type`, needsType[level]);
+  } else if (type === "" && !either && !preservesUnknown) errors.required(`${at}.type`, needsType[level]);
   if (embedded && additionalProperties !== undefined)
     errors.forbidden(`${at}.additionalProperties`, "must not be used if x-kubernetes-embedded-resource is set");
   if (level === "root" && type !== "" && type !== "object") errors.invalid(`${at}.type`, type, "must be object at the root");
   if (level === "root" || embedded) checkResource(properties, errors, at, level);
-  if (embedded && !keeps && Object.keys(properties).length === 0)
+  if (embedded && !preservesUnknown && Object.keys(properties).length === 0)
     errors.required(
       `${at}.properties`,
       "must not be empty if x-kubernetes-embedded-resource is true without x-kubernetes-preserve-unknown-fields",

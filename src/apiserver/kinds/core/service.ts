@@ -21,11 +21,11 @@ function keepAllocated(spec: Spec, before: Spec): void {
     spec.ipFamilyPolicy ??= before.ipFamilyPolicy;
   }
   const ports = spec.ports ?? [];
-  const had = before.ports ?? [];
+  const oldPorts = before.ports ?? [];
   if (wantsPorts(spec) && wantsPorts(before)) {
     const used = new Set(ports.map((p) => p.nodePort).filter(Boolean));
     for (const p of ports) {
-      const same = had.find((b) => b.name === p.name);
+      const same = oldPorts.find((b) => b.name === p.name);
       if (!p.nodePort && same?.nodePort && !used.has(same.nodePort)) p.nodePort = same.nodePort;
     }
   }
@@ -43,8 +43,8 @@ function dropTypeDependent(spec: Spec, before: Spec): void {
   drop("allocateLoadBalancerNodePorts", balancer);
   drop("loadBalancerClass", balancer);
   drop("healthCheckNodePort", hasHealthCheck);
-  const had = new Set(before.ports?.map(({ nodePort }) => nodePort));
-  if (hasPorts(before) && !hasPorts(spec) && spec.ports?.every(({ nodePort }) => !nodePort || had.has(nodePort)))
+  const oldNodePorts = new Set(before.ports?.map(({ nodePort }) => nodePort));
+  if (hasPorts(before) && !hasPorts(spec) && spec.ports?.every(({ nodePort }) => !nodePort || oldNodePorts.has(nodePort)))
     for (const port of spec.ports) delete port.nodePort;
 }
 

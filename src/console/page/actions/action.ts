@@ -6,7 +6,7 @@ import type { Patch } from "../model/rollout.ts";
 import type { TabProps } from "../ui/tab.ts";
 
 export interface ActionProps<T = KubeObject> extends TabProps<T> {
-  /** The text of its button. */
+  /** The label of the action's button. */
   verb: string;
   /** Closes the dialog. The message reports the result if the action ran. */
   close(message?: string): void;

@@ -11,7 +11,7 @@ const IMAGE_KEY = "kubun-debug-image";
 /** Milliseconds. */
 const POLL_PERIOD = 300;
 
-/** Throws why the container cannot start. */
+/** Waits until the container runs. Throws with the reason if it cannot start. */
 async function untilRunning(path: string, name: string, signal: AbortSignal): Promise<void> {
   for (;;) {
     const { status } = await getJson<core.Pod>(path, { signal });

@@ -27,7 +27,7 @@ const remove = (kind: Kind, { namespace, name, uid }: Target): Promise<unknown> 
     preconditions: { uid },
   });
 
-/** Closing the dialog stops it. Throws an Error that names each object that was not deleted. */
+/** Closing the dialog cancels the remaining deletions. Throws an Error that names each object that was not deleted. */
 async function removeAll(kind: Kind, targets: readonly Target[], signal: AbortSignal): Promise<void> {
   const failures: string[] = [];
   for (const target of targets) {

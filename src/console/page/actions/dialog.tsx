@@ -34,7 +34,7 @@ export function Confirm({ action: { verb, kind, object, close }, subject, run, i
     setRunning(true);
     try {
       const message = await run(end.signal);
-      // Closing it returns the focus to the button that opened it.
+      // Closing the dialog returns the focus to the button that opened it.
       dialog.current?.close(message);
     } catch (error) {
       setProblem(error as Error);

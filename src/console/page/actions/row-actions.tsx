@@ -1,5 +1,5 @@
 /** @jsxImportSource preact */
-// The actions of a row in a list: a menu of all, or at once the one that a key chose.
+// The actions of a list's row: a menu of all actions, or the dialog of the one that a shortcut key selected.
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { KubeObject } from "../../../api/object.ts";
 import { useObject } from "../client/objects.ts";

@@ -2,7 +2,7 @@
 import type { Kind } from "../model/kind.ts";
 import { linkTo, withQuery } from "../ui/route.ts";
 
-/** The kinds whose Logs tab shows those of their pods. */
+/** The kinds whose Logs tab shows the logs of their pods. */
 export const workloadKinds = ["deployments.apps", "statefulsets.apps", "daemonsets.apps", "replicasets.apps", "jobs.batch", "services"];
 
 interface Shortcut {
@@ -10,7 +10,7 @@ interface Shortcut {
   title: string;
   tab: string;
   query?: Record<string, string>;
-  /** By default, all. */
+  /** The kinds that have this shortcut. Defaults to all. */
   kinds?: readonly string[];
 }
 
@@ -26,7 +26,7 @@ export const shortcutsOf = (kind: Kind, namespace: string | undefined, name: str
     .filter(({ kinds }) => kinds?.includes(kind.id) ?? true)
     .map((one) => ({ ...one, link: withQuery(linkTo(kind.id, namespace, name, one.tab), one.query ?? {}) }));
 
-/** Returns whether the key is one of them. */
+/** Opens the tab for a key, and returns whether the key is a shortcut. */
 export function followShortcut(key: string, ...object: Parameters<typeof shortcutsOf>): boolean {
   const found = shortcutsOf(...object).find((one) => one.key === key);
   if (found) location.hash = found.link;

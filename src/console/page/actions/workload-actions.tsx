@@ -86,7 +86,7 @@ export function Trigger(action: ActionProps<batch.CronJob>) {
       generateName: `${name}-manual-`,
       labels: template?.labels,
       annotations: { "cronjob.kubernetes.io/instantiate": "manual", ...template?.annotations },
-      // Without blockOwnerDeletion, which would need a permission on cronjobs/finalizers.
+      // Omit blockOwnerDeletion, which would need a permission on cronjobs/finalizers.
       ownerReferences: [{ apiVersion: "batch/v1", kind: "CronJob", name, uid, controller: true }],
     };
     const job = await sendJson<KubeObject>("POST", `/apis/batch/v1/namespaces/${namespace}/jobs`, {

@@ -2,7 +2,7 @@
 import { type ClusterFacts, FACTS_PATH } from "../../protocol.ts";
 import { getJson } from "./api.ts";
 
-/** It is loaded before the first view. A cluster without a name is called by its address. */
+/** The cluster's facts, which are loaded before the first view. An unnamed cluster is shown by its address. */
 export const cluster: ClusterFacts & { name: string } = { name: location.host };
 
 export async function loadClusterFacts(): Promise<void> {

@@ -9,7 +9,7 @@ export interface Created {
   kind: Kind;
   namespace: string | undefined;
   name: string;
-  /** The YAML that it was created from. */
+  /** The YAML from which the object was created. */
   source: string;
 }
 
@@ -18,11 +18,14 @@ export interface Outcome {
   problems: readonly Problem[];
 }
 
-/** Milliseconds before each look for a kind whose CRD was just created. */
+/** Milliseconds before each discovery attempt for a kind whose CRD was just created. */
 const discoveryDelays = [100, 400, 1000, 3000];
 
-/** The status codes that are about an object's own contents. Others may be about one that the text creates first, such as its namespace. */
-const isAboutContents = ({ code }: ApiError): boolean => [400, 409, 422].includes(code);
+/**
+ * Whether the error is caused by the object itself. Other errors may be due to an object that the text creates earlier, such as its
+ * namespace.
+ */
+const isContentError = ({ code }: ApiError): boolean => [400, 409, 422].includes(code);
 
 const sourceOf = ({ text }: Manifest): string => text.trim();
 
@@ -45,10 +48,10 @@ async function withNewKind(kinds: readonly Kind[], manifest: Manifest): Promise<
 
 export interface CreateOptions {
   kinds: readonly Kind[];
-  /** For objects that name none. */
+  /** The default namespace for objects that have none. */
   namespace: string;
   dryRun: boolean;
-  /** What an earlier attempt created from this text. It is not sent again. */
+  /** The objects that an earlier attempt created from this text. They are not sent again. */
   created: readonly Created[];
 }
 
@@ -58,13 +61,13 @@ export async function createAll(text: string, { kinds: listed, namespace, dryRun
   if (all.length === 0 && problems.length === 0) problems.push({ line: 1, message: "there is no object to create" });
   const manifests = all.filter((manifest) => !earlier.some(({ source }) => source === sourceOf(manifest)));
   const created = [...earlier];
-  // The page looks for new CRDs only now and then.
+  // The page polls discovery infrequently, so it may not know a new CRD yet.
   const kinds = manifests.every((manifest) => kindOf(listed, manifest)) ? listed : await discover();
-  /** Whether an earlier object of the text may be what this one lacks. */
+  /** Whether this object may depend on an earlier one in the text. */
   const mayDepend = (manifest: Manifest, error: ApiError): boolean => {
     const before = manifests.slice(0, manifests.indexOf(manifest));
-    if (!kindOf(kinds, manifest)) return before.some(({ kind }) => kind === "CustomResourceDefinition") && !isAboutContents(error);
-    return before.length > 0 && !isAboutContents(error);
+    if (!kindOf(kinds, manifest)) return before.some(({ kind }) => kind === "CustomResourceDefinition") && !isContentError(error);
+    return before.length > 0 && !isContentError(error);
   };
   for (const manifest of manifests)
     await post(manifest, kinds, namespace, true).catch((error: ApiError) => {

@@ -16,7 +16,7 @@ export interface Changes {
   changes: ChangeJson[];
   gaps: { from?: string; to: string }[];
   hasMore: boolean;
-  /** How many changes were read to find these, and their users. */
+  /** The number of changes that the search read, and the users who made them. */
   searched: number;
   users: Set<string>;
 }

@@ -7,7 +7,7 @@ import { ApiError, pause, request, stream } from "./api.ts";
 export interface LogSource {
   pod: core.Pod;
   container: string;
-  /** The prefix that is shown before its lines. */
+  /** The prefix that is shown before each line of this source. */
   label: string;
 }
 
@@ -15,7 +15,7 @@ export interface LogOptions {
   /** Reads the log of the container's previous instance. */
   previous: boolean;
   follow: boolean;
-  /** Without it and `sinceTime`, the whole log is read. */
+  /** If both this and `sinceTime` are absent, the whole log is read. */
   tailLines?: number;
   sinceTime?: string;
   signal?: AbortSignal;

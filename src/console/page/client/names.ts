@@ -7,7 +7,7 @@ import { METADATA_LIST } from "./objects.ts";
 
 export const MAX_NAMES = 5000;
 
-/** Their names only repeat those of other objects. */
+/** Kinds that the search skips, because their objects are named after other objects. */
 const DERIVED = /^(events|endpoints|componentstatuses)$|\.(metrics|coordination)\.k8s\.io$/;
 
 export interface Names {

@@ -28,7 +28,7 @@ export function podQuery(kind: Kind, object: KubeObject): ListQuery | undefined 
   return labelSelector ? { labelSelector } : undefined;
 }
 
-/** The first MAX_PODS that a query selects. */
+/** Returns the first MAX_PODS pods that a query selects. */
 export const usePods = (namespace: string | undefined, query: ListQuery | undefined): Loaded<core.Pod[]> =>
   useList<core.Pod>("pods", namespace, query && { ...query, limit: String(MAX_PODS) });
 

@@ -6,7 +6,7 @@ export interface Line {
   time: string;
   /** The container's name, with the pod's name if there are several pods. */
   source: string;
-  /** Without escape sequences. */
+  /** The line without escape sequences. */
   text: string;
   spans: readonly Span[];
 }

@@ -2,7 +2,7 @@
 import { isMap, isSeq, parseTree, type SyntaxTree, type YAMLMap } from "../../../api/config/syntax-tree.ts";
 
 export interface Problem {
-  /** From 1. */
+  /** The line number, starting at 1. */
   line: number;
   message: string;
 }
@@ -11,7 +11,7 @@ export interface Manifest {
   apiVersion: string;
   kind: string;
   namespace: string;
-  /** Its YAML, after as many empty lines as precede it, so that the server counts lines as the editor does. */
+  /** The document's YAML, padded with leading empty lines so that the server's line numbers match the editor's. */
   text: string;
   /** The line of a field such as "spec.containers[0].name", or of the nearest one above it that the text has. */
   lineOf(path: string): number;

@@ -10,7 +10,7 @@ export interface Patch {
 
 export interface Revision {
   number: number;
-  /** The ReplicaSet or ControllerRevision that records it. */
+  /** The ReplicaSet or ControllerRevision that records the revision. */
   record: KubeObject;
   images: readonly string[];
   cause: string | undefined;

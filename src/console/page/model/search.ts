@@ -1,7 +1,7 @@
 // Ranks kinds and objects by a part of their name.
 import type { Kind } from "./kind.ts";
 
-/** A kind, or with a name one of its objects. */
+/** A search result: a kind, or one of its objects if it has a name. */
 export interface Match {
   kind: Kind;
   namespace?: string | undefined;
@@ -9,7 +9,7 @@ export interface Match {
 }
 
 /** Among objects that match equally well, these come first. */
-const everydayKinds = [
+const commonKinds = [
   "pods",
   "deployments.apps",
   "statefulsets.apps",
@@ -29,7 +29,7 @@ function rankOf({ kind, namespace = "", name }: Match, wanted: string): number |
   }
   const lower = name.toLowerCase();
   if (lower === wanted) return Rank.wholeName;
-  // Further words narrow it down by kind or namespace: "web svc", "shop web".
+  // Additional words narrow the search by kind or namespace: "web svc", "shop web".
   const words = wanted.split(/[\s/]+/);
   const describes = (word: string) => namespace.startsWith(word) || kind.id.startsWith(word) || kind.shortNames.includes(word);
   const isNamed = words.some((word) => word && lower.includes(word));
@@ -42,13 +42,13 @@ export function search(all: readonly Match[], text: string, namespace: string): 
   const ranked = all.flatMap((match) => {
     const rank = rankOf(match, wanted);
     if (rank === undefined) return [];
-    const place = match.name === undefined ? 0 : everydayKinds.indexOf(match.kind.id);
-    const isElsewhere = Boolean(namespace && match.namespace && match.namespace !== namespace);
-    return { match, rank, isElsewhere, place: place < 0 ? everydayKinds.length : place };
+    const place = match.name === undefined ? 0 : commonKinds.indexOf(match.kind.id);
+    const isInOtherNamespace = Boolean(namespace && match.namespace && match.namespace !== namespace);
+    return { match, rank, isInOtherNamespace, place: place < 0 ? commonKinds.length : place };
   });
-  return ranked.sort((a, b) => a.rank - b.rank || +a.isElsewhere - +b.isElsewhere || a.place - b.place).map(({ match }) => match);
+  return ranked.sort((a, b) => a.rank - b.rank || +a.isInOtherNamespace - +b.isInOtherNamespace || a.place - b.place).map(({ match }) => match);
 }
 
 /** Whether no object could be a better match, so that there is no need to wait for the objects. */
-export const isCertain = (match: Match | undefined, text: string): boolean =>
+export const isBestPossible = (match: Match | undefined, text: string): boolean =>
   match !== undefined && rankOf(match, text.trim().toLowerCase())! <= Rank.kindPrefix;

@@ -25,7 +25,7 @@ const decoded = (base64: string | null): Uint8Array => Uint8Array.from(atob(base
 interface EntryProps {
   name: string;
   bytes: Uint8Array;
-  /** Its value is not in the page until the user asks for it. */
+  /** A secret value is not rendered until the user reveals it. */
   isSecret?: boolean;
 }
 

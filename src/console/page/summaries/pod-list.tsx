@@ -24,7 +24,7 @@ interface Props {
   pods: Loaded<readonly core.Pod[]>;
   /** Undefined for the pods of a node. */
   namespace: string | undefined;
-  /** Narrows the request for their metrics. */
+  /** Narrows the request for the pods' metrics. */
   labelSelector?: string;
   keep?(pod: core.Pod): boolean;
 }

@@ -40,7 +40,7 @@ export function TerminalTab({ object: pod }: TabProps<core.Pod>) {
     const hide = session.show(box.current!);
     return () => {
       hide();
-      // The user has seen how it ended.
+      // The user has already seen the session's exit status.
       if (session.ended.value) session.close();
     };
   }, [session]);

@@ -17,12 +17,12 @@ interface Props {
   /** A missing sample is null. */
   values: readonly (number | null)[];
   /** Formats a value. */
-  write(value: number): string;
+  format(value: number): string;
 }
 
 const darkScheme = matchMedia("(prefers-color-scheme: dark)");
 
-export function Chart({ title, times, values, write }: Props) {
+export function Chart({ title, times, values, format }: Props) {
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<UPlot>(null);
   const known = values.filter((value) => value !== null);
@@ -48,7 +48,7 @@ export function Chart({ title, times, values, write }: Props) {
           },
           axes: [
             { ...axis, size: 26, grid: { show: false }, values: (_, splits) => splits.map(formatTime) },
-            { ...axis, size: 58, values: (_, splits) => splits.map(write) },
+            { ...axis, size: 58, values: (_, splits) => splits.map(format) },
           ],
           series: [{}, { stroke: color, width: 2, fill: color.replace(")", ", 0.12)"), points: { show: false } }],
         },
@@ -69,11 +69,11 @@ export function Chart({ title, times, values, write }: Props) {
   }, []);
   useEffect(() => plot.current?.setData([[...times], [...values]]), [times, values]);
 
-  const range = known.length > 0 ? `between ${write(Math.min(...known))} and ${write(Math.max(...known))}` : "no data";
+  const range = known.length > 0 ? `between ${format(Math.min(...known))} and ${format(Math.max(...known))}` : "no data";
   return (
     <figure>
       <figcaption>
-        {title} <strong>{last === undefined ? "" : write(last)}</strong>
+        {title} <strong>{last === undefined ? "" : format(last)}</strong>
       </figcaption>
       <div ref={box} class="chart" role="img" aria-label={`${title} within the last hour: ${range}`} />
     </figure>

@@ -16,8 +16,8 @@ export const keyLabel = (key: string): string =>
     .replace(/\b[a-z]$/, (letter) => letter.toUpperCase());
 
 /**
- * Views come before the frame, and a handler that returns true ends the key's way.
- * @param handle gets the key's name
+ * Registers a key handler. A view's handlers run before the frame's, and returning true stops propagation.
+ * @param handle receives the key's name
  */
 export function useKeys(handle: (key: string, event: KeyboardEvent) => boolean, level: "view" | "frame" = "view"): void {
   const latest = useRef(handle);

@@ -1,15 +1,15 @@
-// What the user has begun and can come back to: terminals, and edits that are not saved.
+// Work in progress that survives navigation: terminals and unsaved edits.
 import { Shared } from "../client/shared.ts";
 
 export interface OpenWork {
   title: string;
-  /** The view that shows it. */
+  /** The URL of the view that shows the item. */
   link: string;
-  /** Absent if only its view can end it. */
+  /** Closes the item. Absent if only its view can close it. */
   close?(): void;
 }
 
-/** What is open, by a key that its view chooses. */
+/** The open items, by a key that each item's view chooses. */
 export class OpenItems<T extends OpenWork> extends Shared<ReadonlyMap<string, T>> {
   constructor() {
     super(new Map());
@@ -30,7 +30,7 @@ export interface Draft extends OpenWork {
   stored?: string;
 }
 
-/** They stay in memory, because a manifest may hold a Secret. */
+/** Drafts are kept only in memory, because a manifest may hold a Secret. */
 export const drafts = new OpenItems<Draft>();
 
 export const terminals = new OpenItems<OpenWork>();

@@ -10,7 +10,7 @@ import { ScrollArea } from "./scroll-area.tsx";
 
 interface CardProps {
   title: ComponentChildren;
-  /** Beside the title. */
+  /** Content that is shown beside the title. */
   aside?: ComponentChildren;
   /** The card shares a row with another one if the page is wide enough. */
   half?: boolean;
@@ -159,7 +159,7 @@ export function Meter({ used, of, label }: { used: number; of: number; label: st
   );
 }
 
-/** Its text is stored in the URL's `filter` parameter. */
+/** A filter input whose text is stored in the URL's `filter` parameter. */
 export const FilterField = ({ value, placeholder }: { value: string; placeholder: string }) => (
   <input
     type="search"

@@ -1,6 +1,6 @@
 /** @jsxImportSource preact */
 // The connections of pods, with the verdicts of network policies.
-import { endText, gapTexts, portText, reasonText, stagedText } from "../../../client/flow-text.ts";
+import { endpointText, gapTexts, portText, reasonText, stagedText } from "../../../client/flow-text.ts";
 import type { FlowEnd, ListFlowsResponse } from "../../../rpc/gen/kubun/cluster/v1/flows_pb.ts";
 import { request } from "../client/api.ts";
 import { usePolled } from "../client/objects.ts";
@@ -26,7 +26,7 @@ async function listFlows(params: object, signal: AbortSignal): Promise<ProtoJson
 }
 
 const renderEndpoint = (of: ProtoJson<FlowEnd> = {}) =>
-  String(of.kind) === "POD" ? <a href={linkTo("pods", of.namespace, of.name)}>{endText(of)}</a> : endText(of);
+  String(of.kind) === "POD" ? <a href={linkTo("pods", of.namespace, of.name)}>{endpointText(of)}</a> : endpointText(of);
 
 export function Flows({ query }: { query: URLSearchParams }) {
   const namespace = useNamespace();

@@ -18,18 +18,18 @@ const number =
 interface Metric {
   title: string;
   of: "cpu" | "memory" | "pods" | "requests" | "requestLatency" | "storeLatency";
-  write(value: number): string;
+  format(value: number): string;
   /** An omitted value means "unknown" if this is set, and 0 otherwise. */
   isOptional?: boolean;
 }
 
 const metrics: readonly Metric[] = [
-  { title: "CPU (cores)", of: "cpu", write: number(1), isOptional: true },
-  { title: "Memory", of: "memory", write: size, isOptional: true },
-  { title: "Pods", of: "pods", write: number(0) },
-  { title: "API requests per second", of: "requests", write: number(1) },
-  { title: "API latency (mean)", of: "requestLatency", write: number(1, " ms") },
-  { title: "etcd read latency", of: "storeLatency", write: number(1, " ms"), isOptional: true },
+  { title: "CPU (cores)", of: "cpu", format: number(1), isOptional: true },
+  { title: "Memory", of: "memory", format: size, isOptional: true },
+  { title: "Pods", of: "pods", format: number(0) },
+  { title: "API requests per second", of: "requests", format: number(1) },
+  { title: "API latency (mean)", of: "requestLatency", format: number(1, " ms") },
+  { title: "etcd read latency", of: "storeLatency", format: number(1, " ms"), isOptional: true },
 ];
 
 export function LastHour() {
@@ -56,10 +56,10 @@ export function LastHour() {
       ) : (
         <div class="charts">
           {metrics.map(
-            ({ title, write }, i) =>
+            ({ title, format }, i) =>
               // Simulated nodes report no usage.
               lines.values[i]!.some((value) => value !== null) && (
-                <Chart key={title} title={title} times={lines.times} values={lines.values[i]!} write={write} />
+                <Chart key={title} title={title} times={lines.times} values={lines.values[i]!} format={format} />
               ),
           )}
         </div>

@@ -19,14 +19,14 @@ kind: ${kind}
 metadata:
 ${namespaced ? `  namespace: ${namespace}\n` : ""}  name: `;
 
-const untried: Outcome = { created: [], problems: [] };
+const emptyOutcome: Outcome = { created: [], problems: [] };
 
 export function NewView({ kind, namespace }: { kind: Kind; namespace: string }) {
   const kinds = useKinds();
   const [targetNamespace, setTargetNamespace] = useState(namespace || "default");
   const draftKey = `new ${kind.id}`;
   const [text, setText] = useState(() => drafts.value.get(draftKey)?.text ?? skeleton(kind, targetNamespace));
-  const [{ created, problems }, setOutcome] = useState(untried);
+  const [{ created, problems }, setOutcome] = useState(emptyOutcome);
   const [state, setState] = useState<"running" | "checked">();
   const hasDraft = useShared(drafts).has(draftKey);
 
@@ -38,7 +38,7 @@ export function NewView({ kind, namespace }: { kind: Kind; namespace: string }) 
   const discard = () => {
     drafts.put(draftKey, undefined);
     setText(skeleton(kind, targetNamespace));
-    setOutcome(untried);
+    setOutcome(emptyOutcome);
   };
   const post = async (dryRun: boolean) => {
     setState("running");

@@ -24,7 +24,7 @@ import { ObjectHistory } from "./history.tsx";
 interface Tab {
   id: string;
   title: string;
-  /** Absent for the history, which is also shown without the object. */
+  /** The tab's content. Absent for the History tab, which is shown even if the object is deleted. */
   Body?: FunctionComponent<TabProps<never>>;
   /** The kinds that have this tab; by default, all. */
   kinds?: readonly string[];

@@ -21,7 +21,7 @@ const BLOCK = 4;
 /** How many rows are measured to choose a column's width. */
 const SAMPLE = 300;
 
-/** In `ch`, with the gap beside it. */
+/** The width in `ch`, including the gap after the checkbox. */
 const CHECKBOX_WIDTH = 3;
 
 const phone = matchMedia("(max-width: 40rem)");

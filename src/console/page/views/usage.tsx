@@ -7,8 +7,8 @@ import { count, size } from "../model/text.ts";
 import { Meter, ref, stacked, TableCard } from "../ui/parts.tsx";
 
 const resources = [
-  { title: "CPU", name: "cpu", write: (cores: number) => cores.toFixed(1), unit: " cores" },
-  { title: "Memory", name: "memory", write: size, unit: "" },
+  { title: "CPU", name: "cpu", format: (cores: number) => cores.toFixed(1), unit: " cores" },
+  { title: "Memory", name: "memory", format: size, unit: "" },
 ] as const;
 
 /** The list is empty if the cluster has no metrics. */
@@ -20,12 +20,12 @@ export function useMachines(nodes: readonly core.Node[]): Machine[] {
 export function UsageTiles({ machines }: { machines: readonly Machine[] }) {
   if (machines.length === 0) return null;
   const [used, capacity] = [totalOf(machines.map((one) => one.used)), totalOf(machines.map((one) => one.capacity))];
-  return resources.map(({ title, name, write, unit }) => (
+  return resources.map(({ title, name, format, unit }) => (
     <li key={name}>
       <a class="card" href={`#/nodes?sort=-${title}`}>
         <span>{title}</span>
-        <strong>{write(used[name])}</strong>
-        <span>{`of ${write(capacity[name])}${unit}`}</span>
+        <strong>{format(used[name])}</strong>
+        <span>{`of ${format(capacity[name])}${unit}`}</span>
         <Meter used={used[name]} of={capacity[name]} label={`${title} used on ${count(machines.length, "machine")}`} />
       </a>
     </li>
@@ -39,9 +39,9 @@ export const MachineTable = ({ machines }: { machines: readonly Machine[] }) => 
     columns={["Nodes", "CPU", "Memory"]}
     rows={machines.map(({ nodes, used, capacity }) => [
       stacked(nodes.map(({ metadata }) => ref("Node", metadata.name))),
-      ...resources.map(({ title, name, write, unit }) => [
+      ...resources.map(({ title, name, format, unit }) => [
         <Meter used={used[name]} of={capacity[name]} label={title} />,
-        `${write(used[name])} of ${write(capacity[name])}${unit}`,
+        `${format(used[name])} of ${format(capacity[name])}${unit}`,
       ]),
     ])}
   />

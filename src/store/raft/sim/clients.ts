@@ -79,10 +79,10 @@ export class Clients {
   #loop(client: number, pause: number): void {
     this.#schedule.after(this.#random.between(0, pause), () => {
       if (this.#stopped) return;
-      let over = false;
+      let isDone = false;
       const next = (name: number) => {
-        if (over) return;
-        over = true;
+        if (isDone) return;
+        isDone = true;
         this.#loop(name, pause);
       };
       // After a timeout, continue with a new client ID, because each client has one operation at a time.

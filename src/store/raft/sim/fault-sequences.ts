@@ -21,7 +21,7 @@ const weights = {
 const EVENT_TIMEOUT = 900;
 
 interface Trigger {
-  is: (machine: Machine, what: "status" | "commit" | "configuration", status?: Status) => boolean;
+  matches: (machine: Machine, what: "status" | "commit" | "configuration", status?: Status) => boolean;
   then: (machine: Machine) => void;
 }
 
@@ -59,7 +59,7 @@ export class FaultSequences {
   /** Called for a machine's event before any other machine learns of it. */
   onEvent(machine: Machine, what: "status" | "commit" | "configuration", status?: Status): void {
     const trigger = this.#trigger;
-    if (!trigger?.is(machine, what, status)) return;
+    if (!trigger?.matches(machine, what, status)) return;
     this.#trigger = undefined;
     trigger.then(machine);
   }
@@ -252,8 +252,8 @@ export class FaultSequences {
     this.#when((m, what, status) => m !== except && what === "status" && status?.role === "leader", then);
   }
 
-  #when(is: Trigger["is"], then: Trigger["then"]): void {
-    const trigger = { is, then };
+  #when(matches: Trigger["matches"], then: Trigger["then"]): void {
+    const trigger = { matches, then };
     this.#trigger = trigger;
     this.#cluster.schedule.after(EVENT_TIMEOUT, () => {
       if (this.#trigger === trigger) this.#finish();

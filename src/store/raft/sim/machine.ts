@@ -256,7 +256,7 @@ export class Machine {
     for (const entry of ready.committed) this.#apply(raft, entry);
     if (ready.committed.length > 0) raft.appliedTo(ready.committed.at(-1)!.index);
     for (const refused of ready.refused) this.#requests.onDropped(raft, refused);
-    for (const { context, index } of ready.reads) this.#requests.mayRead(context, index);
+    for (const { context, index } of ready.reads) this.#requests.setReadIndex(context, index);
     this.#requests.answerReads(() => this.#state.index);
   }
 

@@ -11,10 +11,10 @@ export interface Edit {
 export interface Mutant {
   name: string;
   edits: readonly Edit[];
-  /** Detecting it takes hundreds or thousands of seeds, too many for a test. */
+  /** Detecting this mutant takes hundreds or thousands of seeds, too many for a test. */
   rare?: boolean;
-  /** A seed that has detected it, which is tried first. */
-  shownBy?: number;
+  /** A seed that has detected this mutant, which is tried first. */
+  knownSeed?: number;
 }
 
 export const mutants: readonly Mutant[] = [
@@ -42,7 +42,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "terms are not on the disk",
-    shownBy: 225,
+    knownSeed: 225,
     edits: [
       {
         file: "sim/disk.ts",
@@ -53,7 +53,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "followers confirm before their disk does",
-    shownBy: 78,
+    knownSeed: 78,
     edits: [
       {
         file: "node.ts",
@@ -136,7 +136,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "two membership changes at once",
-    shownBy: 18,
+    knownSeed: 18,
     edits: [
       {
         file: "leader.ts",
@@ -173,7 +173,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "reads before the leader has committed in its term",
-    shownBy: 22,
+    knownSeed: 22,
     edits: [{ file: "leader.ts", find: "return this.node.log.termAt(this.node.commit) === this.node.term;", replace: "return true;" }],
   },
   {
@@ -213,7 +213,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "a lost append is never sent again",
-    shownBy: 96,
+    knownSeed: 96,
     edits: [{ file: "leader.ts", find: "p.needsResend = p.match < this.node.log.last;", replace: "" }],
   },
   {
@@ -229,7 +229,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "a lease counts from when the answer came",
-    shownBy: 94,
+    knownSeed: 94,
     edits: [{ file: "leader.ts", find: "m.sentAt + m.promise", replace: "this.node.options.clock() + m.promise" }],
   },
   {
@@ -239,7 +239,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "a promise to the leader is counted in ticks",
-    shownBy: 56,
+    knownSeed: 56,
     edits: [
       {
         file: "node.ts",
@@ -269,7 +269,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "what a full disk refused stays in the log",
-    shownBy: 23,
+    knownSeed: 23,
     edits: [{ file: "leader.ts", find: "    log.truncate(from);\n", replace: "" }],
   },
   {
@@ -283,7 +283,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "learners count",
-    shownBy: 57,
+    knownSeed: 57,
     edits: [
       {
         file: "quorum.ts",
@@ -299,7 +299,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "a leader that is removed takes another change before it goes",
-    shownBy: 106066,
+    knownSeed: 106066,
     edits: [{ file: "leader.ts", find: 'if (this.#stepDownIndex !== undefined) return "change-pending";', replace: "" }],
   },
 ];

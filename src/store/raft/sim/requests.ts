@@ -100,7 +100,7 @@ export class Requests {
   }
 
   /** Records a read's index. */
-  mayRead(context: number, index: number): void {
+  setReadIndex(context: number, index: number): void {
     const read = this.#reads.get(context);
     if (!read) return;
     this.#world.observer.reads(this.#id, index, read.minIndex);

@@ -20,7 +20,7 @@ test(`every invariant holds in ${histories} histories of crashes, partitions, me
   expect({ code, out }).toEqual({ code: 0, out: expect.stringContaining(`${histories} histories, 0 failures`) });
 }, 600_000);
 
-test("a seed is one history, the same every time", () => {
+test("a seed always produces the same history", () => {
   const traceOf = () => {
     const lines: string[] = [];
     const summary = simulate(42, { trace: (at, line) => lines.push(`${at} ${line}`) });

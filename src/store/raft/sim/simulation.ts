@@ -73,7 +73,7 @@ class Simulation {
         electionTicks: ELECTION,
         maxClockDrift: drift,
         heartbeatTicks: random.pick([1, 2]),
-        // Limits that short histories reach.
+        // Use limits that are small enough for short histories to reach.
         maxInflight: small ? random.pick([1, 2, 4]) : 256,
         maxMessageBytes: small ? random.pick(disruptsLeaders ? [1] : [1, 200, 1000]) : 512 * 1024,
         maxUncommittedBytes: small ? 2000 : 1 << 28,

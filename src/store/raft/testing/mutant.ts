@@ -9,7 +9,7 @@ const raft = join(import.meta.dirname, "..");
 
 /** The changed sources, by path. */
 const changed = new Map<string, string>();
-const { edits, shownBy } = mutants[Number(index)]!;
+const { edits, knownSeed } = mutants[Number(index)]!;
 for (const { file, find, replace } of edits) {
   const path = join(raft, file);
   const source = changed.get(path) ?? readFileSync(path, "utf8");
@@ -42,7 +42,7 @@ async function failingSeed(count: number): Promise<{ seed?: number; error?: stri
   if (count === 0) return {};
   const { simulate } = await import("../sim/simulation.ts");
   const seeds = Array.from({ length: count }, (_, i) => i + 1);
-  if (shownBy !== undefined) seeds.unshift(shownBy);
+  if (knownSeed !== undefined) seeds.unshift(knownSeed);
   for (const seed of seeds) {
     try {
       simulate(seed);

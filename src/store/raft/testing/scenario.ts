@@ -25,7 +25,7 @@ export class Member {
   pending: Written[] = [];
   /** Whether the disk only syncs when the script says so. */
   slow = false;
-  /** Milliseconds by which its clock is ahead of the others. */
+  /** Milliseconds by which this member's clock is ahead of the others. */
   ahead = 0;
 
   constructor(id: bigint, stored: StoredState, options: Partial<RaftConfig>) {

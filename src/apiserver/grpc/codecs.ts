@@ -4,7 +4,7 @@ import { Reader } from "../../api/codec/wire.ts";
 import type { Status } from "../../api/status.ts";
 import { Encoding, WatchEvent_Type as Type } from "../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
 import { elementsOf, membersOf } from "./json-parts.ts";
-import { invalid, rpcErrorFromBody, rpcErrorFromStatus } from "./refusal.ts";
+import { invalid, rpcErrorFromBody, rpcErrorFromStatus } from "./errors.ts";
 
 export interface KindName {
   apiVersion: string;
@@ -26,7 +26,7 @@ interface Event {
 }
 
 /** An object encoding: JSON or protobuf. */
-export interface Form {
+export interface ObjectCodec {
   /** The Accept header. */
   readonly accept: string;
   object(of: KindName, body: Uint8Array): Written;
@@ -46,7 +46,7 @@ const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.
 
 const asJson = (of: KindName, text: Buffer): Written => ({ ...of, content: { case: "json", value: text.toString().trimEnd() } });
 
-const json: Form = {
+const json: ObjectCodec = {
   accept: "application/json",
   object: (of, body) => asJson(of, bufferOf(body)),
   list(of, body) {
@@ -96,7 +96,7 @@ function fieldsOf(message: Uint8Array): Map<number, Uint8Array[]> {
 const asProtobuf = (of: KindName, value: Uint8Array): Written => ({ ...of, content: { case: "protobuf", value } });
 const textOf = (bytes: Uint8Array | undefined): string => (bytes ? bufferOf(bytes).toString() : "");
 
-const protobuf: Form = {
+const protobuf: ObjectCodec = {
   accept: "application/vnd.kubernetes.protobuf",
   object: (of, body) => asProtobuf(of, unwrapMessage(body).raw),
   list(of, body) {
@@ -126,10 +126,10 @@ const protobuf: Form = {
   },
 };
 
-const forms: Readonly<Record<number, Form>> = { [Encoding.UNSPECIFIED]: json, [Encoding.JSON]: json, [Encoding.PROTOBUF]: protobuf };
+const forms: Readonly<Record<number, ObjectCodec>> = { [Encoding.UNSPECIFIED]: json, [Encoding.JSON]: json, [Encoding.PROTOBUF]: protobuf };
 
-export function encodingOf(encoding: Encoding): Form {
-  const form = forms[encoding];
-  if (!form) throw invalid(`unknown encoding ${encoding}`);
-  return form;
+export function codecFor(encoding: Encoding): ObjectCodec {
+  const codec = forms[encoding];
+  if (!codec) throw invalid(`unknown encoding ${encoding}`);
+  return codec;
 }

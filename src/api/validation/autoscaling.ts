@@ -115,12 +115,12 @@ function validateScalingRules(rules: autoscaling.HPAScalingRules | undefined, fi
     errors.notSupported(`${field}.selectPolicy`, selectPolicy, ["Disabled", "Max", "Min"]);
   if (!policies?.length) errors.required(`${field}.policies`, "must specify at least one Policy");
   (policies ?? []).forEach((p, i) => {
-    const each = `${field}.policies[${i}]`;
-    if (!["Pods", "Percent"].includes(p.type)) errors.notSupported(`${each}.type`, p.type ?? "", ["Percent", "Pods"]);
-    if (!(p.value > 0)) errors.invalid(`${each}.value`, p.value ?? 0, "must be greater than zero");
-    if (!(p.periodSeconds > 0)) errors.invalid(`${each}.periodSeconds`, p.periodSeconds ?? 0, "must be greater than zero");
+    const policyField = `${field}.policies[${i}]`;
+    if (!["Pods", "Percent"].includes(p.type)) errors.notSupported(`${policyField}.type`, p.type ?? "", ["Percent", "Pods"]);
+    if (!(p.value > 0)) errors.invalid(`${policyField}.value`, p.value ?? 0, "must be greater than zero");
+    if (!(p.periodSeconds > 0)) errors.invalid(`${policyField}.periodSeconds`, p.periodSeconds ?? 0, "must be greater than zero");
     if (p.periodSeconds > MAX_PERIOD_SECONDS)
-      errors.invalid(`${each}.periodSeconds`, p.periodSeconds, `must be less than or equal to ${MAX_PERIOD_SECONDS}`);
+      errors.invalid(`${policyField}.periodSeconds`, p.periodSeconds, `must be less than or equal to ${MAX_PERIOD_SECONDS}`);
   });
   if (tolerance !== undefined && toNumber(tolerance) < 0)
     errors.invalid(`${field}.tolerance`, tolerance, "must be greater than or equal to 0");
