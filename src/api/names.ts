@@ -10,12 +10,12 @@ const SUBDOMAIN_REGEX = `${LABEL_REGEX}(\\.${LABEL_REGEX})*`;
 const QUALIFIED_REGEX = "([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]";
 const LABEL_VALUE_REGEX = `(${QUALIFIED_REGEX})?`;
 
-const whole = (regex: string) => new RegExp(`^(?:${regex})$`);
-const dnsLabel = whole(LABEL_REGEX);
-const dnsSubdomain = whole(SUBDOMAIN_REGEX);
-const qualified = whole(QUALIFIED_REGEX);
-const value = whole(LABEL_VALUE_REGEX);
-const service = whole("[a-z]([-a-z0-9]*[a-z0-9])?");
+const anchored = (regex: string) => new RegExp(`^(?:${regex})$`);
+const dnsLabel = anchored(LABEL_REGEX);
+const dnsSubdomain = anchored(SUBDOMAIN_REGEX);
+const qualified = anchored(QUALIFIED_REGEX);
+const value = anchored(LABEL_VALUE_REGEX);
+const service = anchored("[a-z]([-a-z0-9]*[a-z0-9])?");
 
 const tooLong = (limit: number, unit = "characters") => `must be no more than ${limit} ${unit}`;
 const bytes = (text: string) => (text.length < 22 ? text.length : Buffer.byteLength(text));

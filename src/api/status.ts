@@ -60,25 +60,25 @@ function failure(code: number, reason: string, message: string, details?: metaV1
   });
 }
 
-const named = (r: Named, name: string): metaV1.StatusDetails => ({
+const detailsOf = (r: Named, name: string): metaV1.StatusDetails => ({
   ...(name ? { name } : {}),
   ...(r.group ? { group: r.group } : {}),
   kind: r.resource,
 });
 
 export const notFound = (r: Named, name: string) =>
-  failure(404, "NotFound", `${qualified(r)} ${JSON.stringify(name)} not found`, named(r, name));
+  failure(404, "NotFound", `${qualified(r)} ${JSON.stringify(name)} not found`, detailsOf(r, name));
 export const alreadyExists = (r: Named, name: string) =>
-  failure(409, "AlreadyExists", `${qualified(r)} ${JSON.stringify(name)} already exists`, named(r, name));
+  failure(409, "AlreadyExists", `${qualified(r)} ${JSON.stringify(name)} already exists`, detailsOf(r, name));
 export const conflict = (r: Named, name: string, why: string) =>
-  failure(409, "Conflict", `Operation cannot be fulfilled on ${qualified(r)} ${JSON.stringify(name)}: ${why}`, named(r, name));
+  failure(409, "Conflict", `Operation cannot be fulfilled on ${qualified(r)} ${JSON.stringify(name)}: ${why}`, detailsOf(r, name));
 export const unauthorized = (why = "Unauthorized") => failure(401, "Unauthorized", why);
 export const forbidden = (r: Named, name: string, why: string) =>
   failure(
     403,
     "Forbidden",
     qualified(r) ? `${qualified(r)}${name ? ` ${JSON.stringify(name)}` : ""} is forbidden: ${why}` : `forbidden: ${why}`,
-    named(r, name),
+    detailsOf(r, name),
   );
 export const badRequest = (why: string) => failure(400, "BadRequest", why);
 export const entityTooLarge = (why: string) => failure(413, "RequestEntityTooLarge", `Request entity too large: ${why}`);
@@ -105,7 +105,7 @@ export const timeout = (why: string, seconds = 0) => failure(504, "Timeout", `Ti
 const reasons: Readonly<Record<number, string>> = { 400: "BadRequest", 403: "Forbidden", 404: "NotFound" };
 
 /** Wraps a plain-text error of a kubelet or a runtime in a Status, without gRPC's prefix. */
-export const spoken = (code: number, text: string): StatusError =>
+export const errorFromText = (code: number, text: string): StatusError =>
   failure(code, reasons[code] ?? "InternalError", text.trim().replace(/^(rpc error: code = \w+ desc = )+/, "") || `HTTP ${code}`);
 
 /** A reason that one field is refused (k8s.io/apimachinery/pkg/util/validation/field). */
@@ -148,7 +148,7 @@ export function invalid(kind: { group?: string; kind: string }, name: string, al
   if (all.length > MAX_CAUSES) texts.push(`only the first ${MAX_CAUSES} errors are listed`);
   const list = texts.length === 1 ? texts[0] : `[${texts.join(", ")}]`;
   return failure(422, "Invalid", `${qualified({ group: kind.group, resource: kind.kind })} ${JSON.stringify(name)} is invalid: ${list}`, {
-    ...named({ group: kind.group, resource: kind.kind }, name),
+    ...detailsOf({ group: kind.group, resource: kind.kind }, name),
     causes: errors.map((e) => ({ reason: e.reason as metaV1.CauseType, message: e.message, field: e.field })),
   });
 }

@@ -4,7 +4,7 @@
 import type { Duplex } from "node:stream";
 import { Hono } from "hono";
 import { componentMetrics, nativeHistograms } from "../api/features/component-metrics.ts";
-import { type Described, zPage, zPaths } from "../api/features/z-pages.ts";
+import { type ComponentInfo, zPage, zPaths } from "../api/features/z-pages.ts";
 import { internalError, StatusError, timeout, unauthorized } from "../api/status.ts";
 import { HealthResults } from "../platform/health-results.ts";
 import { logger } from "../platform/log.ts";
@@ -65,7 +65,7 @@ export interface AppOptions {
   configured: readonly ({ metrics(): string } | undefined)[];
   /** Undefined if auditing is off. */
   audit: Audit | undefined;
-  componentInfo: Described;
+  componentInfo: ComponentInfo;
 }
 
 interface Routed extends RequestInfo {

@@ -14,8 +14,8 @@ const PATH = "/api/v1/namespaces/default/pods";
 
 test("without gates an alpha field is dropped, and an alpha value refused", async () => {
   await using s = await startApiServer({ disabledAdmission: ["ServiceAccount"] });
-  const made = await s.call("POST", PATH, pod("a", {}));
-  expect([made.code, made.body.spec.containers[0].lifecycle]).toEqual([201, undefined]);
+  const created = await s.call("POST", PATH, pod("a", {}));
+  expect([created.code, created.body.spec.containers[0].lifecycle]).toEqual([201, undefined]);
   const refused = await s.call("POST", PATH, pod("b", larger));
   expect([refused.code, refused.body.message]).toEqual([
     422,
@@ -31,8 +31,8 @@ test("with their gates on, an alpha field and value are accepted, and are kept w
       ...options,
       featureGates: { ContainerStopSignals: true, TaintTolerationComparisonOperators: true },
     });
-    const made = await s.call("POST", PATH, pod("a", larger));
-    expect([made.code, made.body.spec.containers[0].lifecycle]).toEqual([201, { stopSignal: "SIGINT" }]);
+    const created = await s.call("POST", PATH, pod("a", larger));
+    expect([created.code, created.body.spec.containers[0].lifecycle]).toEqual([201, { stopSignal: "SIGINT" }]);
     const metrics = await fetch(`${s.server}/metrics`, { tls: { ca: s.ca, ...s.admin } });
     expect(await metrics.text()).toContain('kubernetes_feature_enabled{name="ContainerStopSignals",stage="ALPHA"} 1');
   }

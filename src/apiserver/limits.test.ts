@@ -73,10 +73,7 @@ describe.each([
 
   test("of a custom kind is pruned, defaulted and validated, and keeps 64-bit integers", async () => {
     const body = (ruled: string) =>
-      JSON.stringify(widget(name, { map: keys(n), numbers: [0], defaulted: [{}], ruled, stray: 1 })).replace(
-        "[0]",
-        "[9007199254740993]",
-      );
+      JSON.stringify(widget(name, { map: keys(n), numbers: [0], defaulted: [{}], ruled, stray: 1 })).replace("[0]", "[9007199254740993]");
     const refused = await send(s, post(WIDGETS, body("no")));
     expect(refused).toMatchObject({
       code: 422,

@@ -14,14 +14,14 @@ function counted(client: EtcdClient): { client: EtcdClient; asked: number; atOnc
   const result = { client, asked: 0, atOnce: () => true };
   const watch = client.watch.bind(client);
   client.watch = (...args) => {
-    const made = watch(...args);
-    result.atOnce = () => made.hasImmediateProgress;
-    const request = made.requestProgress.bind(made);
-    made.requestProgress = () => {
+    const opened = watch(...args);
+    result.atOnce = () => opened.hasImmediateProgress;
+    const request = opened.requestProgress.bind(opened);
+    opened.requestProgress = () => {
       result.asked++;
       request();
     };
-    return made;
+    return opened;
   };
   return result;
 }

@@ -64,7 +64,7 @@ export default componentCommand({
       controllers,
       rootCaPem: rootCaPem || config.ca,
       tokenKeyPem,
-      authorityOf: signerCaLookup(o),
+      signingCaOf: signerCaLookup(o),
       ...settings,
       clusterCidr: o["allocate-node-cidrs"] ? settings.clusterCidr : "",
     });

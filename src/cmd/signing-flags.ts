@@ -58,7 +58,7 @@ function caLoader(o: Readonly<Record<Name, string>>, prefix: "" | `${Kind}-`): (
 }
 
 /** Looks up a signer's CA, rereading the files each time because they may be replaced. Undefined if no CA is set. */
-export function signerCaLookup(o: Readonly<Record<Name, string>>): ManagerSettings["authorityOf"] {
+export function signerCaLookup(o: Readonly<Record<Name, string>>): ManagerSettings["signingCaOf"] {
   const general = caLoader(o, "");
   const own = new Map<string, () => KeyPair>();
   for (const kind of kinds) {

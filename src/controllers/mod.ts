@@ -4,7 +4,7 @@
 // and controller.ts watches and writes. replicaset/ is a short example, and framework/ has the shared code.
 
 import { gatesOf } from "../api/features/gates.ts";
-import { type Described, describe } from "../api/features/z-pages.ts";
+import { type ComponentInfo, describe } from "../api/features/z-pages.ts";
 import type { KubeObject } from "../api/object.ts";
 import { withDefaults } from "../api/options/settings.ts";
 import { EventRecorder, type EventSink } from "../client/events.ts";
@@ -45,7 +45,7 @@ const trackingInformers = (informers: InformerFactory, needs: UsedInformers): Co
 export class ControllerManager implements Component {
   readonly name = "kube-controller-manager";
   readonly metrics: Metrics;
-  readonly described: Described;
+  readonly described: ComponentInfo;
   readonly #options: ControllerManagerOptions;
   readonly #log: Logger;
   readonly #clock: Clock;
@@ -85,12 +85,12 @@ export class ControllerManager implements Component {
       events: (component) => this.#recorder(component),
     };
     const rows = enabledControllers(this.#options.controllers ?? ["*"]);
-    const { rootCaPem, tokenKeyPem, authorityOf, admitsNodes, components, loadBalancerClaims } = this.#options;
+    const { rootCaPem, tokenKeyPem, signingCaOf, admitsNodes, components, loadBalancerClaims } = this.#options;
     const settings: ManagerSettings = {
       ...withDefaults(managerOptions, this.#options),
       rootCaPem,
       tokenKeyPem,
-      authorityOf,
+      signingCaOf,
       admitsNodes,
       components,
       loadBalancerClaims,

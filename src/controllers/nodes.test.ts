@@ -113,18 +113,18 @@ describe("the node controller", () => {
 
   test("does not evict from the only node when it stops reporting", async () => {
     const c = await start("True");
-    await c.pass(120);
+    await c.advanceSeconds(120);
     expect(await c.taintsOf("n0")).toEqual(["unreachable:NoSchedule"]);
   });
 
   test("does not count time in suspend as missed heartbeats", async () => {
     const c = await start("True", "True");
-    await c.pass(20);
+    await c.advanceSeconds(20);
     c.api.writes.length = 0;
     c.clock.set(3_600_000);
-    await c.pass(20);
+    await c.advanceSeconds(20);
     expect(c.api.writes.filter((w) => w.target.resource === "nodes")).toEqual([]);
-    await c.pass(60);
+    await c.advanceSeconds(60);
     expect(await c.taintsOf("n0")).toEqual(["unreachable:NoSchedule"]);
   });
 });

@@ -108,9 +108,9 @@ export const controllerDescriptors: Record<string, ControllerDescriptor> = {
   "certificatesigningrequest-signing-controller": {
     account: "certificate-controller",
     aliases: ["csrsigning"],
-    make: async (ctx, { authorityOf, clusterSigningDuration }) =>
-      authorityOf
-        ? (await import("./certificates/signer.ts")).certificateSigningController(ctx, authorityOf, clusterSigningDuration, 5)
+    make: async (ctx, { signingCaOf, clusterSigningDuration }) =>
+      signingCaOf
+        ? (await import("./certificates/signer.ts")).certificateSigningController(ctx, signingCaOf, clusterSigningDuration, 5)
         : undefined,
   },
   "certificatesigningrequest-approving-controller": {

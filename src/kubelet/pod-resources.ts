@@ -3,7 +3,7 @@ import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { lasting } from "../api/rules/pods.ts";
+import { longRunningContainers } from "../api/rules/pods.ts";
 import type { Logger } from "../platform/log.ts";
 import { PodResourcesLister } from "../rpc/gen/kubelet/podresources_pb.ts";
 import { Code, RpcError } from "../rpc/model/types.ts";
@@ -62,7 +62,7 @@ function listPodResources(o: PodResourcesOptions, pods: readonly coreV1.Pod[]) {
   return pods.map((pod) => ({
     name: pod.metadata.name,
     namespace: pod.metadata.namespace,
-    containers: lasting(pod.spec).map((container) => containerResources(o, pod, container)),
+    containers: longRunningContainers(pod.spec).map((container) => containerResources(o, pod, container)),
   }));
 }
 

@@ -1,10 +1,10 @@
-// The control plane of `kubun up`, in this process and in memory. It opens a socket only on request.
+// The control plane of `kubun up`, in this process and in memory. The API server opens a socket only on request.
 import { FaultInjector } from "../apiserver/faults/injector.ts";
 import type { OffsetClock } from "../client/offset-clock.ts";
 import type { PlanePki } from "../cluster/certificates/plane-pki.ts";
 import { controlPlane, createApiServer, type Placement, type RunningPlane } from "../cluster/control-plane/control-plane.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
-// Imported here, so that they load with the library and not at each test's first start.
+// Import these modules here, so that they load with the library and not during a test's first start.
 import "../apiserver/mod.ts";
 import "../controllers/all.ts";
 import "../controllers/mod.ts";

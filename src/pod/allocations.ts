@@ -5,7 +5,7 @@ import { defaultGates, type FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { evaluationOf } from "../api/rules/deferred-resize.ts";
 import { memoryVolumesOf, resizesMemoryVolume } from "../api/rules/memory-volumes.ts";
-import { initAndRegularContainers, lasting } from "../api/rules/pods.ts";
+import { initAndRegularContainers, longRunningContainers } from "../api/rules/pods.ts";
 import { podQos } from "../api/rules/qos.ts";
 import { amount, podRequests } from "../api/rules/resources.ts";
 import { type AdmissionContext, admissionFailure, SHORTAGE } from "./admission.ts";
@@ -61,8 +61,8 @@ function withSizeLimits(pod: coreV1.Pod, limits: SizeLimits): coreV1.Pod {
 
 /** Whether a resize would change a running container's swap limit, which is derived from its memory request. */
 function changesSwap(pod: coreV1.Pod, held: coreV1.Pod, { swaps }: AdmissionContext): boolean {
-  const before = lasting(held.spec);
-  return lasting(pod.spec).some((c, i) => {
+  const before = longRunningContainers(held.spec);
+  return longRunningContainers(pod.spec).some((c, i) => {
     const restarts = c.resizePolicy?.some((p) => p.resourceName === "memory" && p.restartPolicy === "RestartContainer");
     return (
       !restarts &&

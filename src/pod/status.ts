@@ -2,7 +2,7 @@
 // (upstream's generateAPIPodStatus and getPhase).
 import type { FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { isSidecar, isTerminalPhase, lasting, sidecarsOf } from "../api/rules/pods.ts";
+import { isSidecar, isTerminalPhase, longRunningContainers, sidecarsOf } from "../api/rules/pods.ts";
 import { qosClass } from "../api/rules/qos.ts";
 import { canRestartAll, restartsAfter } from "../api/rules/restarts.ts";
 import { timestamp } from "../api/rules/time.ts";
@@ -131,7 +131,7 @@ function containersReady(pod: coreV1.Pod, statuses: coreV1.ContainerStatus[], ph
   const type = "ContainersReady";
   if (phase === "Succeeded") return no(type, "PodCompleted");
   if (phase === "Failed") return no(type, "PodFailed");
-  const specs = lasting(pod.spec);
+  const specs = longRunningContainers(pod.spec);
   const unknown = specs.filter((c) => !statuses.some((s) => s.name === c.name)).map((c) => c.name);
   const unready = specs.filter((c) => statuses.some((s) => s.name === c.name && !s.ready)).map((c) => c.name);
   const texts: string[] = [];

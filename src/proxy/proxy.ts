@@ -2,7 +2,7 @@
 // repairs changes by other programs.
 
 import { networkInterfaces } from "node:os";
-import { type Described, describe } from "../api/features/z-pages.ts";
+import { type ComponentInfo, describe } from "../api/features/z-pages.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import type { FlagValues } from "../api/options/settings.ts";
@@ -95,7 +95,7 @@ const TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time";
 export class KubeProxy implements Component, Status {
   readonly name = "kube-proxy";
   readonly metrics: Metrics;
-  readonly described: Described;
+  readonly described: ComponentInfo;
   readonly #options: ProxyOptions & ProxySettings;
   readonly #informers: InformerFactory;
   readonly #clock: Clock;

@@ -1,6 +1,6 @@
 // kube-proxy's health and metrics endpoints, at upstream's paths.
 
-import { type Described, zPaths, zResponse } from "../api/features/z-pages.ts";
+import { type ComponentInfo, zPaths, zResponse } from "../api/features/z-pages.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { Logger } from "../platform/log.ts";
 import { type HttpServer, serveHttp } from "../platform/runtime/serve-http.ts";
@@ -12,7 +12,7 @@ export interface Status {
   /** Whether the node is about to be deleted, and should get no new connections. */
   readonly isNodeTerminating: boolean;
   readonly metrics: MetricSource;
-  readonly described: Described;
+  readonly described: ComponentInfo;
 }
 
 /** The cluster autoscaler sets this on nodes that it is about to delete. */

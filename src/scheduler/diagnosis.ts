@@ -46,7 +46,11 @@ export interface Diagnosis {
   failedPreFilter?: boolean;
 }
 
-const excludedByName: Rejection = { plugin: "NodeAffinity", reasons: ["node(s) didn't satisfy plugin(s) [NodeAffinity]"], resolvable: false };
+const excludedByName: Rejection = {
+  plugin: "NodeAffinity",
+  reasons: ["node(s) didn't satisfy plugin(s) [NodeAffinity]"],
+  resolvable: false,
+};
 
 /** Decodes the kernel's verdict on the node, and returns the first plugin's rejection. */
 export function firstRejection(info: PodInfo, nodeInfo: NodeInfo, cache: Cache, rules: Rules = {}): Rejection | undefined {

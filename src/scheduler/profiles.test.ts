@@ -156,7 +156,11 @@ describe("a profile", () => {
   test("spreads pods of a Service by its default constraints", async () => {
     const defaultConstraints = [{ maxSkew: 1, topologyKey: "zone", whenUnsatisfiable: "DoNotSchedule" }];
     const profile = args("PodTopologySpread", { defaultConstraints, defaultingType: "List" });
-    await using c = await clusterWith(withProfile(profile), node("a", { labels: { zone: "a" } }), node("b", { labels: { zone: "b" }, cpu: "1" }));
+    await using c = await clusterWith(
+      withProfile(profile),
+      node("a", { labels: { zone: "a" } }),
+      node("b", { labels: { zone: "b" }, cpu: "1" }),
+    );
     await c.api.create(
       { ...services, namespace: "default" },
       { metadata: { name: "web", namespace: "default" }, spec: { selector: { app: "web" } } },

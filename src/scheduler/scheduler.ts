@@ -1,5 +1,5 @@
 // The scheduling loop: pops pods from the queue in batches, runs the scheduling cycle, and starts their bindings.
-import { type Described, describe } from "../api/features/z-pages.ts";
+import { type ComponentInfo, describe } from "../api/features/z-pages.ts";
 import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { type EventSink, referenceTo, SeriesRecorder } from "../client/events.ts";
 import { InformerFactory } from "../client/informer.ts";
@@ -63,7 +63,7 @@ const TIME_SLICE = 5;
 export class Scheduler implements Component {
   readonly name = "kube-scheduler";
   readonly metrics: Metrics;
-  readonly described: Described;
+  readonly described: ComponentInfo;
   readonly #informers: InformerFactory;
   readonly #ownsInformers: boolean;
   readonly #profiles: ReadonlyMap<string, Profile>;

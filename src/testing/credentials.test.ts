@@ -30,7 +30,7 @@ beforeAll(async () => {
     transport: as("system:kube-controller-manager"),
     rootCaPem: s.ca,
     tokenKeyPem: s.pki.serviceAccountKeys().privateKey,
-    authorityOf: () => s.pki.ca,
+    signingCaOf: () => s.pki.ca,
   });
   await manager.start();
   const admin = as("admin", "system:masters");

@@ -28,7 +28,7 @@ describe.skipIf(lacks("kubectl"))("with a real API server", () => {
     s = await startApiServer({ bootstrapTokens: true, tokens: [{ token: "guest", user: "guest", groups: ["guests"] }] });
     manager = new ControllerManager({
       transport: s.api.transport({ name: "system:kube-controller-manager", groups: ["system:authenticated"] }),
-      authorityOf: () => s.pki.ca,
+      signingCaOf: () => s.pki.ca,
     });
     await manager.start();
     await s.call("POST", "/api/v1/namespaces/kube-system/secrets", {

@@ -1,7 +1,7 @@
 // A fast path for the field set of a new object. It gives the same result as compare() against an empty object.
 import { type MergeType, untyped } from "../merge-type.ts";
-import { fieldSetText, quoted } from "./fieldset-text.ts";
 import { unownedMetadata } from "./compare.ts";
+import { fieldSetText, quoted } from "./fieldset-text.ts";
 
 type Json = Record<string, unknown>;
 

@@ -10,9 +10,9 @@ export interface VersionedSet {
   readonly set: FieldSet;
 }
 
-const named = ({ version, set }: VersionedSet): FieldSet => withNamedFields(mergeTypeOf(version.schema), set);
+const namedFieldsOf = ({ version, set }: VersionedSet): FieldSet => withNamedFields(mergeTypeOf(version.schema), set);
 const pathsOf = (version: Version, { value }: Versioned): FieldSet =>
-  named({ version, set: fieldSetOf(mergeTypeOf(version.schema), value) });
+  namedFieldsOf({ version, set: fieldSetOf(mergeTypeOf(version.schema), value) });
 const without = ({ schema }: Version, object: Versioned, set: FieldSet): Versioned =>
   object.with(remove(mergeTypeOf(schema), object.value, set));
 
@@ -22,7 +22,7 @@ const without = ({ schema }: Version, object: Versioned, set: FieldSet): Version
  */
 export function prune(object: Versioned, last: VersionedSet, managed: readonly VersionedSet[]): Versioned {
   const { version } = last;
-  const lastPaths = named(last);
+  const lastPaths = namedFieldsOf(last);
   const merged = withErrorContext("failed to convert merged object to last applied version", () => object.in(version));
   const isLast = (other: VersionedSet): number => Number(other.version.apiVersion === version.apiVersion);
   const lastFirst = managed.toSorted((a, b) => isLast(b) - isLast(a));
@@ -40,7 +40,11 @@ function addBackOwned(merged: Versioned, pruned: Versioned, managed: readonly Ve
     const set = sets.map(({ set }) => set).reduce((a, b) => union(a, b));
     merged = withErrorContext(`failed to convert merged object at version ${apiVersion}`, () => merged.in(version));
     pruned = withErrorContext(`failed to convert pruned object at version ${apiVersion}`, () => pruned.in(version));
-    pruned = without(version, merged, difference(pathsOf(version, merged), union(pathsOf(version, pruned), named({ version, set }))));
+    pruned = without(
+      version,
+      merged,
+      difference(pathsOf(version, merged), union(pathsOf(version, pruned), namedFieldsOf({ version, set }))),
+    );
   }
   return pruned;
 }

@@ -128,8 +128,8 @@ class Parser {
         const name = this.#fieldName();
         const bracket = optional || name.kind === "quoted" ? undefined : this.#try("(");
         if (bracket) expr = expandCall(this.#make, bracket.at, name.text, expr, this.#arguments());
-        else if (optional) expr = this.#make.call(dot.at, "_?._", expr, this.#make.literal(name.at, plain(name)));
-        else expr = this.#make.select(dot.at, expr, plain(name));
+        else if (optional) expr = this.#make.call(dot.at, "_?._", expr, this.#make.literal(name.at, unquoted(name)));
+        else expr = this.#make.select(dot.at, expr, unquoted(name));
         continue;
       }
       const bracket = this.#try("[");
@@ -218,9 +218,9 @@ class Parser {
       const optional = this.#try("?") !== undefined;
       const name = this.#fieldName();
       const colon = this.#expect(":");
-      return { optional, name: plain(name), at: colon.at, value: this.#expression() };
+      return { optional, name: unquoted(name), at: colon.at, value: this.#expression() };
     });
   }
 }
 
-const plain = (name: Token): string => (name.kind === "quoted" ? name.text.slice(1, -1) : name.text);
+const unquoted = (name: Token): string => (name.kind === "quoted" ? name.text.slice(1, -1) : name.text);

@@ -30,17 +30,17 @@ interface Budget {
   bytes: number;
 }
 
-function plain(value: unknown, budget: Budget, depth = 1): unknown {
+function toJsonValue(value: unknown, budget: Budget, depth = 1): unknown {
   budget.bytes -= 1 + (typeof value === "string" || value instanceof Uint8Array ? value.length : 0);
   if (budget.bytes < 0) throw new CborError("shared and packed CBOR values are not supported");
   if (typeof value === "bigint") return Number(value);
   if (typeof value !== "object" || value === null) return value === undefined ? null : value;
   if (depth > MAX_DEPTH) throw new CborError(`exceeded max depth of ${MAX_DEPTH}`);
-  if (Array.isArray(value)) return value.map((item) => plain(item, budget, depth + 1));
+  if (Array.isArray(value)) return value.map((item) => toJsonValue(item, budget, depth + 1));
   if (value instanceof Uint8Array) return text(value);
   if (value instanceof Date) return timestamp(value.getTime());
   if (value instanceof Tag) {
-    if (value.tag === SELF_DESCRIBED_TAG) return plain(value.value, budget, depth);
+    if (value.tag === SELF_DESCRIBED_TAG) return toJsonValue(value.value, budget, depth);
     const encoding = encodingsByTag[value.tag];
     if (encoding === undefined || !(value.value instanceof Uint8Array)) throw new CborError(`unexpected CBOR tag ${value.tag}`);
     budget.bytes -= value.value.length;
@@ -50,14 +50,14 @@ function plain(value: unknown, budget: Budget, depth = 1): unknown {
   const out: Record<string, unknown> = {};
   for (const [key, v] of value) {
     if (typeof key !== "string" && !(key instanceof Uint8Array)) throw new CborError("the keys of a CBOR map must be strings");
-    setKey(out, plain(key, budget) as string, plain(v, budget, depth + 1));
+    setKey(out, toJsonValue(key, budget) as string, toJsonValue(v, budget, depth + 1));
   }
   return out;
 }
 
 /** The JSON value of a body. Throws a CborError. */
 export function decodeCbor(bytes: Uint8Array): unknown {
-  return withCborErrors(() => plain(decoder.decode(bytes), { bytes: bytes.length }));
+  return withCborErrors(() => toJsonValue(decoder.decode(bytes), { bytes: bytes.length }));
 }
 
 /** Reports any failure, such as an invalid date, as a CborError. */
@@ -72,7 +72,9 @@ function withCborErrors<T>(read: () => T): T {
 
 /** The JSON values of a sequence (application/cbor-seq), as a watch sends them. Throws a CborError. */
 export function decodeCborSequence(bytes: Uint8Array): unknown[] {
-  return withCborErrors(() => ((decoder.decodeMultiple(bytes) ?? []) as unknown[]).map((item) => plain(item, { bytes: bytes.length })));
+  return withCborErrors(() =>
+    ((decoder.decodeMultiple(bytes) ?? []) as unknown[]).map((item) => toJsonValue(item, { bytes: bytes.length })),
+  );
 }
 
 /** A JSON value as one self-described item. */

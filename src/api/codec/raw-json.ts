@@ -68,7 +68,7 @@ export function valueOfJson(text: string): unknown {
   const known = values.get(text);
   if (known) return known;
   const value = JSON.parse(text) as unknown;
-  return isFields(text) ? keep(text, value as object) : value;
+  return isFields(text) ? intern(text, value as object) : value;
 }
 
 /** Go writes the members of fields in this order, and clients compare the bytes. */
@@ -79,7 +79,7 @@ const sorted = (value: object): object =>
       .map(([name, below]) => [name, sorted(below as object)]),
   );
 
-function keep(text: string, value: object): object {
+function intern(text: string, value: object): object {
   if (text.length > MAX_SHARED_LENGTH) return value;
   if (isUnique(text)) return withSharedParts(text, value as Fields);
   // Entries that are still in use will be added again.
@@ -135,5 +135,5 @@ export const isShared = (value: unknown): boolean => textsOf(value) !== undefine
 export function sharedFields<T extends object>(value: T): T {
   if (isShared(value)) return value;
   const text = fieldsJson(value);
-  return (values.get(text) ?? (isFields(text) ? keep(text, value) : value)) as T;
+  return (values.get(text) ?? (isFields(text) ? intern(text, value) : value)) as T;
 }

@@ -4,12 +4,12 @@ import type * as core from "../gen/core/v1.ts";
 import { pod } from "./pod.ts";
 
 const defaulted = (resources: core.ResourceRequirements, ...containers: core.ResourceRequirements[]) => {
-  const made: core.Pod = {
+  const result: core.Pod = {
     metadata: { name: "p" },
     spec: { resources, containers: containers.map((r, i) => ({ name: `c${i}`, resources: r })) },
   };
-  pod(made, defaultGates);
-  return made.spec.resources;
+  pod(result, defaultGates);
+  return result.spec.resources;
 };
 
 test("pod-level requests default to the containers' requests, or else to the pod's limits", () => {
@@ -34,9 +34,9 @@ test("hugepages of containers limit the pod that has them", () => {
 test("the pull policy defaults to Always for the latest tag", () => {
   const digest = `sha256:${"a".repeat(64)}`;
   const policy = (image: string) => {
-    const made: core.Pod = { metadata: { name: "p" }, spec: { containers: [{ name: "c", image }] } };
-    pod(made, defaultGates);
-    return made.spec.containers[0]!.imagePullPolicy;
+    const result: core.Pod = { metadata: { name: "p" }, spec: { containers: [{ name: "c", image }] } };
+    pod(result, defaultGates);
+    return result.spec.containers[0]!.imagePullPolicy;
   };
   const images = ["a", "localhost:5000/a", "a:latest", `a:latest@${digest}`, "a:1", `a@${digest}`, "NO IMAGE"];
   expect(images.map(policy)).toEqual(["Always", "Always", "Always", "Always", "IfNotPresent", "IfNotPresent", "IfNotPresent"]);

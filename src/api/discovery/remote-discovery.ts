@@ -18,19 +18,19 @@ export interface RemoteVersion {
 /** The discovery priorities of groups and versions that CRDs define. */
 export const customPriority = { group: 1000, version: 100 } as const;
 
-interface Described {
+interface ResourceDiscovery {
   readonly resource: string;
   readonly scope: string;
   readonly subresources?: object[];
 }
 
 /** Converts a legacy resource list to aggregated discovery. */
-export function aggregateRemote({ group, version, resources }: RemoteVersion): Described[] {
+export function aggregateRemote({ group, version, resources }: RemoteVersion): ResourceDiscovery[] {
   const responseKind = (r: metaV1.APIResource) =>
     r.kind ? { group: r.group || group, version: r.version || version, kind: r.kind } : { group: "", version: "", kind: "" };
   const scope = (r: metaV1.APIResource) => (r.namespaced ? "Namespaced" : "Cluster");
   const optional = (name: string, values: readonly string[] | undefined) => (values?.length ? { [name]: values } : {});
-  const found = new Map<string, Described>();
+  const found = new Map<string, ResourceDiscovery>();
   for (const r of resources.filter(({ name }) => !name.includes("/")))
     found.set(r.name, {
       resource: r.name,
@@ -40,13 +40,13 @@ export function aggregateRemote({ group, version, resources }: RemoteVersion): D
       verbs: r.verbs ?? [],
       ...optional("shortNames", r.shortNames),
       ...optional("categories", r.categories),
-    } as Described);
+    } as ResourceDiscovery);
   for (const r of resources) {
     const [, parent, subresource] = /^([^/]+)\/(.+)$/s.exec(r.name) ?? [];
     if (!parent) continue;
     // Metrics servers list subresources without their parent.
     const bare = { resource: parent, responseKind: { group: "", version: "", kind: "" }, scope: scope(r), singularResource: "", verbs: [] };
-    const above: Described = found.get(parent) ?? bare;
+    const above: ResourceDiscovery = found.get(parent) ?? bare;
     const own = { subresource, responseKind: responseKind(r), verbs: r.verbs ?? [] };
     found.set(parent, { ...above, subresources: [...(above.subresources ?? []), own] });
   }

@@ -31,12 +31,12 @@ test("a gate that is on keeps its fields, and one that is switched off drops the
 test("a cross-namespace reference is dropped as a whole", () => {
   const dataSourceRef = { kind: "VolumeSnapshot", name: "s" };
   const object = (ref?: object) => ({ spec: { ...(ref ? { dataSourceRef: ref } : {}), storageClassName: "c" } });
-  const there = object({ ...dataSourceRef, namespace: "other" });
-  dropDisabled(claim, defaultGates, there);
-  expect(there).toEqual(object());
-  const here = object(dataSourceRef);
-  dropDisabled(claim, defaultGates, here);
-  expect(here).toEqual(object(dataSourceRef));
+  const otherNamespace = object({ ...dataSourceRef, namespace: "other" });
+  dropDisabled(claim, defaultGates, otherNamespace);
+  expect(otherNamespace).toEqual(object());
+  const sameNamespace = object(dataSourceRef);
+  dropDisabled(claim, defaultGates, sameNamespace);
+  expect(sameNamespace).toEqual(object(dataSourceRef));
 });
 
 test("a pod loses image volumes with their mounts, restart rules with their policy, and its procMount", () => {
@@ -61,9 +61,9 @@ test("a pod loses image volumes with their mounts, restart rules with their poli
     ],
   });
   const pod = kindNamed("v1/Pod").schema;
-  const made = { spec: spec() };
-  dropDisabled(pod, gates, made);
-  expect(made as object).toEqual({
+  const created = { spec: spec() };
+  dropDisabled(pod, gates, created);
+  expect(created as object).toEqual({
     spec: {
       volumes: [{ name: "e", emptyDir: {} }],
       initContainers: [{ name: "sidecar", restartPolicy: "Always" }, { name: "once" }],
@@ -77,8 +77,8 @@ test("a pod loses image volumes with their mounts, restart rules with their poli
 
 test("a PVC loses a data source in another namespace, and a template of one keeps it", () => {
   const claim = () => ({ spec: { dataSourceRef: { kind: "A", name: "a", namespace: "other" } } });
-  const [alone, set] = [claim(), { spec: { volumeClaimTemplates: [claim()] } }];
-  dropDisabled(kindNamed("v1/PersistentVolumeClaim").schema, new FeatureGates(), alone);
+  const [standalone, set] = [claim(), { spec: { volumeClaimTemplates: [claim()] } }];
+  dropDisabled(kindNamed("v1/PersistentVolumeClaim").schema, new FeatureGates(), standalone);
   dropDisabled(kindNamed("apps/v1/StatefulSet").schema, new FeatureGates(), set);
-  expect<unknown>([alone, ...set.spec.volumeClaimTemplates]).toEqual([{ spec: {} }, claim()]);
+  expect<unknown>([standalone, ...set.spec.volumeClaimTemplates]).toEqual([{ spec: {} }, claim()]);
 });

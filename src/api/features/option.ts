@@ -41,7 +41,7 @@ const HELP = "feature gates to enable or disable";
 /** The flag of the kubelet and kube-proxy. */
 export const nodeGates = gates(HELP);
 /** The control plane's flag, in which a gate may name its component: "kube:GATE=BOOL". */
-export const planeGates = gates(`${HELP}; each may have the prefix "kube:"`, withoutComponent);
+export const controlPlaneGates = gates(`${HELP}; each may have the prefix "kube:"`, withoutComponent);
 
 export const kubernetesVersion: Option<KubernetesVersion> = {
   placeholder: "VERSION",

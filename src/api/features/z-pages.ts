@@ -7,7 +7,7 @@ import { releaseOf } from "../version.ts";
 import { type FeatureGates, type Features, gatesOf } from "./gates.ts";
 
 /** A component, as these pages show it. */
-export interface Described {
+export interface ComponentInfo {
   readonly name: string;
   readonly gates: FeatureGates;
   /** The component's other debugging endpoints. */
@@ -21,7 +21,7 @@ export const describe = (
   table: Options,
   settings: Features & { flags?: FlagValues },
   paths: readonly string[],
-): Described => ({
+): ComponentInfo => ({
   name,
   gates: gatesOf(settings),
   paths,
@@ -52,7 +52,7 @@ interface Content {
   readonly lines: readonly string[];
 }
 
-function statusz({ gates, paths: others }: Described): Content {
+function statusz({ gates, paths: others }: ComponentInfo): Content {
   const seconds = Math.floor(process.uptime());
   const startTime = timestamp(performance.timeOrigin);
   const paths = [...others, ...zPaths(gates)].sort();
@@ -72,7 +72,7 @@ function statusz({ gates, paths: others }: Described): Content {
   };
 }
 
-function flagz(component: Described): Content {
+function flagz(component: ComponentInfo): Content {
   const flags = Object.entries(component.flags()).sort(([a], [b]) => (a < b ? -1 : 1));
   return { kind: "Flagz", fields: { flags: Object.fromEntries(flags) }, lines: flags.map(([name, value]) => `${name}=${value}`) };
 }
@@ -81,7 +81,7 @@ function flagz(component: Described): Content {
  * Text by default. A structured form has to be named in full: `application/json;v=v1beta1;g=config.k8s.io;as=Statusz`.
  * @param path one of {@link zPaths}
  */
-export async function zPage(component: Described, path: string, accept: string | null | undefined): Promise<Page> {
+export async function zPage(component: ComponentInfo, path: string, accept: string | null | undefined): Promise<Page> {
   const { kind, fields, lines } = path === "/flagz" ? flagz(component) : statusz(component);
   const hasBeta = component.gates.has("ZPagesV1beta1");
   for (const { type, parameters } of parseAccept(accept?.trim() || TEXT)) {
@@ -102,7 +102,7 @@ export async function zPage(component: Described, path: string, accept: string |
 }
 
 /** {@link zPage} for servers that answer with a Response. */
-export async function zResponse(component: Described, path: string, accept: string | null | undefined): Promise<Response> {
+export async function zResponse(component: ComponentInfo, path: string, accept: string | null | undefined): Promise<Response> {
   const page = await zPage(component, path, accept);
   return new Response(page.body, page);
 }

@@ -43,10 +43,10 @@ function textOf(option: Option<unknown>, value: unknown): string {
   if (value === undefined || typeof value === "string") return value ?? "";
   const shown = option.show?.(value);
   if (shown) return shown;
-  if (Array.isArray(value)) return `[${value.map(plain).join()}]`;
+  if (Array.isArray(value)) return `[${value.map(formatValue).join()}]`;
   if (typeof value !== "object" || value === null) return String(value);
-  return Array.from(value instanceof Map ? value : Object.entries(value), ([key, each]) => `${key}=${plain(each)}`).join();
+  return Array.from(value instanceof Map ? value : Object.entries(value), ([key, each]) => `${key}=${formatValue(each)}`).join();
 }
 
-const plain = (value: unknown): string =>
+const formatValue = (value: unknown): string =>
   typeof value === "object" ? JSON.stringify(value, (_, v) => (typeof v === "bigint" ? String(v) : v)) : String(value);

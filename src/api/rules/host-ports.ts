@@ -1,6 +1,6 @@
 // Ports that pods take on their node (the NodePorts plugin of k8s.io/kubernetes/pkg/scheduler).
 import type * as coreV1 from "../gen/core/v1.ts";
-import { lasting } from "./pods.ts";
+import { longRunningContainers } from "./pods.ts";
 
 export interface HostPort {
   readonly ip: string;
@@ -13,7 +13,7 @@ const EVERY_ADDRESS = "0.0.0.0";
 
 /** With `hostNetwork`, defaulting has already set hostPort on each port. */
 export const hostPorts = (spec: coreV1.PodSpec): HostPort[] =>
-  lasting(spec)
+  longRunningContainers(spec)
     .flatMap((c) => c.ports ?? [])
     .flatMap((p) => (p.hostPort ? [{ ip: p.hostIP || EVERY_ADDRESS, protocol: p.protocol || "TCP", port: p.hostPort }] : []));
 

@@ -23,16 +23,16 @@ test.each([
 });
 
 test("all requirements of one term must match, and an empty term matches nothing", () => {
-  const here = { key: "metadata.name", operator: "In", values: ["n1"] } satisfies coreV1.NodeSelectorRequirement;
+  const byName = { key: "metadata.name", operator: "In", values: ["n1"] } satisfies coreV1.NodeSelectorRequirement;
   const ssd = { key: "disk", operator: "In", values: ["ssd"] } satisfies coreV1.NodeSelectorRequirement;
   const pod = (...nodeSelectorTerms: coreV1.NodeSelectorTerm[]): coreV1.PodSpec => ({
     containers: [],
     affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } } },
   });
-  expect(matchesRequired(pod({}, { matchFields: [here], matchExpressions: [ssd] }), node)).toBe(true);
-  expect(matchesRequired(pod({}, { matchFields: [{ ...here, operator: "NotIn" }], matchExpressions: [ssd] }), node)).toBe(false);
+  expect(matchesRequired(pod({}, { matchFields: [byName], matchExpressions: [ssd] }), node)).toBe(true);
+  expect(matchesRequired(pod({}, { matchFields: [{ ...byName, operator: "NotIn" }], matchExpressions: [ssd] }), node)).toBe(false);
   expect(matchesRequired(pod({}), node)).toBe(false);
-  expect(matchesRequired({ ...pod({ matchFields: [here] }), nodeSelector: { disk: "hdd" } }, node)).toBe(false);
+  expect(matchesRequired({ ...pod({ matchFields: [byName] }), nodeSelector: { disk: "hdd" } }, node)).toBe(false);
 });
 
 test("a node's score is the total weight of its matching terms, excluding empty ones", () => {

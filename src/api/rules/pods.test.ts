@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../gen/core/v1.ts";
 import { condition, isReady } from "./conditions.ts";
-import { isActive, isTerminal, lasting, sidecarsOf } from "./pods.ts";
+import { isActive, isTerminal, longRunningContainers, sidecarsOf } from "./pods.ts";
 
 const pod = (phase: coreV1.PodPhase, metadata: Partial<coreV1.Pod["metadata"]> = {}): coreV1.Pod => ({
   metadata: { name: "p", ...metadata },
@@ -22,7 +22,7 @@ test("a pod is terminal once it has succeeded or failed, and active until then u
 test("a sidecar is an init container that restarts, and lasts as long as the containers", () => {
   const { spec } = pod("Running");
   expect(sidecarsOf(spec).map((c) => c.name)).toEqual(["side"]);
-  expect(lasting(spec).map((c) => c.name)).toEqual(["side", "main"]);
+  expect(longRunningContainers(spec).map((c) => c.name)).toEqual(["side", "main"]);
 });
 
 test("pods and nodes are ready when their condition says so", () => {

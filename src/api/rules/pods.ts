@@ -41,7 +41,7 @@ export const sidecarsOf = ({ initContainers }: Partial<Pick<coreV1.PodSpec, "ini
   (initContainers ?? []).filter(isSidecar);
 
 /** The containers that keep running after initialization: sidecars and regular containers. */
-export const lasting = (spec: Pick<coreV1.PodSpec, "containers" | "initContainers">): coreV1.Container[] => [
+export const longRunningContainers = (spec: Pick<coreV1.PodSpec, "containers" | "initContainers">): coreV1.Container[] => [
   ...sidecarsOf(spec),
   ...spec.containers,
 ];

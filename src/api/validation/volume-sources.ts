@@ -73,7 +73,8 @@ export function validateCsiDriverName(name: string, field: string, errors: Error
   errors.names(field, name, dns1123Subdomain(name.toLowerCase()));
 }
 
-const validatePartition = (s: { partition?: number }, field: string, errors: Errors) => validateUnitNumber(s.partition, `${field}.partition`, errors, 1);
+const validatePartition = (s: { partition?: number }, field: string, errors: Errors) =>
+  validateUnitNumber(s.partition, `${field}.partition`, errors, 1);
 
 const noBacksteps: Rule<{ path: string }> = ({ path }, field, errors) => {
   if (path?.split("/").includes("..")) errors.invalid(`${field}.path`, path, "must not contain '..'");

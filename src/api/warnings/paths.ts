@@ -7,8 +7,8 @@ interface VolumeFile {
   readonly source: string;
 }
 
-const shown = ({ path, source }: VolumeFile) => (source ? `${JSON.stringify(path)} (${source})` : JSON.stringify(path));
-const below = (a: string, b: string) => a.startsWith(b) && (a.length === b.length || a[b.length] === "/");
+const formatFile = ({ path, source }: VolumeFile) => (source ? `${JSON.stringify(path)} (${source})` : JSON.stringify(path));
+const isSameOrBelow = (a: string, b: string) => a.startsWith(b) && (a.length === b.length || a[b.length] === "/");
 
 /** Pairs grow quadratically, and a warning need not be complete. */
 const MAX_COMPARED = 500;
@@ -23,7 +23,8 @@ function overlaps(all: readonly VolumeFile[]): string[] {
     const next = given.path.endsWith("/") ? { ...given, path: given.path.replace(/\/+$/, "") } : given;
     if (next.path)
       for (const other of before)
-        if (other.path && (below(other.path, next.path) || below(next.path, other.path))) found.push(`${shown(next)} with ${shown(other)}`);
+        if (other.path && (isSameOrBelow(other.path, next.path) || isSameOrBelow(next.path, other.path)))
+          found.push(`${formatFile(next)} with ${formatFile(other)}`);
     before.push(next);
   }
   return found;

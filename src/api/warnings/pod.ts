@@ -35,12 +35,12 @@ const plugins: Readonly<Record<string, string>> = {
 };
 
 const isDeprecated = (type: string) => Object.hasOwn(plugins, type);
-const shown = (plugin: string) => (plugin === "storageos" ? "storageOS" : plugin);
+const displayName = (plugin: string) => (plugin === "storageos" ? "storageOS" : plugin);
 
 /** @param names of the volume types to look at */
 export function pluginWarnings(source: object, field: string, names: readonly string[]): string[] {
   const found: string[] = [];
-  for (const name of names) if (name in source) found.push(`${field}.${shown(name)}: ${plugins[name]}`);
+  for (const name of names) if (name in source) found.push(`${field}.${displayName(name)}: ${plugins[name]}`);
   return found;
 }
 
@@ -56,7 +56,7 @@ const bytes = ["memory", "ephemeral-storage"];
 const repeated = (values: readonly string[], warnAbout: (i: number, value: string) => string): string[] =>
   [...repeatedIndexes(values)].map((i) => warnAbout(i, values[i]!));
 
-function placed(spec: core.PodSpec, field: string): ContainerWithPath[] {
+function containersOf(spec: core.PodSpec, field: string): ContainerWithPath[] {
   const all: ContainerWithPath[] = [];
   for (const key of ["initContainers", "containers", "ephemeralContainers"] as const)
     spec[key]?.forEach((c: AnyContainer, i) => all.push([c, `${field}.${key}[${i}]`]));
@@ -195,7 +195,7 @@ const pullSecrets = (list: readonly core.LocalObjectReference[], field: string):
 export function podWarnings(spec: core.PodSpec | undefined, meta: metaV1.ObjectMeta | undefined, root = ""): string[] {
   if (!spec) return [];
   const field = `${root}spec`;
-  const all = placed(spec, field);
+  const all = containersOf(spec, field);
   const { hostAliases, imagePullSecrets, overhead, terminationGracePeriodSeconds: grace, dnsConfig } = spec;
   const found: string[] = [];
   const add = (texts: readonly string[]) => {

@@ -9,9 +9,9 @@ import { warningsOf } from "./mod.ts";
 
 function warningsOnCreate(name: keyof Kinds, object: object): string[] {
   const kind = kindNamed(name);
-  const made = copy({ metadata: { name: "a" }, ...object }) as KubeObject;
-  kind.defaults?.(made, defaultGates);
-  return warningsOf(kind, made, undefined);
+  const candidate = copy({ metadata: { name: "a" }, ...object }) as KubeObject;
+  kind.defaults?.(candidate, defaultGates);
+  return warningsOf(kind, candidate, undefined);
 }
 
 const c = (more: object) => ({ name: "c", image: "i", ...more });

@@ -17,7 +17,9 @@ const keys: Readonly<Record<EventLimit["type"], (request: AdmissionRequest) => s
   User: ({ context }) => context.user.name,
   SourceAndObject({ object }) {
     const { source, involvedObject: involved } = object as core.Event;
-    return [source?.component, source?.host, involved?.kind, involved?.namespace, involved?.name, involved?.uid, involved?.apiVersion].join("");
+    return [source?.component, source?.host, involved?.kind, involved?.namespace, involved?.name, involved?.uid, involved?.apiVersion].join(
+      "",
+    );
   },
 };
 

@@ -31,9 +31,9 @@ const make = async (plural: string, object: object, path = NAMESPACE) => {
   const { code, body } = await s.call("POST", `${path}/${plural}`, object);
   return code === 201 ? body : body.message;
 };
-let made = 0;
+let created = 0;
 const pod = (spec: object = {}) =>
-  make("pods", { metadata: { name: `p${made++}` }, spec: { containers: [{ name: "c", image: "c:1" }], ...spec } });
+  make("pods", { metadata: { name: `p${created++}` }, spec: { containers: [{ name: "c", image: "c:1" }], ...spec } });
 
 test("pods get their namespace's defaults, and always pull images", async () => {
   const requests = { "acme.io/gpu": "1" };

@@ -5,12 +5,12 @@ test("an update keeps the fields that admission added to a pod", async () => {
   await using s = await startApiServer();
   const pods = "/api/v1/namespaces/default/pods";
   await s.call("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "default" } });
-  const { body: made } = await s.call("POST", pods, { metadata: { name: "p" }, spec: { containers: [{ name: "c", image: "x" }] } });
+  const { body: created } = await s.call("POST", pods, { metadata: { name: "p" }, spec: { containers: [{ name: "c", image: "x" }] } });
   const own = { key: "disk", operator: "Equal", value: "slow", effect: "NoSchedule" };
-  const { priority, preemptionPolicy, ...spec } = made.spec;
-  const { code, body } = await s.call("PUT", `${pods}/p`, { ...made, spec: { ...spec, tolerations: [own] } });
+  const { priority, preemptionPolicy, ...spec } = created.spec;
+  const { code, body } = await s.call("PUT", `${pods}/p`, { ...created, spec: { ...spec, tolerations: [own] } });
   expect(code).toBe(200);
-  expect(body.spec.tolerations).toEqual([own, ...made.spec.tolerations]);
+  expect(body.spec.tolerations).toEqual([own, ...created.spec.tolerations]);
   expect([body.spec.priority, body.spec.preemptionPolicy]).toEqual([priority, preemptionPolicy]);
   expect(body.metadata.generation).toBe(2);
 });

@@ -37,8 +37,8 @@ test("an Ingress that names no class gets the default one", async () => {
 
 test("the creator manages the fields that it sent, but not those from admission", async () => {
   const pod = { metadata: { name: "plain" }, spec: { containers: [{ name: "c", image: "c" }] } };
-  const made = (await s.call("POST", `${CORE}/pods?fieldManager=maker`, pod)).body;
-  const [{ fieldsV1 }] = made.metadata.managedFields;
+  const created = (await s.call("POST", `${CORE}/pods?fieldManager=maker`, pod)).body;
+  const [{ fieldsV1 }] = created.metadata.managedFields;
   expect(Object.keys(fieldsV1)).toEqual(["f:spec"]);
   for (const field of ["f:tolerations", "f:volumes", "f:priority", "f:serviceAccountName"])
     expect(fieldsV1["f:spec"]).not.toHaveProperty([field]);

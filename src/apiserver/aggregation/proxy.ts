@@ -101,7 +101,12 @@ export class AggregationProxy {
   }
 
   /** @param logFields names the other server in the log */
-  async #forward(request: Forwarded, backend: Backend, extraHeaders: Fields, logFields: Record<string, string | undefined>): Promise<Reply> {
+  async #forward(
+    request: Forwarded,
+    backend: Backend,
+    extraHeaders: Fields,
+    logFields: Record<string, string | undefined>,
+  ): Promise<Reply> {
     const { incoming, target, path } = request;
     const isDiscovery = !target && path.split("/").filter(Boolean).length === 3;
     const to = { ...backend, path: pathOf(request), headers: [...headersOf(request), ...extraHeaders] };

@@ -38,8 +38,8 @@ test("a CRD's APIService is created and deleted with it, and a user's is kept", 
   const schema = { openAPIV3Schema: { type: "object" } };
   const versions = ["v1", "v2"].map((name) => ({ name, served: true, storage: name === "v1", schema }));
   const own = { group, version: "v2", groupPriorityMinimum: 5, versionPriority: 5 };
-  const made = { apiVersion: "apiregistration.k8s.io/v1", kind: "APIService", metadata: { name: `v2.${group}` }, spec: own };
-  expect((await s.call("POST", SERVICES, made)).code).toBe(201);
+  const apiService = { apiVersion: "apiregistration.k8s.io/v1", kind: "APIService", metadata: { name: `v2.${group}` }, spec: own };
+  expect((await s.call("POST", SERVICES, apiService)).code).toBe(201);
   const definition = {
     apiVersion: "apiextensions.k8s.io/v1",
     kind: "CustomResourceDefinition",

@@ -21,8 +21,8 @@ type Data = Readonly<Record<string, string | undefined>>;
 /** Merges PEM bundles, without expired and duplicate certificates. */
 function bundle(pems: readonly (string | undefined)[], now: number): string {
   const all = new Map(pems.flatMap((pem) => certificatesIn(pem ?? "")).map((pem) => [pem.replace(/\s/g, ""), pem]));
-  const holds = (pem: string) => (notAfterOf(pem)?.getTime() ?? 0) > now - CLOCK_SKEW;
-  return [...all.values().filter(holds)].map((pem) => `${pem}\n`).join("");
+  const isUnexpired = (pem: string) => (notAfterOf(pem)?.getTime() ?? 0) > now - CLOCK_SKEW;
+  return [...all.values().filter(isUnexpired)].map((pem) => `${pem}\n`).join("");
 }
 
 /** Parses a JSON list of strings. Anything else counts as empty. */

@@ -21,7 +21,7 @@ interface Fields {
 }
 
 const quoted = JSON.stringify;
-const listed = (groups: readonly string[] = []) => groups.map((g) => quoted(g)).join(",");
+const formatGroups = (groups: readonly string[] = []) => groups.map((g) => quoted(g)).join(",");
 
 export function legacyLine({ fields }: Event): string {
   const e = fields as unknown as Fields;
@@ -29,9 +29,9 @@ export function legacyLine({ fields }: Event): string {
   const parts = {
     ...{ id: e.auditID, stage: e.stage, ip: e.sourceIPs?.[0] ?? "<unknown>", method: e.verb },
     user: user.username || "<none>",
-    groups: user.username && user.groups?.length ? listed(user.groups) : "<none>",
+    groups: user.username && user.groups?.length ? formatGroups(user.groups) : "<none>",
     as: as ? as.username : "<self>",
-    asgroups: as?.groups ? listed(as.groups) : "<lookup>",
+    asgroups: as?.groups ? formatGroups(as.groups) : "<lookup>",
     ...{ "user-agent": e.userAgent ?? "", namespace: e.objectRef?.namespace || "<none>", uri: e.requestURI },
     response: e.responseStatus ? String(e.responseStatus.code ?? 0) : "<deferred>",
   };

@@ -189,12 +189,12 @@ describe("role-based access control", () => {
       clusterRoleBindings: () => [],
       roleBindings: () => bound,
     });
-    const asked = on(user("jane"), "list", "pods", "team");
+    const attributes = on(user("jane"), "list", "pods", "team");
     const decisions: boolean[] = [];
     for (const change of [() => {}, () => bound.push(reader), () => bound.pop()]) {
       change();
       generation++;
-      decisions.push(changing.authorize(asked).allowed);
+      decisions.push(changing.authorize(attributes).allowed);
     }
     expect(decisions).toEqual([false, true, false]);
   });

@@ -26,7 +26,7 @@ export const nodeRules = (gates: FeatureGates): readonly rbac.PolicyRule[] => [
 ];
 
 /** Load balancer addresses are allocated as IPAddress objects. */
-const ipAddressRule = [rule("get list watch create delete", "networking.k8s.io", "ipaddresses")];
+const ipAddressRules = [rule("get list watch create delete", "networking.k8s.io", "ipaddresses")];
 
 /** Upstream gives each controller an account of its own; ours share one identity. */
 const ourControllers: readonly rbac.PolicyRule[] = [
@@ -49,7 +49,7 @@ const ourControllers: readonly rbac.PolicyRule[] = [
   // The certificates of nodes that `kubun join` adds.
   rule("approve", "certificates.k8s.io", "signers", "kubernetes.io/kubelet-serving kubernetes.io/kube-apiserver-client"),
   ...controllers["horizontal-pod-autoscaler"]!,
-  ...ipAddressRule,
+  ...ipAddressRules,
   rule(ALL, "coordination.k8s.io", "leases"),
 ];
 
@@ -114,7 +114,7 @@ const own: Rules = {
     rule("update", "gateway.networking.k8s.io", "gateways/status httproutes/status grpcroutes/status"),
   ],
   "system:kube-controller-manager": ourControllers,
-  [`${CONTROLLER}service-controller`]: ipAddressRule,
+  [`${CONTROLLER}service-controller`]: ipAddressRules,
   // metrics-server's manifest normally provides these rules.
   [METRICS_READER]: [rule(READ, "metrics.k8s.io", "nodes pods")],
 };

@@ -107,7 +107,7 @@ describe("a role", () => {
     ];
     const creates = [() => api.create(roles, wide), () => api.create(roles, wide, { dryRun: true })];
     for (const attempt of [...attempts, ...creates]) expect((await refusal(attempt())).message).toContain("not currently held");
-    const made = await api.update(target, { ...wide, rules: [pods] });
+    const created = await api.update(target, { ...wide, rules: [pods] });
     const patches = [
       () => api.patch(target, "merge", { rules: [secrets] }),
       () => api.patch(target, "strategic", { rules: [secrets] }),
@@ -115,20 +115,24 @@ describe("a role", () => {
     ];
     for (const attempt of [...attempts, ...patches])
       expect((await refusal(attempt())).message).toContain('{APIGroups:[""], Resources:["secrets"], Verbs:["get"]}');
-    expect(await admin.get<typeof made>(target)).toEqual(made);
+    expect(await admin.get<typeof created>(target)).toEqual(created);
   });
 
   test("that exceeds its writer's permissions accepts only garbage collection changes", async () => {
     const { api } = await user([writes]);
     const name = unique("held");
-    const made = await admin.create(clusterRoles, { metadata: { name, finalizers: ["example.com/hold"] }, rules: [secrets] });
+    const created = await admin.create(clusterRoles, { metadata: { name, finalizers: ["example.com/hold"] }, rules: [secrets] });
     const target = { ...clusterRoles, name };
     expect((await refusal(api.patch(target, "merge", { metadata: { labels: { a: "b" } } }))).code).toBe(403);
     expect((await refusal(api.patch(target, "merge", { metadata: { finalizers: null, labels: { a: "b" } } }))).code).toBe(403);
-    await api.update(target, made);
+    await api.update(target, created);
     await api.patch(target, "merge", { metadata: { finalizers: null } });
     expect((await admin.get(target)).metadata.finalizers).toBeUndefined();
-    await api.update(target, { ...made, metadata: { ...made.metadata, resourceVersion: undefined, finalizers: undefined }, rules: [] });
+    await api.update(target, {
+      ...created,
+      metadata: { ...created.metadata, resourceVersion: undefined, finalizers: undefined },
+      rules: [],
+    });
   });
 
   test("may have more permissions if its writer has the escalate verb", async () => {
@@ -194,14 +198,14 @@ describe("a binding", () => {
       () => api.patch(target, "apply", whole, { fieldManager: "test", force: true }),
     ];
     for (const attempt of attempts) expect((await refusal(attempt())).message).toContain("not currently held");
-    const made = await admin.create(bindings, { ...whole, subjects: [] });
+    const created = await admin.create(bindings, { ...whole, subjects: [] });
     const patches = [
       () => api.patch(target, "merge", { subjects: toJane }),
       () => api.patch(target, "json", [{ op: "add", path: "/subjects", value: toJane }]),
       () => api.patch(target, "merge", { metadata: { annotations: { a: "b" } } }),
     ];
     for (const attempt of [...attempts, ...patches]) expect((await refusal(attempt())).message).toContain("not currently held");
-    expect(await admin.get<typeof made>(target)).toEqual(made);
+    expect(await admin.get<typeof created>(target)).toEqual(created);
     const owner = { apiVersion: "v1", kind: "ConfigMap", name: "a", uid: "1" };
     expect((await api.patch(target, "merge", { metadata: { ownerReferences: [owner] } })).metadata.ownerReferences).toEqual([owner]);
   });

@@ -52,7 +52,7 @@ export class ModesAuthorizer {
         error ?? decision.error,
       );
     };
-    const decision = this.#ask(steps[index]!, attributes);
+    const decision = this.#runStep(steps[index]!, attributes);
     return decision instanceof Promise ? decision.then(next) : next(decision);
   }
 
@@ -61,7 +61,7 @@ export class ModesAuthorizer {
     return decision instanceof Promise ? decision.then(({ allowed }) => allowed) : decision.allowed;
   };
 
-  #ask(step: Step, attributes: Attributes): Decision | Promise<Decision> {
+  #runStep(step: Step, attributes: Attributes): Decision | Promise<Decision> {
     if (typeof step === "object") return step.authorize(attributes);
     if (step === "Node") return this.#node.authorize(attributes);
     if (step === "RBAC") return this.#rbac.authorize(attributes);

@@ -22,7 +22,7 @@ const has = (list: readonly string[] | undefined, value: string) => list?.includ
 /** The resource as rules name it, such as "pods" or "pods/log". */
 const combined = (r: Attributes["resource"]) => (r?.subresource ? `${r.resource}/${r.subresource}` : (r?.resource ?? ""));
 
-function listed(resources: readonly string[] | undefined, requested: string, subresource: string | undefined): boolean {
+function resourceMatches(resources: readonly string[] | undefined, requested: string, subresource: string | undefined): boolean {
   if (!resources) return false;
   for (const x of resources)
     if (x === requested || x === "*" || (subresource !== undefined && x.startsWith("*/") && x.slice(2) === subresource)) return true;
@@ -39,7 +39,7 @@ function ruleAllows(rule: rbac.PolicyRule, a: Attributes, requested: string): bo
   const r = a.resource;
   if (!r) return pathMatches(rule.nonResourceURLs, a.path) && has(rule.verbs, a.verb);
   return (
-    listed(rule.resources, requested, r.subresource) &&
+    resourceMatches(rule.resources, requested, r.subresource) &&
     has(rule.apiGroups, r.group) &&
     has(rule.verbs, a.verb) &&
     (!rule.resourceNames?.length || (r.name !== undefined && rule.resourceNames.includes(r.name)))

@@ -47,9 +47,9 @@ async function until<T>(ask: () => Promise<T>, holds: (answer: T) => boolean): P
 }
 
 test("a new CRD is served and reported as established", async () => {
-  const made = await s.call("POST", DEFINITIONS, definition);
-  expect([made.code, made.headers.get("warning")]).toEqual([201, null]);
-  expect(made.body.spec.names).toEqual({
+  const created = await s.call("POST", DEFINITIONS, definition);
+  expect([created.code, created.headers.get("warning")]).toEqual([201, null]);
+  expect(created.body.spec.names).toEqual({
     plural: "widgets",
     singular: "widget",
     shortNames: ["wd"],
@@ -93,9 +93,9 @@ test("its OpenAPI document has all that it refers to", async () => {
 });
 
 test("objects are defaulted and validated against the schema", async () => {
-  const made = await s.call("POST", WIDGETS, { metadata: { name: "a" }, spec: { colour: "red", nope: 1 }, status: { ready: true } });
-  expect([made.code, made.headers.get("warning")]).toEqual([201, '299 - "unknown field \\"spec.nope\\""']);
-  expect([made.body.spec, made.body.status, made.body.metadata.generation]).toEqual([{ colour: "red", size: 3 }, undefined, 1]);
+  const created = await s.call("POST", WIDGETS, { metadata: { name: "a" }, spec: { colour: "red", nope: 1 }, status: { ready: true } });
+  expect([created.code, created.headers.get("warning")]).toEqual([201, '299 - "unknown field \\"spec.nope\\""']);
+  expect([created.body.spec, created.body.status, created.body.metadata.generation]).toEqual([{ colour: "red", size: 3 }, undefined, 1]);
   const wrong = await s.call("POST", WIDGETS, { metadata: { name: "b" }, spec: { size: 0 } });
   expect([wrong.code, wrong.body.message]).toEqual([
     422,
@@ -169,11 +169,14 @@ test("a 64-bit integer keeps its precision when other fields change", async () =
 });
 
 test("a finalizer without a domain is only warned of", async () => {
-  const made = await s.call("POST", `${WIDGETS}?dryRun=All`, {
+  const created = await s.call("POST", `${WIDGETS}?dryRun=All`, {
     metadata: { name: "n", finalizers: ["end.example.com"] },
     spec: { colour: "red" },
   });
-  expect([made.code, made.headers.get("warning")]).toEqual([201, expect.stringContaining("prefer a domain-qualified finalizer name")]);
+  expect([created.code, created.headers.get("warning")]).toEqual([
+    201,
+    expect.stringContaining("prefer a domain-qualified finalizer name"),
+  ]);
 });
 
 test("a changed schema applies at once, and stored objects get its defaults", async () => {

@@ -59,7 +59,7 @@ const versionOf = (name: string, properties: object, storage: boolean) => ({
 });
 
 async function define(plural: string, kind: string, conversion?: object) {
-  const made = await s.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
+  const created = await s.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
     metadata: { name: `${plural}.example.com` },
     spec: {
       group: "example.com",
@@ -72,15 +72,15 @@ async function define(plural: string, kind: string, conversion?: object) {
       conversion,
     },
   });
-  expect([made.code, made.body.message]).toEqual([201, undefined]);
+  expect([created.code, created.body.message]).toEqual([201, undefined]);
   while ((await s.call("GET", `/apis/example.com/v2/${plural}`)).code === 404) await Bun.sleep(2);
 }
 
 test("without a webhook, versions differ only in apiVersion and in the fields that their schemas keep", async () => {
   await define("slabs", "Slab");
-  const made = await s.call("POST", "/apis/example.com/v2/slabs", { metadata: { name: "a" }, spec: { size: "1x1", width: 1 } });
+  const created = await s.call("POST", "/apis/example.com/v2/slabs", { metadata: { name: "a" }, spec: { size: "1x1", width: 1 } });
   // The storage version has no width.
-  expect([made.code, made.body.apiVersion, made.body.spec]).toEqual([201, "example.com/v2", { size: "1x1" }]);
+  expect([created.code, created.body.apiVersion, created.body.spec]).toEqual([201, "example.com/v2", { size: "1x1" }]);
   const old = await s.call("GET", "/apis/example.com/v1/slabs/a");
   expect([old.body.apiVersion, old.body.spec]).toEqual(["example.com/v1", { size: "1x1" }]);
   const hashOf = async (version: string) => (await s.call("GET", `/apis/example.com/${version}`)).body.resources[0].storageVersionHash;
@@ -97,8 +97,8 @@ test("a webhook converts what is written and what is read, each object once", as
   const webhook = { clientConfig: { url: `https://localhost:${hook.port}/convert`, caBundle }, conversionReviewVersions: ["v1"] };
   await define("tiles", "Tile", { strategy: "Webhook", webhook });
   reviews.length = 0;
-  const made = await s.call("POST", V2, { metadata: { name: "a" }, spec: { width: 2, height: 3 } });
-  expect([made.code, made.body.spec]).toEqual([201, { width: 2, height: 3 }]);
+  const created = await s.call("POST", V2, { metadata: { name: "a" }, spec: { width: 2, height: 3 } });
+  expect([created.code, created.body.spec]).toEqual([201, { width: 2, height: 3 }]);
   expect((await s.call("GET", `${V1}/a`)).body.spec).toEqual({ size: "2x3" });
   for (const name of ["b", "c"]) await s.call("POST", V1, { metadata: { name }, spec: { size: "4x5" } });
   reviews.length = 0;

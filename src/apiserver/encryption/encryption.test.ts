@@ -126,8 +126,8 @@ test("concurrent writes are charged to encrypted quotas", async () => {
   const store = new MemoryStore();
   const s = await serve(store, f.path);
   const quotas = "/api/v1/namespaces/default/resourcequotas";
-  const made = await s.call("POST", quotas, { metadata: { name: "q" }, spec: { hard: { configmaps: "5" } } });
-  await s.call("PUT", `${quotas}/q/status`, { ...made.body, status: { hard: { configmaps: "5" }, used: { configmaps: "0" } } });
+  const created = await s.call("POST", quotas, { metadata: { name: "q" }, spec: { hard: { configmaps: "5" } } });
+  await s.call("PUT", `${quotas}/q/status`, { ...created.body, status: { hard: { configmaps: "5" }, used: { configmaps: "0" } } });
   const codes = await Promise.all(
     Array.from(
       { length: 8 },

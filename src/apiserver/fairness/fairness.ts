@@ -50,7 +50,7 @@ export interface Flow {
 
 export type ReleaseSeats = () => void;
 
-const common = ({ spec }: flowcontrol.PriorityLevelConfiguration) => spec.limited ?? spec.exempt ?? {};
+const sharesConfigOf = ({ spec }: flowcontrol.PriorityLevelConfiguration) => spec.limited ?? spec.exempt ?? {};
 
 export class Fairness {
   readonly metrics = new FairnessMetrics();
@@ -166,7 +166,7 @@ export class Fairness {
     const stored = new Map([...this.#source.levels()].map((l) => [l.metadata.name!, l]));
     for (const needed of defaultLevels.slice(0, 2)) if (!stored.has(needed.metadata.name!)) stored.set(needed.metadata.name!, needed);
     for (const name of this.#levels.keys()) if (!stored.has(name)) this.#levels.delete(name);
-    const shares = [...stored.values()].reduce((sum, l) => sum + (common(l).nominalConcurrencyShares ?? 0), 0);
+    const shares = [...stored.values()].reduce((sum, l) => sum + (sharesConfigOf(l).nominalConcurrencyShares ?? 0), 0);
     for (const [name, config] of stored) this.#level(name, config, shares);
     const all = [...this.#source.schemas()];
     for (const schema of all) this.#updateCondition(schema, stored.has(schema.spec.priorityLevelConfiguration.name));
@@ -195,7 +195,7 @@ export class Fairness {
   }
 
   #level(name: string, config: flowcontrol.PriorityLevelConfiguration, shares: number): void {
-    const { nominalConcurrencyShares = 0, lendablePercent = 0 } = common(config);
+    const { nominalConcurrencyShares = 0, lendablePercent = 0 } = sharesConfigOf(config);
     const nominal = shares ? Math.ceil((this.#options.seats * nominalConcurrencyShares) / shares) : 0;
     const lendable = Math.round((nominal * lendablePercent) / 100);
     const borrowing = config.spec.limited?.borrowingLimitPercent;

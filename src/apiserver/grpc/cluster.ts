@@ -31,7 +31,7 @@ const ifDefined = <T>(listed: Promise<readonly T[]>): Promise<readonly T[]> =>
     throw error;
   });
 
-function named(given: PodName | undefined, which: string): PodName {
+function requirePodName(given: PodName | undefined, which: string): PodName {
   if (!given?.namespace || !given.name) throw invalid(`the ${given?.namespace ? "name" : "namespace"} of the pod${which} is missing`);
   return { namespace: given.namespace, name: given.name };
 }
@@ -44,8 +44,8 @@ function connectionOf({ from, to, protocol, port }: ExplainReachabilityRequest):
     throw invalid(`unknown protocol ${JSON.stringify(protocol)}: must be one of ${protocols.join(", ")}`);
   if (!port) throw invalid("the port is missing");
   return {
-    from: named(from, " at the source"),
-    to: to.case === "ip" ? to.value : named(to.value, " at the destination"),
+    from: requirePodName(from, " at the source"),
+    to: to.case === "ip" ? to.value : requirePodName(to.value, " at the destination"),
     protocol: (protocol || "TCP") as Connection["protocol"],
     port,
   };
@@ -88,7 +88,7 @@ export function cluster(rest: Rest, { explainers, store, recorder }: ClusterDepe
     explainScheduling: ({ namespace, pod }, context) =>
       asCaller(context, async (api) => {
         const { scheduling } = explain();
-        return scheduling(api, await api.get<core.Pod>({ ...pods, ...named({ namespace, name: pod }, "") }));
+        return scheduling(api, await api.get<core.Pod>({ ...pods, ...requirePodName({ namespace, name: pod }, "") }));
       }),
 
     explainReachability: (request, context) => asCaller(context, (api) => explain().reachability(api, connectionOf(request))),

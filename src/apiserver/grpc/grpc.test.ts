@@ -201,7 +201,7 @@ describe("a call", () => {
   });
 
   test("is cleaned up when its client disconnects or the server stops", async () => {
-    const lasting = async () => {
+    const longRunningCount = async () => {
       const { body } = await s.api
         .transport({ name: "a", groups: ["system:masters"] })
         .raw("/metrics")
@@ -209,7 +209,7 @@ describe("a call", () => {
       return [...body.matchAll(/^apiserver_longrunning_requests\{.*verb="(?:WATCH|CONNECT)".*\} (\d+)$/gm)].map(([, n]) => n);
     };
     const nobodyLeft = async () => {
-      while ((await lasting()).some((n) => n !== "0")) await Bun.sleep(5);
+      while ((await longRunningCount()).some((n) => n !== "0")) await Bun.sleep(5);
     };
     const pod = { apiVersion: "v1", kind: "Pod" };
     for await (const _ of cluster.objects.watch(pod)) break;

@@ -8,8 +8,8 @@ import { HistoryAccess } from "../history/access.ts";
 import { type FoundChange, findChanges, isCore, type ObjectName, type Page, type Query } from "../history/query.ts";
 import type { HistoryRecorder } from "../history/recorder.ts";
 import type { Resources } from "../registry/registry.ts";
-import { pathOf } from "./paths.ts";
 import { invalid } from "./errors.ts";
+import { pathOf } from "./paths.ts";
 import type { Rest } from "./rest.ts";
 
 const types = { created: Change_Type.CREATED, updated: Change_Type.UPDATED, deleted: Change_Type.DELETED } as const;

@@ -10,8 +10,8 @@ import {
 import { type Service, service } from "../../rpc/model/service.ts";
 import type { HandlerContext } from "../../rpc/model/types.ts";
 import { codecFor, type KindName } from "./codecs.ts";
-import { type ObjectLocation, type Paths, segment } from "./paths.ts";
 import { invalid } from "./errors.ts";
+import { type ObjectLocation, type Paths, segment } from "./paths.ts";
 import type { Rest } from "./rest.ts";
 
 /** Builds a query string from the parameters that are set. */

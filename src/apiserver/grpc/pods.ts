@@ -4,8 +4,8 @@ import { MessageQueue } from "../../rpc/model/queue.ts";
 import { type Service, service } from "../../rpc/model/service.ts";
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
 import { exitCode, type RemoteCommand } from "../../rpc/remotecommand/mod.ts";
-import { segment } from "./paths.ts";
 import { invalid, rpcErrorFromStatus } from "./errors.ts";
+import { segment } from "./paths.ts";
 import type { Rest } from "./rest.ts";
 
 /** The bytes of output that are buffered for the reader. */

@@ -74,8 +74,8 @@ test("CBOR requests, responses and watches carry the same object", async () => {
   const path = `${s.server}/api/v1/namespaces/default/configmaps`;
   const cbor = "application/cbor";
   const body = encodeCbor({ kind: "ConfigMap", apiVersion: "v1", metadata: { name: "binary" }, data: { a: "b" } });
-  const made = await fetch(path, { method: "POST", headers: { "content-type": cbor, accept: cbor }, body, tls });
-  expect(decodeCbor(new Uint8Array(await made.arrayBuffer()))).toMatchObject({ metadata: { name: "binary" }, data: { a: "b" } });
+  const created = await fetch(path, { method: "POST", headers: { "content-type": cbor, accept: cbor }, body, tls });
+  expect(decodeCbor(new Uint8Array(await created.arrayBuffer()))).toMatchObject({ metadata: { name: "binary" }, data: { a: "b" } });
   const watched = await fetch(`${path}?watch=1&timeoutSeconds=1&fieldSelector=metadata.name%3Dbinary`, { headers: { accept: cbor }, tls });
   expect(decodeCborSequence(new Uint8Array(await watched.arrayBuffer()))).toMatchObject([{ type: "ADDED", object: { data: { a: "b" } } }]);
   await call("DELETE", "/api/v1/namespaces/default/configmaps/binary");
@@ -131,17 +131,17 @@ test("unsupported list options are rejected with upstream's messages", async () 
 
 test("a deletion checks its preconditions, and returns a Status", async () => {
   const path = "/api/v1/namespaces/default/configmaps/once";
-  const made = (await call("POST", "/api/v1/namespaces/default/configmaps", { metadata: { name: "once" } })).json();
+  const created = (await call("POST", "/api/v1/namespaces/default/configmaps", { metadata: { name: "once" } })).json();
   const refused = await call("DELETE", path, { preconditions: { uid: "other" } });
   expect([refused.status, refused.json().message]).toEqual([
     409,
     expect.stringContaining("the UID in the precondition (other) does not match"),
   ]);
-  const gone = await call("DELETE", path, { preconditions: { uid: made.metadata.uid } });
+  const gone = await call("DELETE", path, { preconditions: { uid: created.metadata.uid } });
   expect(gone.json()).toMatchObject({
     kind: "Status",
     status: "Success",
-    details: { name: "once", kind: "configmaps", uid: made.metadata.uid },
+    details: { name: "once", kind: "configmaps", uid: created.metadata.uid },
   });
 });
 
@@ -201,12 +201,12 @@ test("the client's HTTP transport gets what the direct one gets", async () => {
   const direct = s.api.transport({ name: "kubernetes-admin", groups: ["system:masters", "system:authenticated"] });
   const target = { group: "", version: "v1", resource: "configmaps", namespace: "default" };
   expect((await http.list(target)).items).toEqual((await direct.list(target)).items);
-  const made = await http.create(target, { metadata: { generateName: "made-" } });
-  expect(made.metadata.name).toMatch(/^made-[a-z0-9]{5}$/);
-  expect(await direct.get({ ...target, name: made.metadata.name! })).toEqual(made);
+  const created = await http.create(target, { metadata: { generateName: "made-" } });
+  expect(created.metadata.name).toMatch(/^made-[a-z0-9]{5}$/);
+  expect(await direct.get({ ...target, name: created.metadata.name! })).toEqual(created);
   expect(await direct.raw("/version")).toEqual(await http.raw("/version"));
-  await direct.delete({ ...target, name: made.metadata.name! });
-  await expect(http.get({ ...target, name: made.metadata.name! })).rejects.toMatchObject({ reason: "NotFound" });
+  await direct.delete({ ...target, name: created.metadata.name! });
+  await expect(http.get({ ...target, name: created.metadata.name! })).rejects.toMatchObject({ reason: "NotFound" });
 });
 
 test("requests beyond the in-flight limit get 429 with Retry-After", async () => {

@@ -94,7 +94,7 @@ async function handler(request: Incoming): Promise<Response> {
 }
 
 const start = async (options: Partial<ListenerOptions> = {}) => {
-  const made = new Listener({
+  const created = new Listener({
     host: "127.0.0.1",
     port: 0,
     requestTimeout: 60_000,
@@ -110,7 +110,7 @@ const start = async (options: Partial<ListenerOptions> = {}) => {
     },
     ...options,
   });
-  return { listener: made, port: await made.listen(), [Symbol.asyncDispose]: () => made.close() };
+  return { listener: created, port: await created.listen(), [Symbol.asyncDispose]: () => created.close() };
 };
 
 beforeAll(async () => {
@@ -169,15 +169,15 @@ async function sendRaw(bytes: string | Uint8Array, at = port): Promise<string> {
 }
 
 async function session(at = port, client?: KeyPair): Promise<ClientHttp2Session> {
-  const made = connectHttp2(`https://127.0.0.1:${at}`, {
+  const created = connectHttp2(`https://127.0.0.1:${at}`, {
     ca,
     cert: client?.cert,
     key: client?.key,
     settings: { initialWindowSize: 65_535 },
   });
-  made.on("error", () => {});
-  await new Promise((resolve, reject) => made.once("connect", resolve).once("error", reject));
-  return made;
+  created.on("error", () => {});
+  await new Promise((resolve, reject) => created.once("connect", resolve).once("error", reject));
+  return created;
 }
 
 /** Sends a request and collects its response. */

@@ -11,9 +11,9 @@ let s: TestApiServer;
 let session: ClientHttp2Session;
 
 const dial = (to: TestApiServer): ClientHttp2Session => {
-  const made = connect(to.server, { ca: to.ca, cert: to.admin.cert, key: to.admin.key });
-  made.on("error", () => {});
-  return made;
+  const connection = connect(to.server, { ca: to.ca, cert: to.admin.cert, key: to.admin.key });
+  connection.on("error", () => {});
+  return connection;
 };
 
 beforeAll(async () => {

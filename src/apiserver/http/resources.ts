@@ -77,7 +77,7 @@ type Encode = (form: ResponseFormat) => Uint8Array | Uint8Array[];
 
 const joined = (payload: Uint8Array | Uint8Array[]) => (payload instanceof Uint8Array ? Buffer.from(payload) : Buffer.concat(payload));
 
-function answer(request: ResourceRequest, code: number, form: ResponseFormat, encode: Encode, warnings: Warnings): Reply | Promise<Reply> {
+function respond(request: ResourceRequest, code: number, form: ResponseFormat, encode: Encode, warnings: Warnings): Reply | Promise<Reply> {
   request.incoming.resumed?.();
   const { format } = form.negotiated;
   const { audit } = request.incoming;
@@ -124,16 +124,16 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
         const list = await api.list(baseContext, target, selection);
         const info = api.listKind(target);
         await encodeItems(info, list, form, incoming.resumed);
-        return answer(request, 200, form, (f) => encodeList(info, list, f), warnings);
+        return respond(request, 200, form, (f) => encodeList(info, list, f), warnings);
       }
       if (decodeParameters(query, ["export"]).export)
         throw badRequest("the export parameter, deprecated since v1.14, is no longer supported");
       const entry = await api.get(baseContext, target as Named, query.get("resourceVersion") ?? undefined);
-      return answer(request, 200, form, (f) => encodeEntry(api.bodyKind(target), entry, f), warnings);
+      return respond(request, 200, form, (f) => encodeEntry(api.bodyKind(target), entry, f), warnings);
     }
     case "POST": {
       const { entry } = await api.create(context, target, () => requireBody(request, kind));
-      return written(
+      return respondToWrite(
         api,
         request,
         entry,
@@ -144,11 +144,11 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
     }
     case "PUT": {
       const { entry, created } = await api.update(context, target as Named, () => requireBody(request, kind));
-      return written(api, request, entry, created ? 201 : 200, form, warnings);
+      return respondToWrite(api, request, entry, created ? 201 : 200, form, warnings);
     }
     case "PATCH": {
       const { entry, created } = await api.patch(context, target as Named, patch!.type, patch!.read);
-      return written(api, request, entry, created ? 201 : 200, form, warnings);
+      return respondToWrite(api, request, entry, created ? 201 : 200, form, warnings);
     }
     default: {
       let options: DeleteOptions = {};
@@ -163,7 +163,7 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
         return deletion(api, request, deleted, options, form, warnings);
       }
       const { entries, resourceVersion } = await api.deleteCollection(baseContext, target, read, selection);
-      return answer(request, 200, form, (f) => encodeList(api.listKind(target), { entries, resourceVersion }, f), warnings);
+      return respond(request, 200, form, (f) => encodeList(api.listKind(target), { entries, resourceVersion }, f), warnings);
     }
   }
 }
@@ -198,7 +198,7 @@ async function requireBody(request: ResourceRequest, kind: Kind | undefined) {
   return body;
 }
 
-function written(
+function respondToWrite(
   api: Api,
   request: ResourceRequest,
   entry: Entry,
@@ -209,7 +209,7 @@ function written(
   const { target, incoming } = request;
   if (entry.object.kind === "Status") incoming.audit?.logResponseStatus(entry.object as unknown as Status);
   const encode: Encode = (f) => encodeEntry(api.bodyKind(target), entry.forResponse, f);
-  return answer(request, code, form, encode, warnings);
+  return respond(request, code, form, encode, warnings);
 }
 
 function deletion(
@@ -223,7 +223,7 @@ function deletion(
   const resource = api.resource(request.target);
   const waiting = !gone && options.orphanDependents === false;
   if (!gone || (resource.info.returnsDeleted && !unreadable))
-    return answer(request, waiting ? 202 : 200, form, (f) => encodeEntry(resource.info, entry, f), warnings);
+    return respond(request, waiting ? 202 : 200, form, (f) => encodeEntry(resource.info, entry, f), warnings);
   const { name, uid } = entry.object.metadata;
   const { group, plural } = resource.info;
   const status = {
@@ -234,7 +234,7 @@ function deletion(
     details: { name, ...(group ? { group } : {}), kind: plural, uid },
   };
   request.incoming.audit?.logResponseStatus(status as Status);
-  return answer(request, 200, { ...form, negotiated: { ...form.negotiated, as: undefined } }, (f) => f.encoder.object(status), warnings);
+  return respond(request, 200, { ...form, negotiated: { ...form.negotiated, as: undefined } }, (f) => f.encoder.object(status), warnings);
 }
 
 async function startWatch(

@@ -38,7 +38,7 @@ function ask(
     stream.end(body && JSON.stringify(body));
   });
 }
-const status = async (user: string, path: string, asked?: RawRequest) => (await ask(user, path, asked)).status;
+const status = async (user: string, path: string, options?: RawRequest) => (await ask(user, path, options)).status;
 
 async function login(user: string, ...organizations: string[]): Promise<void> {
   const { cert, key } = s.pki.leaf({ name: `user-${user}`, commonName: user, organizations });
@@ -48,8 +48,8 @@ async function login(user: string, ...organizations: string[]): Promise<void> {
 }
 
 async function create(path: string, body: object): Promise<void> {
-  const made = await ask("admin", path, { method: "POST", body });
-  if (made.status !== 201) throw new Error(`${path}: ${made.status} ${made.text}`);
+  const created = await ask("admin", path, { method: "POST", body });
+  if (created.status !== 201) throw new Error(`${path}: ${created.status} ${created.text}`);
 }
 
 const role = (name: string, rules: object[]) => ({ metadata: { name }, rules });

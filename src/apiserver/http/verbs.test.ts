@@ -59,17 +59,17 @@ test("PUT without a resourceVersion replaces no lease, budget or webhook, and a 
     ["/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations", { webhooks: [] }],
   ];
   for (const [path, object] of objects) {
-    const made = await call("POST", path, { metadata: { name: "held" }, ...object });
-    expect(made.code).toBe(201);
+    const created = await call("POST", path, { metadata: { name: "held" }, ...object });
+    expect(created.code).toBe(201);
     const taken = { metadata: { name: "held", labels: { taken: "yes" } }, ...object };
     expect(await call("PUT", `${path}/held`, taken)).toMatchObject({
       code: 422,
       body: { details: { causes: [{ field: "metadata.resourceVersion" }] } },
     });
-    expect((await call("GET", `${path}/held`)).body).toEqual(made.body);
+    expect((await call("GET", `${path}/held`)).body).toEqual(created.body);
     const patch = { metadata: { labels: { patched: "yes" } } };
     expect((await call("PATCH", `${path}/held`, patch, "application/merge-patch+json")).code).toBe(200);
-    const applied = { apiVersion: made.body.apiVersion, kind: made.body.kind, ...patch };
+    const applied = { apiVersion: created.body.apiVersion, kind: created.body.kind, ...patch };
     expect((await call("PATCH", `${path}/held?fieldManager=t&force=true`, applied, "application/apply-patch+yaml")).code).toBe(200);
   }
 });
@@ -104,11 +104,11 @@ test("a Job or a ReplicationController that is deleted without a policy leaves i
 
 test("a status update never increases the generation", async () => {
   const path = "/apis/apps/v1/namespaces/default/deployments";
-  const made = await call("POST", path, { metadata: { name: "g" }, spec: { selector: { matchLabels: { a: "b" } }, template } });
+  const created = await call("POST", path, { metadata: { name: "g" }, spec: { selector: { matchLabels: { a: "b" } }, template } });
   const annotated = { metadata: { annotations: { revision: "1" } }, status: { replicas: 1 } };
   const merge = "application/merge-patch+json";
   expect((await call("PATCH", `${path}/g/status`, annotated, merge)).body.metadata).toMatchObject({
-    generation: made.body.metadata.generation,
+    generation: created.body.metadata.generation,
     annotations: { revision: "1" },
   });
   expect((await call("PATCH", `${path}/g`, { metadata: { annotations: { revision: "2" } } }, merge)).body.metadata.generation).toBe(2);

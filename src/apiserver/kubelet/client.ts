@@ -1,6 +1,6 @@
 // The API server's HTTPS client for kubelets.
 
-import { internalError, serviceUnavailable, spoken } from "../../api/status.ts";
+import { errorFromText, internalError, serviceUnavailable } from "../../api/status.ts";
 import { tlsTrustOptions } from "../../platform/crypto/trust.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
@@ -36,7 +36,7 @@ export class KubeletClient {
   async get(location: KubeletLocation, signal?: AbortSignal): Promise<Response> {
     const response = await this.#fetch(location, { signal, timeout: false });
     if (response.ok) return response;
-    throw spoken(response.status, await response.text());
+    throw errorFromText(response.status, await response.text());
   }
 
   /** Joins an upgraded connection to one with the kubelet, until either ends. */

@@ -106,8 +106,8 @@ test("a kind that was not added is not served", async () => {
 
 test("a kind is served from when it is added", async () => {
   await s.api.resources.add(widgets);
-  const made = await s.call("POST", AT, widget("a"));
-  expect([made.code, made.body.spec, made.body.metadata.generation]).toEqual([201, { size: 1, colour: "red" }, 1]);
+  const created = await s.call("POST", AT, widget("a"));
+  expect([created.code, created.body.spec, created.body.metadata.generation]).toEqual([201, { size: 1, colour: "red" }, 1]);
   const wrong = await s.call("POST", AT, { ...widget("b"), spec: { size: -1 } });
   expect(wrong.body.message).toBe('Widget.example.com "b" is invalid: spec.size: Invalid value: -1: must be greater than or equal to 0');
   await s.call("POST", AT, widget("b", "blue"));
@@ -171,8 +171,8 @@ test("a removed kind is not served, and its objects return when it is added agai
 test("a schema can supply its own decoding, merge type and OpenAPI document", async () => {
   await s.api.resources.add(notes);
   const path = AT.replace("widgets", "notes");
-  const made = await s.call("POST", path, { metadata: { name: "n" }, text: { lines: ["a"], empty: "" } });
-  expect([made.code, made.body.text]).toEqual([201, { lines: ["a"], empty: "" }]);
+  const created = await s.call("POST", path, { metadata: { name: "n" }, text: { lines: ["a"], empty: "" } });
+  expect([created.code, created.body.text]).toEqual([201, { lines: ["a"], empty: "" }]);
   const more = { apiVersion: "example.com/v1", kind: "Note", text: { author: { name: "me" } } };
   const applied = await s.call("PATCH", `${path}/n?fieldManager=t`, more, "application/apply-patch+yaml");
   expect(applied.body.text).toEqual({ lines: ["a"], empty: "", author: { name: "me" } });

@@ -36,11 +36,11 @@ test("an untracked generation keeps the value from creation", async () => {
 });
 
 test("the namespace of a cluster-scoped object is ignored", async () => {
-  const made = await server.call("POST", "/apis/scheduling.k8s.io/v1/priorityclasses", {
+  const created = await server.call("POST", "/apis/scheduling.k8s.io/v1/priorityclasses", {
     metadata: { name: "p", namespace: "x" },
     value: 1,
   });
-  expect([made.code, made.body.metadata.namespace]).toEqual([201, undefined]);
+  expect([created.code, created.body.metadata.namespace]).toEqual([201, undefined]);
 });
 
 test("a patch with an undecodable result is invalid, and the error shows the result", async () => {

@@ -97,21 +97,21 @@ export async function list(
   shard?: Shard,
 ): Promise<ListResult> {
   const selection = inShard(select(resource, namespace, options.labelSelector, options.fieldSelector, name), shard);
-  if (!resource.strategy.versions?.convertByWebhook) return listed(resource, selection, options);
+  if (!resource.strategy.versions?.convertByWebhook) return listPage(resource, selection, options);
   const { limit } = options;
   // With a conversion webhook, a page is converted in one call.
   let position: ListPosition = {};
   return withViews(
     resource,
     () => candidates(resource, selection, { ...position, limit: limit || undefined }),
-    () => listed(resource, selection, options, (where) => (position = where)),
+    () => listPage(resource, selection, options, (where) => (position = where)),
   );
 }
 
 /** A list's start key and revision. The defaults are the first key and the latest revision. */
 type ListPosition = Pick<Partial<CacheRange>, "from" | "revision">;
 
-async function listed(
+async function listPage(
   resource: Resource,
   selection: Selection,
   options: ListOptions,

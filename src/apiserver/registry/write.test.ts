@@ -76,10 +76,10 @@ test("a duplicate owner reference is stored once, with a warning", async () => {
   const owner = { apiVersion: "v1", kind: "Node", name: "n", uid: "u" };
   const others = [owner, { ...owner, blockOwnerDeletion: true }];
   const metadata = { name: "owned", ownerReferences: [...others, owner] };
-  const made = await s.call("POST", `${CORE}/configmaps`, { metadata });
+  const created = await s.call("POST", `${CORE}/configmaps`, { metadata });
   const patched = await s.call("PATCH", `${CORE}/configmaps/owned`, { metadata }, "application/merge-patch+json");
-  expect([made, patched].map(({ body }) => body.metadata.ownerReferences)).toEqual([others, others]);
-  expect(made.headers.get("warning")).toMatch(/contains duplicate entries; .* observed: u"$/);
+  expect([created, patched].map(({ body }) => body.metadata.ownerReferences)).toEqual([others, others]);
+  expect(created.headers.get("warning")).toMatch(/contains duplicate entries; .* observed: u"$/);
   expect(patched.headers.get("warning")).toContain("duplicate entries after mutating admission happens;");
 });
 

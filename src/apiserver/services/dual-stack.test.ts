@@ -46,8 +46,8 @@ const got = ({ spec }: core.Service) => [
   spec.ipFamilies?.join(),
   spec.clusterIPs?.map((ip) => (ip.startsWith("10.96.") ? 4 : ip.startsWith("fd96::") ? 6 : ip)).join(),
 ];
-const refused = (asked: Promise<unknown>) =>
-  asked.then(
+const refused = (request: Promise<unknown>) =>
+  request.then(
     () => "accepted",
     (e: Error) => e.message,
   );
@@ -85,16 +85,16 @@ test("unavailable or inconsistent IP families get upstream's errors", async () =
 });
 
 test("a second address is added and removed with the policy, and the first stays", async () => {
-  const made = await make(dual, {});
-  const [first] = made.spec.clusterIPs!;
-  const both = await patch(made, { ipFamilyPolicy: "RequireDualStack" });
+  const created = await make(dual, {});
+  const [first] = created.spec.clusterIPs!;
+  const both = await patch(created, { ipFamilyPolicy: "RequireDualStack" });
   expect(got(both)).toEqual(["RequireDualStack", "IPv4,IPv6", "4,6"]);
   const second = both.spec.clusterIPs![1]!;
   const taken = async () => (await dual.list<networking.IPAddress>(ipAddresses)).items.map((a) => a.metadata.name!);
   expect(await taken()).toContain(second);
-  expect(await refused(patch(made, { clusterIPs: [first] }))).toContain("must be 'SingleStack' to release the secondary cluster IP");
-  expect(await refused(patch(made, { ipFamilies: ["IPv6", "IPv4"] }))).toContain("may not change once set");
-  const again = await patch(made, { ipFamilyPolicy: "SingleStack" });
+  expect(await refused(patch(created, { clusterIPs: [first] }))).toContain("must be 'SingleStack' to release the secondary cluster IP");
+  expect(await refused(patch(created, { ipFamilies: ["IPv6", "IPv4"] }))).toContain("may not change once set");
+  const again = await patch(created, { ipFamilyPolicy: "SingleStack" });
   expect([again.spec.clusterIPs, again.spec.ipFamilies]).toEqual([[first!], ["IPv4"]]);
   expect(await taken()).not.toContain(second);
   expect(await taken()).toContain(first!);

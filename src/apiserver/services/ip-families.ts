@@ -9,7 +9,7 @@ import type { Errors } from "../../api/validation/errors.ts";
 type Spec = core.ServiceSpec;
 
 const POLICY = "spec.ipFamilyPolicy";
-const other = (family: string): Family => (family === "IPv4" ? "IPv6" : "IPv4");
+const otherFamily = (family: string): Family => (family === "IPv4" ? "IPv6" : "IPv4");
 
 /** A PreferDualStack Service keeps its families when the cluster gains or loses one. */
 const keepsFamilies = (spec: Spec, before: Spec): boolean =>
@@ -60,5 +60,7 @@ export function initIPFamilies(spec: Spec, before: Spec | undefined, known: read
   }
   const first = families[0] ?? known[0]!;
   spec.ipFamilies =
-    families.length < 2 && !isSingle && (allowsAnyFamily || known.length === 2) ? [first, other(first)] : [first, ...families.slice(1)];
+    families.length < 2 && !isSingle && (allowsAnyFamily || known.length === 2)
+      ? [first, otherFamily(first)]
+      : [first, ...families.slice(1)];
 }

@@ -65,10 +65,10 @@ test("a service gets addresses of a range that was added, unless that is not rea
   const added = await admin.create<networking.ServiceCIDR>(cidrs, { metadata: { name: "more" }, spec: { cidrs: ["10.200.0.0/24"] } });
   expect((await createWithIp("named", "10.200.0.5")).spec!.clusterIP).toBe("10.200.0.5");
   // The cluster's own range has six addresses, and the service kubernetes has one of them.
-  const made: string[] = [];
+  const created: string[] = [];
   for (let i = 0; i < 7; i++)
-    made.push((await admin.create<core.Service>(services, service(`s${i}`, { type: "ClusterIP" }))).spec!.clusterIP!);
-  expect(made.filter((ip) => ip.startsWith("10.200.0."))).toHaveLength(2);
+    created.push((await admin.create<core.Service>(services, service(`s${i}`, { type: "ClusterIP" }))).spec!.clusterIP!);
+  expect(created.filter((ip) => ip.startsWith("10.200.0."))).toHaveLength(2);
   const conditions = [{ type: "Ready", status: "False", reason: "Terminating", message: "", lastTransitionTime: "2026-01-01T00:00:00Z" }];
   await admin.update({ ...cidrs, name: "more", subresource: "status" }, { ...added, status: { conditions } });
   await expect(createWithIp("late", "10.200.0.9")).rejects.toThrow("not in the valid range");
@@ -240,14 +240,14 @@ describe("on kubun's etcd", () => {
   });
 
   test("after a write with an unknown outcome, the address matches the Service and the port stays allocated", async () => {
-    for (const happened of [true, false]) {
+    for (const wasApplied of [true, false]) {
       const store = new MemoryStore();
       const admin = await apiServer(store, "/registry");
       await admin.create(services, service("first"));
       const txn = store.txn.bind(store);
       store.txn = async (compare, success, failure) => {
         if (!success.some((op) => Buffer.from(op.key).toString().endsWith("/default/lost"))) return txn(compare, success, failure);
-        if (happened) await txn(compare, success, failure);
+        if (wasApplied) await txn(compare, success, failure);
         throw new StoreError("timeout", "etcdserver: request timed out");
       };
       expect(await admin.create(services, service("lost")).catch((e: Error) => e.message)).toBe("etcdserver: request timed out");

@@ -7,7 +7,7 @@ import type { KubeObject } from "../../api/object.ts";
 import { toNumber } from "../../api/quantity.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { type Usage as Amounts, totalOf } from "../../api/rules/machines.ts";
-import { lasting } from "../../api/rules/pods.ts";
+import { longRunningContainers } from "../../api/rules/pods.ts";
 import { lacksKubelet } from "../../api/rules/simulated.ts";
 import { logger } from "../../platform/log.ts";
 import type { Resources } from "../registry/registry.ts";
@@ -101,7 +101,7 @@ export class SimulatedUsage {
   ofPod(pod: core.Pod): Map<string, Usage> {
     const node = this.#node(pod.spec.nodeName);
     if (!node) return new Map();
-    const running = lasting(pod.spec).filter(({ name }) => containerStatusOf(pod, name)?.state?.running);
+    const running = longRunningContainers(pod.spec).filter(({ name }) => containerStatusOf(pod, name)?.state?.running);
     const usageOf = (c: core.Container) => ({
       cpu: this.#amount("cpu", pod, node, c),
       memory: this.#amount("memory", pod, node, c),

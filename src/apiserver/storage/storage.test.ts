@@ -55,9 +55,9 @@ async function remote() {
 
 test("a server's own write is not decoded again, and returns the cached entry", async () => {
   const { storage, watchCache, counts } = await remote();
-  const made = await storage.create(watchCache, "a", { metadata: { name: "a" } });
+  const created = await storage.create(watchCache, "a", { metadata: { name: "a" } });
   const { entry } = await storage.update(watchCache, "a", () => ({ put: { metadata: { name: "a", labels: { x: "y" } } } }));
-  expect(made!.object.metadata).toEqual({ name: "a", resourceVersion: String(made!.revision) });
+  expect(created!.object.metadata).toEqual({ name: "a", resourceVersion: String(created!.revision) });
   expect(entry!.object.metadata).toEqual({ name: "a", labels: { x: "y" }, resourceVersion: String(entry!.revision) });
   expect(watchCache.get("a")).toBe(entry);
   await storage.createAll(["b", "c"].map((key) => ({ watchCache, key, object: { metadata: { name: key } } })));

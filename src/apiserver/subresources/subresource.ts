@@ -3,7 +3,7 @@ import type { FeatureGates } from "../../api/features/gates.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { Entry } from "../storage/entry.ts";
 
-export const whole = (entry: Entry): Entry => entry;
+export const readWholeObject = (entry: Entry): Entry => entry;
 
 /** Keeps everything unchanged except what `take` copies. */
 export function updateOnly<T extends KubeObject>(

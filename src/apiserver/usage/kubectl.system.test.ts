@@ -41,8 +41,8 @@ function resourceMetrics(): string {
 describe.skipIf(lacks("kubectl"))("kubectl top", () => {
   let s: TestApiServer;
   let kubelet: Server;
-  let asked = 0;
-  let firstAsked = 0;
+  let scrapes = 0;
+  let firstScrapedAt = 0;
   const k = (...args: string[]) => s.kubectl(args);
   const fails = (...args: string[]) => s.kubectl(args, { fails: true });
   /** Millicores are rounded up, and the response's latency shifts them a little. */
@@ -62,7 +62,7 @@ describe.skipIf(lacks("kubectl"))("kubectl top", () => {
     s = await startApiServer();
     const serving = s.pki.leaf({ name: "kubelet", commonName: "system:node:n", hosts: ["127.0.0.1"] });
     kubelet = createServer({ ...serving }, (req, res) => {
-      if (asked++ === 0) firstAsked = Date.now();
+      if (scrapes++ === 0) firstScrapedAt = Date.now();
       if (req.url === "/metrics/resource") res.end(resourceMetrics());
       else res.writeHead(404).end();
     });
@@ -96,7 +96,7 @@ describe.skipIf(lacks("kubectl"))("kubectl top", () => {
   });
 
   test("node shows usage, and omits unresponsive nodes", async () => {
-    expect(asked).toBe(0);
+    expect(scrapes).toBe(0);
     const text = await k("top", "node");
     expect(text).toMatch(/^NAME +CPU\(cores\) +CPU\(%\) +MEMORY\(bytes\) +MEMORY\(%\)/);
     expect(rows(text)).toEqual([
@@ -123,8 +123,8 @@ describe.skipIf(lacks("kubectl"))("kubectl top", () => {
     expect(await fails("top", "pod", "-A", "--field-selector=spec.nodeName=n")).toContain('"spec.nodeName" is not a known field selector');
     expect(await fails("top", "pod", "-A", "--field-selector=metadata.name")).toContain("invalid selector");
     // Samples are reused for some seconds, of which a busy machine may have needed several.
-    expect(asked).toBeGreaterThanOrEqual(2);
-    expect(asked).toBeLessThanOrEqual(2 + 2 * Math.floor((Date.now() - firstAsked) / 5000));
+    expect(scrapes).toBeGreaterThanOrEqual(2);
+    expect(scrapes).toBeLessThanOrEqual(2 + 2 * Math.floor((Date.now() - firstScrapedAt) / 5000));
   });
 
   test("pod has no metrics for a pod that has just started", async () => {

@@ -22,9 +22,9 @@ test("usage and latency are sampled, even if nodes report no metrics", async () 
   } as unknown as ApiTransport;
   const recorder = new Recorder({ store, api, nodes: () => 3, pods: () => 3, requests: () => requests });
   requests = { count: 10, seconds: 0.1 };
-  await recorder.look();
+  await recorder.sample();
   isSilent = true;
-  await recorder.look();
+  await recorder.sample();
   const [first, second] = recorder.samples;
   expect(first).toMatchObject({ cpu: 1.5, memory: 2048, pods: 3, requestLatency: 10, storeLatency: expect.any(Number) });
   expect(first!.requests).toBeGreaterThan(0);

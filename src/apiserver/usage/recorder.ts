@@ -56,8 +56,8 @@ export class Recorder {
   #last = { time: performance.now(), count: 0, seconds: 0 };
   #timer: ReturnType<typeof setInterval> | undefined;
 
-  constructor(of: RecorderSource) {
-    this.#source = of;
+  constructor(source: RecorderSource) {
+    this.#source = source;
   }
 
   /** The oldest first. */
@@ -66,7 +66,7 @@ export class Recorder {
   }
 
   start(): void {
-    this.#timer ??= setInterval(() => void this.look(), PERIOD);
+    this.#timer ??= setInterval(() => void this.sample(), PERIOD);
     this.#timer.unref?.();
   }
 
@@ -74,7 +74,7 @@ export class Recorder {
     clearInterval(this.#timer);
   }
 
-  async look(): Promise<void> {
+  async sample(): Promise<void> {
     const { store, pods, requests } = this.#source;
     const [used, storeLatency] = await Promise.all([this.#used(), readLatency(store)]);
     const now = { time: performance.now(), ...requests() };

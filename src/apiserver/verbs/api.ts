@@ -26,7 +26,7 @@ import { type Watcher, watch } from "../registry/watch.ts";
 import { create, update } from "../registry/write.ts";
 import type { Entry } from "../storage/entry.ts";
 import { scale } from "../subresources/scale.ts";
-import { whole } from "../subresources/subresource.ts";
+import { readWholeObject } from "../subresources/subresource.ts";
 import type { VirtualResource } from "./virtual.ts";
 
 export interface Authorizer {
@@ -50,7 +50,7 @@ type LazyBody<T> = T | (() => Promise<T>);
 type AuthorizationTarget = Target & { fieldSelector?: readonly FieldRequirement[] };
 
 /** Subresources that any kind can have. */
-const common: Readonly<Record<string, Subresource>> = { status: { read: whole }, scale };
+const common: Readonly<Record<string, Subresource>> = { status: { read: readWholeObject }, scale };
 
 /** The result of a write. */
 export interface WriteResult {

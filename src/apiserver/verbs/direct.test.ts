@@ -78,16 +78,16 @@ const template = {
 function suite(): void {
   test("a created object is read, listed, updated and deleted again", async () => {
     const { admin } = await server();
-    const made = await admin.create<core.ConfigMap>(configMaps, { metadata: { name: "a" }, data: { k: "1" } });
-    expect(made).toMatchObject({ kind: "ConfigMap", apiVersion: "v1", metadata: { name: "a", namespace: "default" }, data: { k: "1" } });
-    expect(made.metadata.uid).toMatch(/^[0-9a-f-]{36}$/);
-    expect(Object.isFrozen(made.data)).toBe(true);
-    expect(await admin.get<core.ConfigMap>({ ...configMaps, name: "a" })).toEqual(made);
+    const created = await admin.create<core.ConfigMap>(configMaps, { metadata: { name: "a" }, data: { k: "1" } });
+    expect(created).toMatchObject({ kind: "ConfigMap", apiVersion: "v1", metadata: { name: "a", namespace: "default" }, data: { k: "1" } });
+    expect(created.metadata.uid).toMatch(/^[0-9a-f-]{36}$/);
+    expect(Object.isFrozen(created.data)).toBe(true);
+    expect(await admin.get<core.ConfigMap>({ ...configMaps, name: "a" })).toEqual(created);
     const list = await admin.list<core.ConfigMap>(configMaps);
-    expect(list.items).toEqual([made]);
-    const next = await admin.update<core.ConfigMap>({ ...configMaps, name: "a" }, { ...made, data: { k: "2" } });
+    expect(list.items).toEqual([created]);
+    const next = await admin.update<core.ConfigMap>({ ...configMaps, name: "a" }, { ...created, data: { k: "2" } });
     expect(next.data).toEqual({ k: "2" });
-    expect(Number(next.metadata.resourceVersion)).toBeGreaterThan(Number(made.metadata.resourceVersion));
+    expect(Number(next.metadata.resourceVersion)).toBeGreaterThan(Number(created.metadata.resourceVersion));
     await admin.delete({ ...configMaps, name: "a" });
     expect((await failure(admin.get({ ...configMaps, name: "a" }))).status).toMatchObject({
       code: 404,
@@ -156,14 +156,14 @@ function suite(): void {
   test("generation counts spec changes, and status has its own subresource", async () => {
     const { admin } = await server();
     const spec = { selector: { matchLabels: { app: "web" } }, template };
-    const made = await admin.create<apps.Deployment>(deployments, { metadata: { name: "web" }, spec, status: { replicas: 9 } });
-    expect(made.metadata.generation).toBe(1);
-    expect(made.spec.replicas).toBe(1);
-    expect(made.status).toEqual({});
+    const created = await admin.create<apps.Deployment>(deployments, { metadata: { name: "web" }, spec, status: { replicas: 9 } });
+    expect(created.metadata.generation).toBe(1);
+    expect(created.spec.replicas).toBe(1);
+    expect(created.status).toEqual({});
     const target = { ...deployments, name: "web" };
     const reported = await admin.update<apps.Deployment>(
       { ...target, subresource: "status" },
-      { ...made, spec: { ...made.spec, replicas: 5 }, status: { replicas: 1, observedGeneration: 1 } },
+      { ...created, spec: { ...created.spec, replicas: 5 }, status: { replicas: 1, observedGeneration: 1 } },
     );
     expect(reported.spec.replicas).toBe(1);
     expect(reported.status?.replicas).toBe(1);
@@ -177,9 +177,9 @@ function suite(): void {
     const { admin } = await server();
     await admin.create({ group: "", version: "v1", resource: "serviceaccounts", namespace: "default" }, { metadata: { name: "default" } });
     const pod = { metadata: { name: "p" }, spec: template.spec };
-    const made = await admin.create<core.Pod>(pods, pod);
-    expect(made.status).toMatchObject({ phase: "Pending", qosClass: "BestEffort" });
-    expect(made.spec.volumes?.[0]?.name).toStartWith("kube-api-access-");
+    const created = await admin.create<core.Pod>(pods, pod);
+    expect(created.status).toMatchObject({ phase: "Pending", qosClass: "BestEffort" });
+    expect(created.spec.volumes?.[0]?.name).toStartWith("kube-api-access-");
     await admin.delete({ ...pods, name: "p" });
     expect((await admin.list(pods)).items).toEqual([]);
     await admin.create(pods, pod);
@@ -251,8 +251,8 @@ function suite(): void {
     const { admin } = await server();
     const target = { ...configMaps, name: "a" };
     const config = (data: object) => ({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "a" }, data });
-    const made = await admin.patch<core.ConfigMap>(target, "apply", config({ a: "1" }), { fieldManager: "one" });
-    expect(made.metadata.managedFields?.map((m) => [m.manager, m.operation])).toEqual([["one", "Apply"]]);
+    const created = await admin.patch<core.ConfigMap>(target, "apply", config({ a: "1" }), { fieldManager: "one" });
+    expect(created.metadata.managedFields?.map((m) => [m.manager, m.operation])).toEqual([["one", "Apply"]]);
     const both = await admin.patch<core.ConfigMap>(target, "apply", config({ b: "2" }), { fieldManager: "two" });
     expect(both.data).toEqual({ a: "1", b: "2" });
     const error = await failure(admin.patch(target, "apply", config({ a: "3" }), { fieldManager: "two" }));

@@ -158,7 +158,7 @@ async function controllersOf(spec: ClusterSpec, pki: PlanePki, transport: Transp
       transport: transport("system:kube-controller-manager"),
       rootCaPem: pki.trusted ?? pki.ca.cert,
       tokenKeyPem: pki.serviceAccountKeys.privateKey,
-      authorityOf: () => pki.ca,
+      signingCaOf: () => pki.ca,
       admitsNodes: true,
       clusterCidr: rangesOf(spec, "podCidr").join(),
       loadBalancerCidr: isEnabled(spec, "load-balancers") ? rangesOf(spec, "serviceCidr").join() : "",

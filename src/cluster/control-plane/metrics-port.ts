@@ -1,7 +1,7 @@
 // The HTTPS port of the scheduler or the controller manager. By default, the health
 // endpoints are open to everybody, and the API server decides who may read the others.
 
-import { type Described, zPaths, zResponse } from "../../api/features/z-pages.ts";
+import { type ComponentInfo, zPaths, zResponse } from "../../api/features/z-pages.ts";
 import { withDefaults } from "../../api/options/settings.ts";
 import { tlsLimitsOf } from "../../api/options/tls.ts";
 import { DelegatedAuth } from "../../client/delegated-auth.ts";
@@ -21,7 +21,7 @@ export interface MetricsPortOptions {
   name: string;
   component: Monitored;
   /** For /statusz and /flagz. */
-  described?(): Described;
+  described?(): ComponentInfo;
   hosts: readonly string[];
   port: number;
   serving: Pick<NonNullable<PlanePki["serving"]>, "current" | "onRenewed">;

@@ -1,6 +1,6 @@
 // How the scheduler and the controller manager of `up` are scraped.
 
-import type { Described } from "../../api/features/z-pages.ts";
+import type { ComponentInfo } from "../../api/features/z-pages.ts";
 import { type MonitoredComponent, metricsPorts } from "../../api/rules/metrics-ports.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
@@ -12,7 +12,7 @@ import { type ClusterSpec, isEnabled } from "../model/spec.ts";
 export interface Measured extends Component {
   readonly name: "kube-controller-manager" | "kube-scheduler";
   readonly metrics: MetricSource;
-  readonly described: Described;
+  readonly described: ComponentInfo;
 }
 
 interface MonitoringOptions {

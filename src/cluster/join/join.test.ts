@@ -70,7 +70,7 @@ beforeAll(async () => {
   const manager = new ControllerManager({
     transport: s.api.transport({ name: "system:kube-controller-manager", groups: ["system:authenticated"] }),
     controllers: ["csrsigning", "nodeipam", "kubun-node-join-controller"],
-    ...{ authorityOf: () => s.pki.ca, admitsNodes: true, clusterCidr: settings.podCidr },
+    ...{ signingCaOf: () => s.pki.ca, admitsNodes: true, clusterCidr: settings.podCidr },
   });
   undo.defer(() => manager.stop());
   await Promise.all([manager.start(), publishSettings(admin, settings, serving.cert), publishClusterInfo(admin, s.server, s.ca)]);

@@ -22,7 +22,7 @@ async function startAll(
   const pki = { ca: { cert: options.tls.cert, key: "" }, serviceAccountKeys: { privateKey: signingKeyPem ?? "", publicKey: "" } };
   const controllerOptions = {
     tokenKeyPem: signingKeyPem,
-    authorityOf: undefined,
+    signingCaOf: undefined,
     admitsNodes: false,
     components: undefined,
     ...(mode === "gc" && { controllers: ["garbage-collector-controller", "namespace-controller"] }),

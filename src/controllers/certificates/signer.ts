@@ -11,7 +11,7 @@ import { hasCondition, isSigner, pemOf, signers, signingPolicy } from "./core.ts
 /** @param maxDuration The longest validity of a certificate, in milliseconds. */
 export function certificateSigningController(
   ctx: ControllerContext,
-  signingCaOf: NonNullable<ManagerSettings["authorityOf"]>,
+  signingCaOf: NonNullable<ManagerSettings["signingCaOf"]>,
   maxDuration: number,
   workers: number,
 ): Controller {

@@ -58,7 +58,8 @@ export function reconcileEndpoints(
   const { annotations, ...metadata } = present.metadata;
   const { [OVER_CAPACITY]: overCapacity, ...others } = annotations ?? {};
   const sameTruncation = (overCapacity === "truncated") === isTruncated;
-  if (sameTruncation && deepEqual(sorted(present.subsets ?? []), subsets) && deepEqual(present.metadata.labels ?? {}, desired)) return undefined;
+  if (sameTruncation && deepEqual(sorted(present.subsets ?? []), subsets) && deepEqual(present.metadata.labels ?? {}, desired))
+    return undefined;
   return update(endpoints, { ...present, metadata: { ...metadata, labels: desired, ...annotated(others) }, subsets });
 }
 

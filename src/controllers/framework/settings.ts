@@ -1,6 +1,6 @@
 // The options of kube-controller-manager, with upstream's names and defaults.
 
-import { kubernetesVersion, planeGates } from "../../api/features/option.ts";
+import { controlPlaneGates, kubernetesVersion } from "../../api/features/option.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { bool, duration, integer, type Option } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
@@ -45,7 +45,7 @@ const syncs = (fallback: number, what: string) =>
 
 export const managerOptions = {
   kubernetesVersion,
-  featureGates: planeGates,
+  featureGates: controlPlaneGates,
   clusterCidr: cidrs("pod CIDR of the cluster; for dual-stack, one IPv4 and one IPv6 CIDR separated by a comma"),
   serviceClusterIpRange: cidrs("Service CIDR, which is excluded from the pod CIDRs allocated to nodes"),
   loadBalancerCidr: cidrs(
@@ -122,7 +122,7 @@ export interface ManagerSettings extends Settings<typeof managerOptions> {
   /** The PEM key that signs service account token Secrets. Without it, they stay empty. */
   readonly tokenKeyPem?: string;
   /** Returns a signer's CA, and is called for each certificate. Without it, no CSR is signed. */
-  readonly authorityOf?: (signer: string) => KeyPair | undefined;
+  readonly signingCaOf?: (signer: string) => KeyPair | undefined;
   readonly loadBalancerClaims?: ServiceClaims;
   /** Whether to approve the certificates of `kubun join`. Default: false. */
   readonly admitsNodes?: boolean;

@@ -2,7 +2,7 @@
 
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { lasting } from "../../api/rules/pods.ts";
+import { longRunningContainers } from "../../api/rules/pods.ts";
 import { type Amounts, podRequests } from "../../api/rules/resources.ts";
 import { expand, TextBudget } from "../../pod/expand.ts";
 import { containerAnnotations, containerLabels, sandboxAnnotations, sandboxLabels } from "../../pod/labels.ts";
@@ -59,7 +59,7 @@ function sandboxResources(requests: Amounts, limits: Amounts, period = DEFAULT_C
 }
 
 export function sandboxConfig(pod: coreV1.Pod, attempt: number, dns: DnsConfig, node: NodeFacts): SandboxConfig {
-  const ports = lasting(pod.spec).flatMap((c) => c.ports ?? []);
+  const ports = longRunningContainers(pod.spec).flatMap((c) => c.ports ?? []);
   // A runtime that sizes a virtual machine by these adds the overhead itself.
   const { overhead: given, ...spec } = pod.spec;
   const overhead = given && podRequests({ containers: [], overhead: given });

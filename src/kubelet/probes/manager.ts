@@ -2,7 +2,7 @@
 // (upstream's pkg/kubelet/prober).
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { lasting } from "../../api/rules/pods.ts";
+import { longRunningContainers } from "../../api/rules/pods.ts";
 import { defaultBounds, Series } from "../../platform/metrics.ts";
 import { NativeBuckets } from "../../platform/native-buckets.ts";
 import { MAX_TIMER_DELAY } from "../../platform/time/clock.ts";
@@ -190,7 +190,7 @@ export class ProbeManager implements ProbeResults {
     const uid = pod.metadata.uid!;
     const podIP = rt.sandboxes[0]?.ips[0] ?? pod.status?.hostIP ?? "";
     const running = new Set<string>();
-    const probed = lasting(pod.spec);
+    const probed = longRunningContainers(pod.spec);
     for (const container of probed) {
       if (!container.startupProbe && !container.readinessProbe && !container.livenessProbe) continue;
       const runtime = findContainer(rt, container.name);

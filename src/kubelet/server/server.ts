@@ -1,9 +1,9 @@
 // The kubelet API (HTTPS): logs, exec, attach, port-forward, stats and metrics.
 
 import type { Duplex } from "node:stream";
-import { type Described, zPage, zPaths } from "../../api/features/z-pages.ts";
+import { type ComponentInfo, zPage, zPaths } from "../../api/features/z-pages.ts";
 import { tlsLimitsOf } from "../../api/options/tls.ts";
-import { spoken } from "../../api/status.ts";
+import { errorFromText } from "../../api/status.ts";
 import type { RequestMeter } from "../../client/request-metrics.ts";
 import { HealthResults } from "../../platform/health-results.ts";
 import type { Logger } from "../../platform/log.ts";
@@ -37,7 +37,7 @@ export interface KubeletServerOptions {
   pods: PodManager;
   nodeName: string;
   configz(): Record<string, unknown>;
-  described: Described;
+  described: ComponentInfo;
   requests: RequestMeter;
   nativeHistograms?: readonly Histogram[] | undefined;
   /** Returns the eviction counts and shutdown times for the metrics. */
@@ -258,7 +258,7 @@ export class KubeletServer {
     } catch (error) {
       const code = error instanceof HttpError ? error.status : 500;
       // Send a Status: Go clients parse plain text as YAML, which loses a message such as "rpc error: …".
-      const text = JSON.stringify(spoken(code, error instanceof HttpError ? error.message : rpcMessage(error)).status);
+      const text = JSON.stringify(errorFromText(code, error instanceof HttpError ? error.message : rpcMessage(error)).status);
       const lines = ["Connection: close", "Content-Type: application/json", `Content-Length: ${Buffer.byteLength(text)}`];
       socket.end(`HTTP/1.1 ${code} Error\r\n${lines.join("\r\n")}\r\n\r\n${text}`);
     }

@@ -1,6 +1,6 @@
 // Assigns exclusive CPUs (KEP-3570) and memory (KEP-1769) to containers, NUMA-aligned with their devices (KEP-693). Pure.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { lasting } from "../../api/rules/pods.ts";
+import { longRunningContainers } from "../../api/rules/pods.ts";
 import { qosClass } from "../../api/rules/qos.ts";
 import { amount, isNative } from "../../api/rules/resources.ts";
 import { plus, subsetsOf, takeFromNodes, total } from "./amounts.ts";
@@ -183,7 +183,7 @@ const sum = (...amounts: number[]) => amounts.reduce((a, b) => a + b, 0);
 export function assign(spec: coreV1.PodSpec, supply: Supply, others: readonly Assignment[], policies: Policies): Assignment {
   const assigner = new Assigner(spec, supply, others.flatMap(Object.values), policies);
   const demands = (containers: readonly coreV1.Container[]) => containers.map((container) => assigner.demand(container));
-  const longRunning = lasting(spec);
+  const longRunning = longRunningContainers(spec);
   const sidecars = longRunning.filter((container) => !spec.containers.includes(container));
   const inits = (spec.initContainers ?? []).filter((container) => !longRunning.includes(container));
   const peak = combine([combine(demands(spec.containers), sum), ...demands(inits)], Math.max);

@@ -1,5 +1,5 @@
 // Proxies upgraded connections: from the API server to a kubelet, and from a kubelet to a runtime's streaming server.
-import { spoken, unknown } from "../../api/status.ts";
+import { errorFromText, unknown } from "../../api/status.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { type ByteChannel, type ByteStream, copy } from "../model/bytes.ts";
 import { acceptWebSocket, kindOf, queryOf, refuse, spdyProtocols, type Upgrade, websocketProtocol } from "./accept.ts";
@@ -135,9 +135,9 @@ function dialFailure(target: DialTarget, error: Error): Status {
   if (!(error instanceof UpgradeRefused)) return unknown(`error dialing backend: ${new URL(target.url).host}: ${error.message}`).status;
   const text = new TextDecoder().decode(error.body);
   try {
-    return error.contentType.startsWith("application/json") ? { ...JSON.parse(text) } : spoken(error.status, text).status;
+    return error.contentType.startsWith("application/json") ? { ...JSON.parse(text) } : errorFromText(error.status, text).status;
   } catch {
-    return spoken(error.status, text).status;
+    return errorFromText(error.status, text).status;
   }
 }
 

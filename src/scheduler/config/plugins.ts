@@ -68,8 +68,10 @@ export function pluginsAt(
     const fromMultiPoint = off.has("*") ? [] : multiPoint.filter((p) => has(p.name, point) && !off.has(p.name));
     const named = new Set(enabled.map((p) => p.name));
     const isMultiPoint = (p: PluginRef) => fromMultiPoint.some((g) => g.name === p.name);
-    return [...enabled.filter(isMultiPoint), ...fromMultiPoint.filter((p) => !named.has(p.name)), ...enabled.filter((p) => !isMultiPoint(p))].map(
-      (p) => ({ name: p.name, weight: p.weight || 1 }),
-    );
+    return [
+      ...enabled.filter(isMultiPoint),
+      ...fromMultiPoint.filter((p) => !named.has(p.name)),
+      ...enabled.filter((p) => !isMultiPoint(p)),
+    ].map((p) => ({ name: p.name, weight: p.weight || 1 }));
   };
 }

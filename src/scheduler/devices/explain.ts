@@ -7,7 +7,7 @@ import type { Candidate } from "./model.ts";
 
 type Request = resource.ExactDeviceRequest | resource.DeviceSubRequest;
 
-const counted = (n: number, what: string) => (n === 0 ? [] : [`${n} ${what}`]);
+const formatCount = (n: number, what: string) => (n === 0 ? [] : [`${n} ${what}`]);
 
 /** Names the first request that fails by itself, or reports that the requests fail only together. */
 export function explainAllocationFailure(node: core.Node, claims: readonly resource.ResourceClaim[], context: AllocatorContext): string {
@@ -48,10 +48,10 @@ function explainRequest(
   const wanted = allocationMode === "All" ? Math.max(1, left + excluded.taken + excluded.tainted) : count;
   if (left >= wanted) return undefined;
   const reasons = [
-    ...counted(excluded.class, `not of class ${deviceClassName}`),
-    ...counted(excluded.selector, "excluded by its selectors"),
-    ...counted(excluded.taken, "in use"),
-    ...counted(excluded.tainted, "tainted"),
+    ...formatCount(excluded.class, `not of class ${deviceClassName}`),
+    ...formatCount(excluded.selector, "excluded by its selectors"),
+    ...formatCount(excluded.taken, "in use"),
+    ...formatCount(excluded.tainted, "tainted"),
   ];
   return `wants ${allocationMode === "All" ? "all" : count} and can have ${left}${reasons.length > 0 ? `: ${reasons.join(", ")}` : ""}`;
 }

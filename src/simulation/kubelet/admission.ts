@@ -3,7 +3,7 @@ import { deepEqual } from "../../api/equal.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
-import { lasting } from "../../api/rules/pods.ts";
+import { longRunningContainers } from "../../api/rules/pods.ts";
 import { amount } from "../../api/rules/resources.ts";
 import { ActuatedResources } from "../../pod/actuated.ts";
 import type { AdmissionContext } from "../../pod/admission.ts";
@@ -31,7 +31,7 @@ export function withReportedResources(pod: core.Pod, gates: FeatureGates): core.
   if (!pod.status?.startTime || (isObserved(pod) && !condition(pod, "PodResizePending"))) return pod;
   const [rt, statuses] = [restoredRuntime(pod), statusesOf(pod)];
   const held = new Map<string, core.ResourceRequirements>();
-  for (const { name } of lasting(pod.spec)) {
+  for (const { name } of longRunningContainers(pod.spec)) {
     const [run, reported] = [findContainer(rt, name), statuses.find((status) => status.name === name)?.resources];
     // A status also has limits that the container inherits, so it is compared with the status of the wanted resources.
     const wanted = run && new ActuatedResources().resourcesOf(run);

@@ -15,7 +15,7 @@ import type { Clock } from "../../platform/time/clock.ts";
 import { preserveTerminatedStates, statusPatch } from "../../pod/status-patch.ts";
 import { withReportedResources } from "./admission.ts";
 import { isStrict } from "./behavior.ts";
-import { type Obstacles, obstaclesOf } from "./references.ts";
+import { type StartErrors, startErrorsOf } from "./references.ts";
 import { syncPod } from "./sync.ts";
 
 export interface KubeletOptions {
@@ -32,7 +32,7 @@ export interface KubeletOptions {
   log: Logger;
 }
 
-/** Milliseconds. A timer cannot wait for as long as a deadline can be. */
+/** The longest timer delay, in milliseconds. A pod's deadline can exceed what a timer supports. */
 const MAX_WAIT = 86_400_000;
 
 /** The keys of pods that wait for a change in a namespace or on a node. */
@@ -62,7 +62,7 @@ export class SimulatedKubelet {
   /** By node, the pods whose resize does not fit yet. */
   readonly #deferred = new Waiting();
   /** Resolves when the objects that pods refer to are cached. Only strict nodes need them. */
-  #referentsSynced: Promise<unknown> | undefined;
+  #referencesSynced: Promise<unknown> | undefined;
   readonly #stopped = Promise.withResolvers<void>();
 
   constructor(options: KubeletOptions) {
@@ -128,7 +128,7 @@ export class SimulatedKubelet {
     const api = this.#options.informers.transport;
     const { name, namespace, uid, deletionTimestamp, deletionGracePeriodSeconds, finalizers } = pod.metadata;
     try {
-      // The last status of a pod that is about to vanish would cost a write.
+      // Skip the final status of a pod that is about to be removed, to save a write.
       const isReported = !deletionTimestamp || finalizers?.length || isStrict(node);
       const nextIn = isReported && !isTerminal(pod) ? await this.#report(pod, node) : Number.POSITIVE_INFINITY;
       if (deletionTimestamp && !(deletionGracePeriodSeconds === 0 && finalizers?.length))
@@ -144,7 +144,7 @@ export class SimulatedKubelet {
     const { informers, podsOn, nodeIp, allocateIP, gates, recorder, clock } = this.#options;
     const { name, namespace, uid, resourceVersion } = pod.metadata;
     const nodeName = node.metadata.name!;
-    const obstacles = isStrict(node) ? await this.#obstacles(pod) : undefined;
+    const startErrors = isStrict(node) ? await this.#startErrors(pod) : undefined;
     const others = () =>
       podsOn(nodeName)
         .filter((other) => other.metadata.uid !== uid && other.status?.startTime && !isTerminal(other))
@@ -154,7 +154,7 @@ export class SimulatedKubelet {
       hostIP: nodeIp(nodeName),
       gates,
       now: clock.now(),
-      obstacles,
+      startErrors,
       others,
       allocateIP,
     });
@@ -168,15 +168,15 @@ export class SimulatedKubelet {
     return written && nextIn === 0 ? this.#report(written, node) : nextIn;
   }
 
-  async #obstacles(pod: core.Pod): Promise<Obstacles> {
+  async #startErrors(pod: core.Pod): Promise<StartErrors> {
     const { informers } = this.#options;
     const [maps, keys, claims] = [informers.for(configMaps), informers.for(secrets), informers.for(persistentVolumeClaims)];
-    this.#referentsSynced ??= Promise.race([this.#stopped.promise, Promise.all([maps, keys, claims].map((each) => this.#follow(each)))]);
-    await this.#referentsSynced;
+    this.#referencesSynced ??= Promise.race([this.#stopped.promise, Promise.all([maps, keys, claims].map((each) => this.#follow(each)))]);
+    await this.#referencesSynced;
     const namespace = pod.metadata.namespace!;
-    // Before the lookups, so that no object that arrives meanwhile is missed.
+    // Register the pod before the lookups, so that an object that arrives meanwhile is not missed.
     this.#blocked.add(namespace, keyOf(pod));
-    const obstacles = await obstaclesOf(pod, {
+    const obstacles = await startErrorsOf(pod, {
       configmap: (name) => maps.lister.get(`${namespace}/${name}`),
       secret: (name) => keys.lister.get(`${namespace}/${name}`),
       claim: (name) => claims.lister.get(`${namespace}/${name}`),

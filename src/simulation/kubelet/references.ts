@@ -16,7 +16,7 @@ export interface ReferencedObjects {
   claim(name: string): core.PersistentVolumeClaim | undefined;
 }
 
-export interface Obstacles {
+export interface StartErrors {
   /** The messages of FailedMount events. */
   readonly mounts: readonly string[];
   /** By container, the message of its CreateContainerConfigError. */
@@ -25,7 +25,11 @@ export interface Obstacles {
 
 type Keyed = Pick<core.ConfigMapProjection, "name" | "items" | "optional">;
 
-function missingFrom(objects: ReferencedObjects, kind: "configmap" | "secret", { name = "", items = [], optional }: Keyed): string | undefined {
+function missingFrom(
+  objects: ReferencedObjects,
+  kind: "configmap" | "secret",
+  { name = "", items = [], optional }: Keyed,
+): string | undefined {
   if (optional) return undefined;
   const found: Pick<core.ConfigMap, "data" | "binaryData"> | undefined = objects[kind](name);
   if (!found) return `${kind} ${JSON.stringify(name)} not found`;
@@ -73,7 +77,7 @@ async function configError(pod: core.Pod, container: core.Container, objects: Re
   }
 }
 
-export async function obstaclesOf(pod: core.Pod, objects: ReferencedObjects): Promise<Obstacles> {
+export async function startErrorsOf(pod: core.Pod, objects: ReferencedObjects): Promise<StartErrors> {
   const mounts = usedVolumes(pod).flatMap((volume) => {
     const error = mountError(pod, volume, objects);
     return error ? [`MountVolume.SetUp failed for volume ${JSON.stringify(volume.name)} : ${error}`] : [];

@@ -19,7 +19,7 @@ import { findContainer, isLive, type RuntimeContainer, type RuntimePod } from ".
 import { podStatus } from "../../pod/status.ts";
 import { placeOf, withReportedResources } from "./admission.ts";
 import { type Behavior, behaviorOf, completable, completes, isStrict } from "./behavior.ts";
-import type { Obstacles } from "./references.ts";
+import type { StartErrors } from "./references.ts";
 import { newContainer, newSandbox, RUNTIME_NAME, restoredRuntime } from "./runtime.ts";
 
 export interface SyncInput {
@@ -28,7 +28,7 @@ export interface SyncInput {
   readonly gates: FeatureGates;
   /** Milliseconds since the epoch. */
   readonly now: number;
-  readonly obstacles?: Obstacles | undefined;
+  readonly startErrors?: StartErrors | undefined;
   /** The other pods that hold resources of the node. */
   others(): core.Pod[];
   allocateIP(): string;
@@ -64,7 +64,7 @@ class PodSync {
   readonly #events = new Map<string, PodEvent>();
   /** The containers that this sync has started. */
   readonly #fresh = new Set<RuntimeContainer>();
-  /** With the resources that the node has granted, and the newest status. */
+  /** The pod, with its allocated resources and its newest status. */
   #pod: core.Pod;
   #pendingResize: PendingResize | undefined;
   #ended: TerminationCause | undefined;
@@ -181,9 +181,9 @@ class PodSync {
       const spec = this.#specOf(run);
       const behavior = behaviorOf(this.#pod, spec);
       if (behavior.error) this.#event("Warning", "Failed", `Error: ${behavior.error}`);
-      const ending: Behavior = run.restartCount < (behavior.times ?? Number.POSITIVE_INFINITY) ? behavior : {};
-      const { exit = 0, runFor, failsPod, isOutOfMemory } = ending;
-      if (ending.exit === undefined && runFor === undefined && !completes(this.#pod, spec)) continue;
+      const exitBehavior: Behavior = run.restartCount < (behavior.times ?? Number.POSITIVE_INFINITY) ? behavior : {};
+      const { exit = 0, runFor, failsPod, isOutOfMemory } = exitBehavior;
+      if (exitBehavior.exit === undefined && runFor === undefined && !completes(this.#pod, spec)) continue;
       // Watchers see a pod run before it succeeds.
       if (exit === 0 && this.#fresh.has(run) && !runFor && this.#pod.spec.containers.includes(spec)) {
         this.#nextIn = 0;
@@ -220,11 +220,11 @@ class PodSync {
   }
 
   #start({ createSandbox, initContainers, ephemeralContainers, containers }: PodActions): boolean {
-    const { obstacles, allocateIP, now } = this.#input;
+    const { startErrors, allocateIP, now } = this.#input;
     const [pod, rt] = [this.#pod, this.#rt];
     if (createSandbox) {
-      for (const message of obstacles?.mounts ?? []) this.#event("Warning", "FailedMount", message);
-      if (obstacles?.mounts.length) return false;
+      for (const message of startErrors?.mounts ?? []) this.#event("Warning", "FailedMount", message);
+      if (startErrors?.mounts.length) return false;
       this.#stopAll();
       rt.sandboxes = [newSandbox(pod, pod.spec.hostNetwork ? [] : [allocateIP()])];
     }
@@ -247,7 +247,7 @@ class PodSync {
 
   /** Why a container cannot start now. */
   #waitReason(spec: core.Container): WaitReason | undefined {
-    const { now, obstacles } = this.#input;
+    const { now, startErrors } = this.#input;
     const pod = this.#pod;
     const last = findContainer(this.#rt, spec.name);
     const wait = last && crashLoopWait(this.#backoffAfter(last), pod, spec, this.#rt, now);
@@ -257,7 +257,7 @@ class PodSync {
     }
     const target = (spec as core.EphemeralContainer).targetContainerName;
     const noTarget = target && !findContainer(this.#rt, target) ? `unable to find target container ${target}` : undefined;
-    const { startAfter = 0, error = noTarget ?? obstacles?.configs.get(spec.name) } = behaviorOf(pod, spec);
+    const { startAfter = 0, error = noTarget ?? startErrors?.configs.get(spec.name) } = behaviorOf(pod, spec);
     if (error) {
       this.#event("Warning", "Failed", `Error: ${error}`);
       return { reason: "CreateContainerConfigError", message: error };

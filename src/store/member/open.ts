@@ -33,7 +33,7 @@ interface MemberParts {
   readonly metrics: MemberMetrics;
   /** Available after start(). */
   readonly consensus: RaftConsensus;
-  refused(by: bigint): void;
+  onRemovalReported(by: bigint): void;
 }
 
 export interface Opened {
@@ -114,7 +114,7 @@ export async function openMember(member: MemberParts, options: FullOptions): Pro
       snapshotSent: (id, ok) => member.consensus.reportSnapshot(id, ok),
       snapshotFailed: (id, error) =>
         logger("etcd").warn("Failed to send snapshot to peer", { peer: id.toString(16), error: String(error) }),
-      removed: (by) => member.refused(by),
+      removed: (by) => member.onRemovalReported(by),
       wasRemoved: (id) => state.membership.wasRemoved(id),
       async snapshot() {
         const { newest } = snapshots;

@@ -209,7 +209,7 @@ export function decodeCommand(bytes: Uint8Array, at = 0, keep = false): Command 
   if (version !== VERSION) throw new Error(`a log entry has encoding ${version}, which a newer version of kubun wrote`);
   const kind = r.byte();
   const by = kind & HAS_USER ? readAuthInfo(r) : undefined;
-  const command = readChange(r, named(kinds, kind & ~HAS_USER));
+  const command = readChange(r, nameAt(kinds, kind & ~HAS_USER));
   if (by) command.by = by;
   return command;
 }
@@ -231,7 +231,7 @@ function readChange(r: Reader, type: Command["type"]): Command {
     case "leaseRevoke":
       return { type, id: r.id() };
     case "alarm":
-      return { type, raise: r.byte() === 1, alarm: { memberId: BigInt.asUintN(64, r.id()), kind: named(alarms, r.byte()) } };
+      return { type, raise: r.byte() === 1, alarm: { memberId: BigInt.asUintN(64, r.id()), kind: nameAt(alarms, r.byte()) } };
     case "auth":
       return { type, change: JSON.parse(r.text()) as AuthChange };
     case "memberPublish":
@@ -279,7 +279,7 @@ function readRequest(bytes: Uint8Array, at: number, keep: boolean): Command | un
   return put && { type: "txn", by: anonymous, compare: empty, success: [put], failure: empty };
 }
 
-function named<const T extends readonly string[]>(names: T, index: number): T[number] {
+function nameAt<const T extends readonly string[]>(names: T, index: number): T[number] {
   const name = names[index];
   if (name === undefined) throw new RangeError(`a command has an unknown code ${index}`);
   return name;
@@ -316,8 +316,8 @@ function writeCompare(w: Writer, c: Compare): void {
 
 function readCompare(r: Reader): Compare {
   const code = r.byte();
-  const target = named(targets, code & 7);
-  const op = named(comparisons, (code >> 3) & 3);
+  const target = nameAt(targets, code & 7);
+  const op = nameAt(comparisons, (code >> 3) & 3);
   const key = r.bytes();
   const value = target === "value" ? r.bytes() : target === "lease" ? r.id() : Number(r.id());
   const end = code & 0x80 ? r.bytes() : undefined;
@@ -347,7 +347,7 @@ function writeOp(w: Writer, op: Op): void {
 
 function readOp(r: Reader): Op {
   const code = r.byte();
-  const type = named(opTypes, code & 3);
+  const type = nameAt(opTypes, code & 3);
   if (type === "txn") return { type, ...readTxn(r) };
   if (type === "range") return { type, ...readRange(r) };
   if (type === "delete") return { type, key: r.bytes(), end: code & 4 ? r.bytes() : undefined, prevKv: (code & 8) !== 0 };
@@ -377,7 +377,7 @@ function readRange(r: Reader): RangeRequest {
   const limit = r.number();
   const absolute = r.number();
   const revision = flags & 64 ? -1 : absolute;
-  const sort = flags & 8 ? { target: named(sorts, r.byte()), descending: (flags & 16) !== 0, ofPage: (flags & 32) !== 0 } : undefined;
+  const sort = flags & 8 ? { target: nameAt(sorts, r.byte()), descending: (flags & 16) !== 0, ofPage: (flags & 32) !== 0 } : undefined;
   const [minModRevision, maxModRevision, minCreateRevision, maxCreateRevision] = [r.number(), r.number(), r.number(), r.number()];
   return {
     key,

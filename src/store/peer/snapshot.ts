@@ -69,19 +69,19 @@ export async function receiveSnapshot(
     for await (const { part } of chunks) {
       if (part.case === "head") {
         const { clusterId, from, to, term, meta } = part.value;
-        if (!meta) throw bad("its header is invalid");
-        if (clusterId !== local.clusterId || to !== local.memberId) throw bad("it is for another member");
+        if (!meta) throw rejection("its header is invalid");
+        if (clusterId !== local.clusterId || to !== local.memberId) throw rejection("it is for another member");
         message = { type: "snapshot", from, to, term: Number(term), meta: decodeMeta(toBinary(SnapshotMetaSchema, meta)) };
       } else if (part.case === "data") {
         for (let at = 0; at < part.value.length; ) at += writeSync(fd, part.value, at, part.value.length - at, bytes + at);
         bytes += part.value.length;
         crc = crc32c(part.value, 0, undefined, crc);
       } else if (part.case === "end") {
-        if (Number(part.value.bytes) !== bytes || part.value.crc32c !== (crc ?? 0)) throw bad("it is corrupt");
+        if (Number(part.value.bytes) !== bytes || part.value.crc32c !== (crc ?? 0)) throw rejection("it is corrupt");
         isComplete = true;
       }
     }
-    if (!isComplete || !message) throw bad("it is truncated");
+    if (!isComplete || !message) throw rejection("it is truncated");
     const start = performance.now();
     // Syncing may write megabytes, so it must not block the event loop.
     await fdatasync(fd);
@@ -96,4 +96,4 @@ export async function receiveSnapshot(
   return message;
 }
 
-const bad = (reason: string) => new RpcError(Code.DataLoss, `snapshot rejected: ${reason}`);
+const rejection = (reason: string) => new RpcError(Code.DataLoss, `snapshot rejected: ${reason}`);

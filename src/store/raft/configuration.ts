@@ -106,14 +106,14 @@ export function decodeConfChange(data: Uint8Array): ConfChange {
   const changes = Array.from(
     { length: count },
     (_, i): MemberChange => ({
-      type: named(types, view.getUint8(HEAD + CHANGE * i)),
+      type: nameOfCode(types, view.getUint8(HEAD + CHANGE * i)),
       id: view.getBigUint64(HEAD + CHANGE * i + 1, true),
     }),
   );
-  return { changes, transition: named(transitions, view.getUint8(1)), context: data.slice(HEAD + CHANGE * count) };
+  return { changes, transition: nameOfCode(transitions, view.getUint8(1)), context: data.slice(HEAD + CHANGE * count) };
 }
 
-function named<const T extends readonly string[]>(names: T, code: number): T[number] {
+function nameOfCode<const T extends readonly string[]>(names: T, code: number): T[number] {
   const name = names[code];
   if (name === undefined) throw new RangeError(`a conf change has an unknown code ${code}`);
   return name;

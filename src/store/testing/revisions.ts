@@ -130,7 +130,9 @@ function checkRealTime(revisions: ReadonlyMap<number, Change[]>, writes: readonl
   const { owner } = matchWrites(revisions, writes);
   const calls: OrderedCall[] = [
     ...[...owner].map(([revision, w]) => ({ ...w, revision, createsRevision: true })),
-    ...writes.filter((w) => w.revision !== undefined && w.changes.length === 0).map((w) => ({ ...w, revision: w.revision!, createsRevision: false })),
+    ...writes
+      .filter((w) => w.revision !== undefined && w.changes.length === 0)
+      .map((w) => ({ ...w, revision: w.revision!, createsRevision: false })),
     ...reads.filter((r) => !r.serializable).map((r) => ({ ...r, createsRevision: false })),
   ];
   const byCall = calls.toSorted((a, b) => a.call - b.call);

@@ -1,7 +1,6 @@
 // CEL's libraries for lists, sets and optionals.
 import {
   add,
-  CHARACTER,
   type Cost,
   cost,
   type Estimate,
@@ -13,6 +12,7 @@ import {
   multiply,
   type Range,
   type Sizes,
+  STRING_COST_FACTOR,
   scale,
 } from "../model/functions.ts";
 import {
@@ -52,15 +52,17 @@ const optionalType = optional(typeA);
 
 /** The cost of traversing a whole value. */
 function traversalCost(v: Value): number {
-  if (typeof v === "string") return Math.trunc(Buffer.byteLength(v) * CHARACTER);
-  if (v instanceof Uint8Array) return Math.trunc(v.length * CHARACTER);
+  if (typeof v === "string") return Math.trunc(Buffer.byteLength(v) * STRING_COST_FACTOR);
+  if (v instanceof Uint8Array) return Math.trunc(v.length * STRING_COST_FACTOR);
   if (v instanceof List) return v.items.reduce<number>((sum, item) => sum + traversalCost(item), 0);
   if (isMap(v)) return v.keys().reduce<number>((sum, key) => sum + traversalCost(key) + traversalCost(v.get(key)!), 0);
   return 1;
 }
 
 const listTraversalCost: Cost = cost(
-  (s) => ({ cost: multiply(s.of(0), s.type(0).params.some(isText) ? add(exactly(1), scale(s.elements(0), CHARACTER)) : exactly(1)) }),
+  (s) => ({
+    cost: multiply(s.of(0), s.type(0).params.some(isText) ? add(exactly(1), scale(s.elements(0), STRING_COST_FACTOR)) : exactly(1)),
+  }),
   ([all]) => traversalCost(all!),
 );
 
@@ -106,11 +108,11 @@ const nonNegativeOr = (v: Value | undefined, fallback: number): number => (typeo
 /** Every element may be compared with every other one. */
 const pairwiseCost = (index: number, text: boolean): Cost =>
   cost(
-    (s) => allocationCost(multiply(s.of(index), s.of(index)), text ? 2 + CHARACTER : 2),
+    (s) => allocationCost(multiply(s.of(index), s.of(index)), text ? 2 + STRING_COST_FACTOR : 2),
     (args) => {
       const { items } = args[index] as List;
       const first = items[0];
-      return actualAllocationCost(items.length ** 2, typeof first === "string" || first instanceof Uint8Array ? 2 + CHARACTER : 2);
+      return actualAllocationCost(items.length ** 2, typeof first === "string" || first instanceof Uint8Array ? 2 + STRING_COST_FACTOR : 2);
     },
   );
 
@@ -168,9 +170,9 @@ const joinCost = cost(
     let size = multiply(length, s.elements(0));
     const between = { min: Math.max(0, length.min - 1), max: Math.max(0, length.max - 1) };
     if (s.count > 1) size = add(size, multiply(s.of(1), between));
-    return { cost: scale(size, CHARACTER), size };
+    return { cost: scale(size, STRING_COST_FACTOR), size };
   },
-  (_, result) => Math.ceil(sizeOf(result) * 2 * CHARACTER),
+  (_, result) => Math.ceil(sizeOf(result) * 2 * STRING_COST_FACTOR),
 );
 
 function dereference(o: Optional): Value {

@@ -3,7 +3,6 @@ import { dns1035Label, dns1123Label, dns1123Subdomain, labelValue, qualifiedName
 import { parseQuantity, type Quantity } from "../../quantity.ts";
 import { parseRequestUri } from "../../rules/url.ts";
 import {
-  CHARACTER,
   cost,
   exactly,
   type Functions,
@@ -11,7 +10,8 @@ import {
   merge,
   method,
   multiply,
-  REGEX_CHARACTER,
+  REGEX_COST_FACTOR,
+  STRING_COST_FACTOR,
   scale,
   stringScanCost,
 } from "../model/functions.ts";
@@ -169,11 +169,11 @@ function validate({ name }: Format, text: string): Optional {
 
 const MAX_FORMAT_REGEX_LENGTH = 128;
 const validationCost = cost(
-  (s) => ({ cost: scale(scale(s.of(1), CHARACTER), MAX_FORMAT_REGEX_LENGTH * REGEX_CHARACTER) }),
+  (s) => ({ cost: scale(scale(s.of(1), STRING_COST_FACTOR), MAX_FORMAT_REGEX_LENGTH * REGEX_COST_FACTOR) }),
   ([format, text]) =>
     multiply(
-      exactly(Math.ceil((1 + (text as string).length) * CHARACTER)),
-      exactly(Math.ceil(formats[(format as Format).name]![1] * REGEX_CHARACTER)),
+      exactly(Math.ceil((1 + (text as string).length) * STRING_COST_FACTOR)),
+      exactly(Math.ceil(formats[(format as Format).name]![1] * REGEX_COST_FACTOR)),
     ).max,
 );
 

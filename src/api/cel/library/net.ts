@@ -3,7 +3,6 @@ import { type Address, contains, formatAddress, networkOf, parseAddress, widthOf
 import { escapedPath, isRequestUri, parseRequestUri, parseUrl, queryValues, type UrlParts } from "../../rules/url.ts";
 import {
   add,
-  CHARACTER,
   cost,
   exactly,
   type Functions,
@@ -11,6 +10,7 @@ import {
   method,
   one,
   type Range,
+  STRING_COST_FACTOR,
   scale,
   stringScanCost,
 } from "../model/functions.ts";
@@ -112,13 +112,13 @@ const isGlobal = (ip: Ip) =>
 
 /** The size range of an IP address in bytes. */
 const addressLength: Range = { min: 4, max: 16 };
-const addressComparisonCost = scale(add(addressLength, addressLength), CHARACTER);
+const addressComparisonCost = scale(add(addressLength, addressLength), STRING_COST_FACTOR);
 const containsCost = (more: Range, text: boolean) =>
   cost(
-    (s) => ({ cost: add(add(addressComparisonCost, more), text ? scale(s.of(1), CHARACTER) : exactly(0)) }),
-    ([, other]) => Math.ceil(2 * CHARACTER) + more.min + (text ? Math.ceil((other as string).length * CHARACTER) : 0),
+    (s) => ({ cost: add(add(addressComparisonCost, more), text ? scale(s.of(1), STRING_COST_FACTOR) : exactly(0)) }),
+    ([, other]) => Math.ceil(2 * STRING_COST_FACTOR) + more.min + (text ? Math.ceil((other as string).length * STRING_COST_FACTOR) : 0),
   );
-const masked = add(scale(addressLength, CHARACTER), exactly(1));
+const masked = add(scale(addressLength, STRING_COST_FACTOR), exactly(1));
 
 class Url extends Opaque {
   readonly type = urlType;

@@ -1,7 +1,6 @@
 // CEL's operators, and the internal functions that macros expand to.
 import {
   add,
-  CHARACTER,
   cost,
   type Estimate,
   exactly,
@@ -10,6 +9,7 @@ import {
   type Overload,
   one,
   type Sizes,
+  STRING_COST_FACTOR,
   scale,
 } from "../model/functions.ts";
 import {
@@ -54,12 +54,12 @@ const typeB = param("B");
 /** Estimates a comparison, which reads both operands up to the end of the shorter one. */
 function estimateComparison(s: Sizes): Estimate {
   const max = Math.min(s.of(0).max, s.of(1).max);
-  return { cost: scale({ min: max > 0 ? 1 : 0, max }, CHARACTER) };
+  return { cost: scale({ min: max > 0 ? 1 : 0, max }, STRING_COST_FACTOR) };
 }
-const comparisonCost = cost(estimateComparison, (args) => Math.ceil(Math.min(sizeOf(args[0]!), sizeOf(args[1]!)) * CHARACTER));
+const comparisonCost = cost(estimateComparison, (args) => Math.ceil(Math.min(sizeOf(args[0]!), sizeOf(args[1]!)) * STRING_COST_FACTOR));
 const joinedCost = cost((s) => {
   const size = add(s.of(0), s.of(1));
-  return { cost: scale(size, CHARACTER), size };
+  return { cost: scale(size, STRING_COST_FACTOR), size };
 });
 
 const ordered: readonly Type[] = [boolType, intType, uintType, doubleType, stringType, bytesType, timestampType, durationType];

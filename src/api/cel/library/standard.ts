@@ -1,15 +1,15 @@
 // CEL's standard library: conversions, size() and string functions.
 import {
   add,
-  CHARACTER,
   cost,
   exactly,
   type Functions,
   global,
   method,
   multiply,
-  REGEX_CHARACTER,
+  REGEX_COST_FACTOR,
   type Sizes,
+  STRING_COST_FACTOR,
   scale,
 } from "../model/functions.ts";
 import {
@@ -50,7 +50,7 @@ const typeB = param("B");
 
 const noConversion = (from: Type, to: Type) => new CelError(`type conversion error from '${from.name}' to '${to.name}'`);
 
-const same = (t: Type) => global(`${t.kind}_to_${t.kind}`, [t], t, (v: Value) => v);
+const identityConversion = (t: Type) => global(`${t.kind}_to_${t.kind}`, [t], t, (v: Value) => v);
 const size = (v: Value) => BigInt(sizeOf(v));
 
 /** Parses an integer as Go's strconv does. */
@@ -106,11 +106,13 @@ const orNoConversion =
     }
   };
 
-const searchCost = (s: Sizes) => ({ cost: multiply(scale(add(s.of(0), exactly(1)), CHARACTER), scale(s.of(1), REGEX_CHARACTER)) });
+const searchCost = (s: Sizes) => ({
+  cost: multiply(scale(add(s.of(0), exactly(1)), STRING_COST_FACTOR), scale(s.of(1), REGEX_COST_FACTOR)),
+});
 /** The estimate uses the size of the affix, and the runtime cost that of the string. */
 const affixCost = cost(
-  (s) => ({ cost: scale(s.of(1), CHARACTER) }),
-  ([text]) => Math.ceil(sizeOf(text!) * CHARACTER),
+  (s) => ({ cost: scale(s.of(1), STRING_COST_FACTOR) }),
+  ([text]) => Math.ceil(sizeOf(text!) * STRING_COST_FACTOR),
 );
 
 export const standard: Functions = {
@@ -122,33 +124,33 @@ export const standard: Functions = {
   ],
   type: [global("type", [typeA], typeOf(typeA), (v: Value) => new TypeValue(runtimeType(v)))],
   dyn: [global("to_dyn", [typeA], dynType, (v: Value) => v)],
-  bool: [same(boolType), global("string_to_bool", [stringType], boolType, parseBool)],
+  bool: [identityConversion(boolType), global("string_to_bool", [stringType], boolType, parseBool)],
   bytes: [
-    same(bytesType),
+    identityConversion(bytesType),
     global(
       "string_to_bytes",
       [stringType],
       bytesType,
       (s: string) => new Uint8Array(Buffer.from(s)),
       cost((s) => ({
-        cost: scale(s.of(0), CHARACTER),
+        cost: scale(s.of(0), STRING_COST_FACTOR),
         size: { min: s.of(0).min, max: s.of(0).max * 4 },
       })),
     ),
   ],
   double: [
-    same(doubleType),
+    identityConversion(doubleType),
     global("int64_to_double", [intType], doubleType, Number),
     global("uint64_to_double", [uintType], doubleType, (u: Uint) => Number(u.value)),
     global("string_to_double", [stringType], doubleType, parseDouble),
   ],
   duration: [
-    same(durationType),
+    identityConversion(durationType),
     global("int64_to_duration", [intType], durationType, (nanos: bigint) => new Duration(nanos)),
     global("string_to_duration", [stringType], durationType, orNoConversion(parseDuration, durationType)),
   ],
   int: [
-    same(intType),
+    identityConversion(intType),
     global("double_to_int64", [doubleType], intType, (d: number) => truncated(d, int)),
     global("duration_to_int64", [durationType], intType, (d: Duration) => d.nanos),
     global("string_to_int64", [stringType], intType, (s: string) => parseInteger(s, intType)),
@@ -156,13 +158,13 @@ export const standard: Functions = {
     global("uint64_to_int64", [uintType], intType, (u: Uint) => int(u.value)),
   ],
   uint: [
-    same(uintType),
+    identityConversion(uintType),
     global("double_to_uint64", [doubleType], uintType, (d: number) => truncated(d, uint)),
     global("int64_to_uint64", [intType], uintType, uint),
     global("string_to_uint64", [stringType], uintType, (s: string) => uint(parseInteger(s, uintType))),
   ],
   string: [
-    same(stringType),
+    identityConversion(stringType),
     global("bool_to_string", [boolType], stringType, String),
     global(
       "bytes_to_string",
@@ -170,7 +172,7 @@ export const standard: Functions = {
       stringType,
       utf8,
       cost((s) => ({
-        cost: scale(s.of(0), CHARACTER),
+        cost: scale(s.of(0), STRING_COST_FACTOR),
         size: { min: Math.floor(s.of(0).min / 4), max: s.of(0).max },
       })),
     ),
@@ -192,7 +194,7 @@ export const standard: Functions = {
       boolType,
       (s: string, part: string) => s.includes(part),
       cost((s) => ({
-        cost: multiply(scale(s.of(0), CHARACTER), scale(s.of(1), CHARACTER)),
+        cost: multiply(scale(s.of(0), STRING_COST_FACTOR), scale(s.of(1), STRING_COST_FACTOR)),
       })),
     ),
   ],

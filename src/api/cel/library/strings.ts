@@ -1,5 +1,15 @@
 // Version 2 of cel-go's strings extension. Positions count code points, not UTF-16 units.
-import { CHARACTER, cost, type Functions, global, method, type Range, type Sizes, scale, stringScanCost } from "../model/functions.ts";
+import {
+  cost,
+  type Functions,
+  global,
+  method,
+  type Range,
+  type Sizes,
+  STRING_COST_FACTOR,
+  scale,
+  stringScanCost,
+} from "../model/functions.ts";
 import { dynType, intType, list, stringType } from "../model/types.ts";
 import { CelError, List, type Value } from "../model/values.ts";
 import { format } from "./format.ts";
@@ -73,10 +83,10 @@ const quote = (text: string) => `"${text.toWellFormed().replace(/[\x07\b\f\n\r\t
 
 /** The runtime cost counts bytes. */
 const searchCost = cost(
-  (s) => ({ cost: scale(s.of(0), CHARACTER) }),
-  ([text]) => Math.trunc(Buffer.byteLength(text as string) * CHARACTER),
+  (s) => ({ cost: scale(s.of(0), STRING_COST_FACTOR) }),
+  ([text]) => Math.trunc(Buffer.byteLength(text as string) * STRING_COST_FACTOR),
 );
-const sameSizeCost = cost((s) => ({ cost: scale(s.of(0), CHARACTER), size: s.of(0) }));
+const sameSizeCost = cost((s) => ({ cost: scale(s.of(0), STRING_COST_FACTOR), size: s.of(0) }));
 
 /** The maximum length of a string after replacements. */
 function replaced(s: Sizes): Range {
@@ -86,11 +96,11 @@ function replaced(s: Sizes): Range {
     part === 0 ? (length + 1) * by + length : keeps ? length : Math.ceil(length / part) * by;
   return { min: bound(text.min, from.max, to.min, from.max <= to.min), max: bound(text.max, from.min, to.max, to.max <= from.min) || 0 };
 }
-const replaceCost = cost((s) => ({ cost: scale(s.of(0), 2 * CHARACTER), size: replaced(s) }));
+const replaceCost = cost((s) => ({ cost: scale(s.of(0), 2 * STRING_COST_FACTOR), size: replaced(s) }));
 const splitCost = cost((s) => {
   const max = s.constant(2);
   return {
-    cost: scale(s.of(0), 2 * CHARACTER),
+    cost: scale(s.of(0), 2 * STRING_COST_FACTOR),
     size: { min: 0, max: typeof max === "bigint" ? Number(BigInt.asUintN(64, max)) : s.of(0).max },
   };
 });
@@ -139,7 +149,7 @@ export const strings: Functions = {
       stringType,
       quote,
       cost((s) => ({
-        cost: scale(s.of(0), CHARACTER),
+        cost: scale(s.of(0), STRING_COST_FACTOR),
         size: { min: s.of(0).min + 2, max: s.of(0).max * 2 + 2 },
       })),
     ),

@@ -102,7 +102,8 @@ const getter = (name: string, get: (date: Date) => number): readonly Overload[] 
     BigInt(get(inZone(t, zone))),
   ),
 ];
-const whole = (name: string, unit: bigint) => method(`duration_to_${name}`, [durationType], intType, (d: Duration) => d.nanos / unit);
+const durationGetter = (name: string, unit: bigint) =>
+  method(`duration_to_${name}`, [durationType], intType, (d: Duration) => d.nanos / unit);
 
 export const time: Functions = {
   getFullYear: getter("year", (d) => d.getUTCFullYear()),
@@ -111,8 +112,8 @@ export const time: Functions = {
   getDayOfMonth: getter("day_of_month", (d) => d.getUTCDate() - 1),
   getDate: getter("day_of_month_1_based", (d) => d.getUTCDate()),
   getDayOfWeek: getter("day_of_week", (d) => d.getUTCDay()),
-  getHours: [...getter("hours", (d) => d.getUTCHours()), whole("hours", 3600n * SECOND)],
-  getMinutes: [...getter("minutes", (d) => d.getUTCMinutes()), whole("minutes", 60n * SECOND)],
-  getSeconds: [...getter("seconds", (d) => d.getUTCSeconds()), whole("seconds", SECOND)],
-  getMilliseconds: [...getter("milliseconds", (d) => d.getUTCMilliseconds()), whole("milliseconds", 1_000_000n)],
+  getHours: [...getter("hours", (d) => d.getUTCHours()), durationGetter("hours", 3600n * SECOND)],
+  getMinutes: [...getter("minutes", (d) => d.getUTCMinutes()), durationGetter("minutes", 60n * SECOND)],
+  getSeconds: [...getter("seconds", (d) => d.getUTCSeconds()), durationGetter("seconds", SECOND)],
+  getMilliseconds: [...getter("milliseconds", (d) => d.getUTCMilliseconds()), durationGetter("milliseconds", 1_000_000n)],
 };

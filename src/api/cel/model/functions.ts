@@ -36,8 +36,8 @@ export interface Sizes {
 }
 
 /** The cost per character of traversing a string, and of a regular expression. */
-export const CHARACTER = 0.1;
-export const REGEX_CHARACTER = 0.25;
+export const STRING_COST_FACTOR = 0.1;
+export const REGEX_COST_FACTOR = 0.25;
 export const LIST_COST = 10;
 export const MAP_COST = 30;
 export const STRUCT_COST = 40;
@@ -67,7 +67,7 @@ export function cost(estimate: (sizes: Sizes) => Estimate, spent?: Cost["spent"]
 export const fixed = (n: number): Cost => ({ estimate: () => ({ cost: exactly(n) }), spent: () => n });
 export const one: Cost = fixed(1);
 /** The cost of one or more passes over a string argument. */
-export const stringScanCost = (index = 0, passes = 1): Cost => cost((s) => ({ cost: scale(s.of(index), passes * CHARACTER) }));
+export const stringScanCost = (index = 0, passes = 1): Cost => cost((s) => ({ cost: scale(s.of(index), passes * STRING_COST_FACTOR) }));
 
 export interface Overload {
   readonly id: string;

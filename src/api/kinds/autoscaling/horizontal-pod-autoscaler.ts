@@ -1,7 +1,7 @@
 import type * as autoscaling from "../../gen/autoscaling/v2.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
-import { validateCounts } from "../../validation/counts.ts";
 import { validateAutoscalerSpec } from "../../validation/autoscaling.ts";
+import { validateCounts } from "../../validation/counts.ts";
 import type { Rules } from "../model/kind.ts";
 
 const scaleUp: autoscaling.HPAScalingPolicy[] = [

@@ -80,7 +80,7 @@ const decide = ({ by, attributes }: Check, verb: string) => new Decision(by.allo
 const unitCost = fixed(1);
 /** The cost limit allows two checks per expression. */
 const checkCost = fixed(350_000);
-const narrowed = (id: string, field: "subresource" | "namespace" | "name") =>
+const attributeSetter = (id: string, field: "subresource" | "namespace" | "name") =>
   method(id, [resourceType, stringType], resourceType, (c: Check, value: string) => c.of({ [field]: value }), unitCost);
 
 export const authorizerFunctions: Functions = {
@@ -98,9 +98,9 @@ export const authorizerFunctions: Functions = {
   resource: [
     method("groupcheck_resource", [groupType, stringType], resourceType, (c: Check, resource: string) => c.of({ resource }), unitCost),
   ],
-  subresource: [narrowed("resourcecheck_subresource", "subresource")],
-  namespace: [narrowed("resourcecheck_namespace", "namespace")],
-  name: [narrowed("resourcecheck_name", "name")],
+  subresource: [attributeSetter("resourcecheck_subresource", "subresource")],
+  namespace: [attributeSetter("resourcecheck_namespace", "namespace")],
+  name: [attributeSetter("resourcecheck_name", "name")],
   fieldSelector: [
     method(
       "resourcecheck_fieldselector",

@@ -89,7 +89,6 @@ const always: Readonly<Record<string, types.Type>> = {
 };
 const authorizer = { authorizer: authorizerTypes.authorizer, "authorizer.requestResource": authorizerTypes.resource };
 
-
 const jsonPatchType = types.object(
   "JSONPatch",
   new Map(Object.entries({ op: types.stringType, from: types.stringType, path: types.stringType, value: types.dynType })),

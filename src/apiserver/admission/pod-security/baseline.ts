@@ -1,6 +1,6 @@
 // The Baseline Pod Security Standard, which prevents known privilege escalations.
 import { APP_ARMOR_ANNOTATION } from "../../../api/rules/apparmor.ts";
-import { counted, forbiddenSetting, named, namesOf, quoted, setters, sorted } from "./messages.ts";
+import { forbiddenSetting, named, namesOf, pluralize, quoted, setters, sorted } from "./messages.ts";
 import type { Check, Rule } from "./rule.ts";
 
 /** The allowed types of seccomp and AppArmor profiles. */
@@ -19,9 +19,9 @@ const appArmor: Check = (pod) => {
     .map(([key, value]) => `${key}=${JSON.stringify(value)}`);
   const all = [...sorted(values), ...sorted(annotations)];
   if (!all.length) return undefined;
-  const everyone = [who, annotations.length ? counted("annotation", annotations.length) : ""].filter(Boolean);
+  const everyone = [who, annotations.length ? pluralize("annotation", annotations.length) : ""].filter(Boolean);
   return {
-    reason: counted("forbidden AppArmor profile", all.length),
+    reason: pluralize("forbidden AppArmor profile", all.length),
     detail: `${everyone.join(" and ")} must not set AppArmor profile type to ${quoted(all)}`,
   };
 };
@@ -57,10 +57,10 @@ const hostPorts: Check = (pod) => {
   const containers = namesOf(pod, (c) => portsOf(c).length > 0);
   if (!containers.length) return undefined;
   const ports = sorted(pod.containers.flatMap(portsOf));
-  const use = counted("uses", containers.length, "use");
+  const use = pluralize("uses", containers.length, "use");
   return {
     reason: "hostPort",
-    detail: `${named("container", containers)} ${use} ${counted("hostPort", ports.length)} ${ports.join(", ")}`,
+    detail: `${named("container", containers)} ${use} ${pluralize("hostPort", ports.length)} ${ports.join(", ")}`,
   };
 };
 
@@ -73,8 +73,8 @@ const probedHosts: Check = (pod) => {
   const containers = sorted(namesOf(pod, (c) => hostsOf(c).length > 0));
   if (!containers.length) return undefined;
   const hosts = sorted(pod.containers.flatMap(hostsOf));
-  const what = counted("probe or lifecycle host", hosts.length);
-  const use = counted("uses", containers.length, "use");
+  const what = pluralize("probe or lifecycle host", hosts.length);
+  const use = pluralize("uses", containers.length, "use");
   return { reason: "probe or lifecycle host", detail: `${named("container", containers)} ${use} ${what} ${quoted(hosts)}` };
 };
 
@@ -134,7 +134,9 @@ const seccompAnnotations: Check = ({ annotations, containers }) => {
   const bad = sorted(
     keys.filter((k) => annotations[k] !== undefined && !isAllowed(annotations[k])).map((k) => `${k}=${JSON.stringify(annotations[k])}`),
   );
-  return bad.length ? { reason: "seccompProfile", detail: `forbidden ${counted("annotation", bad.length)} ${bad.join(", ")}` } : undefined;
+  return bad.length
+    ? { reason: "seccompProfile", detail: `forbidden ${pluralize("annotation", bad.length)} ${bad.join(", ")}` }
+    : undefined;
 };
 
 const sysctls =

@@ -5,11 +5,11 @@ import type { Check, Subject, Violation } from "./rule.ts";
 type Container = Subject["containers"][number];
 
 export const quoted = (names: Iterable<string>): string => [...names].map((n) => `"${n}"`).join(", ");
-export const counted = (word: string, n: number, many = `${word}s`): string => (n === 1 ? word : many);
+export const pluralize = (word: string, n: number, many = `${word}s`): string => (n === 1 ? word : many);
 export const sorted = (values: Iterable<string>): string[] => [...new Set(values)].sort();
 
 /** Formats a noun with names, such as `containers "a", "b"`. */
-export const named = (kind: string, names: readonly string[]): string => `${counted(kind, names.length)} ${quoted(names)}`;
+export const named = (kind: string, names: readonly string[]): string => `${pluralize(kind, names.length)} ${quoted(names)}`;
 
 /** The names of the containers that match a predicate. */
 export const namesOf = (pod: Subject, holds: (c: Container) => boolean): string[] => pod.containers.filter(holds).map((c) => c.name);

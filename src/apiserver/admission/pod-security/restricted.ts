@@ -1,6 +1,6 @@
 // The Restricted Pod Security Standard, which adds hardening rules to Baseline.
 import { procMount, seccomp, unlessUserNamespace } from "./baseline.ts";
-import { counted, forbiddenSetting, named, namesOf, quoted, sorted } from "./messages.ts";
+import { forbiddenSetting, named, namesOf, pluralize, quoted, sorted } from "./messages.ts";
 import type { Check, Rule } from "./rule.ts";
 
 const escalation: Check = (pod) => {
@@ -45,8 +45,8 @@ const volumes: Check = ({ spec }) => {
   const bad = (spec.volumes ?? []).filter((v) => !typesOf(v).some((t) => volumeTypes.has(t)));
   if (!bad.length) return undefined;
   const types = sorted(bad.map((v) => typesOf(v)[0] ?? "unknown"));
-  const use = counted("uses", bad.length, "use");
-  const what = counted("restricted volume type", types.length);
+  const use = pluralize("uses", bad.length, "use");
+  const what = pluralize("restricted volume type", types.length);
   return {
     reason: "restricted volume types",
     detail: `${named(

@@ -94,7 +94,8 @@ export function checkMutatingPolicy(
   if (mutations.length === 0) errors.required("spec.mutations", "mutations must contain at least one item");
   for (const [i, mutation] of mutations.entries()) checkMutation(mutation, scope, errors, `spec.mutations[${i}]`);
   if (!reinvocationPolicy) errors.required("spec.reinvocationPolicy");
-  else if (!["IfNeeded", "Never"].includes(reinvocationPolicy)) errors.notSupported("spec.reinvocationPolicy", reinvocationPolicy, ["IfNeeded", "Never"]);
+  else if (!["IfNeeded", "Never"].includes(reinvocationPolicy))
+    errors.notSupported("spec.reinvocationPolicy", reinvocationPolicy, ["IfNeeded", "Never"]);
   return errors.list;
 }
 

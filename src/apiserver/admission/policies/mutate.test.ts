@@ -13,12 +13,12 @@ const rule = (resource: string, group = "") => ({
 });
 
 let s: TestApiServer;
-const made: string[] = [];
+const created: string[] = [];
 beforeAll(async () => {
   s = await startApiServer({ featureGates: { MutatingAdmissionPolicy: true }, disabledAdmission: ["ServiceAccount"] });
 });
 afterEach(async () => {
-  for (const path of made.splice(0).reverse()) await s.call("DELETE", path);
+  for (const path of created.splice(0).reverse()) await s.call("DELETE", path);
 });
 afterAll(async () => {
   await s?.[Symbol.asyncDispose]();
@@ -26,7 +26,7 @@ afterAll(async () => {
 
 async function store(path: string, name: string, rest: object) {
   const result = await s.call("POST", path, { metadata: { name }, ...rest });
-  if (result.code === 201) made.push(`${path}/${name}`);
+  if (result.code === 201) created.push(`${path}/${name}`);
   return result;
 }
 

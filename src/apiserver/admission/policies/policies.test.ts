@@ -7,12 +7,12 @@ const MAPS = "/api/v1/namespaces/default/configmaps";
 const rule = { apiGroups: [""], apiVersions: ["v1"], resources: ["configmaps"], operations: ["CREATE", "UPDATE"] as never };
 
 let s: TestApiServer;
-const made: string[] = [];
+const created: string[] = [];
 beforeAll(async () => {
   s = await startApiServer();
 });
 afterEach(async () => {
-  for (const path of made.splice(0).reverse()) await s.call("DELETE", path);
+  for (const path of created.splice(0).reverse()) await s.call("DELETE", path);
 });
 afterAll(async () => {
   await s?.[Symbol.asyncDispose]();
@@ -20,7 +20,7 @@ afterAll(async () => {
 
 async function store(path: string, object: { metadata: { name: string } }) {
   const result = await s.call("POST", path, object);
-  if (result.code === 201) made.push(`${path}/${object.metadata.name}`);
+  if (result.code === 201) created.push(`${path}/${object.metadata.name}`);
   return result;
 }
 async function policy(spec: Partial<ValidatingAdmissionPolicySpec>, binding: Partial<ValidatingAdmissionPolicyBinding["spec"]> = {}) {

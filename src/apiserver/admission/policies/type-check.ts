@@ -14,7 +14,7 @@ import { typeOfKind } from "./types.ts";
 /** The maximum number of kinds that one policy is checked against. */
 const MAX_KINDS = 10;
 
-const named = (list: readonly string[] = []) => (list.some((name) => name.includes("*")) ? [] : [...list].sort());
+const withoutWildcards = (list: readonly string[] = []) => (list.some((name) => name.includes("*")) ? [] : [...list].sort());
 
 /** Type checks a policy's expressions against the kinds that it matches. */
 export function expressionWarnings({ spec }: ValidatingAdmissionPolicy, resources: Resources): ExpressionWarning[] {
@@ -42,9 +42,9 @@ export function expressionWarnings({ spec }: ValidatingAdmissionPolicy, resource
 /** The kinds that a policy matches. Wildcard rules are skipped. */
 function kindsOf({ matchConstraints }: ValidatingAdmissionPolicy["spec"], resources: Resources): Kind[] {
   const found = (matchConstraints?.resourceRules ?? []).flatMap((rule) =>
-    named(rule.apiGroups).flatMap((group) =>
-      named(rule.apiVersions).flatMap((version) =>
-        named(rule.resources)
+    withoutWildcards(rule.apiGroups).flatMap((group) =>
+      withoutWildcards(rule.apiVersions).flatMap((version) =>
+        withoutWildcards(rule.resources)
           .filter((plural) => !plural.includes("/"))
           .flatMap((plural) => resources.find(group, version, plural)?.info ?? []),
       ),

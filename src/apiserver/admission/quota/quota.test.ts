@@ -16,11 +16,11 @@ type List = Record<string, string>;
 async function limited(name: string, hard: List, used: List = {}, spec: object = {}) {
   const core = `/api/v1/namespaces/${name}`;
   await s.call("POST", "/api/v1/namespaces", { metadata: { name } });
-  const made = await s.call("POST", `${core}/resourcequotas`, { metadata: { name: "q" }, spec: { hard, ...spec } });
-  expect([made.code, made.headers.get("warning")]).toEqual([201, null]);
+  const created = await s.call("POST", `${core}/resourcequotas`, { metadata: { name: "q" }, spec: { hard, ...spec } });
+  expect([created.code, created.headers.get("warning")]).toEqual([201, null]);
   const zero = Object.fromEntries(Object.keys(hard).map((key) => [key, "0"]));
   const status = { hard, used: { ...zero, ...used } };
-  expect((await s.call("PUT", `${core}/resourcequotas/q/status`, { ...made.body, status })).code).toBe(200);
+  expect((await s.call("PUT", `${core}/resourcequotas/q/status`, { ...created.body, status })).code).toBe(200);
   return {
     core,
     used: async (): Promise<List> => (await s.call("GET", `${core}/resourcequotas/q`)).body.status.used,

@@ -17,7 +17,7 @@ let caBundle: string;
 const received: { path: string; request: AdmissionRequest }[] = [];
 /** The webhook's response for each path. */
 const answers: Record<string, (request: AdmissionRequest) => Partial<AdmissionResponse> | Response | Promise<Response>> = {};
-const made: string[] = [];
+const created: string[] = [];
 const directory = mkdtempSync(join(tmpdir(), "kubun-webhooks-"));
 
 beforeAll(async () => {
@@ -43,7 +43,7 @@ beforeAll(async () => {
   await s.call("PATCH", "/api/v1/namespaces/default", { metadata: { labels: { team: "a" } } }, "application/merge-patch+json");
 });
 afterEach(async () => {
-  for (const path of made.splice(0)) await s.call("DELETE", path);
+  for (const path of created.splice(0)) await s.call("DELETE", path);
   for (const path of Object.keys(answers)) delete answers[path];
   received.length = 0;
 });
@@ -64,7 +64,7 @@ async function configure(kind: "mutating" | "validating", name: string, ...webho
   const path = `${CONFIGURATIONS}/${kind}webhookconfigurations`;
   const { code, body, headers } = await s.call("POST", path, { metadata: { name }, webhooks });
   expect([code, body.message, headers.get("warning")]).toEqual([201, undefined, null]);
-  made.push(`${path}/${name}`);
+  created.push(`${path}/${name}`);
 }
 const patch = (...operations: object[]): Partial<AdmissionResponse> => ({
   patch: Buffer.from(JSON.stringify(operations)).toString("base64"),
@@ -72,7 +72,7 @@ const patch = (...operations: object[]): Partial<AdmissionResponse> => ({
 });
 async function create(name: string, more: object = {}, query = "") {
   const result = await s.call("POST", MAPS + query, { metadata: { name }, ...more });
-  if (result.code === 201 && !query) made.push(`${MAPS}/${name}`);
+  if (result.code === 201 && !query) created.push(`${MAPS}/${name}`);
   return result;
 }
 const paths = () => received.map((a) => a.path);
@@ -102,7 +102,7 @@ test("a DELETE review contains the old object", async () => {
   await configure("validating", "v", webhook("keep"));
   expect((await s.call("DELETE", `${MAPS}/going`)).body.message).toBe('admission webhook "keep.example.com" denied the request: needed');
   expect(received[0]!.request).toMatchObject({ operation: "DELETE", object: null, oldObject: { data: { x: "1" } } });
-  made.reverse();
+  created.reverse();
 });
 
 test("mutating webhooks change the object in the order of their configurations' names", async () => {
@@ -148,7 +148,7 @@ test("selectors, conditions and scope decide which requests a webhook gets", asy
     403,
     `configmaps "t" is forbidden: expression 'object.data.x == '1'' resulted in error: no such key: data`,
   ]);
-  await s.call("DELETE", made.pop()!);
+  await s.call("DELETE", created.pop()!);
 });
 
 test("objects and patches are converted for a webhook that matches another version", async () => {
@@ -164,7 +164,7 @@ test("objects and patches are converted for a webhook that matches another versi
   const spec = { maxReplicas: 3, scaleTargetRef: { kind: "Deployment", name: "d", apiVersion: "apps/v1" }, metrics };
   const path = "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers";
   const { body } = await s.call("POST", path, { metadata: { name: "h" }, spec });
-  made.push(`${path}/h`);
+  created.push(`${path}/h`);
   expect(paths()).toEqual(["/v1"]);
   expect(received[0]!.request).toMatchObject({
     kind: { version: "v1" },
@@ -183,7 +183,7 @@ test("a custom resource is converted to the webhook's version, and pruned afterw
   const spec = { group: "a.example.com", scope: "Namespaced", names, versions: [version("v1", false), version("v2", true)] };
   const definitions = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
   expect((await s.call("POST", definitions, { metadata: { name: "widgets.a.example.com" }, spec })).code).toBe(201);
-  made.push(`${definitions}/widgets.a.example.com`);
+  created.push(`${definitions}/widgets.a.example.com`);
   const path = "/apis/a.example.com/v2/namespaces/default/widgets";
   while ((await s.call("GET", path)).code !== 200) await Bun.sleep(5);
   const rules = [{ apiGroups: ["a.example.com"], apiVersions: ["v1"], resources: ["widgets"], operations: ["CREATE", "UPDATE"] as never }];
@@ -211,7 +211,7 @@ test("a failed call denies the request, unless failurePolicy is Ignore", async (
   const refusal = async (path: string, more: More = {}) => {
     await configure("validating", "v", webhook(path, more));
     const { code, body } = await create("g");
-    await s.call("DELETE", made.pop()!);
+    await s.call("DELETE", created.pop()!);
     return [code, body.message];
   };
   const failed = (path: string, why: string) => [500, `Internal error occurred: failed calling webhook "${path}.example.com": ${why}`];
@@ -269,7 +269,7 @@ test("webhooks are never called for their own configurations", async () => {
   answers["/all"] = () => ({ allowed: false });
   const all = { apiGroups: ["*"], apiVersions: ["*"], resources: ["*/*"], operations: ["*"] as never };
   await configure("validating", "v", webhook("all", { rules: [all] }));
-  expect((await s.call("DELETE", made.pop()!)).code).toBe(200);
+  expect((await s.call("DELETE", created.pop()!)).code).toBe(200);
   expect(received).toEqual([]);
 });
 

@@ -75,7 +75,11 @@ export function claimReader(config: JwtConfig, at: string, errors: Errors): Clai
     const compiled = compile(valueExpression, `${maps}.extra[${i}].valueExpression`, "claims");
     return compiled ? [{ key, compiled }] : [];
   });
-  const rules = (list: readonly { expression?: string; message?: string }[] | undefined, field: string, variable: "claims" | "user"): Rule[] =>
+  const rules = (
+    list: readonly { expression?: string; message?: string }[] | undefined,
+    field: string,
+    variable: "claims" | "user",
+  ): Rule[] =>
     (list ?? []).flatMap(({ expression = "", message }, i) => {
       const compiled = compile(expression, `${field}[${i}].expression`, variable, true);
       return compiled ? [{ compiled, source: expression, message }] : [];

@@ -326,13 +326,19 @@ function checkSelectable(
 /** The decoder sets a missing required list to null. */
 const reviewsOf = (webhook: WebhookConversion | undefined): readonly string[] => webhook?.conversionReviewVersions ?? [];
 
-function checkConversion(conversion: CustomResourceConversion | undefined, preservesUnknown: boolean, errors: Errors, lenient: Leniency): void {
+function checkConversion(
+  conversion: CustomResourceConversion | undefined,
+  preservesUnknown: boolean,
+  errors: Errors,
+  lenient: Leniency,
+): void {
   if (!conversion) return;
   const at = "spec.conversion";
   const { strategy, webhook } = conversion;
   const { clientConfig } = webhook ?? {};
   const reviews = reviewsOf(webhook);
-  if (strategy !== "None" && preservesUnknown) errors.invalid(`${at}.strategy`, strategy, "must be None if spec.preserveUnknownFields is true");
+  if (strategy !== "None" && preservesUnknown)
+    errors.invalid(`${at}.strategy`, strategy, "must be None if spec.preserveUnknownFields is true");
   if (!strategy) errors.required(`${at}.strategy`);
   else if (strategy !== "None" && strategy !== "Webhook") errors.notSupported(`${at}.strategy`, strategy, ["None", "Webhook"]);
   if (strategy !== "Webhook") {

@@ -74,7 +74,7 @@ function published(schema: JSONSchemaProps, dialect: Dialect): Document {
   const preservesUnknown = schema["x-kubernetes-preserve-unknown-fields"] === true;
   const bare = dialect === 2 && (nullable || preservesUnknown);
   if (items && !bare) document.items = published(items, dialect);
-  if (properties && !bare && Object.keys(properties).length > 0) document.properties = mapped(properties, dialect);
+  if (properties && !bare && Object.keys(properties).length > 0) document.properties = convertProperties(properties, dialect);
   if (typeof additionalProperties === "object") document.additionalProperties = published(additionalProperties, dialect);
   else if (additionalProperties !== undefined) document.additionalProperties = additionalProperties;
   if (dialect === 3) {
@@ -84,7 +84,8 @@ function published(schema: JSONSchemaProps, dialect: Dialect): Document {
     if (schema.not) document.not = published(schema.not, dialect);
     if (schema["x-kubernetes-int-or-string"]) document.anyOf ??= [{ type: "integer" }, { type: "string" }];
   } else {
-    if (nullable || (document.type === "array" && !document.items) || (preservesUnknown && document.type === "object")) delete document.type;
+    if (nullable || (document.type === "array" && !document.items) || (preservesUnknown && document.type === "object"))
+      delete document.type;
     const required = (schema.required ?? []).filter((name) => bare || !properties?.[name]?.nullable);
     if (required.length > 0) document.required = required;
     else delete document.required;
@@ -96,5 +97,5 @@ function published(schema: JSONSchemaProps, dialect: Dialect): Document {
   return document;
 }
 
-const mapped = (properties: Readonly<Record<string, JSONSchemaProps>>, dialect: Dialect): Document =>
+const convertProperties = (properties: Readonly<Record<string, JSONSchemaProps>>, dialect: Dialect): Document =>
   Object.fromEntries(Object.entries(properties).map(([name, schema]) => [name, published(schema, dialect)]));

@@ -32,7 +32,8 @@ export function prune(object: Json, schema: JSONSchemaProps | undefined): string
 function pruneValue(value: Json, schema: JSONSchemaProps | undefined, path: string, removed: string[], isInPreservingList = false): void {
   const preservesUnknown = isInPreservingList || schema?.["x-kubernetes-preserve-unknown-fields"] === true;
   if (preservesUnknown && !schema) return;
-  if (Array.isArray(value)) for (const [i, item] of value.entries()) pruneValue(item, itemsOf(schema), `${path}[${i}]`, removed, preservesUnknown);
+  if (Array.isArray(value))
+    for (const [i, item] of value.entries()) pruneValue(item, itemsOf(schema), `${path}[${i}]`, removed, preservesUnknown);
   if (!isObject(value)) return;
   for (const name in value) {
     if (schema?.["x-kubernetes-embedded-resource"] && metaFields.has(name)) continue;

@@ -104,12 +104,12 @@ const formats: Readonly<Record<string, (text: string) => boolean>> = {
   k8slongname: (text) => dns1123Subdomain(text).length === 0,
 };
 
-const plain = (format: string) => format.replaceAll("-", "");
+const normalizeName = (format: string) => format.replaceAll("-", "");
 
-export const isKnownFormat = (format: string): boolean => Object.hasOwn(formats, plain(format));
+export const isKnownFormat = (format: string): boolean => Object.hasOwn(formats, normalizeName(format));
 
 /** Whether a string matches a format. True for unknown formats. */
-export const hasFormat = (text: string, format: string): boolean => !isKnownFormat(format) || formats[plain(format)]!(text);
+export const hasFormat = (text: string, format: string): boolean => !isKnownFormat(format) || formats[normalizeName(format)]!(text);
 
 const fitsBits = (bits: number) => (n: number | bigint) =>
   (typeof n === "bigint" || Number.isInteger(n)) && BigInt.asIntN(bits, BigInt(n)) === BigInt(n);

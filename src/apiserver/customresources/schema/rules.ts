@@ -97,7 +97,7 @@ class Run {
   check(value: Json, rules: Rules, at: string, before: Before | undefined, unchanged: boolean): void {
     if (value === null) return;
     const same = before ? isUnchanged(value, before, rules.schema) : unchanged;
-    this.#own(value, rules, at, before, same);
+    this.#checkOwnRules(value, rules, at, before, same);
     if (Array.isArray(value)) {
       const found = before && earlierItems(rules.schema, before.value);
       if (rules.items) for (const [i, item] of value.entries()) this.check(item, rules.items, `${at}[${i}]`, found?.(item), same);
@@ -112,7 +112,7 @@ class Run {
       if (Object.hasOwn(value, name)) this.check(value[name]!, below, at === "" ? name : `${at}.${name}`, earlier(name), same);
   }
 
-  #own(value: Json, { own, schema, isRoot }: Rules, at: string, before: Before | undefined, unchanged: boolean): void {
+  #checkOwnRules(value: Json, { own, schema, isRoot }: Rules, at: string, before: Before | undefined, unchanged: boolean): void {
     if (own.length === 0) return;
     const field = at === "" ? "<nil>" : at;
     const type = schema.type ?? "";

@@ -1,7 +1,7 @@
 import type * as certificates from "../../../api/gen/certificates/v1.ts";
 import { timestamp } from "../../../api/rules/time.ts";
 import type { Strategy } from "../../registry/registry.ts";
-import { whole } from "../../subresources/subresource.ts";
+import { readWholeObject } from "../../subresources/subresource.ts";
 
 type Request = certificates.CertificateSigningRequest;
 
@@ -38,7 +38,7 @@ export const certificateSigningRequest: Strategy<certificates.CertificateSigning
   },
   subresources: {
     approval: {
-      read: whole,
+      read: readWholeObject,
       prepare(next: Request, old: Request) {
         next.spec = old.spec;
         next.status = { ...old.status, conditions: withTimestamps(next.status?.conditions, old) };

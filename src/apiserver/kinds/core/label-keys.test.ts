@@ -14,7 +14,7 @@ const constraint = { maxSkew: 1, topologyKey: "zone", whenUnsatisfiable: "DoNotS
 test("a pod's own values of matchLabelKeys and mismatchLabelKeys become part of its selectors", async () => {
   await using s = await startApiServer({ disabledAdmission: ["ServiceAccount"] });
   const term = { topologyKey: "zone", labelSelector: web, matchLabelKeys: ["version", "absent"], mismatchLabelKeys: ["tenant"] };
-  const made = await s.call(
+  const created = await s.call(
     "POST",
     PATH,
     pod("a", {
@@ -25,10 +25,10 @@ test("a pod's own values of matchLabelKeys and mismatchLabelKeys become part of 
       topologySpreadConstraints: [{ ...constraint, matchLabelKeys: ["version"] }],
     }),
   );
-  expect(made.code).toBe(201);
+  expect(created.code).toBe(201);
   const version = { key: "version", operator: "In", values: ["2"] };
   const merged = { ...web, matchExpressions: [version, { key: "tenant", operator: "NotIn", values: ["a"] }] };
-  const { affinity, topologySpreadConstraints } = made.body.spec;
+  const { affinity, topologySpreadConstraints } = created.body.spec;
   expect(affinity.podAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].labelSelector).toEqual(merged);
   expect(affinity.podAntiAffinity.preferredDuringSchedulingIgnoredDuringExecution[0].podAffinityTerm.labelSelector).toEqual(merged);
   expect(topologySpreadConstraints[0].labelSelector).toEqual({ ...web, matchExpressions: [version] });
@@ -55,6 +55,6 @@ test("without its gate a constraint's selector stays as it was given", async () 
     disabledAdmission: ["ServiceAccount"],
     featureGates: { MatchLabelKeysInPodTopologySpreadSelectorMerge: false },
   });
-  const made = await s.call("POST", PATH, pod("a", { topologySpreadConstraints: [{ ...constraint, matchLabelKeys: ["version"] }] }));
-  expect(made.body.spec.topologySpreadConstraints[0].labelSelector).toEqual(web);
+  const created = await s.call("POST", PATH, pod("a", { topologySpreadConstraints: [{ ...constraint, matchLabelKeys: ["version"] }] }));
+  expect(created.body.spec.topologySpreadConstraints[0].labelSelector).toEqual(web);
 });

@@ -8,7 +8,7 @@ import { assignedQosClass } from "../../../api/rules/qos.ts";
 import type { Strategy } from "../../registry/registry.ts";
 import { binding } from "../../subresources/binding.ts";
 import { eviction } from "../../subresources/eviction.ts";
-import { updateOnly, whole } from "../../subresources/subresource.ts";
+import { readWholeObject, updateOnly } from "../../subresources/subresource.ts";
 import { copyAppArmorAnnotations } from "./apparmor.ts";
 import { defaultHttpProtocols, keepHttpProtocols } from "./http-protocol.ts";
 import { mergeLabelKeys } from "./label-keys.ts";
@@ -94,11 +94,11 @@ export const pod: Strategy<core.Pod> = {
     binding,
     eviction,
     ephemeralcontainers: {
-      read: whole,
+      read: readWholeObject,
       prepare: updateOnly<core.Pod>((next, old) => ({ spec: { ...old.spec, ephemeralContainers: next.spec?.ephemeralContainers } })),
     },
     resize: {
-      read: whole,
+      read: readWholeObject,
       prepare: updateOnly<core.Pod>((next, old, gates) => ({ spec: resizedSpec(next.spec, old.spec, gates) })),
     },
   },

@@ -9,8 +9,8 @@ test("replacing a Service with its manifest keeps the allocated values, as upstr
   await using s = await startApiServer();
   const all = resource(s.api.transport({ name: "admin", groups: ["system:masters"] }), services, "default");
   const replaced = async (name: string, before: core.ServiceSpec, spec: core.ServiceSpec) => {
-    const made = await all.create({ metadata: { name }, spec: before });
-    return [made.spec, (await all.update({ metadata: made.metadata, spec })).spec] as const;
+    const created = await all.create({ metadata: { name }, spec: before });
+    return [created.spec, (await all.update({ metadata: created.metadata, spec })).spec] as const;
   };
 
   const [, headless] = await replaced("headless", { selector, ports, clusterIP: "None" }, { selector, ports });

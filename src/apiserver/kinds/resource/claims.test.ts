@@ -42,10 +42,10 @@ test("admin access requires a labeled namespace", async () => {
 });
 
 test("an allocation is immutable, and device status is removed with it", async () => {
-  const made = (await s.call("POST", API, { metadata: { name: "c" }, spec: claimSpec() })).body as resource.ResourceClaim;
+  const created = (await s.call("POST", API, { metadata: { name: "c" }, spec: claimSpec() })).body as resource.ResourceClaim;
   const writeStatus = async (status: object) => {
     const { metadata } = (await s.call("GET", `${API}/c`)).body as resource.ResourceClaim;
-    const { code, body } = await s.call("PUT", `${API}/c/status`, { ...made, metadata, status });
+    const { code, body } = await s.call("PUT", `${API}/c/status`, { ...created, metadata, status });
     return code === 200 ? (body as resource.ResourceClaim).status : (body as { message: string }).message;
   };
   const reservedFor = [{ resource: "pods", name: "p", uid: "1" }];

@@ -3,7 +3,7 @@ import type * as coreV1 from "../../../api/gen/core/v1.ts";
 import type * as metaV1 from "../../../api/gen/meta/v1.ts";
 import type * as networkingV1 from "../../../api/gen/networking/v1.ts";
 import { formatAddress, type Network, parseAddress, parseNetwork } from "../../../api/rules/ip.ts";
-import { isTerminal, lasting } from "../../../api/rules/pods.ts";
+import { isTerminal, longRunningContainers } from "../../../api/rules/pods.ts";
 import { SelectorError } from "../../../api/rules/selectors.ts";
 import { and, fromLabelSelector, type Labels, type Selector } from "../model/selector.ts";
 import {
@@ -57,7 +57,7 @@ export function podAddresses(pod: coreV1.Pod): string[] {
 /** Returns undefined for a pod without an address of its own. */
 export function memberOfPod(pod: coreV1.Pod, inherited: Labels, addresses: readonly string[] = podAddresses(pod)): Member | undefined {
   if (addresses.length === 0) return undefined;
-  const ports = lasting(pod.spec).flatMap((c) =>
+  const ports = longRunningContainers(pod.spec).flatMap((c) =>
     (c.ports ?? []).flatMap(({ name, protocol = "TCP", containerPort }) =>
       name ? [{ name, protocol: protocols[protocol.toLowerCase()]!, port: containerPort }] : [],
     ),

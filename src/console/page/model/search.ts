@@ -46,7 +46,9 @@ export function search(all: readonly Match[], text: string, namespace: string): 
     const isInOtherNamespace = Boolean(namespace && match.namespace && match.namespace !== namespace);
     return { match, rank, isInOtherNamespace, place: place < 0 ? commonKinds.length : place };
   });
-  return ranked.sort((a, b) => a.rank - b.rank || +a.isInOtherNamespace - +b.isInOtherNamespace || a.place - b.place).map(({ match }) => match);
+  return ranked
+    .sort((a, b) => a.rank - b.rank || +a.isInOtherNamespace - +b.isInOtherNamespace || a.place - b.place)
+    .map(({ match }) => match);
 }
 
 /** Whether no object could be a better match, so that there is no need to wait for the objects. */
