@@ -1,5 +1,6 @@
 // A store whose values were written as JSON, and later in upstream's protobuf.
 import { expect, test } from "bun:test";
+import type * as apps from "../api/gen/apps/v1.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { MemoryStore } from "../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
@@ -27,4 +28,27 @@ test("JSON and protobuf values are both read whichever is written, and an update
   expect(await begins("one")).toBe("k8s\0");
   await using back = await startApiServer({ store, storageMediaType: "application/json" });
   expect((await admin(back).get<ReturnType<typeof map>>({ ...maps, name: "one" })).data).toEqual({ a: "", b: "ü", c: "3" } as never);
+});
+
+test("a StatefulSet that is read from protobuf keeps its claim templates' kind, so an equal update changes nothing", async () => {
+  const options = { store: new MemoryStore(), storageMediaType: "application/vnd.kubernetes.protobuf" } as const;
+  const sets = { group: "apps", version: "v1", resource: "statefulsets", namespace: "default" };
+  const labels = { app: "db" };
+  await using writer = await startApiServer(options);
+  const created = await admin(writer).create<apps.StatefulSet>(sets, {
+    apiVersion: "apps/v1",
+    kind: "StatefulSet",
+    metadata: { name: "db" },
+    spec: {
+      selector: { matchLabels: labels },
+      template: { metadata: { labels }, spec: { containers: [{ name: "db", image: "db:1" }] } },
+      volumeClaimTemplates: [
+        { metadata: { name: "data" }, spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } } },
+      ],
+    },
+  });
+  await using reader = await startApiServer(options);
+  const read = await admin(reader).get<apps.StatefulSet>({ ...sets, name: "db" });
+  expect(read.spec.volumeClaimTemplates).toMatchObject([{ apiVersion: "v1", kind: "PersistentVolumeClaim" }]);
+  expect(await admin(reader).update<apps.StatefulSet>({ ...sets, name: "db" }, read)).toEqual(created);
 });

@@ -2,6 +2,7 @@
 import { decodeJson } from "../api/codec/json.ts";
 import { builtinSchema, decodeProtobuf } from "../api/codec/protobuf-decode.ts";
 import { encodeProtobuf } from "../api/codec/protobuf-encode.ts";
+import type * as apps from "../api/gen/apps/v1.ts";
 import { kindOf } from "../api/kinds/mod.ts";
 import { type KubeObject, parseApiVersion } from "../api/object.ts";
 import type { ProtobufForm } from "./storage/codec.ts";
@@ -17,6 +18,18 @@ export const protobufForm: ProtobufForm = {
 
 function decodeStored(bytes: Uint8Array): KubeObject {
   const value = decodeProtobuf(bytes, builtinSchema, true) as unknown as KubeObject;
+  if (value.kind === "StatefulSet") restoreClaimKinds(value as apps.StatefulSet);
   const schema = builtinSchema({ apiVersion: value.apiVersion ?? "", kind: value.kind ?? "" });
   return (schema ? decodeJson(schema, value).object : value) as unknown as KubeObject;
+}
+
+/** Protobuf has no fields for the kind of an embedded object. Without it, every update would seem to change the spec. */
+function restoreClaimKinds(set: apps.StatefulSet): void {
+  const claims = set.spec?.volumeClaimTemplates;
+  // Decoded messages may be shared with other objects.
+  if (claims)
+    set.spec = {
+      ...set.spec,
+      volumeClaimTemplates: claims.map((claim) => ({ ...claim, apiVersion: "v1", kind: "PersistentVolumeClaim" })),
+    };
 }
