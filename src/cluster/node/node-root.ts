@@ -32,7 +32,7 @@ const netnsOf = ({ id }: ClusterFile, index: number): string =>
 /** pivot_root(2) moves the old root to a mount that must not be shared. */
 const OLD_ROOT = "/run/.old-root";
 
-const ENTER = `cd "$0"
+const enterScript = `cd "$0"
 (PATH=$PATH:${systemDirectories.join(":")} exec pivot_root . .${OLD_ROOT})
 cd /
 mount -n --make-rprivate ${OLD_ROOT}
@@ -44,7 +44,7 @@ exec "$@"`;
 export function insideNode(cluster: ClusterFile, index: number): string[] {
   const base = baseOf(index);
   const namespaces = [`--net=${netnsOf(cluster, index)}`, `--ipc=${base}/ipc`, `--uts=${base}/uts`];
-  return ["nsenter", ...namespaces, "--", "unshare", "--mount", "--propagation=unchanged", "sh", "-ec", ENTER, join(base, "root")];
+  return ["nsenter", ...namespaces, "--", "unshare", "--mount", "--propagation=unchanged", "sh", "-ec", enterScript, join(base, "root")];
 }
 
 function mountBasics(tree: MountTree, netns: string): void {

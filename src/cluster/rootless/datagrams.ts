@@ -1,8 +1,9 @@
 // Carries the datagrams of one UDP client over a stream, each after its length in two bytes.
-import { createSocket, type Socket as UdpSocket } from "node:dgram";
+import { createSocket, type RemoteInfo, type Socket as UdpSocket } from "node:dgram";
 import { once } from "node:events";
 import { isIPv6, type Socket } from "node:net";
 import { logger } from "../../platform/log.ts";
+import { LruCache } from "../../platform/lru-cache.ts";
 import type { Address } from "./port-protocol.ts";
 
 /** Milliseconds after which a silent client is forgotten, as in Docker's proxy. */
@@ -36,22 +37,21 @@ const socketFor = ({ host }: Address): UdpSocket =>
 /** Opens a UDP port. `dial` opens the stream of a new client. */
 export async function listenForDatagrams(address: Address, dial: () => Socket): Promise<UdpSocket> {
   const socket = socketFor(address);
-  const streams = new Map<string, Socket>();
-  const forget = (key: string): void => {
-    streams.get(key)?.destroy();
-    streams.delete(key);
-  };
-  socket.on("message", (datagram, client) => {
+  const streams = new LruCache<Socket>(MAX_CLIENTS);
+  const streamOf = (client: RemoteInfo): Socket => {
     const key = `${client.address} ${client.port}`;
-    const stream = streams.getOrInsertComputed(key, () => {
-      const opened = dial().setTimeout(IDLE_TIMEOUT, () => opened.destroy());
-      readDatagrams(opened, (reply) => socket.send(reply, client.port, client.address));
-      return opened.once("close", () => streams.get(key) === opened && forget(key));
-    });
-    writeDatagram(stream, datagram);
-    if (streams.size > MAX_CLIENTS) forget(streams.keys().next().value!);
+    const known = streams.get(key);
+    if (known && !known.destroyed) return known;
+    // The cache is about to evict its first entry.
+    if (!known && streams.size === MAX_CLIENTS) streams.entries()[0]![1].destroy();
+    const stream = dial().setTimeout(IDLE_TIMEOUT, () => stream.destroy());
+    readDatagrams(stream, (reply) => socket.send(reply, client.port, client.address));
+    return streams.set(key, stream);
+  };
+  socket.on("message", (datagram, client) => writeDatagram(streamOf(client), datagram));
+  socket.once("close", () => {
+    for (const [, stream] of streams.entries()) stream.destroy();
   });
-  socket.once("close", () => streams.keys().forEach(forget));
   try {
     await once(socket.bind(address.port, address.host), "listening");
   } catch (error) {

@@ -4,7 +4,7 @@
 //   host/        the network helper and the port forwarder
 //   node/        what the node sees as the root
 //     init/      the cluster's own processes
-import { existsSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { readText } from "../../platform/files.ts";
 import { cgroupDir, cgroupDirs, cgroups, createCgroup, killCgroup, removeCgroup } from "../../platform/linux/cgroup.ts";
@@ -98,7 +98,11 @@ export function delegateGroup(group: string): void {
 /** Moves the only process of a cgroup to a new child, so that the cgroup can pass its controllers on. */
 export function moveDown(group: string, child: string, pid: number): void {
   createCgroup(join(group, child));
-  for (const dir of cgroupDirs(join(group, child))) writeFileSync(join(dir, "cgroup.procs"), String(pid));
+  for (const dir of cgroupDirs(join(group, child))) {
+    // Whatever the umask, containers that are not root have to reach their cgroups below it.
+    chmodSync(dir, 0o755);
+    writeFileSync(join(dir, "cgroup.procs"), String(pid));
+  }
   if (cgroups().version === 1) return;
   const names = controllersOf(group).map((name) => `+${name}`);
   writeFileSync(join(cgroupDir("", group)!, "cgroup.subtree_control"), names.join(" "));

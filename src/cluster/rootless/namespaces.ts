@@ -75,6 +75,7 @@ function holderScript(dir: DataDir, { runDir, isolateNodes }: ClusterFile): stri
     return `mkdir -p ${staged}; mount -n --rbind ${shellWord(path)} ${staged}`;
   };
   return [
+    "umask 022",
     `mount -n -t tmpfs -o mode=755 tmpfs ${stage}`,
     ...keptInRun([runDir, dir.path]).map((path) => keep(path)),
     ...(isolateNodes ? [keep("/run", MACHINE_RUN)] : []),
