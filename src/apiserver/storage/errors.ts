@@ -45,7 +45,7 @@ export function mayHaveBeenApplied(error: unknown): boolean {
 
 /** A secondary key of the transaction has changed. The caller recomputes it and retries. */
 export class TxnPartConflict extends Error {
-  override name = "Overtaken";
+  override name = "TxnPartConflict";
 }
 
 /** 504 for a resourceVersion that the cache has not reached. */

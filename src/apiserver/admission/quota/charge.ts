@@ -17,7 +17,7 @@ export interface QuotaRequest {
 
 /** The write would exceed a quota. */
 export class QuotaExceeded extends Error {
-  override name = "Exceeded";
+  override name = "QuotaExceeded";
 }
 
 const formatUsage = (names: readonly string[], value: (name: string) => string): string =>
