@@ -3,7 +3,7 @@
 import { startFetch } from "../platform/runtime/start-fetch.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
-import { endLeftovers } from "./processes/process-group.ts";
+import { terminateLeftovers } from "./processes/process-group.ts";
 import type { ClusterStatus } from "./processes/status-socket.ts";
 import type { Progress } from "./progress/progress.ts";
 import { rewriteSecrets } from "./spec/encryption.ts";
@@ -50,7 +50,7 @@ async function runSteps(start: Start): Promise<StatusSources> {
   const [[node], workers] = await Promise.all([first, startWorkerNodes(start, machine, plane)]);
   await addons.setup("secrets-encryption", () => rewriteSecrets(addons.api, start.dir));
   await startAddons("afterNodes", addons);
-  if (start.previous.pid !== undefined) await endLeftovers(start.dir);
+  if (start.previous.pid !== undefined) await terminateLeftovers(start.dir);
   await finishStart(start, plane.server, {
     runtimeEndpoint: runtimeEndpointOf(start),
     hostCidr: machine.hosts?.cidr ?? start.cluster.hostCidr,
@@ -65,6 +65,6 @@ async function runSteps(start: Start): Promise<StatusSources> {
     api: addons.api,
     controlPlane: start.shown,
     members: async () => plane.machine?.status(),
-    further: async () => (await Promise.all([node?.components() ?? [], workers?.components() ?? []])).flat(),
+    childComponents: async () => (await Promise.all([node?.components() ?? [], workers?.components() ?? []])).flat(),
   };
 }

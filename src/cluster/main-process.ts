@@ -17,7 +17,7 @@ import { type DataDir, isRunning } from "./model/data-dir.ts";
 import { explainFullDisk } from "./model/full-disk.ts";
 import { remedy } from "./model/remedy.ts";
 import { SpecError } from "./model/spec-error.ts";
-import { interactiveStop } from "./node/end-programs.ts";
+import { interactiveStop } from "./node/stop-pods.ts";
 import { restartRequested } from "./processes/restart.ts";
 import { fetchStatus } from "./processes/status-socket.ts";
 import { type Supervised, supervise } from "./processes/supervisor.ts";

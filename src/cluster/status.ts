@@ -32,7 +32,7 @@ export interface StatusSources {
   /** Undefined unless control plane machines can join. */
   members: () => Promise<{ members: MemberStatus[]; problems: Problem[] } | undefined>;
   /** Components of other processes. */
-  further: () => Promise<ComponentStatus[]>;
+  childComponents: () => Promise<ComponentStatus[]>;
 }
 
 /** Read from the watch cache, so that `status` still works while etcd is down. */
@@ -74,7 +74,7 @@ export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
     })),
     collectRows(s.controlPlane, ""),
     s.node ? collectRows(s.node.components, s.node.name) : [],
-    s.further(),
+    s.childComponents(),
   ]);
   const components = rows.flat();
   return {

@@ -19,32 +19,32 @@ import type { DataDir } from "./model/data-dir.ts";
 import { podNetwork } from "./model/network-choice.ts";
 import { cgroupRootOf, flowTable, machinesTag, nodeHomes, policyTable, proxyTable } from "./model/node-layout.ts";
 import { isInClusterNamespaces } from "./model/user.ts";
-import { type PodStopOptions, stopPods } from "./node/end-programs.ts";
 import { removeContainers } from "./node/remove-containers.ts";
-import { endGroup } from "./processes/process-group.ts";
-import { endMainProcess } from "./processes/supervisor.ts";
+import { type PodStopOptions, stopPods } from "./node/stop-pods.ts";
+import { terminateGroup } from "./processes/process-group.ts";
+import { terminateMainProcess } from "./processes/supervisor.ts";
 import { takeDownInside } from "./rootless/namespaces.ts";
 
 /** Stops the cluster and removes its resources from the machine. Returns false if `dir` has no cluster. */
-export async function takeDown(dir: DataDir, ending: PodStopOptions = {}): Promise<boolean> {
+export async function takeDown(dir: DataDir, options: PodStopOptions = {}): Promise<boolean> {
   const cluster = dir.readActive();
   if (!cluster) return false;
   if (namespacesOf(cluster).cgroup && !isInClusterNamespaces()) {
-    await takeDownInside(dir, cluster, ending.gracePeriod);
+    await takeDownInside(dir, cluster, options.gracePeriod);
     return true;
   }
-  await endMainProcess(dir, cluster);
-  await Promise.all([endGroup(dir, "addon"), endGroup(dir, "balancer"), endGroup(dir, "node")]);
+  await terminateMainProcess(dir, cluster);
+  await Promise.all([terminateGroup(dir, "addon"), terminateGroup(dir, "balancer"), terminateGroup(dir, "node")]);
   const homes = nodeHomes(dir, cluster);
   // Pods may need the network to shut down gracefully.
   if (process.getuid?.() === 0) await heal(cluster);
   if (process.getuid?.() === 0 && (cluster.controlPlanes ?? 1) > 1) {
-    await endGroup(dir, "control-plane");
+    await terminateGroup(dir, "control-plane");
     // Node namespaces are removed below, after their containers.
     if (homes.length < 2) await removeHosts(cluster.id);
   }
   if (process.getuid?.() === 0 && homes.length > 0) {
-    await stopPods(homes, cluster, ending);
+    await stopPods(homes, cluster, options);
     for (const home of homes) await removeContainers(home, cluster);
     if (homes.length > 1 || cluster.network) await removeHosts(cluster.id);
     const [proxy, felix] = await Promise.all([import("../proxy/mod.ts"), import("../calico/felix/mod.ts")]);

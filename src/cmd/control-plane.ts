@@ -1,8 +1,8 @@
 // `kubun control-plane`: one control plane of a highly available cluster on this
 // machine. `up --control-planes` runs it inside the plane's network namespace.
 import { readFileSync } from "node:fs";
+import { type PlaneFile, planeFile, planeRunDir } from "../cluster/control-plane/high-availability.ts";
 import { startPlane } from "../cluster/control-plane/replica.ts";
-import { type PlaneFile, planeFile, planeRunDir } from "../cluster/control-plane/several.ts";
 import { serveControl } from "../cluster/processes/status-socket.ts";
 import { subprocessCommand } from "./subprocess.ts";
 

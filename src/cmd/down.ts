@@ -7,7 +7,7 @@ import type { DataDir } from "../cluster/model/data-dir.ts";
 import { nodeHomes } from "../cluster/model/node-layout.ts";
 import { checkMayChange } from "../cluster/model/sudo.ts";
 import { clusterTitle } from "../cluster/model/title.ts";
-import { interactiveStop } from "../cluster/node/end-programs.ts";
+import { interactiveStop } from "../cluster/node/stop-pods.ts";
 import { removeAsMappedRoot } from "../cluster/rootless/id-map.ts";
 import { takeDown } from "../cluster/take-down.ts";
 import { stopService } from "./install/stop-service.ts";

@@ -17,17 +17,17 @@ import { clusterConfig, output } from "./model/shared-flags.ts";
 
 /** Returns the pod in a file, or a workload's pod template, as the API server would admit it. */
 async function fromFile(api: ApiTransport, file: string, given: string | undefined, fallback: string): Promise<coreV1.Pod> {
-  const wrong = (why: string) => new UsageError(`-f ${file}: ${why}`);
+  const invalid = (why: string) => new UsageError(`-f ${file}: ${why}`);
   let documents: { kind?: string; metadata?: coreV1.Pod["metadata"]; spec?: { template?: coreV1.PodTemplateSpec; jobTemplate?: never } }[];
   try {
     const { parseDocuments } = await import("../api/config/documents.ts");
     documents = parseDocuments(readTextFile(file === "-" ? 0 : file)) as typeof documents;
   } catch (error) {
-    throw wrong((error as Error).message);
+    throw invalid((error as Error).message);
   }
   const isPod = (d: (typeof documents)[number]) => d?.kind === "Pod" || d?.spec?.template !== undefined;
   const found = documents.find((d) => isPod(d) && (given === undefined || d.metadata?.name === given));
-  if (!found) throw wrong(`it contains no pod${given === undefined ? "" : ` or workload ${given}`}`);
+  if (!found) throw invalid(`it contains no pod${given === undefined ? "" : ` or workload ${given}`}`);
   const { metadata, spec } = found.kind === "Pod" ? (found as coreV1.Pod) : found.spec!.template!;
   const { name = "pod", namespace = fallback } = found.metadata ?? {};
   // This is a dry run: the API server only applies defaults and admission.

@@ -16,7 +16,7 @@ import { until } from "../testing/until.ts";
 
 const kubun = (...args: string[]) => run([executable, "image", ...args]);
 
-/** A data folder as `up` leaves it. */
+/** A data directory as `up` leaves it. */
 function dataDir(at: string, host: TestHost, runtime: string, endpoint = host.options.socketPath): string {
   mkdirSync(at, { recursive: true });
   const file = {
@@ -347,7 +347,7 @@ ${sudo("image load absent --from docker")}`);
         } as never);
       } finally {
         await other.down();
-        // Stopped first: whoever keeps it would start it again.
+        // Stop the supervisor first, or it would restart containerd.
         await containerd.stop();
         await Containerd.removeAll(options);
         await removeCgroup(`/kubun-${other.id}`);

@@ -14,7 +14,7 @@ import { DataDir } from "../cluster/model/data-dir.ts";
 import { remedy, setSubject } from "../cluster/model/remedy.ts";
 import { stateDir } from "../cluster/model/state-dir.ts";
 import { checkMayChange } from "../cluster/model/sudo.ts";
-import { interactiveStop } from "../cluster/node/end-programs.ts";
+import { interactiveStop } from "../cluster/node/stop-pods.ts";
 import { inits } from "../cluster/service/init.ts";
 import { installed, workingDirOf } from "../cluster/service/service.ts";
 import { takeDown } from "../cluster/take-down.ts";

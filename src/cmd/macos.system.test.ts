@@ -54,7 +54,7 @@ test.skipIf(lacks("kubectl"))(
 
     expect(await kubun("history", "configmap/kept")).toContain("kubernetes-admin");
     await kubun("backup", join(home, "backup"));
-    // It clones the cluster, starts the clone, and removes it.
+    // The command clones the cluster, starts the clone, and removes it.
     const get = ["kubectl", "get", "configmap", "kept"];
     expect(await mustRun([program, "run", `--from=${data.path}`, "--", ...get], { env })).toContain("kept");
 

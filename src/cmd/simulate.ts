@@ -21,18 +21,18 @@ const files: Flag<readonly string[]> = {
 };
 
 export function stagesIn(file: string): Stage[] {
-  const wrong = (why: string) => new UsageError(`--stages ${file}: ${why}`);
+  const invalid = (why: string) => new UsageError(`--stages ${file}: ${why}`);
   let objects: { kind?: string; apiVersion?: string }[];
   try {
     objects = parseDocuments(readTextFile(file)).map((object) =>
       conform(object, (object as Stage).kind === "Stage" ? stageShape : {}, "ignore"),
     );
   } catch (error) {
-    throw wrong((error as Error).message);
+    throw invalid((error as Error).message);
   }
   return objects.flatMap((object) => {
     if (object.apiVersion !== "kwok.x-k8s.io/v1alpha1" && object.apiVersion !== "config.kwok.x-k8s.io/v1alpha1")
-      throw wrong(`${object.apiVersion ?? "an object"} ${object.kind ?? "without a kind"} is not a KWOK resource`);
+      throw invalid(`${object.apiVersion ?? "an object"} ${object.kind ?? "without a kind"} is not a KWOK resource`);
     if (object.kind === "Stage") return [object as Stage];
     logger("simulation").warn("Ignoring an object that is not a Stage", { file, kind: object.kind ?? "" });
     return [];

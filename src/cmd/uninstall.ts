@@ -9,7 +9,7 @@ import { DataDir } from "../cluster/model/data-dir.ts";
 import { remedy } from "../cluster/model/remedy.ts";
 import { SYSTEM_STATE_DIR } from "../cluster/model/state-dir.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
-import { interactiveStop } from "../cluster/node/end-programs.ts";
+import { interactiveStop } from "../cluster/node/stop-pods.ts";
 import { Checklist } from "../cluster/progress/checklist.ts";
 import { type Init, inits, runningInit } from "../cluster/service/init.ts";
 import { at, hasDataDir, installed, LINK, PROGRAM, SETTINGS, settingsOf, unitOf, workingDirOf } from "../cluster/service/service.ts";

@@ -82,7 +82,7 @@ describe("DnsServer", () => {
         await eventually(async () => upstream.queries.includes(`udp gone${i}.test A`), true);
         socket.close();
       }
-      // This response follows theirs, which are sent when the upstream times out.
+      // This response comes after those to the earlier queries, which are sent when the upstream times out.
       expect((await sendQuery(port, "last.test", "A")).rcode).toBe("SERVFAIL");
     } finally {
       upstream.silent = false;

@@ -173,8 +173,8 @@ export class Flannel implements Component {
 
   /** Syncs the kernel until the interface changes, the lease is lost, or the daemon stops. */
   async #runSession(session: Session): Promise<void> {
-    const ending = new AbortController();
-    const signal = AbortSignal.any([this.#stopping.signal, ending.signal]);
+    const sessionAbort = new AbortController();
+    const signal = AbortSignal.any([this.#stopping.signal, sessionAbort.signal]);
     this.#backend = session.backend;
     let others: readonly Lease[] | undefined;
     using events = this.#host.routeEvents();
@@ -187,7 +187,7 @@ export class Flannel implements Component {
       this.#log.warn("External interface changed; selecting it again", { interface: session.external.name });
       // Connections to etcd or the API server may use the old address, and the new one must be published.
       closeLostConnections();
-      ending.abort();
+      sessionAbort.abort();
       return [];
     };
     const common = { clock: this.#clock, period: withDefaults(flannelOptions, this.#options).resyncPeriod };
@@ -203,7 +203,7 @@ export class Flannel implements Component {
     );
     const loops = Promise.all([routes.ended, tables.ended]);
     // If a resync loop fails, changes in the kernel would go unnoticed.
-    loops.catch(() => ending.abort());
+    loops.catch(() => sessionAbort.abort());
     try {
       await this.#options.subnets.watchLeases(
         session.ownLease,
@@ -215,7 +215,7 @@ export class Flannel implements Component {
         signal,
       );
     } finally {
-      ending.abort();
+      sessionAbort.abort();
       this.#backend = undefined;
       try {
         await loops;

@@ -104,8 +104,8 @@ const THRESHOLDS = "SIGNAL<QUANTITY,…";
 const hard = (name: string, text: string) => void thresholdsOf({ ...noThresholds, evictionHard: { [name]: text } });
 const noThresholds: ThresholdSettings = { evictionHard: {}, evictionSoft: {}, evictionSoftGracePeriod: {}, evictionMinimumReclaim: {} };
 
-const reserved = (whom: string) =>
-  pairs("RESOURCE=QUANTITY,…", {}, `resources reserved for ${whom}: ${reservable.join(", ")}`, (name, text) => {
+const reserved = (targets: string) =>
+  pairs("RESOURCE=QUANTITY,…", {}, `resources reserved for ${targets}: ${reservable.join(", ")}`, (name, text) => {
     if (!(reservable as readonly string[]).includes(name)) throw new Error(`can reserve ${reservable.join(", ")}, not ${name}`);
     if (compareQuantity(text, 0) < 0) throw new Error(`${name} must not be negative`);
   });
@@ -217,10 +217,10 @@ export const kubeletOptions = {
   enforceNodeAllocatable: {
     ...list("pods", ["pods"], "whether the node's allocatable resources are enforced on all pods together: pods or none"),
     parse: (s: string) => {
-      const whom = s.split(",").filter((x) => x !== "");
-      if (whom.some((w) => w !== "pods" && w !== "none"))
+      const targets = s.split(",").filter((x) => x !== "");
+      if (targets.some((w) => w !== "pods" && w !== "none"))
         throw new Error("must be pods or none: other levels of enforcement are not supported");
-      return whom.filter((w) => w !== "none");
+      return targets.filter((w) => w !== "none");
     },
     merge: undefined,
   },

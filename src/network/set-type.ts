@@ -30,7 +30,7 @@ function parseIPv4(text: string): number {
 
 const bytesOfV4 = (value: number) => Uint8Array.of(value >>> 24, value >>> 16, value >>> 8, value);
 
-const ofAddress = (family: Family): Field => ({
+const addressField = (family: Family): Field => ({
   length: family === "IPv4" ? 4 : 16,
   encode: (text) => {
     if (family === "IPv4") return parseIPv4(text) === -1 ? undefined : bytesOfV4(parseIPv4(text));
@@ -81,12 +81,12 @@ const count: Field = {
 
 /** Data types, and expressions that have them. */
 const fieldTypes: Readonly<Record<string, Field>> = {
-  ipv4_addr: ofAddress("IPv4"),
-  "ip saddr": ofAddress("IPv4"),
-  "ip daddr": ofAddress("IPv4"),
-  ipv6_addr: ofAddress("IPv6"),
-  "ip6 saddr": ofAddress("IPv6"),
-  "ip6 daddr": ofAddress("IPv6"),
+  ipv4_addr: addressField("IPv4"),
+  "ip saddr": addressField("IPv4"),
+  "ip daddr": addressField("IPv4"),
+  ipv6_addr: addressField("IPv6"),
+  "ip6 saddr": addressField("IPv6"),
+  "ip6 daddr": addressField("IPv6"),
   inet_proto: protocol,
   "meta l4proto": protocol,
   inet_service: port,

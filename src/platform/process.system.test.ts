@@ -53,7 +53,7 @@ test.skipIf(lacks("root"))("PID 1 of a namespace notices only signals that it ha
     await child.exited;
     return [...results, reactsToSignal(pid, 15)];
   };
-  // A process outside the namespace, or one that is gone, always counts as noticing.
+  // A process outside the namespace, or one that is gone, is assumed to react to the signal.
   expect(await inside("true")).toEqual([true, false, true]);
   expect(await inside("trap 'exit' TERM")).toEqual([true, true, true]);
   expect(await inside("trap '' TERM")).toEqual([true, true, true]);

@@ -137,10 +137,17 @@ function checkPressure(pod: coreV1.Pod, conditions: readonly coreV1.NodeConditio
 export const dependsOnNode = ({ reason }: AdmissionFailure): boolean => /^(NodeAffinity|TaintToleration|OutOf.*\/.*)$/.test(reason);
 
 /** Returns the reason to reject a pod, or undefined to admit it. */
-export function admissionFailure(pod: coreV1.Pod, others: readonly coreV1.Pod[], place: AdmissionContext): AdmissionFailure | undefined {
-  const { node } = place;
+export function admissionFailure(
+  pod: coreV1.Pod,
+  others: readonly coreV1.Pod[],
+  admission: AdmissionContext,
+): AdmissionFailure | undefined {
+  const { node } = admission;
   const refused =
-    checkPressure(pod, place.pressure()) ?? checkNodePredicates(pod, place) ?? insufficientResource(pod, others, place) ?? place.closed?.();
+    checkPressure(pod, admission.pressure()) ??
+    checkNodePredicates(pod, admission) ??
+    insufficientResource(pod, others, admission) ??
+    admission.closed?.();
   if (refused) return refused;
   if (!matchesRequired(pod.spec, node)) return failed("NodeAffinity", "node(s) didn't match Pod's node affinity/selector");
   if (pod.spec.nodeName && pod.spec.nodeName !== node.metadata.name)

@@ -39,10 +39,10 @@ export function statusPatch(
         c,
       ),
   );
-  const over = (before.conditions ?? []).filter((c) => isOwn(c) && !after.conditions?.some((a) => a.type === c.type));
+  const removedConditions = (before.conditions ?? []).filter((c) => isOwn(c) && !after.conditions?.some((a) => a.type === c.type));
   const changes = [
     ...conditions.map((c) => ({ reason: null, message: null, ...c })),
-    ...(dropsEvaluation ? [...over, evaluatedCondition] : over).map(({ type }) => ({ $patch: "delete", type })),
+    ...(dropsEvaluation ? [...removedConditions, evaluatedCondition] : removedConditions).map(({ type }) => ({ $patch: "delete", type })),
   ];
   if (changes.length > 0) patch.conditions = changes;
   return Object.keys(patch).length > 0 ? patch : undefined;

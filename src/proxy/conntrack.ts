@@ -1,6 +1,7 @@
 // Deletes conntrack entries that send UDP to removed endpoints. A TCP client notices a dead endpoint, but a UDP client does not.
 import type { Family } from "../api/rules/ip.ts";
 import type { Conntrack, TrackedFlow } from "../network/conntrack.ts";
+import type { ServicePort } from "./service-ports.ts";
 
 /** Services' UDP frontends and backends as they are now. */
 export interface UdpFrontends {
@@ -8,6 +9,20 @@ export interface UdpFrontends {
   addresses: ReadonlyMap<string, ReadonlySet<string>>;
   /** Node port → backends. */
   nodePorts: ReadonlyMap<number, ReadonlySet<string>>;
+}
+
+export function udpFrontends(services: Iterable<readonly ServicePort[]>): UdpFrontends {
+  const addresses = new Map<string, Set<string>>();
+  const nodePorts = new Map<number, Set<string>>();
+  for (const ports of services) {
+    for (const p of ports) {
+      if (p.protocol !== "udp") continue;
+      const backends = new Set([...p.cluster, ...p.local].map((e) => `${e.ip}:${e.port}`));
+      for (const ip of [...p.clusterIPs, ...p.externalIPs, ...p.loadBalancerVIPs]) addresses.set(`${ip}:${p.port}`, backends);
+      if (p.nodePort > 0) nodePorts.set(p.nodePort, backends);
+    }
+  }
+  return { addresses, nodePorts };
 }
 
 /** Whether the entry belongs to a Service that no longer has its endpoint. */

@@ -14,7 +14,7 @@ import { realPath } from "../platform/real-path.ts";
 import { waitAtMost } from "../platform/time/wait.ts";
 import { VERSION } from "../platform/version.ts";
 import { createRpcServer, type RpcListener } from "../rpc/server.ts";
-import { keepAttachments } from "./cni/attachments.ts";
+import { reconcileAttachments } from "./cni/attachments.ts";
 import { InstalledPlugins, type InstalledPluginsOptions } from "./cni/installed-plugins.ts";
 import { Containers } from "./container/containers.ts";
 import { StatsCollector } from "./container/stats.ts";
@@ -169,7 +169,7 @@ export class EmbeddedRuntime implements Component {
     rmSync(o.socketPath, { force: true });
     const listener = await server.listen({ unix: o.socketPath });
     chmodSync(o.socketPath, 0o600);
-    return { lock, images, containers, streaming, listener, plugins, stopRepairs: keepAttachments(o.clusterId, sandboxes) };
+    return { lock, images, containers, streaming, listener, plugins, stopRepairs: reconcileAttachments(o.clusterId, sandboxes) };
   }
 
   async stop(): Promise<void> {

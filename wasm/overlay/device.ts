@@ -19,7 +19,7 @@ const IOVECS = 0;
 const IOVEC_COUNT = 4;
 const FIRST_PART = 8;
 const LAST_PART = 12;
-/** Its virtio-net header. */
+/** The offset of the write's virtio-net header. */
 export const VIRTIO = 48;
 const NONE = 0;
 

@@ -51,7 +51,7 @@ export class BgpNode implements Component {
   }
 
   notReady(): string | undefined {
-    return this.#error ?? this.#o.source.trouble() ?? (this.#bgp ? this.#bgp.notReady() : "waiting for resources");
+    return this.#error ?? this.#o.source.syncError() ?? (this.#bgp ? this.#bgp.notReady() : "waiting for resources");
   }
 
   /** Returns the status for a CalicoNodeStatus, or undefined while no speaker runs. */

@@ -67,7 +67,7 @@ export class Node {
   speaker: Speaker;
   readonly connections = new Map<number, Connection>();
   readonly log: string[] = [];
-  /** Whether its connections have stopped reading. */
+  /** Whether the node's connections have stopped reading. */
   isStuck = false;
   /** When its next timer is due. */
   next = 0;

@@ -122,8 +122,8 @@ export class Endpoints {
     const labels = this.#namespaces.get(namespace) ?? namespaceLabels(namespace);
     this.#namespaces.set(namespace, labels);
     const key = `${namespace}/${account}`;
-    const ofAccount = this.#accounts.get(key) ?? accountLabels(account);
-    this.#accounts.set(key, ofAccount);
-    return [labels, ofAccount];
+    const serviceAccountLabels = this.#accounts.get(key) ?? accountLabels(account);
+    this.#accounts.set(key, serviceAccountLabels);
+    return [labels, serviceAccountLabels];
   }
 }

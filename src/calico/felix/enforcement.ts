@@ -74,7 +74,7 @@ export class Enforcement {
     this.#conntrack = new Conntrack(options.commandPrefix ?? [], options.log, "existing connections that a new policy denies stay open");
   }
 
-  get trouble(): string | undefined {
+  get syncError(): string | undefined {
     return this.#problem ?? this.#o.informers.trouble;
   }
 

@@ -82,7 +82,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
     expect(await reaches("outside", node.podIP(2))).toBe(true);
     expect(await reaches(0, node.podIP(2))).toBe(true);
     expect(await reaches(0, node.podIP(0))).toBe(true);
-    // Link-local addresses do not bypass it.
+    // Link-local addresses do not bypass the policy.
     const link = /fe80::[0-9a-f:]+/.exec(await node.in(0, "ip", "-6", "addr", "show", "dev", "eth0", "scope", "link"))![0];
     expect(await reaches(2, `[${link}%25eth0]`)).toBe(false);
   });

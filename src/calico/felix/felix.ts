@@ -82,7 +82,7 @@ export class Felix implements Component {
   /** Started with this node's first host endpoint. */
   #tunnels: TunnelWatch | undefined;
   /** The previous Enforcement's teardown, for which the next must wait. */
-  #ending: Promise<void> = Promise.resolve();
+  #teardown: Promise<void> = Promise.resolve();
   #problem: string | undefined = "waiting for the policy caches to sync";
   #started = false;
   #stopped = false;
@@ -133,7 +133,7 @@ export class Felix implements Component {
   }
 
   notReady(): string | undefined {
-    return this.#stopped ? "stopped" : (this.#problem ?? this.#informers.trouble ?? this.#enforcement?.trouble);
+    return this.#stopped ? "stopped" : (this.#problem ?? this.#informers.trouble ?? this.#enforcement?.syncError);
   }
 
   /** Whether policies apply to the traffic of hosts, too. */
@@ -148,7 +148,7 @@ export class Felix implements Component {
     await this.#informers.stop();
     await this.#tunnels?.stop();
     await this.#enforcement?.stop();
-    await this.#ending;
+    await this.#teardown;
   }
 
   /** Resolves once a new local pod's policies are enforced, so that its containers can start. */
@@ -219,7 +219,7 @@ export class Felix implements Component {
     if (isNeeded && !running) this.#enforce();
     if (isNeeded || !running) return;
     this.#enforcement = undefined;
-    this.#ending = running.end();
+    this.#teardown = running.end();
   }
 
   /** Makes bridged traffic pass netfilter. This includes IPv6, because pods always have link-local addresses. */
@@ -251,7 +251,7 @@ export class Felix implements Component {
     for (const [key, set] of this.#networkSets) enforcement.setNetworkSet(key, set);
     for (const [name, policy] of this.#policies) enforcement.setPolicy(name, policy);
     this.#enforcement = enforcement;
-    enforcement.start(this.#ending);
+    enforcement.start(this.#teardown);
     return enforcement;
   }
 }

@@ -26,7 +26,7 @@ export interface PolicyObjects {
   networkSets?: readonly CalicoNetworkSet[];
 }
 
-export interface Question {
+export interface ReachQuery {
   from: coreV1.Pod;
   /** A pod, or an address of something else. */
   to: coreV1.Pod | string;
@@ -34,7 +34,7 @@ export interface Question {
   port: number;
 }
 
-export interface Answer {
+export interface ReachResult {
   allowed: boolean;
   /** The explanation for each end. */
   egress: string;
@@ -52,7 +52,7 @@ function explainVerdict(verdict: Verdict | undefined): string {
 }
 
 /** @throws {StatusError} where a pod has no address yet */
-export function reach({ from, to, protocol, port }: Question, objects: PolicyObjects): Answer {
+export function reach({ from, to, protocol, port }: ReachQuery, objects: PolicyObjects): ReachResult {
   const graph = new Graph();
   const inherited = (namespace: string, account?: string) => {
     const labels = objects.namespaces.find((n) => n.metadata.name === namespace)?.metadata.labels;

@@ -11,7 +11,7 @@ import type { ClusterNetworkPolicy } from "../resources/cluster-policy.ts";
 import { GROUP, VERSION } from "../resources/policies.ts";
 import type { CalicoNetworkSet, CalicoPolicy, CalicoTier } from "./convert/calico.ts";
 import { protocols } from "./model/types.ts";
-import { type Answer, type PolicyObjects, reach } from "./reach.ts";
+import { type PolicyObjects, type ReachResult, reach } from "./reach.ts";
 
 function portOf({ port, protocol }: Connection, pod: coreV1.Pod | undefined): number {
   if (/^\d+$/.test(port) && Number(port) >= 1 && Number(port) <= 65_535) return Number(port);
@@ -59,7 +59,7 @@ async function policiesOf(api: ApiTransport): Promise<PolicyObjects> {
 }
 
 /** @throws {StatusError} for a missing pod or port, or if the user may not read the policies */
-export async function reachability(api: ApiTransport, connection: Connection): Promise<Answer> {
+export async function reachability(api: ApiTransport, connection: Connection): Promise<ReachResult> {
   const find = ({ namespace, name }: PodName): Promise<coreV1.Pod> =>
     api.get<coreV1.Pod>({ ...pods, namespace, name }).catch((error: unknown) => {
       if (!isNotFound(error)) throw error;

@@ -43,9 +43,9 @@ export const felixOptions = {
 export function failsafePortsFor(server: string, localAddresses: ReadonlySet<string>): Partial<Settings<typeof felixOptions>> {
   const { hostname, port } = new URL(`https://${server}`);
   const api: FailsafePort = { protocol: "tcp", port: Number(port || 443) };
-  const isHere = hostname === "localhost" || localAddresses.has(hostname.replace(/[[\]]/g, ""));
+  const isLocalServer = hostname === "localhost" || localAddresses.has(hostname.replace(/[[\]]/g, ""));
   return {
-    failsafeInboundHostPorts: [...felixOptions.failsafeInboundHostPorts.fallback, ...(isHere ? [api] : [])],
+    failsafeInboundHostPorts: [...felixOptions.failsafeInboundHostPorts.fallback, ...(isLocalServer ? [api] : [])],
     failsafeOutboundHostPorts: [...felixOptions.failsafeOutboundHostPorts.fallback, api],
   };
 }

@@ -13,7 +13,7 @@ export class FlowsOnDemand implements Component {
   readonly #options: RecorderOptions;
   #recorder: FlowRecorder | undefined;
   #idle: Timer | undefined;
-  #ending: Promise<void> = Promise.resolve();
+  #teardown: Promise<void> = Promise.resolve();
   #isStopped = false;
 
   constructor(options: Omit<RecorderOptions, "clock" | "log">) {
@@ -28,7 +28,7 @@ export class FlowsOnDemand implements Component {
   /** Answers a binary ListFlowsRequest with a binary ListFlowsResponse. */
   async list(request: Uint8Array): Promise<Uint8Array> {
     const { FlowRecorder } = await import("./recorder.ts");
-    await this.#ending;
+    await this.#teardown;
     if (this.#isStopped) throw new Error("the node is stopping");
     let recorder: FlowRecorder;
     try {
@@ -50,13 +50,13 @@ export class FlowsOnDemand implements Component {
 
   #end(): void {
     this.#idle?.cancel();
-    if (this.#recorder) this.#ending = this.#recorder.stop();
+    if (this.#recorder) this.#teardown = this.#recorder.stop();
     this.#recorder = undefined;
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#end();
-    await this.#ending;
+    await this.#teardown;
   }
 }

@@ -8,7 +8,7 @@ export interface OverlayHost {
   name: string;
   /** The address at which other hosts reach this host. */
   address: Address;
-  /** Its VXLAN tunnel endpoint, once it is published. */
+  /** The host's VXLAN tunnel endpoint, once it is published. */
   vtep?: { address: Address; mac: string };
 }
 

@@ -6,7 +6,7 @@ const selector = text({ maxLength: 1024 });
 const mode = text({ enum: ["Never", "Always", "CrossSubnet"] });
 const immutable = (what: string) => checks(["self == oldSelf", `${what} cannot be changed: create another pool and disable this one`]);
 const isOff = (field: string) => `!has(self.${field}) || self.${field} == 'Never'`;
-const ofLoadBalancers = (rule: string, message: string): [string, string] => [
+const loadBalancerRule = (rule: string, message: string): [string, string] => [
   `!has(self.allowedUses) || !('LoadBalancer' in self.allowedUses) || (${rule})`,
   `a LoadBalancer pool ${message}`,
 ];
@@ -38,10 +38,10 @@ const pool = object(
         "!(has(self.nodeSelector) && self.nodeSelector.contains('global(')) && !(has(self.namespaceSelector) && self.namespaceSelector.contains('global('))",
         "global() has no meaning for pools",
       ],
-      ofLoadBalancers("size(self.allowedUses) == 1", "cannot have other allowedUses"),
-      ofLoadBalancers(`(${isOff("ipipMode")}) && (${isOff("vxlanMode")})`, "cannot have IPIP or VXLAN enabled"),
-      ofLoadBalancers("!has(self.disableBGPExport) || !self.disableBGPExport", "cannot have disableBGPExport"),
-      ofLoadBalancers("self.nodeSelector in ['', 'all()']", "must have the nodeSelector all()"),
+      loadBalancerRule("size(self.allowedUses) == 1", "cannot have other allowedUses"),
+      loadBalancerRule(`(${isOff("ipipMode")}) && (${isOff("vxlanMode")})`, "cannot have IPIP or VXLAN enabled"),
+      loadBalancerRule("!has(self.disableBGPExport) || !self.disableBGPExport", "cannot have disableBGPExport"),
+      loadBalancerRule("self.nodeSelector in ['', 'all()']", "must have the nodeSelector all()"),
     ),
   },
 );

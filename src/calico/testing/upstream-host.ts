@@ -79,9 +79,9 @@ const holds = async (of: Collection, spec: object) => {
   await transport.delete({ ...inDefault(of), name: "closed" });
   return held && (await until(reaches));
 };
-const ofCalico = { ...networkPolicies, group: "projectcalico.org", version: "v3" };
+const calicoPolicies = { ...networkPolicies, group: "projectcalico.org", version: "v3" };
 const kubernetes = await holds(networkPolicies, { podSelector: { matchLabels: { app: "two" } }, policyTypes: ["Ingress"] });
-const calico = await holds(ofCalico, { selector: "app == 'one'", types: ["Egress"], egress: [{ action: "Deny" }] });
+const calico = await holds(calicoPolicies, { selector: "app == 'one'", types: ["Egress"], egress: [{ action: "Deny" }] });
 felix.kill();
 await felix.exited;
 

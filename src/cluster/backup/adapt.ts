@@ -70,19 +70,19 @@ function freeNetworks(
   reserved: readonly Neighbour[],
 ): Networks {
   const claims = [...machineClaims(undefined), ...claimsOfNeighbours(reserved)];
-  const ofNodes = Array.from({ length: cluster.nodes ?? 1 }, (_, i) => podCidrOf(cluster.podCidr, i));
+  const nodePodCidrs = Array.from({ length: cluster.nodes ?? 1 }, (_, i) => podCidrOf(cluster.podCidr, i));
   const own = { podCidr: given.podCidr ?? cluster.podCidr, serviceCidr: given.serviceCidr ?? cluster.serviceCidr };
   let primary = own;
   try {
-    checkNetworks(own, given.podCidr ? [] : ofNodes, claims);
+    checkNetworks(own, given.podCidr ? [] : nodePodCidrs, claims);
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
-    const stays = (kind: (typeof kinds)[number]) => given[kind] || !claims.some(({ cidr }) => overlaps(cidr, parseNetwork(own[kind])));
-    const staying = kinds.filter(stays);
+    const isKept = (kind: (typeof kinds)[number]) => given[kind] || !claims.some(({ cidr }) => overlaps(cidr, parseNetwork(own[kind])));
+    const keptKinds = kinds.filter(isKept);
     // A CIDR that the user chose may overlap another cluster's, since that one may be stopped before this one starts.
-    const others = claims.filter(({ cidr }) => !staying.some((kind) => overlaps(cidr, parseNetwork(own[kind]))));
+    const others = claims.filter(({ cidr }) => !keptKinds.some((kind) => overlaps(cidr, parseNetwork(own[kind]))));
     const { podCidr, serviceCidr } = chooseNetworks(
-      Object.fromEntries(staying.map((kind) => [kind, own[kind]])),
+      Object.fromEntries(keptKinds.map((kind) => [kind, own[kind]])),
       others,
       familyOf(own.podCidr),
     );

@@ -6,7 +6,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { clearDataDir, keepOriginal, rebuild } from "../../store/repair/rebuild.ts";
 import { describeLosses } from "../../store/repair/report.ts";
 import { isIntact, mostRecent, type Salvaged, salvage } from "../../store/repair/salvage.ts";
-import { planeDir } from "../control-plane/several.ts";
+import { planeDir } from "../control-plane/high-availability.ts";
 import { isGrowing, markGrowing } from "../control-plane/store-growth.ts";
 import { DataDir } from "../model/data-dir.ts";
 import { PLANE_DIR } from "../model/layout.ts";

@@ -13,9 +13,9 @@ import { nodeName } from "../model/node-layout.ts";
 import { nameOrPlace } from "../model/title.ts";
 import { isRoot } from "../model/user.ts";
 import { copyOf } from "./adapt.ts";
-import { settingsBeside } from "./beside.ts";
 import { editEncrypted, isEncrypted } from "./encryption.ts";
 import { jsonOf } from "./renumber.ts";
+import { sameMachineSettings } from "./same-machine.ts";
 import { disconnectMachines, refersToStorage, retainSharedData } from "./separate.ts";
 import { type Header, isControlPlaneKey, pathOf, prefixOf, type StoredObject } from "./state.ts";
 
@@ -45,7 +45,7 @@ export function restoredCluster(original: ClusterFile, dir: DataDir, name: strin
     );
   // Backups are named after each cluster's ID, and manifests are only read.
   const { backupSchedule, manifests } = original;
-  const settings = originalPath ? { ...settingsBeside(original, note), backupSchedule, manifests } : original;
+  const settings = originalPath ? { ...sameMachineSettings(original, note), backupSchedule, manifests } : original;
   return { ...copyOf(settings, name, note), generation: nextGeneration(original.generation ?? 0, Date.now()) };
 }
 

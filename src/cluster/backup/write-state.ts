@@ -7,7 +7,7 @@ import { check, libc } from "../../platform/ffi.ts";
 import { tryLockDirectory } from "../../platform/file-lock.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { clusterOfOne, createStore } from "../../store/backup/create.ts";
-import { planeDir } from "../control-plane/several.ts";
+import { planeDir } from "../control-plane/high-availability.ts";
 import { markGrowing } from "../control-plane/store-growth.ts";
 import { lockChoices, type Neighbour } from "../machine/neighbours.ts";
 import { unmountRuntimeFs } from "../machine/runtime-fs.ts";

@@ -58,7 +58,7 @@ const orphan = (path: string, cluster: ClusterFile): KnownCluster => ({
   cluster,
 });
 
-function ofIndexEntry({ id, path, runDir }: IndexEntry): KnownCluster[] {
+function fromIndexEntry({ id, path, runDir }: IndexEntry): KnownCluster[] {
   const [found] = atPath(path);
   if (found && (found.id ?? id) === id) return [{ ...found, id }];
   const copy = readableJson<ClusterFile>(runCopyOf(runDir));
@@ -69,7 +69,7 @@ function ofIndexEntry({ id, path, runDir }: IndexEntry): KnownCluster[] {
 }
 
 /** Finds root's running and crashed clusters by the file that every version leaves in the run directory. */
-function ofNeighbours(): KnownCluster[] {
+function fromRunDirectories(): KnownCluster[] {
   return neighbours().flatMap(({ id, dataDir, podCidr = "", serviceCidr = "", ipv6 }) => {
     if (dataDir === undefined) return [];
     const [found] = atPath(dataDir);
@@ -82,8 +82,8 @@ function ofNeighbours(): KnownCluster[] {
 
 /** Lists the clusters of this machine. If KUBUN_HOME is set, lists only those of that directory. */
 export function knownClusters(): KnownCluster[] {
-  const unindexed = process.env.KUBUN_HOME ? [] : [...atPath(realPath(INSTALLED_CLUSTER)), ...ofNeighbours()];
-  const all = [...namedClusters(), ...readIndex().flatMap(ofIndexEntry), ...unindexed];
+  const unindexed = process.env.KUBUN_HOME ? [] : [...atPath(realPath(INSTALLED_CLUSTER)), ...fromRunDirectories()];
+  const all = [...namedClusters(), ...readIndex().flatMap(fromIndexEntry), ...unindexed];
   const isSame = (a: KnownCluster, b: KnownCluster) => (a.id && b.id ? a.id === b.id : a.path === b.path);
   return all.filter((c, i) => all.findIndex((other) => isSame(c, other)) === i);
 }

@@ -1,7 +1,7 @@
 // The settings of a clone: the source's, except those that would make the two share a resource.
 
 import { copyOf } from "../backup/adapt.ts";
-import { settingsBeside } from "../backup/beside.ts";
+import { sameMachineSettings } from "../backup/same-machine.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 
 /** Arguments of the API server that accept credentials which kubun did not issue. */
@@ -13,6 +13,6 @@ export function cloneSettings(source: ClusterFile, name: string | undefined, not
   if (backupSchedule) note("The clone has no scheduled backups.");
   for (const argument of source.apiServerArgs ?? [])
     if (OTHER_CREDENTIALS.test(argument)) note(`The credentials that ${argument} accepts are valid for both clusters.`);
-  const settings = { ...settingsBeside(source, note), encryptionKey: undefined };
+  const settings = { ...sameMachineSettings(source, note), encryptionKey: undefined };
   return { ...copyOf(settings, name, note), createdAt: new Date().toISOString() };
 }

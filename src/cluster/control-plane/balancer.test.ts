@@ -84,7 +84,7 @@ test("a frozen server gets no new connections, and its existing ones are closed"
   const [one, two] = [await client(b), await client(b)];
   const [kept, cut] = one.name === "a" ? [one, two] : [two, one];
   states.b = "frozen";
-  // It still takes connections, as a frozen process does, but none is sent there.
+  // The server still accepts connections, as a frozen process does, but the balancer sends it none.
   await until("only a to be used", async () => (await names(b, 2)).size === 1);
   expect(await names(b, 4)).toEqual(new Set(["a"]));
   await cut.ended;
@@ -189,6 +189,6 @@ test("a server that refuses connections is skipped at once, even within one conn
     c.server.unref();
     done();
   });
-  // Its probes still succeed.
+  // The server's probes still succeed.
   expect(await names(b, 4)).toEqual(new Set(["a"]));
 });

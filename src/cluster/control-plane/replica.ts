@@ -19,8 +19,8 @@ import { type ComponentStatus, componentRows } from "../processes/status-socket.
 import { serveStore } from "../processes/store-socket.ts";
 import type { Progress } from "../progress/progress.ts";
 import { controlPlane } from "./control-plane.ts";
-import type { PlaneFile } from "./several.ts";
-import { planeDir, planeName, planeRunDir } from "./several.ts";
+import type { PlaneFile } from "./high-availability.ts";
+import { planeDir, planeName, planeRunDir } from "./high-availability.ts";
 import { growStore, isGrowing, joinStore } from "./store-growth.ts";
 
 const CLIENT_PORT = 2379;

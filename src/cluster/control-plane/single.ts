@@ -46,15 +46,15 @@ export function explainPortInUse(e: unknown, port: number): unknown {
 
 type OpenStore = MachineOptions["store"] & { component: Component & { client(): StoreClient } };
 
-async function openStore(cluster: ClusterFile, place: StoreMemberOptions, isMember: boolean): Promise<OpenStore> {
+async function openStore(cluster: ClusterFile, memberOptions: StoreMemberOptions, isMember: boolean): Promise<OpenStore> {
   if (cluster.etcd) return { component: new (await import("./external-etcd.ts")).ExternalEtcd(cluster.etcd) };
   if (isMember) {
-    const member = new (await import("./machines/store-member.ts")).StoreMember(place);
+    const member = new (await import("./machines/store-member.ts")).StoreMember(memberOptions);
     return { component: member, member };
   }
   const { Store } = await import("../../store/mod.ts");
-  const alone = new Store({ dataDir: place.dir.file("etcd"), name: "kubun", unattended: true });
-  return { component: alone, alone };
+  const standalone = new Store({ dataDir: memberOptions.dir.file("etcd"), name: "kubun", unattended: true });
+  return { component: standalone, standalone };
 }
 
 export interface PlaneStart {
@@ -84,14 +84,14 @@ export async function startControlPlane(
 ): Promise<ControlPlane> {
   const group = new ComponentGroup(progress);
   const membership = readMembership(dir);
-  const place = { dir, name: nodeName(cluster, 0), address, renewal };
+  const memberOptions = { dir, name: nodeName(cluster, 0), address, renewal };
   return group.rollBackOnError(async () => {
     const fence = new Fence(dir, cluster);
     group.adopt(fence);
     if (membership) await fence.start();
     // The store opens while the certificates are made.
     const [store, { pki, certificates, admin }] = await Promise.all([
-      openStore(cluster, { ...place, progress }, membership !== undefined).then((opened) =>
+      openStore(cluster, { ...memberOptions, progress }, membership !== undefined).then((opened) =>
         group.start(opened.component).then(() => opened),
       ),
       progress.run("certificates", async () => {
@@ -118,13 +118,13 @@ export async function startControlPlane(
       listen: listen.map((host) => ({ host, port: cluster.port })),
       advertiseAddress: ips[0],
       monitored: true,
-      candidate: membership && electionIdentity(place.name, membership),
+      candidate: membership && electionIdentity(memberOptions.name, membership),
       serving: async (api) => maintainKubeconfigs(dir, kubeconfig, { server: api.address!, caPem: pki.trusted }, await admin),
     }).catch((e: unknown) => {
       throw explainPortInUse(e, cluster.port);
     });
     const machine = new ControlPlaneMachine({
-      ...place,
+      ...memberOptions,
       hasJoined: roleOf(cluster) === "control-plane",
       port: Number(new URL(api.address!).port),
       endpoint: ips[0] ?? address,

@@ -68,7 +68,7 @@ test("a single-member store grows to three, even if the first member is stopped 
     // With three members, any two keep serving.
     await stores.shift()!.stop();
     await stores[0]!.client().txn([], [{ type: "put", key: bytes("after"), value: bytes("v") }]);
-    // Growing it again finds nothing to do.
+    // Growing the store again changes nothing.
     first = member(0);
     await first.start();
     stores.push(first);

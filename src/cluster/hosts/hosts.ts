@@ -37,7 +37,7 @@ export function openHosts({ cluster }: { cluster: ClusterFile }): { cluster: Clu
 }
 
 /** Finds a host by name. Throws a UsageError that lists the hosts. */
-export function hostCalled(name: string, hosts: readonly ClusterHost[]): ClusterHost {
+export function findHost(name: string, hosts: readonly ClusterHost[]): ClusterHost {
   const found = hosts.find((h) => h.name === name);
   if (found) return found;
   throw new UsageError(`no host ${JSON.stringify(name)}: there are ${hosts.map((h) => h.name).join(", ")}`);

@@ -39,7 +39,7 @@ const sharedKeys = [
 const isLocalUrl = (url: string): boolean => /^unixs?:|^https?:\/\/(localhost|127\.[\d.]+|\[::1\])(:|\/|$)/.test(url);
 
 /** Throws UsageError if no other machine can be a control plane of this cluster. */
-export function checkGrowable({ controlPlanes = 1, etcd, podCidr }: ClusterFile): void {
+export function checkCanAddControlPlane({ controlPlanes = 1, etcd, podCidr }: ClusterFile): void {
   if (isIPv6Only({ podCidr })) throw new UsageError("an IPv6-only cluster does not support high availability: use IPv4 or dual stack");
   if (controlPlanes > 1)
     throw new SpecError(

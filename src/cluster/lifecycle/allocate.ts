@@ -63,11 +63,11 @@ function allocateNetworks(
     const avoided = fixed.podCidr || fixed.serviceCidr || runtime === "none" || spec.isolateNodes ? [] : claimsOfNeighbours(reserved);
     return chooseNetworks(fixed, [...claims, ...avoided], familyOf(podCidr));
   }
-  const ofNodes = Array.from({ length: spec.nodes }, (_, i) => podCidrOf(podCidr, i));
+  const nodePodCidrs = Array.from({ length: spec.nodes }, (_, i) => podCidrOf(podCidr, i));
   // Routes to other machines' pods stay as long as the bridge, and cannot be distinguished from foreign routes.
   const isInPlace = existsSync(`/proc/sys/net/ipv4/conf/${bridgeName(stored.id)}`);
   // A cluster without a node does not route its CIDRs, so they cannot conflict.
-  return { podCidr, serviceCidr, notes: runtime === "none" ? [] : checkNetworks(spec, isInPlace ? [] : ofNodes, claims) };
+  return { podCidr, serviceCidr, notes: runtime === "none" ? [] : checkNetworks(spec, isInPlace ? [] : nodePodCidrs, claims) };
 }
 
 function allocatePort(
@@ -105,8 +105,8 @@ export function allocate(
     spec.ipv6 ?? {},
     neighbours().flatMap((other) => (other.id === stored?.id || spec.isolateNodes ? [] : (other.ipv6 ?? other))),
   );
-  const { port, notes: ofPort } = allocatePort(dir, stored, spec, request, reserved);
-  return { spec: { ...spec, ...networks, port }, notes: [...(notes.length > 0 ? [notes.join("; ")] : []), ...ofPort] };
+  const { port, notes: portNotes } = allocatePort(dir, stored, spec, request, reserved);
+  return { spec: { ...spec, ...networks, port }, notes: [...(notes.length > 0 ? [notes.join("; ")] : []), ...portNotes] };
 }
 
 /**

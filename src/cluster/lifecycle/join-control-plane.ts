@@ -15,7 +15,7 @@ import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { sudoUser } from "../model/owner.ts";
 import { remedy, startRemedy } from "../model/remedy.ts";
-import { interactiveStop } from "../node/end-programs.ts";
+import { interactiveStop } from "../node/stop-pods.ts";
 import { Checklist } from "../progress/checklist.ts";
 import { takeDown } from "../take-down.ts";
 import { isOwnCa } from "../tokens/text.ts";

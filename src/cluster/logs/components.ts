@@ -33,7 +33,7 @@ const ownParts = [
 ];
 
 /** Other names that are accepted: upstream's, the rows of `status`, and the loggers' own. */
-export const alsoCalled: Readonly<Record<string, string>> = {
+export const componentAliases: Readonly<Record<string, string>> = {
   ...Object.fromEntries(Object.entries(components).flatMap(([name, loggers]) => loggers.map((logger) => [logger, name]))),
   ...Object.fromEntries(ownParts.map((part) => [part, "kubun"])),
   ...componentNames,
@@ -45,4 +45,4 @@ export const alsoCalled: Readonly<Record<string, string>> = {
 };
 
 /** The logger names of a component, by any of its names. */
-export const loggersOf = (name: string): readonly string[] | undefined => components[alsoCalled[rowTitle(name)] ?? name];
+export const loggersOf = (name: string): readonly string[] | undefined => components[componentAliases[rowTitle(name)] ?? name];

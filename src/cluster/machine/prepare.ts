@@ -26,7 +26,11 @@ export async function prepareForPods(dir: DataDir, cluster: ClusterFile, network
 }
 
 /** Lets the cluster's links through the machine's own firewall, and restores what other programs undo. */
-export async function firewallKeeper(cluster: ClusterFile, links: readonly string[], node: BridgedNode | undefined): Promise<Component> {
+export async function firewallReconciler(
+  cluster: ClusterFile,
+  links: readonly string[],
+  node: BridgedNode | undefined,
+): Promise<Component> {
   const { FirewallReconciler } = await import("../../network/firewall/reconciler.ts");
   return new FirewallReconciler(proxyTable(cluster.id), links, {
     repair: () => repairSysctls(forwarding, setSysctl),

@@ -1,6 +1,6 @@
 import { bridgeName } from "../../network/bridge.ts";
 import { makeBridge } from "../machine/bridge.ts";
-import { firewallKeeper } from "../machine/prepare.ts";
+import { firewallReconciler } from "../machine/prepare.ts";
 import { shareMounts } from "../machine/shared-mounts.ts";
 import { setSysctl } from "../machine/sysctls.ts";
 import { nodeUplink } from "../machine/uplink.ts";
@@ -27,7 +27,7 @@ export async function machineHost(dir: DataDir, cluster: ClusterFile, address: s
       // A pod network with its own IPAM may give any address of the node's pod CIDR to a pod on another node.
       const node = { address, podCidrs: network.hasOwnIpam ? [] : podCidrs };
       await makeBridge(cluster, node);
-      return [await firewallKeeper(cluster, [bridgeName(cluster.id), ...network.links(cluster.id)], node)];
+      return [await firewallReconciler(cluster, [bridgeName(cluster.id), ...network.links(cluster.id)], node)];
     },
   };
 }

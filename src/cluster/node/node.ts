@@ -17,7 +17,7 @@ import { logger } from "../../platform/log.ts";
 import { realPath } from "../../platform/real-path.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
 import { Proxy as KubeProxy } from "../../proxy/mod.ts";
-import { keepAttachments } from "../../runtime/cni/attachments.ts";
+import { reconcileAttachments } from "../../runtime/cni/attachments.ts";
 import { hostPortPlugin } from "../../runtime/cni/hostport-plugin.ts";
 import { nodeAddons } from "../addons/table.ts";
 import { claimsWithin } from "../machine/claims.ts";
@@ -240,7 +240,7 @@ async function startComponents(
   const startRuntime = async (): Promise<void> => {
     if (!runtime.component) return progress.step({ name: "container runtime", state: "ready", note: runtime.endpoint, took: 0 });
     await group.start(runtime.component, () => `--runtime ${runtime.kind}`);
-    if (runtime.attachments) background.adopt(running("pod attachments", keepAttachments(host.id, runtime.attachments)));
+    if (runtime.attachments) background.adopt(running("pod attachments", reconcileAttachments(host.id, runtime.attachments)));
     // Give the cluster's owner access to the CRI socket, for `kubun image`.
     share(realPath(host.runDir), host.owner, Access.search);
     share(realPath(runtime.endpoint), host.owner, Access.connect);

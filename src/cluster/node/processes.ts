@@ -14,7 +14,7 @@ import { hostsV6 } from "../model/dual-stack.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import { firstNodeAddress, firstPodCidrs, nodeHome, nodeName } from "../model/node-layout.ts";
 import { type NodeSettings, withOverrides } from "../model/node-settings.ts";
-import { endGroup, ProcessGroup } from "../processes/process-group.ts";
+import { ProcessGroup, terminateGroup } from "../processes/process-group.ts";
 import type { ComponentStatus } from "../processes/status-socket.ts";
 import type { Progress } from "../progress/progress.ts";
 import { createToken, listTokens } from "../tokens/secrets.ts";
@@ -154,4 +154,4 @@ export class NodeProcesses implements Component {
 }
 
 /** Ends the node processes of a cluster whose main process is gone: all, or those from node `from` on. */
-export const endNodeProcesses = (dir: DataDir, from = 1): Promise<void> => endGroup(dir, "node", from);
+export const terminateNodeProcesses = (dir: DataDir, from = 1): Promise<void> => terminateGroup(dir, "node", from);

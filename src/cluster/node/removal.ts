@@ -13,13 +13,13 @@ import type { DataDir } from "../model/data-dir.ts";
 import { hostsV6 } from "../model/dual-stack.ts";
 import { type NodeHome, nodeName } from "../model/node-layout.ts";
 import { listTokens, revokeToken } from "../tokens/secrets.ts";
-import { stopPods } from "./end-programs.ts";
-import { endNodeProcesses } from "./processes.ts";
+import { terminateNodeProcesses } from "./processes.ts";
 import { removeContainers } from "./remove-containers.ts";
+import { stopPods } from "./stop-pods.ts";
 
 /** Removes nodes from the machine: their processes, containers, network namespaces and data. */
 export async function removeNodes(dir: DataDir, cluster: ClusterFile, homes: readonly NodeHome[]): Promise<void> {
-  await endNodeProcesses(dir, Math.min(...homes.map((h) => h.index)));
+  await terminateNodeProcesses(dir, Math.min(...homes.map((h) => h.index)));
   await stopPods(homes, cluster);
   for (const home of homes) {
     await removeContainers(home, cluster);

@@ -27,7 +27,7 @@ async function exited(list: readonly ProcessId[], timeout: number): Promise<void
  *
  * @param grace milliseconds between the two signals
  */
-export async function endProcesses(list: readonly ProcessId[], grace: number): Promise<void> {
+export async function terminateProcesses(list: readonly ProcessId[], grace: number): Promise<void> {
   for (const process of list) {
     signal(process, "SIGTERM");
     // A stopped process handles no signal.

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { identify } from "../../platform/process.ts";
 import { VERSION } from "../../platform/version.ts";
 import { DataDir } from "../model/data-dir.ts";
-import { endGroup, ProcessGroup } from "./process-group.ts";
+import { ProcessGroup, terminateGroup } from "./process-group.ts";
 import { type ComponentStatus, serveControl } from "./status-socket.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "process-group-"));
@@ -35,7 +35,7 @@ test("a cluster's processes are found by any path to its directory, and no other
     start("link", 1, "control-plane"),
   ];
   try {
-    await endGroup(new DataDir(join(dir, "data")), "node", 1);
+    await terminateGroup(new DataDir(join(dir, "data")), "node", 1);
     expect((await Promise.all([linked.exited, direct.exited])).every((code) => code !== 0)).toBe(true);
     expect([first, other, plane].map((p) => p.exitCode ?? p.signalCode)).toEqual([null, null, null]);
   } finally {

@@ -14,7 +14,7 @@ import { caFingerprint } from "../certificates/pki.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import type { DetachedMessage, Progress } from "../progress/progress.ts";
 import { CRASH_LOOP, restartDelay, STABLE_AFTER } from "./back-off.ts";
-import { endProcesses, findProcesses } from "./find.ts";
+import { findProcesses, terminateProcesses } from "./find.ts";
 import { DATA_DIR, type GroupCommand, launch } from "./launch.ts";
 import { type ComponentStatus, fetchComponents, reconnectComponents } from "./status-socket.ts";
 
@@ -135,7 +135,7 @@ export class ProcessGroup {
     const same = existsSync(file) && readFileSync(file, "utf8") === text;
     const rows = same && found.length === 1 ? await reconnectComponents(this.#options.runDir(index), ADOPT_TIMEOUT).catch(() => []) : [];
     if (!rows.some((row) => row.pid === first.pid)) {
-      await endProcesses(found, GRACE_PERIOD);
+      await terminateProcesses(found, GRACE_PERIOD);
       return false;
     }
     const child: Child = { process: first, since: performance.now(), serving: Promise.withResolvers(), isReady: true };
@@ -201,7 +201,7 @@ export class ProcessGroup {
     for (const timer of this.#restarts.values()) clearTimeout(timer);
     for (const { reject } of this.#awaited.values()) reject(new Error("stopped before it was ready"));
     const processes = [...this.#children.values()].flatMap((c) => c.process ?? []);
-    await endProcesses(processes, GRACE_PERIOD);
+    await terminateProcesses(processes, GRACE_PERIOD);
   }
 
   #spawn(index: number): Child {
@@ -332,14 +332,14 @@ const isOf = (found: Found, command: GroupCommand): boolean => found.command ===
 export const processesOf = (dir: DataDir, command: GroupCommand): Found[] => allProcessesOf(dir).filter((found) => isOf(found, command));
 
 /** Ends the nodes and add-ons that an earlier main process left, and that this one does not run. */
-export function endLeftovers(dir: DataDir): Promise<void> {
+export function terminateLeftovers(dir: DataDir): Promise<void> {
   const isLeft = (found: Found) => (isOf(found, "node") || isOf(found, "addon")) && !supervised.has(keyOf(dir, found.command, found.index));
   const processes = allProcessesOf(dir).flatMap((found) => (isLeft(found) ? [found.process] : []));
-  return endProcesses(processes, GRACE_PERIOD);
+  return terminateProcesses(processes, GRACE_PERIOD);
 }
 
 /** Terminates this command's processes when the main process is gone: all, or those from index `from` on. */
-export function endGroup(dir: DataDir, command: GroupCommand, from = 0): Promise<void> {
+export function terminateGroup(dir: DataDir, command: GroupCommand, from = 0): Promise<void> {
   const processes = processesOf(dir, command).flatMap(({ process, index }) => (index >= from ? [process] : []));
-  return endProcesses(processes, GRACE_PERIOD);
+  return terminateProcesses(processes, GRACE_PERIOD);
 }

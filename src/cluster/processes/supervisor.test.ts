@@ -9,7 +9,7 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { CRASH_LOOP } from "./back-off.ts";
 import { findProcesses } from "./find.ts";
-import { endMainProcess, isRestarting, restartProblems, restartsOf } from "./supervisor.ts";
+import { isRestarting, restartProblems, restartsOf, terminateMainProcess } from "./supervisor.ts";
 
 /** A main process that fails to start for as long as the file `broken` exists. */
 const program = `
@@ -41,7 +41,7 @@ async function detached() {
   writeFileSync(file("cluster.json"), JSON.stringify({ runDir }));
   let last = { runDir } as ClusterFile;
   const read = () => (last = JSON.parse(readText(file("cluster.json")) ?? JSON.stringify(last)) as ClusterFile);
-  const end = () => endMainProcess({ read } as DataDir, { runDir });
+  const end = () => terminateMainProcess({ read } as DataDir, { runDir });
   cleanups.push(() => end().finally(() => rmSync(root, { recursive: true })));
   Bun.spawn([process.execPath, file("main.ts")], { stdio: ["ignore", "ignore", "inherit"] });
   const next = async (before?: number) => (await until("a new main process", () => read().pid !== before && read().pid)) as number;

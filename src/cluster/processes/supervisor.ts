@@ -11,7 +11,7 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { type Problem, problem } from "../model/problems.ts";
 import { CRASH_LOOP, restartDelay, STABLE_AFTER } from "./back-off.ts";
-import { endProcesses, findProcesses } from "./find.ts";
+import { findProcesses, terminateProcesses } from "./find.ts";
 import { armWatchdog } from "./watchdog.ts";
 
 const log = logger("kubun");
@@ -131,7 +131,7 @@ async function killSupervisors(cluster: Cluster): Promise<boolean> {
       if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
     }
   }
-  await endProcesses(supervisors, 0);
+  await terminateProcesses(supervisors, 0);
   return supervisors.length > 0;
 }
 
@@ -141,14 +141,14 @@ function markStopping({ runDir }: Cluster): void {
 }
 
 /** Stops the main process, unless it is this one, so that nothing restarts it. */
-export async function endMainProcess(dir: DataDir, cluster: Cluster): Promise<void> {
+export async function terminateMainProcess(dir: DataDir, cluster: Cluster): Promise<void> {
   markStopping(cluster);
   // Repeat, because the supervisor and the main process can each restart the other just before exiting.
   for (let again = true; again; ) {
     again = await killSupervisors(cluster);
     const now = dir.read();
     const main = isRunning(now) && now.pid !== process.pid ? identify(now.pid) : undefined;
-    if (main) await endProcesses([main], GRACE);
+    if (main) await terminateProcesses([main], GRACE);
     again ||= supervisorsOf(cluster).length > 0;
   }
   rmSync(restartsFile(cluster), { force: true });
@@ -158,5 +158,5 @@ export async function endMainProcess(dir: DataDir, cluster: Cluster): Promise<vo
 export async function cancelRestart(dir: DataDir, cluster: ClusterFile): Promise<void> {
   if (cluster.pid === undefined) return;
   markStopping(cluster);
-  if (supervisorsOf(cluster).length > 0) await endMainProcess(dir, cluster);
+  if (supervisorsOf(cluster).length > 0) await terminateMainProcess(dir, cluster);
 }

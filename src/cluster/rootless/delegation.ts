@@ -96,7 +96,7 @@ export function delegateGroup(group: string): void {
 }
 
 /** Moves the only process of a cgroup to a new child, so that the cgroup can pass its controllers on. */
-export function moveDown(group: string, child: string, pid: number): void {
+export function moveToChildCgroup(group: string, child: string, pid: number): void {
   createCgroup(join(group, child));
   for (const dir of cgroupDirs(join(group, child))) {
     // Whatever the umask, containers that are not root have to reach their cgroups below it.

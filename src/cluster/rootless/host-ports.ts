@@ -69,10 +69,12 @@ export class HostPorts implements Component {
 
   /** From now on keeps the node ports of Services, and the host ports of the node's pods, open on the machine. */
   follow(api: ApiTransport, nodeName: string, nodeIp: string): void {
-    const ofServices = new Informer<core.Service>(api, services);
-    const ofPods = new Informer<core.Pod>(api, pods, { fieldSelector: `spec.nodeName=${nodeName}` });
+    const serviceInformer = new Informer<core.Service>(api, services);
+    const podInformer = new Informer<core.Pod>(api, pods, { fieldSelector: `spec.nodeName=${nodeName}` });
     const sync = async () => {
-      const ports = [...new Set([...ofServices.lister.list().flatMap(nodePortsOf), ...ofPods.lister.list().flatMap(hostPortsOf)])].sort();
+      const ports = [
+        ...new Set([...serviceInformer.lister.list().flatMap(nodePortsOf), ...podInformer.lister.list().flatMap(hostPortsOf)]),
+      ].sort();
       if (ports.join() === this.#synced && this.#problem === undefined) return;
       this.#synced = ports.join();
       const forwards = ports.map((port) => ({ from: { host: this.address, port }, to: { host: nodeIp, port } }));
@@ -82,14 +84,14 @@ export class HostPorts implements Component {
     };
     const changed = () => {
       // Until both informers have synced, the forwarder keeps its ports from before a restart.
-      if (ofServices.hasSynced && ofPods.hasSynced) this.#syncing = this.#syncing.then(sync);
+      if (serviceInformer.hasSynced && podInformer.hasSynced) this.#syncing = this.#syncing.then(sync);
     };
-    for (const informer of [ofServices, ofPods]) {
+    for (const informer of [serviceInformer, podInformer]) {
       informer.on({ add: changed, update: changed, delete: changed });
       informer.start();
       this.#informers.push(informer);
     }
-    void Promise.all([ofServices.synced, ofPods.synced]).then(changed);
+    void Promise.all([serviceInformer.synced, podInformer.synced]).then(changed);
   }
 
   async #dial(socket: Socket): Promise<void> {

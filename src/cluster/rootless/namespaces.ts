@@ -28,7 +28,7 @@ import {
   type Launch,
   launchFirst,
   launchIn,
-  moveDown,
+  moveToChildCgroup,
   NODE_GROUP,
   removeGroup,
 } from "./delegation.ts";
@@ -148,10 +148,10 @@ export async function createNamespaces(dir: DataDir): Promise<void> {
     const cgroup = groupOf(cluster.id, holder.pid);
     dir.write({ ...cluster, ...recorded({ cgroup, holder: identify(holder.pid) }) });
     if (isRoot()) delegateGroup(cgroup);
-    moveDown(cgroup, NODE_GROUP, holder.pid);
+    moveToChildCgroup(cgroup, NODE_GROUP, holder.pid);
     await holder.release();
     await holder.nextLine();
-    moveDown(join(cgroup, NODE_GROUP), "init", holder.pid);
+    moveToChildCgroup(join(cgroup, NODE_GROUP), "init", holder.pid);
     createCgroup(join(cgroup, HOST_GROUP));
     await connect(dir, cluster, cgroup, holder.pid);
   } catch (error) {

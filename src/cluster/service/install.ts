@@ -69,8 +69,8 @@ async function replaceProgram({ root, copyProgram }: Installation, undo: Undo): 
 /** Links `kubun` on PATH to the installed program, and returns whether that succeeded. Another file of that name is kept. */
 export function linkProgram(root: string): boolean {
   const link = at(root, LINK);
-  const there = lstatSync(link, { throwIfNoEntry: false });
-  if (there) return there.isSymbolicLink() && readlinkSync(link) === PROGRAM;
+  const existing = lstatSync(link, { throwIfNoEntry: false });
+  if (existing) return existing.isSymbolicLink() && readlinkSync(link) === PROGRAM;
   mkdirSync(dirname(link), { recursive: true });
   symlinkSync(PROGRAM, link);
   return true;

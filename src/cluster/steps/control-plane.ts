@@ -2,9 +2,9 @@
 
 import { familyOf } from "../../api/rules/ip.ts";
 import { running } from "../../platform/component.ts";
+import { startControlPlanes } from "../control-plane/high-availability.ts";
 import { JoinListener } from "../control-plane/join-listener.ts";
 import { followAddress } from "../control-plane/machine-address.ts";
-import { startControlPlanes } from "../control-plane/several.ts";
 import { type ControlPlane, startControlPlane } from "../control-plane/single.ts";
 import { nodeAddress } from "../machine/address.ts";
 import { boundAddress, isWildcard, LOCAL, listenHosts } from "../model/bind-address.ts";

@@ -8,7 +8,7 @@ import type { HostNetwork } from "../hosts/addresses.ts";
 import { hostCidrOf, hostNetwork } from "../hosts/addresses.ts";
 import { hostBridge, makeHosts } from "../hosts/namespaces.ts";
 import { type BridgedNode, makeBridge } from "../machine/bridge.ts";
-import { firewallKeeper, prepareForPods } from "../machine/prepare.ts";
+import { firewallReconciler, prepareForPods } from "../machine/prepare.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { joinedAddress, roleOf } from "../model/cluster-file.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
@@ -64,9 +64,9 @@ export async function prepareMachine(start: Start): Promise<Machine> {
 
 /** Lets the cluster's links through the machine's own firewall, and keeps watching it. Reports failures. */
 async function openFirewall({ cluster, group, progress }: Start, network: PodNetwork | undefined, links: readonly string[]): Promise<void> {
-  const keeper = await firewallKeeper(cluster, links, network && firstNode(cluster));
-  group.adopt(keeper);
-  await keeper.start();
-  const problem = keeper.notReady();
-  if (problem) progress.step({ name: keeper.name, state: "failed", note: problem, took: 0 });
+  const reconciler = await firewallReconciler(cluster, links, network && firstNode(cluster));
+  group.adopt(reconciler);
+  await reconciler.start();
+  const problem = reconciler.notReady();
+  if (problem) progress.step({ name: reconciler.name, state: "failed", note: problem, took: 0 });
 }

@@ -23,8 +23,8 @@ export function describeGap({ from, to }: Gap): string {
 export function changesAsTable(changes: readonly Change[]): string {
   const rows = changes.map((change) => {
     const { time, namespace, resource, name, fields, problem } = change;
-    const some = fields.slice(0, MAX_FIELDS).join(", ") + (fields.length > MAX_FIELDS ? `, +${fields.length - MAX_FIELDS}` : "");
-    return [localTime(Number(time)), typeOf(change), namespace, `${resource}/${name}`, userOf(change), problem || some];
+    const fieldList = fields.slice(0, MAX_FIELDS).join(", ") + (fields.length > MAX_FIELDS ? `, +${fields.length - MAX_FIELDS}` : "");
+    return [localTime(Number(time)), typeOf(change), namespace, `${resource}/${name}`, userOf(change), problem || fieldList];
   });
   return `${columns([["TIME", "CHANGE", "NAMESPACE", "OBJECT", "USER", "FIELDS"], ...rows])}\n`;
 }

@@ -1,5 +1,5 @@
 // What the commands of `kubun hosts` share.
-import { type ClusterHost, hostCalled, openHosts } from "../../cluster/hosts/hosts.ts";
+import { type ClusterHost, findHost, openHosts } from "../../cluster/hosts/hosts.ts";
 import { remedy, startRemedy } from "../../cluster/model/remedy.ts";
 import { checkMayChange, needsRoot } from "../../cluster/model/sudo.ts";
 import { clusterTitle } from "../../cluster/model/title.ts";
@@ -13,7 +13,7 @@ import { UsageError } from "../model/flags.ts";
 export function hostsOf(list: string, hosts: readonly ClusterHost[]): ClusterHost[] {
   const names = new Set(list.split(",").filter((name) => name !== ""));
   if (names.size === 0) throw new UsageError(`a host name is required: ${remedy("hosts list")} shows them`);
-  return [...names].map((name) => hostCalled(name, hosts));
+  return [...names].map((name) => findHost(name, hosts));
 }
 
 /** Lists the cluster's host names, for shell completion. */

@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { constants } from "node:os";
-import { hostCalled } from "../../cluster/hosts/hosts.ts";
+import { findHost } from "../../cluster/hosts/hosts.ts";
 import { FIRST_PLANE, hostNamespace } from "../../cluster/hosts/namespaces.ts";
 import { insideNode } from "../../cluster/node/node-root.ts";
 import { which } from "../../platform/runtime/which.ts";
@@ -21,7 +21,7 @@ export default command({
   async run(values, [name, ...program]) {
     if (name === undefined || program.length === 0) throw new UsageError("a command is required: kubun hosts exec HOST -- COMMAND");
     const { cluster, hosts } = await findHosts(values);
-    const { index } = hostCalled(name, hosts);
+    const { index } = findHost(name, hosts);
     // Unlike nsenter, `ip netns exec` shows the host's links in /sys.
     const inNetwork = index === 0 ? [] : ["ip", "netns", "exec", hostNamespace(cluster.id, index)];
     const inside = cluster.isolateNodes && index < FIRST_PLANE ? insideNode(cluster, index) : inNetwork;

@@ -6,8 +6,8 @@ import { BEFORE_RECOVERY, recoverStore } from "../../cluster/control-plane/machi
 import { remedy, startRemedy } from "../../cluster/model/remedy.ts";
 import { checkMayChange } from "../../cluster/model/sudo.ts";
 import { clusterTitle } from "../../cluster/model/title.ts";
-import { endGroup } from "../../cluster/processes/process-group.ts";
-import { endMainProcess } from "../../cluster/processes/supervisor.ts";
+import { terminateGroup } from "../../cluster/processes/process-group.ts";
+import { terminateMainProcess } from "../../cluster/processes/supervisor.ts";
 import { clusterFlags, findCluster } from "../model/find-cluster.ts";
 import { bool, command, UsageError } from "../model/flags.ts";
 
@@ -35,9 +35,9 @@ export default command({
       );
     }
     const lost = Object.keys(storedPeers(dir));
-    await endMainProcess(dir, cluster);
+    await terminateMainProcess(dir, cluster);
     // A node process stays in the cluster generation in which it started.
-    await endGroup(dir, "node");
+    await terminateGroup(dir, "node");
     await recoverStore(dir);
     process.stdout.write(`This machine is now the only etcd member; its former data is in ${dir.file(BEFORE_RECOVERY)}.
 

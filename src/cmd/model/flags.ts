@@ -34,7 +34,7 @@ export interface Candidate {
 /** What a shell proposes for a word. */
 export interface Candidates {
   readonly list: readonly Candidate[];
-  /** Whether the shell should also complete files or directories. */
+  /** Whether the shell should also complete files or directories. Installed completion scripts match these values. */
   readonly paths?: "files" | "folders" | undefined;
 }
 

@@ -7,7 +7,7 @@ import { HttpTransport, type RestConfig } from "../../client/http.ts";
 import { configMaps, resource } from "../../client/resources.ts";
 import { CONTROL_PLANE_GROUP, newBundleKey, uploadBundle } from "../../cluster/control-plane/machines/bundle.ts";
 import { API_SERVER_NAME } from "../../cluster/join/connection.ts";
-import { bundleOf, checkGrowable, prepareForPeers } from "../../cluster/join/control-plane-token.ts";
+import { bundleOf, checkCanAddControlPlane, prepareForPeers } from "../../cluster/join/control-plane-token.ts";
 import { parseServer } from "../../cluster/join/discovery.ts";
 import { isOwnAddress, nodeAddress } from "../../cluster/machine/address.ts";
 import { hostOf } from "../../cluster/machine/uplink.ts";
@@ -102,7 +102,7 @@ export default command({
     if (cluster.rootless) throw new UsageError("other machines cannot join a cluster that runs without root: create one with sudo");
     if (isControlPlane) {
       checkMayChange(cluster);
-      checkGrowable(cluster);
+      checkCanAddControlPlane(cluster);
     }
     const [rotation] = await rotationProblems(api);
     if (rotation) throw new UsageError(`${rotation.message}: ${rotation.remedy}`);

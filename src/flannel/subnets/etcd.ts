@@ -78,10 +78,10 @@ export class EtcdSubnetManager implements SubnetManager {
         signal.throwIfAborted();
         const { rows } = await this.#registry.list();
         // The host keeps its subnet even if its address has changed.
-        const stillThere = rows.some(
+        const hasPreviousLease = rows.some(
           (row) => row.publicIP === this.#leasedTo && this.#previous?.ipv4 && sameNetwork(row.ipv4, this.#previous.ipv4),
         );
-        const address = (stillThere && this.#leasedTo) || publicIP;
+        const address = (hasPreviousLease && this.#leasedTo) || publicIP;
         const choice = chooseSubnet(config, rows, address, this.#previous, this.#random);
         if (choice.take === "away") {
           log.info("Existing subnet lease is not compatible with the network config; deleting it", { subnet: choice.held.name });

@@ -29,7 +29,7 @@ export const leaseOfHost = (n: number) => `{"PublicIP":"${host(n).publicIP}","Pu
 
 /** Wraps a store so that calls are reordered, and some requests or responses are lost. */
 export function unreliable(store: StoreClient, random: () => number): StoreClient {
-  const over = async <T>(call: () => Promise<T>): Promise<T> => {
+  const unreliableCall = async <T>(call: () => Promise<T>): Promise<T> => {
     for (let ticks = Math.floor(random() * 8); ticks > 0; ticks--) await null;
     if (random() < 0.05) throw new StoreError("unavailable", "connection refused");
     const answer = await call();
@@ -37,12 +37,12 @@ export function unreliable(store: StoreClient, random: () => number): StoreClien
     return answer;
   };
   return {
-    range: (key: Uint8Array, options?: RangeOptions) => over(() => store.range(key, options)),
-    txn: (...args) => over(() => store.txn(...args)),
+    range: (key: Uint8Array, options?: RangeOptions) => unreliableCall(() => store.range(key, options)),
+    txn: (...args) => unreliableCall(() => store.txn(...args)),
     watch: (...args) => store.watch(...args),
-    leaseGrant: (...args) => over(() => store.leaseGrant(...args)),
-    leaseKeepAlive: (id) => over(() => store.leaseKeepAlive(id)),
-    leaseRevoke: (id) => over(() => store.leaseRevoke(id)),
+    leaseGrant: (...args) => unreliableCall(() => store.leaseGrant(...args)),
+    leaseKeepAlive: (id) => unreliableCall(() => store.leaseKeepAlive(id)),
+    leaseRevoke: (id) => unreliableCall(() => store.leaseRevoke(id)),
     compact: (...args) => store.compact(...args),
     status: () => store.status(),
     close: async () => {},

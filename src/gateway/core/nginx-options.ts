@@ -12,7 +12,7 @@ import { AnnotationReader, PREFIX } from "./nginx-reader.ts";
 import { checkAnnotations } from "./refusal.ts";
 
 /** Buffer tuning annotations, which have no effect: kubun streams bodies, and accepts large headers. */
-const needless = [
+const noOpAnnotations = [
   "client-body-buffer-size",
   "proxy-buffering",
   "proxy-buffer-size",
@@ -59,7 +59,7 @@ export function readOptions(
     canary: readCanary(reader),
     unread: reader.unread,
   };
-  reader.skip(...needless);
+  reader.skip(...noOpAnnotations);
   if (options.connection.protocol === "FCGI") warn(`Responding with 503, because ${PREFIX}backend-protocol FCGI is not supported`);
   // A canary has the restrictions of its primary.
   if (isCanary(ingress)) return { ...options, access: undefined, refusal: undefined };

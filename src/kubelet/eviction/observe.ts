@@ -11,7 +11,7 @@ import { type PodStorage, podStorage } from "../stats/storage.ts";
 import { processes } from "../stats/summary.ts";
 import { type ContainerUsage, containerUsages, podUsage } from "../stats/usage.ts";
 import type { StorageUsage } from "./limits.ts";
-import type { ContainerUse, PodUsage } from "./rank.ts";
+import type { ContainerStats, PodUsage } from "./rank.ts";
 
 /** Returns the mount point of the image file system, or the kubelet's root if the runtime reports none. */
 export async function imageFsPath({ cri, node }: Pick<PodContext, "cri" | "node">): Promise<string> {
@@ -87,7 +87,7 @@ export async function podUsages(context: PodContext, images: string, pods: reado
       const own = containers.filter((c) => c.podUid === pod.metadata.uid);
       const usage = podUsage(context, pod);
       const storage = isDisk ? await podStorage(context, pod) : undefined;
-      const use = (c: ContainerUsage): ContainerUse => ({
+      const use = (c: ContainerUsage): ContainerStats => ({
         name: c.container,
         memory: c.workingSet,
         ...(storage ? { storage: (c.rootfs?.bytes ?? 0) + (storage.logs.get(c.container)?.bytes ?? 0) } : {}),

@@ -13,10 +13,10 @@ export interface PodUsage {
   processes?: number;
   /** Usage of the file system that is under pressure. */
   disk?: DiskUsage;
-  containers: readonly ContainerUse[];
+  containers: readonly ContainerStats[];
 }
 
-export interface ContainerUse {
+export interface ContainerStats {
   name: string;
   /** The container's working set, in bytes. */
   memory?: number;

@@ -186,8 +186,8 @@ export class ImageManager {
   }
 
   /** Tries the pod's credentials, then the node's. Pulls anonymously if there are none. */
-  async #pullWithCredentials(name: string, ofPod: readonly Credential[], request: ImageRequest): Promise<Pulled> {
-    const credentials = [...ofPod, ...((await this.#providers?.credentialsFor(name)) ?? [])];
+  async #pullWithCredentials(name: string, podCredentials: readonly Credential[], request: ImageRequest): Promise<Pulled> {
+    const credentials = [...podCredentials, ...((await this.#providers?.credentialsFor(name)) ?? [])];
     const image = { image: name, userSpecifiedImage: request.container.image ?? "", runtimeHandler: request.runtimeHandler };
     let failure: unknown;
     for (const credential of credentials.length > 0 ? credentials : [undefined]) {

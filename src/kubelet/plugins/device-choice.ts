@@ -22,6 +22,6 @@ export function candidates(pod: coreV1.Pod, own: Allocation, healthy: ReadonlySe
   );
   const idsOf = (list: readonly Allocation[]): Set<string> => new Set(list.flatMap(({ ids }) => ids));
   const usable = healthy.difference(idsOf(others));
-  const ofPod = idsOf([own, ...shared]);
-  return { reusable: [...ofPod].filter((id) => usable.has(id)), free: [...usable.difference(ofPod)] };
+  const podDevices = idsOf([own, ...shared]);
+  return { reusable: [...podDevices].filter((id) => usable.has(id)), free: [...usable.difference(podDevices)] };
 }

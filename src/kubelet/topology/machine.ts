@@ -8,7 +8,7 @@ export interface Cpu {
   id: number;
   /** The core's ID, which its hardware threads share. */
   core: number;
-  /** Its NUMA node. */
+  /** The CPU's NUMA node. */
   node: number;
 }
 

@@ -12,7 +12,7 @@ import { logger } from "../../platform/log.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import type { TokenManager } from "../config/tokens.ts";
 import { KeyedLock } from "../model/keyed-lock.ts";
-import { measure, pluginName } from "./metrics.ts";
+import { metrics } from "../model/metrics.ts";
 import { setVolumeOwnership } from "./ownership.ts";
 import {
   type Claimed,
@@ -48,7 +48,7 @@ export interface Volume {
   readonly live: boolean;
   /** Whether the volume is read-only for all containers. */
   readonly readOnly: boolean;
-  /** Whether it is a raw block device. */
+  /** Whether the volume is a raw block device. */
   readonly block: boolean;
 }
 
@@ -73,8 +73,8 @@ function checkMode({ spec }: coreV1.Pod, name: string, mode: string): void {
   const [asDirectory, asDevice] = (["volumeMounts", "volumeDevices"] as const).map((field) =>
     allContainers(spec).some((c) => c[field]?.some((use) => use.name === name)),
   );
-  const wrong = mode === "Block" ? asDirectory && "volumeMounts" : asDevice && "volumeDevices";
-  if (wrong) throw new VolumeError(`volume ${name} has volumeMode ${mode}, but is specified in ${wrong}`);
+  const invalidField = mode === "Block" ? asDirectory && "volumeMounts" : asDevice && "volumeDevices";
+  if (invalidField) throw new VolumeError(`volume ${name} has volumeMode ${mode}, but is specified in ${invalidField}`);
 }
 
 /** Whether all of the pod's volumes that use the claim are read-only. They share one mount. */
@@ -82,6 +82,21 @@ const isClaimReadOnly = (pod: coreV1.Pod, claim: string | undefined): boolean =>
   (pod.spec.volumes ?? []).every((volume) => claimOf(pod, volume) !== claim || volume.persistentVolumeClaim?.readOnly);
 
 const GID_ANNOTATION = "pv.beta.kubernetes.io/gid";
+
+const pluginName = ({ dirName }: MountPlugin): string => `kubernetes.io/${dirName}`;
+
+/** Records an operation of a volume plugin in storage_operation_duration_seconds. */
+async function measure(plugin: MountPlugin, operation: "volume_mount" | "volume_unmount", work: () => Promise<void>): Promise<void> {
+  const began = performance.now();
+  let status = "fail-unknown";
+  try {
+    await work();
+    status = "success";
+  } finally {
+    const labels = { migrated: "false", operation_name: operation, status, volume_plugin: pluginName(plugin) };
+    metrics.storage.observe((performance.now() - began) / 1000, labels);
+  }
+}
 
 /** Operations in progress for a pod's volumes. */
 interface Work {

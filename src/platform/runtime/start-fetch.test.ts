@@ -9,7 +9,7 @@ test("a first request without free file descriptors fails without crashing the p
     try {
       for (;;) openSync("/dev/null");
     } catch {
-      // That took the last free descriptor.
+      // That call used the last free descriptor.
     }
     await fetch("http://127.0.0.1:1/").catch((error) => console.log(error.code));`;
   const child = Bun.spawn(["sh", "-c", 'ulimit -n 100; exec "$0" -e "$1"', process.execPath, program], {

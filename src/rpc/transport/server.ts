@@ -114,7 +114,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
   const certificateErrors = new WeakMap<object, string>();
   const { goawayChance = 0, upgrades } = options;
   let closing = false;
-  let ending = false;
+  let isClosed = false;
   let allClosed: (() => void) | undefined;
 
   const setOwner = (socket: Socket<Owner | undefined>, owner: Owner) => {
@@ -279,8 +279,8 @@ export async function listen(address: Address, options: ListenOptions): Promise<
     },
     drain,
     async close(grace = 0) {
-      if (ending) return;
-      ending = true;
+      if (isClosed) return;
+      isClosed = true;
       drain();
       if (owners.size === 0) return;
       const { promise, resolve } = Promise.withResolvers<void>();

@@ -28,7 +28,7 @@ function entry(text: string): RandomEntry {
 
 /** Looks up the paths with both readers. */
 async function seen(layers: readonly string[][], paths: readonly string[]): Promise<[unpacked: string[], packed: string[]]> {
-  const folders: string[] = [];
+  const directories: string[] = [];
   const tars = layers.map((entries) => rawTar(entries.map(entry)));
   const files = tars.map((tar) => {
     const file = join(dir, `${n++}.tar`);
@@ -38,15 +38,15 @@ async function seen(layers: readonly string[][], paths: readonly string[]): Prom
   for (const tar of tars) {
     const into = join(dir, `${n++}`);
     mkdirSync(into);
-    await unpackLayer(Readable.from([tar]), into, new MergedLayers(folders));
-    folders.unshift(into);
+    await unpackLayer(Readable.from([tar]), into, new MergedLayers(directories));
+    directories.unshift(into);
   }
   const tell = (image: ImageFiles) =>
     paths.map((path) => {
       const found = image.find(path);
       return `${path} ${found ? `${found.type} ${found.linkname ?? `${found.mode.toString(8)} ${found.uid}`}` : "-"}`;
     });
-  return [tell(filesOfDirs(folders)), tell(await filesOfTars(files))];
+  return [tell(filesOfDirs(directories)), tell(await filesOfTars(files))];
 }
 
 test.skipIf(lacks("root"))("a layer's entry hides a link in the lower layers", async () => {

@@ -28,7 +28,7 @@ afterAll(() => rmSync(dir, { recursive: true, force: true }));
 let n = 0;
 const PATH = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-function folder(files: Record<string, string>): string {
+function directory(files: Record<string, string>): string {
   const at = join(dir, `ctx-${n++}`);
   for (const [name, content] of Object.entries(files)) {
     mkdirSync(join(at, name, ".."), { recursive: true });
@@ -44,7 +44,7 @@ const nothing = async (name: string): Promise<Base> => {
 async function built(files: Record<string, string>, base = nothing, buildArgs = {}) {
   const store = new ImageStore(join(dir, `store-${n++}`));
   const [image] = await buildImage(
-    { dir: folder(files), name: "t:1", base, buildArgs: new Map<string, string>(Object.entries(buildArgs)) },
+    { dir: directory(files), name: "t:1", base, buildArgs: new Map<string, string>(Object.entries(buildArgs)) },
     ({ archive }) => importArchive(store, archive),
   );
   const config = store.config(image!);
@@ -143,9 +143,9 @@ CMD ["app.ts", "$A"]
 
 test.skipIf(lacks("root"))("FROM takes over the base's configuration and layers", async () => {
   const store = new ImageStore(join(dir, `store-${n++}`));
-  const below = folder({ Dockerfile: 'FROM scratch\nENV X=1\nCOPY f /f\nENTRYPOINT ["a"]\nCMD ["b"]\n', f: "f" });
+  const below = directory({ Dockerfile: 'FROM scratch\nENV X=1\nCOPY f /f\nENTRYPOINT ["a"]\nCMD ["b"]\n', f: "f" });
   await buildImage({ dir: below, name: "base:1", base: nothing }, ({ archive }) => importArchive(store, archive));
-  const above = folder({ Dockerfile: 'FROM base:1\nENV Y=$X\nCOPY g /g\nENTRYPOINT ["c"]\n', g: "g" });
+  const above = directory({ Dockerfile: 'FROM base:1\nENV Y=$X\nCOPY g /g\nENTRYPOINT ["c"]\n', g: "g" });
   const base = async (name: string): Promise<Base> => ({ config: store.config(store.find(name)!) });
   const [image] = await buildImage({ dir: above, name: "above:1", base }, ({ archive }) => importArchive(store, archive));
   const { config } = store.config(image!);
@@ -174,7 +174,7 @@ test.skipIf(lacks("root")).each<[string, ProcessDefaults]>([
   expect(Object.fromEntries(Object.keys(expected).map((key) => [key, config[key as keyof ProcessDefaults]]))).toEqual({ ...expected });
 });
 
-test.skipIf(lacks("root"))("a folder without a Dockerfile is the root file system", async () => {
+test.skipIf(lacks("root"))("a directory without a Dockerfile is the root file system", async () => {
   const { config, layers, tree } = await built({ "bin/sh": "#!", "etc/x": "x" });
   expect(layers.map(tree)).toEqual([["bin", "bin/sh", "etc", "etc/x"]]);
   expect(config.Cmd).toEqual(["/bin/sh"]);
@@ -182,7 +182,7 @@ test.skipIf(lacks("root"))("a folder without a Dockerfile is the root file syste
 
 test.skipIf(lacks("root"))("a root file system keeps owners, modes, capabilities, devices and files with two names", async () => {
   const capability = Buffer.from("0100000280040000000000000000000000000000", "hex");
-  const from = folder({ "bin/prog": "p", "home/f": "f" });
+  const from = directory({ "bin/prog": "p", "home/f": "f" });
   chownSync(join(from, "bin/prog"), 1000, 1001);
   chmodSync(join(from, "bin/prog"), 0o4711);
   setXattr(join(from, "bin/prog"), "security.capability", capability);
@@ -199,7 +199,7 @@ test.skipIf(lacks("root"))("a root file system keeps owners, modes, capabilities
 
 test.skipIf(lacks("root"))("an archive that was saved, gzipped, can be imported", async () => {
   const file = join(dir, "out.tar.gz");
-  await buildImage({ dir: folder({ "a/b": "c" }), name: "x.test/saved:2", base: nothing }, ({ archive }) => saveArchive(archive, file));
+  await buildImage({ dir: directory({ "a/b": "c" }), name: "x.test/saved:2", base: nothing }, ({ archive }) => saveArchive(archive, file));
   expect(readFileSync(file).subarray(0, 2)).toEqual(Buffer.from([0x1f, 0x8b]));
   const [image] = await importArchive(new ImageStore(join(dir, `store-${n++}`)), file);
   expect(image?.tags).toEqual(["x.test/saved:2"]);
@@ -229,12 +229,12 @@ test.each([
   ['ENV A="${B?no B}"', "line 2: B: no B"],
   ["SHELL bash", "line 2: SHELL requires the arguments to be in JSON form"],
 ])("%s is refused with its line", async (line, message) => {
-  const dir = folder({ Dockerfile: `FROM scratch\n${line}\n` });
+  const dir = directory({ Dockerfile: `FROM scratch\n${line}\n` });
   await expect(buildImage({ dir, name: "x", base: nothing }, async () => {})).rejects.toThrow(message);
 });
 
 test("a Dockerfile in another language is left to Docker", async () => {
-  const dir = folder({ Dockerfile: "# syntax=example.com/frontend\nFROM scratch\n" });
+  const dir = directory({ Dockerfile: "# syntax=example.com/frontend\nFROM scratch\n" });
   expect(await buildImage({ dir, name: "x", base: nothing }, async () => {}).catch(isUnsupported)).toBe(true);
 });
 

@@ -17,10 +17,16 @@ import { filesOfDirs, filesOfTars } from "./base-files.ts";
 import { type Base, buildImage } from "./build.ts";
 
 const file = (name: string, content = name): RandomEntry => ({ name, type: "file", content: Buffer.from(content) });
-const folder = (name: string, mode = 0o755, uid = 0): RandomEntry => ({ name, type: "directory", mode, uid, gid: uid });
+const directory = (name: string, mode = 0o755, uid = 0): RandomEntry => ({ name, type: "directory", mode, uid, gid: uid });
 const copiedLayers = [
-  [folder("usr"), folder("usr/bin", 0o711), file("usr/bin/sh"), { name: "bin", type: "symlink", linkname: "usr/bin" }, file("gone/x")],
-  [folder("tmp", 0o1777), folder("home/app", 0o700, 1000), file(".wh.gone")],
+  [
+    directory("usr"),
+    directory("usr/bin", 0o711),
+    file("usr/bin/sh"),
+    { name: "bin", type: "symlink", linkname: "usr/bin" },
+    file("gone/x"),
+  ],
+  [directory("tmp", 0o1777), directory("home/app", 0o700, 1000), file(".wh.gone")],
   [
     file("etc/passwd", "root:x:0:0::/:\napp:x:1000:1001::/:\n"),
     file("etc/group", "root:x:0:\napp:x:1001:\nstaff:x:50:\n"),
@@ -61,7 +67,7 @@ describe.skipIf(lacks("root"))("an image with files", () => {
     const archive = rawTar([
       { ...file("in/it"), uid: 5, gid: 6 },
       { name: "in/again", type: "link", linkname: "in/it" },
-      folder("in", 0o750, 7),
+      directory("in", 0o750, 7),
     ]);
     writeFileSync(join(context, "archive"), gzipSync(archive));
     const tars = copiedLayers.map(rawTar);

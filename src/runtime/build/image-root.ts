@@ -65,10 +65,10 @@ export class ImageRoot {
   makeDirectories(path: string, owner: Owner): string {
     const real = this.resolve(path);
     const parts = real.split("/").slice(1);
-    for (const folder of parts.map((_, i) => `/${parts.slice(0, i + 1).join("/")}`)) {
-      if (this.isDirectory(folder)) continue;
-      if (this.find(folder) !== undefined) throw new Error(`mkdir ${quoted(folder)}: not a directory`);
-      this.put(folder, { type: "directory", mode: 0o755, mtime: 0n, ...owner });
+    for (const directory of parts.map((_, i) => `/${parts.slice(0, i + 1).join("/")}`)) {
+      if (this.isDirectory(directory)) continue;
+      if (this.find(directory) !== undefined) throw new Error(`mkdir ${quoted(directory)}: not a directory`);
+      this.put(directory, { type: "directory", mode: 0o755, mtime: 0n, ...owner });
     }
     return real;
   }

@@ -45,16 +45,16 @@ export function fileAt(source: string): NewFile | undefined {
 }
 
 /** Returns the sorted entries of a local directory. */
-export const namesIn = (folder: string): string[] => readdirSync(bytesOf(folder), { encoding: "latin1" as BufferEncoding }).sort();
+export const namesIn = (directory: string): string[] => readdirSync(bytesOf(directory), { encoding: "latin1" as BufferEncoding }).sort();
 
 /** Yields every entry of a directory, as it appears in an image with that root. */
-export function* filesOf(folder: string, under = ""): Generator<[path: string, file: NewFile]> {
-  for (const name of namesIn(folder + under)) {
+export function* filesOf(directory: string, under = ""): Generator<[path: string, file: NewFile]> {
+  for (const name of namesIn(directory + under)) {
     const path = `${under}/${name}`;
-    const file = fileAt(folder + path);
+    const file = fileAt(directory + path);
     if (file === undefined) continue;
     yield [path, file];
-    if (file.type === "directory") yield* filesOf(folder, path);
+    if (file.type === "directory") yield* filesOf(directory, path);
   }
 }
 

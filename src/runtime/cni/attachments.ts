@@ -42,7 +42,7 @@ export interface AttachmentSource {
   disconnected(sandboxId: string): unknown;
 }
 
-function keepHostPorts(clusterId: string, source: AttachmentSource, signal: AbortSignal): Promise<void> {
+function reconcileHostPorts(clusterId: string, source: AttachmentSource, signal: AbortSignal): Promise<void> {
   const published = (): Attachment[] => source.attachments().filter(({ hostPorts }) => hostPorts.length > 0);
   let checked: number | undefined;
   let failure: string | undefined;
@@ -66,7 +66,7 @@ function keepHostPorts(clusterId: string, source: AttachmentSource, signal: Abor
 }
 
 /** Restores the pods' host ports, bridge ports and routes, until the returned function is called. */
-export function keepAttachments(clusterId: string, source: AttachmentSource): () => Promise<void> {
+export function reconcileAttachments(clusterId: string, source: AttachmentSource): () => Promise<void> {
   const linked = (): Attachment[] => source.attachments().filter(({ ownsLinks, links }) => ownsLinks && links.length > 0);
   const findDisconnected = async (): Promise<void> => {
     const lost = linked().filter(({ links }) => !existsSync(`/proc/sys/net/ipv4/conf/${links.at(-1)}`));
@@ -76,7 +76,7 @@ export function keepAttachments(clusterId: string, source: AttachmentSource): ()
     }
   };
   const end = new AbortController();
-  const ended = keepHostPorts(clusterId, source, end.signal);
+  const ended = reconcileHostPorts(clusterId, source, end.signal);
   const watches = [keepWiring(() => wiringOf(linked())), watchNetwork(findDisconnected)];
   return async () => {
     end.abort();

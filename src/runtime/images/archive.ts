@@ -58,11 +58,11 @@ async function writeFile(path: string, entry: TarEntry): Promise<void> {
 }
 
 /** Extracts the archive's regular files. Links, which Docker's legacy layout uses, become aliases of their targets. */
-export async function unpackArchive(file: string, folder: string): Promise<Map<string, string>> {
+export async function unpackArchive(file: string, directory: string): Promise<Map<string, string>> {
   const links = new Map<string, string>();
   for await (const entry of tarEntries(await decompressed(createReadStream(file)))) {
     const name = nameIn(entry.name);
-    if (entry.type === "file") await writeFile(join(folder, name), entry);
+    if (entry.type === "file") await writeFile(join(directory, name), entry);
     if (entry.type === "symlink") links.set(name, nameIn(join(dirname(name), bytesOf(entry.linkname).toString())));
     if (entry.type === "link") links.set(name, nameIn(entry.linkname));
   }
@@ -73,8 +73,8 @@ class Archive {
   readonly #dir: string;
   readonly #links: ReadonlyMap<string, string>;
 
-  constructor(folder: string, links: ReadonlyMap<string, string>) {
-    this.#dir = folder;
+  constructor(directory: string, links: ReadonlyMap<string, string>) {
+    this.#dir = directory;
     this.#links = links;
   }
 
@@ -221,9 +221,9 @@ async function importAll(store: ImageStore, images: readonly ArchivedImage[], ho
  * Lists the images of an archive, extracting it unless it is a directory. `names` overrides their names.
  * @throws Error if the archive is invalid.
  */
-export async function readArchive(file: string, folder: string, names: readonly string[]): Promise<ArchivedImage[]> {
+export async function readArchive(file: string, directory: string, names: readonly string[]): Promise<ArchivedImage[]> {
   if (statSync(file).isDirectory()) return describe(new Archive(file, new Map()), names);
-  return describe(new Archive(folder, await unpackArchive(file, folder)), names);
+  return describe(new Archive(directory, await unpackArchive(file, directory)), names);
 }
 
 /**

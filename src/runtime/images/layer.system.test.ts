@@ -15,18 +15,18 @@ afterAll(() => rmSync(dir, { recursive: true, force: true }));
 let n = 0;
 
 const file = (name: string, more: Partial<RandomEntry> = {}): RandomEntry => ({ name, type: "file", content: Buffer.from(name), ...more });
-const folder = (name: string, more: Partial<RandomEntry> = {}): RandomEntry => ({ name, type: "directory", mode: 0o755, ...more });
+const directory = (name: string, more: Partial<RandomEntry> = {}): RandomEntry => ({ name, type: "directory", mode: 0o755, ...more });
 
 /** Unpacks layers onto each other; returns their directories, topmost first. */
 async function unpacked(...layers: (RandomEntry[] | Buffer)[]): Promise<string[]> {
-  const folders: string[] = [];
+  const directories: string[] = [];
   for (const layer of layers) {
     const into = join(dir, `l${n++}`);
     mkdirSync(into);
-    await unpackLayer(Readable.from([Array.isArray(layer) ? rawTar(layer) : layer]), into, new MergedLayers(folders));
-    folders.unshift(into);
+    await unpackLayer(Readable.from([Array.isArray(layer) ? rawTar(layer) : layer]), into, new MergedLayers(directories));
+    directories.unshift(into);
   }
-  return folders;
+  return directories;
 }
 
 const ownership = (path: string) => {
@@ -37,8 +37,14 @@ const ownership = (path: string) => {
 describe.skipIf(lacks("root"))("a layer", () => {
   test("takes directories that it has no entries for from the layers below", async () => {
     const below = [
-      folder("tmp", { mode: 0o1777 }),
-      folder("home/app", { mode: 0o700, uid: 1000, gid: 1001, mtime: 5_000_000_000n, xattrs: new Map([["user.of", Buffer.from("app")]]) }),
+      directory("tmp", { mode: 0o1777 }),
+      directory("home/app", {
+        mode: 0o700,
+        uid: 1000,
+        gid: 1001,
+        mtime: 5_000_000_000n,
+        xattrs: new Map([["user.of", Buffer.from("app")]]),
+      }),
     ];
     const [top] = await unpacked(below, [file("etc/middle")], [file("tmp/x"), file("home/app/.rc"), file("new/x")]);
     expect(ownership(join(top!, "tmp"))).toEqual(["1777", 0, 0]);
@@ -49,8 +55,8 @@ describe.skipIf(lacks("root"))("a layer", () => {
   });
 
   test("takes nothing from directories that a layer between has removed or replaced", async () => {
-    const below = [folder("a", { mode: 0o700 }), folder("b/c", { mode: 0o700 }), folder("d/e", { mode: 0o700 })];
-    const between = [file(".wh.a", { content: undefined }), folder("b"), file("b/.wh..wh..opq", { content: undefined }), file("d")];
+    const below = [directory("a", { mode: 0o700 }), directory("b/c", { mode: 0o700 }), directory("d/e", { mode: 0o700 })];
+    const between = [file(".wh.a", { content: undefined }), directory("b"), file("b/.wh..wh..opq", { content: undefined }), file("d")];
     const [top] = await unpacked(below, between, [file("a/x"), file("b/c/x"), file("d/e/x")]);
     for (const name of ["a", "b/c", "d/e"]) expect(ownership(join(top!, name))).toEqual(["755", 0, 0]);
   });
@@ -84,8 +90,8 @@ describe.skipIf(lacks("root"))("a layer", () => {
 
   test("can remove a directory and recreate it empty", async () => {
     for (const entries of [
-      [file(".wh.a", { content: undefined }), folder("a")],
-      [folder("a"), file(".wh.a", { content: undefined })],
+      [file(".wh.a", { content: undefined }), directory("a")],
+      [directory("a"), file(".wh.a", { content: undefined })],
     ]) {
       const [top, bottom] = await unpacked([file("a/old")], entries);
       expect(new MergedLayers([top!, bottom!]).find("/a/old")).toBeUndefined();
@@ -97,7 +103,7 @@ describe.skipIf(lacks("root"))("a layer", () => {
     const outside = join(dir, "outside");
     mkdirSync(join(outside, "sub"), { recursive: true });
     const before = lstatSync(join(outside, "sub")).mtimeMs;
-    const [top] = await unpacked([folder("a/sub", { mtime: 0n }), { name: "a", type: "symlink", linkname: outside }]);
+    const [top] = await unpacked([directory("a/sub", { mtime: 0n }), { name: "a", type: "symlink", linkname: outside }]);
     expect([lstatSync(join(outside, "sub")).mtimeMs, lstatSync(join(top!, "a")).isSymbolicLink()]).toEqual([before, true]);
   });
 

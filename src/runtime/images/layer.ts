@@ -63,11 +63,11 @@ class LayerWriter {
     // The root's own attributes are those of the container's layer.
     if (name === "." || name === "") return;
     if (name === ".." || name.startsWith("../")) throw new Error(`layer entry leaves the root file system: ${quoted(entry.name)}`);
-    const folder = this.#resolveDir(posix.dirname(`/${name}`));
+    const directory = this.#resolveDir(posix.dirname(`/${name}`));
     const base = posix.basename(name);
-    if (base === OPAQUE_MARK) setXattr(bytesOf(this.#root + folder), opaqueAttribute, Buffer.from("y"));
-    else if (base.startsWith(WHITEOUT)) this.#whiteout(folder, base.slice(WHITEOUT.length));
-    else await this.#make(`${this.#root}${folder}/${base}`, entry);
+    if (base === OPAQUE_MARK) setXattr(bytesOf(this.#root + directory), opaqueAttribute, Buffer.from("y"));
+    else if (base.startsWith(WHITEOUT)) this.#whiteout(directory, base.slice(WHITEOUT.length));
+    else await this.#make(`${this.#root}${directory}/${base}`, entry);
   }
 
   /** Directory times are set last, because creating their contents changes them. */
@@ -87,16 +87,16 @@ class LayerWriter {
   }
 
   /** Creates an implicit directory with the metadata from the lower layers. */
-  #createImplicitDir(folder: string): void {
-    const path = this.#root + folder;
-    const before = folder === "" ? undefined : statOf(path);
-    if (folder === "" || before?.isDirectory()) return;
-    this.#createImplicitDir(folder.slice(0, folder.lastIndexOf("/")));
+  #createImplicitDir(directory: string): void {
+    const path = this.#root + directory;
+    const before = directory === "" ? undefined : statOf(path);
+    if (directory === "" || before?.isDirectory()) return;
+    this.#createImplicitDir(directory.slice(0, directory.lastIndexOf("/")));
     if (before !== undefined) rmSync(bytesOf(path));
     mkdirSync(bytesOf(path));
     if (before && isWhiteout(before)) setXattr(bytesOf(path), opaqueAttribute, Buffer.from("y"));
     chmodSync(bytesOf(path), 0o755);
-    const model = this.#below?.find(this.#below.resolve(folder));
+    const model = this.#below?.find(this.#below.resolve(directory));
     if (model?.stats.isDirectory()) this.#copyAttributes(model, path);
   }
 
@@ -108,13 +108,13 @@ class LayerWriter {
     else setTime(bytesOf(path), stats.mtimeNs);
   }
 
-  #whiteout(folder: string, name: string): void {
+  #whiteout(directory: string, name: string): void {
     // AUFS' own bookkeeping (".wh..wh.plnk") hides nothing.
     if (name === "" || name === "." || name === ".." || name.startsWith(WHITEOUT)) return;
-    const path = `${this.#root}${folder}/${name}`;
+    const path = `${this.#root}${directory}/${name}`;
     const before = statOf(path);
     // If no lower layer has the directory, overlayfs would list the whiteout as a device file.
-    const isNeeded = this.#below === undefined || this.#below.find(`${folder}/${name}`) !== undefined;
+    const isNeeded = this.#below === undefined || this.#below.find(`${directory}/${name}`) !== undefined;
     if (before === undefined && isNeeded) mknod(bytesOf(path), "char", 0, 0, 0);
     // A whiteout affects only the lower layers.
     else if (before?.isDirectory()) setXattr(bytesOf(path), opaqueAttribute, Buffer.from("y"));
@@ -126,7 +126,7 @@ class LayerWriter {
       rmSync(bytesOf(path), { recursive: true, force: true });
       this.#resolvedDirs.clear();
       // A symbolic link in the directory's place could redirect the time updates outside the root.
-      for (const folder of this.#dirTimes.keys()) if (`${folder}/`.startsWith(`${path}/`)) this.#dirTimes.delete(folder);
+      for (const directory of this.#dirTimes.keys()) if (`${directory}/`.startsWith(`${path}/`)) this.#dirTimes.delete(directory);
     }
     switch (entry.type) {
       case "directory":
@@ -172,8 +172,8 @@ class LayerWriter {
 
   #link(path: string, linkname: string): void {
     const target = posix.normalize(`/${linkname}`);
-    const folder = follow(posix.dirname(target), (at) => linkTarget(this.#root + at));
-    const real = `${folder}/${posix.basename(target)}`;
+    const directory = follow(posix.dirname(target), (at) => linkTarget(this.#root + at));
+    const real = `${directory}/${posix.basename(target)}`;
     if (statOf(this.#root + real) === undefined) this.#copyUp(target);
     linkSync(bytesOf(this.#root + real), bytesOf(path));
   }

@@ -274,10 +274,10 @@ describe.skipIf(lacks("root"))("the store", () => {
     const [image] = await importArchive(store, file);
     const marks = () => image!.layers.map((layer) => join(at, "layers", layer.slice(7), "unsynced")).filter((mark) => existsSync(mark));
     expect(marks().length).toBe(2);
-    // A program that starts again finds the files that the one before wrote.
+    // A restarted runtime finds the files that the previous one wrote.
     expect(new ImageStore(at).find("a:1")?.id).toBe(image!.id);
 
-    // The upper layer's mark is another boot's, and its file is as power cuts leave them.
+    // The upper layer has a marker from another boot, and a file that a power cut has damaged.
     writeFileSync(marks()[1]!, "");
     writeFileSync(join(store.lowerDirs(image!)[0]!, "etc/two"), "");
     const booted = new ImageStore(at);

@@ -95,7 +95,7 @@ export class ImageStore {
   /** Opens or creates a store. Only one process may have it open. */
   constructor(root: string) {
     this.root = root;
-    for (const folder of ["blobs/sha256", "layers"]) mkdirSync(join(root, folder), { recursive: true, mode: 0o711 });
+    for (const directory of ["blobs/sha256", "layers"]) mkdirSync(join(root, directory), { recursive: true, mode: 0o711 });
     rmSync(join(root, "tmp"), { recursive: true, force: true });
     mkdirSync(join(root, "tmp"), { mode: 0o700 });
     const table = readJson<Table>(join(root, "images.json"));

@@ -37,8 +37,8 @@ const canonicalName = (name: string) => (name.toUpperCase().startsWith("CAP_") ?
 /** Computes a container's capability sets. @throws Error for an unknown capability. */
 export function capabilitySets(request: CapabilityRequest, available: ReadonlySet<string> = ownCapabilities()): OciCapabilities {
   const known = new Set([...names, "CAP_ALL"]);
-  const wrong = [...request.add, ...request.drop, ...request.ambient].map(canonicalName).find((name) => !known.has(name));
-  if (wrong !== undefined) throw new Error(`unknown capability ${JSON.stringify(wrong)}`);
+  const unknown = [...request.add, ...request.drop, ...request.ambient].map(canonicalName).find((name) => !known.has(name));
+  if (unknown !== undefined) throw new Error(`unknown capability ${JSON.stringify(unknown)}`);
   const add = request.add.map(canonicalName);
   const drop = request.drop.map(canonicalName);
   const wanted = new Set(request.privileged || add.includes("CAP_ALL") ? names : defaults);

@@ -23,7 +23,7 @@ test("Calico's resources are watched once their CRD exists, and Services once th
       latest = resources;
       onChange();
     });
-    expect([latest.nodes.map((n) => n.metadata.name), latest.peers, source.trouble()]).toEqual([["n1"], [], undefined]);
+    expect([latest.nodes.map((n) => n.metadata.name), latest.peers, source.syncError()]).toEqual([["n1"], [], undefined]);
     for (const definition of bgpDefinitions)
       await cluster.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition);
     const peer = { apiVersion: "projectcalico.org/v3", kind: "BGPPeer", metadata: { name: "p" }, spec: { peerIP: "192.0.2.1" } };

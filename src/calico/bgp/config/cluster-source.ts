@@ -8,15 +8,15 @@ import { followServed } from "../../model/served-kinds.ts";
 import type { BgpConfiguration, Resources } from "./resources.ts";
 import type { ResourceSource } from "./source.ts";
 
-const ofCalico = (resource: string, kind: string) => collection<KubeObject>("projectcalico.org", "v3", resource, kind, "Cluster");
+const calicoCollection = (resource: string, kind: string) => collection<KubeObject>("projectcalico.org", "v3", resource, kind, "Cluster");
 
 const custom: Readonly<Partial<Record<keyof Resources, Collection>>> = {
-  configurations: ofCalico("bgpconfigurations", "BGPConfiguration"),
-  detections: ofCalico("bfdconfigurations", "BFDConfiguration"),
-  peers: ofCalico("bgppeers", "BGPPeer"),
-  filters: ofCalico("bgpfilters", "BGPFilter"),
-  pools: ofCalico("ippools", "IPPool"),
-  affinities: ofCalico("blockaffinities", "BlockAffinity"),
+  configurations: calicoCollection("bgpconfigurations", "BGPConfiguration"),
+  bfdConfigurations: calicoCollection("bfdconfigurations", "BFDConfiguration"),
+  peers: calicoCollection("bgppeers", "BGPPeer"),
+  filters: calicoCollection("bgpfilters", "BGPFilter"),
+  pools: calicoCollection("ippools", "IPPool"),
+  affinities: calicoCollection("blockaffinities", "BlockAffinity"),
 };
 
 /** Milliseconds for which changes are batched. */
@@ -65,7 +65,7 @@ export class ClusterSource implements ResourceSource {
     return this.#resources();
   }
 
-  trouble(): string | undefined {
+  syncError(): string | undefined {
     return this.#informers.trouble;
   }
 
@@ -116,7 +116,12 @@ export class ClusterSource implements ResourceSource {
     };
     return {
       ...{ nodes: list("nodes"), services: list("services"), endpointSlices: list("endpointSlices"), secrets: list("secrets") },
-      ...{ configurations: list("configurations"), detections: list("detections"), peers: list("peers"), filters: list("filters") },
+      ...{
+        configurations: list("configurations"),
+        bfdConfigurations: list("bfdConfigurations"),
+        peers: list("peers"),
+        filters: list("filters"),
+      },
       ...{ pools: list("pools"), affinities: list("affinities") },
     } as unknown as Resources;
   }

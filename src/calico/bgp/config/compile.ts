@@ -79,7 +79,7 @@ export function compile(resources: Resources, nodeName: string, { defaults = {},
     if (field) problems.add(`BGPPeer ${metadata?.name} is ignored: ${field} is not supported`);
     return !field;
   });
-  const bfd = bfdInterfaces(resources.detections, self, problems);
+  const bfd = bfdInterfaces(resources.bfdConfigurations, self, problems);
   const found = peerings({ self, nodes, configuration, peers, portOf, problems }).flatMap((peering) =>
     problems.orSkip(peering.name, () => ({
       transport: {
@@ -166,8 +166,9 @@ function poolsRoutedByFelix(pools: readonly IpPool[], programs: string | undefin
   return pools.flatMap(({ metadata, spec = {} }) => {
     const isIpip = isOn(spec.ipipMode);
     if (isIpip) problems.add(`IPPool ${metadata?.name}: ipipMode is not supported, packets to its pods are not encapsulated`);
-    const isLeft = isOn(spec.vxlanMode) || programs === "Disabled" || programs === (isIpip ? "EnabledNoEncapOnly" : "EnabledIPIPOnly");
-    return isLeft && spec.cidr ? [parseNetwork(spec.cidr)] : [];
+    const isRoutedByFelix =
+      isOn(spec.vxlanMode) || programs === "Disabled" || programs === (isIpip ? "EnabledNoEncapOnly" : "EnabledIPIPOnly");
+    return isRoutedByFelix && spec.cidr ? [parseNetwork(spec.cidr)] : [];
   });
 }
 

@@ -50,7 +50,7 @@ const within = (range: Network, accept: boolean): Rule => ({
   operations: [],
 });
 
-const isOf = (family: Family) => (network: Network) => network.family === names[family];
+const hasFamily = (family: Family) => (network: Network) => network.family === names[family];
 
 /** Rejects a peer's default route. */
 export const noDefaultRoute = (family: Family): Rule => {
@@ -60,12 +60,15 @@ export const noDefaultRoute = (family: Family): Rule => {
 
 /** By default, only pools and Service ranges are exported. Without any pools, everything is. */
 export function defaultExport(family: Family, pools: readonly IpPool[], services: readonly Network[]): Rule[] {
-  const ofFamily = pools
+  const familyPools = pools
     .flatMap(({ spec }) => (spec?.cidr ? [{ range: parseNetwork(spec.cidr), spec }] : []))
-    .filter(({ range }) => isOf(family)(range));
-  const hidden = ofFamily.filter(({ spec }) => spec.disableBGPExport).map(({ range }) => within(range, false));
+    .filter(({ range }) => hasFamily(family)(range));
+  const hidden = familyPools.filter(({ spec }) => spec.disableBGPExport).map(({ range }) => within(range, false));
   if (pools.length === 0) return hidden;
-  const shown = [...ofFamily.filter(({ spec }) => !spec.disableBGPExport).map(({ range }) => range), ...services.filter(isOf(family))];
+  const shown = [
+    ...familyPools.filter(({ spec }) => !spec.disableBGPExport).map(({ range }) => range),
+    ...services.filter(hasFamily(family)),
+  ];
   return [...hidden, ...shown.map((range) => within(range, true)), { accept: false, operations: [] }];
 }
 

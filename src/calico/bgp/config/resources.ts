@@ -91,7 +91,7 @@ export type BlockAffinity = Resource<{ cidr?: string; deleted?: boolean | string
 export interface Resources {
   nodes: readonly coreV1.Node[];
   configurations: readonly BgpConfiguration[];
-  detections: readonly BfdConfiguration[];
+  bfdConfigurations: readonly BfdConfiguration[];
   peers: readonly BgpPeer[];
   filters: readonly BgpFilter[];
   pools: readonly IpPool[];
@@ -105,7 +105,7 @@ export interface Resources {
 export const listOf: Readonly<Record<string, keyof Resources>> = {
   Node: "nodes",
   BGPConfiguration: "configurations",
-  BFDConfiguration: "detections",
+  BFDConfiguration: "bfdConfigurations",
   BGPPeer: "peers",
   BGPFilter: "filters",
   IPPool: "pools",

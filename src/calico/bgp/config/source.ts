@@ -8,7 +8,7 @@ export interface ResourceSource {
   /** Resolves with the initial resources, and calls `changed` for each update. */
   open(changed: (resources: Resources) => void): Promise<Resources>;
   /** Returns an error message if the resources may be outdated. */
-  trouble(): string | undefined;
+  syncError(): string | undefined;
   close(): Promise<void>;
 }
 
@@ -45,7 +45,7 @@ export class FileSource implements ResourceSource {
     return first;
   }
 
-  trouble(): string | undefined {
+  syncError(): string | undefined {
     return this.#error;
   }
 

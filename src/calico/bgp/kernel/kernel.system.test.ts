@@ -94,7 +94,7 @@ test.skipIf(lacks("root"))("pods are found by the routes to their links", async 
   await ip("route", "add", "10.3.0.7", "dev", "v0", "scope", "link");
   await ip("route", "add", "10.3.0.8", "dev", "v0", "scope", "link", "protocol", "80");
   await ip("-6", "route", "add", "fd03::7", "dev", "v0");
-  // These go to another host, and outside of the pools.
+  // Routes to another host, and routes outside the pools, are not advertised.
   await ip("route", "add", "10.3.0.9", "via", "10.0.0.9");
   await ip("route", "add", "10.4.0.7", "dev", "v0");
   expect(kernel.podRoutes(["10.3.0.0/16", "fd03::/64"].map(parseNetwork)).map(formatNetwork)).toEqual([

@@ -11,7 +11,7 @@ export type Operation = { addCommunity: CommunityValue } | { prependAsPath: read
 export interface Rule {
   accept: boolean;
   /** The prefix, compared with a network. */
-  network?: { range: Network; operator: "Equal" | "NotEqual" | "In" | "NotIn"; lengths: readonly [least: number, most: number] };
+  network?: { range: Network; operator: "Equal" | "NotEqual" | "In" | "NotIn"; lengths: readonly [min: number, max: number] };
   /** Only routes that peers have sent. */
   fromPeers?: boolean;
   /** The route's interface, with * as a wildcard. */

@@ -143,8 +143,8 @@ export class Prefixes {
     for (let word = 0, bit = 0; word < this.#words; word++) {
       let value = 0;
       for (let shift = 24; shift >= 0; shift -= 8, bit += 8) if (bit < length) value |= bytes[at + (bit >> 3)]! << shift;
-      const over = bit - length;
-      if (over > 0 && over < 32) value &= -1 << over;
+      const excessBits = bit - length;
+      if (excessBits > 0 && excessBits < 32) value &= -1 << excessBits;
       key[word] = value;
     }
     return this.#bucketOf(key, length);

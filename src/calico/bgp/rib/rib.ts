@@ -148,10 +148,11 @@ export class Rib {
   }
 
   /** Marks the prefixes of all matching paths as dirty. */
-  recheck(matters: (accepted: number) => boolean): void {
+  recheck(isAffected: (accepted: number) => boolean): void {
     const { paths } = this;
     for (let path = 1; path < paths.end; path++)
-      if (paths.source[path] !== 0 && paths.accepted[path] !== 0 && matters(paths.accepted[path]!)) this.#changed.add(paths.prefix[path]!);
+      if (paths.source[path] !== 0 && paths.accepted[path] !== 0 && isAffected(paths.accepted[path]!))
+        this.#changed.add(paths.prefix[path]!);
   }
 
   get isDecided(): boolean {

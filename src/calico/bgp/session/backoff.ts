@@ -6,7 +6,7 @@ export class Backoff {
   #failures = 0;
 
   /** Takes the initial and the maximum idle time, in milliseconds. */
-  constructor([first, max]: readonly [first: number, most: number]) {
+  constructor([first, max]: readonly [first: number, max: number]) {
     this.#first = first;
     this.#max = max;
   }

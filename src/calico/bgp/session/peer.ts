@@ -18,7 +18,7 @@ export interface PeerSettings extends FsmSettings {
   /** The local BGP Identifier. */
   identifier: number;
   /** The initial and maximum backoff after a failure, in milliseconds. */
-  idleHoldTime: readonly [first: number, most: number];
+  idleHoldTime: readonly [first: number, max: number];
 }
 
 export interface Negotiated extends Session {
@@ -132,7 +132,7 @@ export class Peer {
   connected(id: number, now: number): void {
     this.#withConnection(id, now, (connection) => {
       // This connection is needed only if the other one fails.
-      if (this.#rivalOf(connection)?.fsm.state === "OpenConfirm") connection.held = [];
+      if (this.#otherConnection(connection)?.fsm.state === "OpenConfirm") connection.held = [];
       else connection.fsm.handle({ type: "connected" }, now);
     });
   }
@@ -205,7 +205,7 @@ export class Peer {
     this.#resumePaused(now);
   }
 
-  #rivalOf(connection: Connection): Connection | undefined {
+  #otherConnection(connection: Connection): Connection | undefined {
     return connection === this.#main ? this.#other : this.#main;
   }
 
@@ -214,7 +214,7 @@ export class Peer {
     if (this.#other?.fsm.state === "Idle") this.#other = undefined;
     for (const connection of this.#connections()) {
       const { held, id, fsm } = connection;
-      const rival = this.#rivalOf(connection)?.fsm.state;
+      const rival = this.#otherConnection(connection)?.fsm.state;
       if (!held || rival === "OpenSent" || rival === "OpenConfirm" || rival === "Established") continue;
       connection.held = undefined;
       if (fsm.state === "Connect") fsm.handle({ type: "connected" }, now);
@@ -264,7 +264,7 @@ export class Peer {
         throw new BgpError(Code.open, Open.unsupportedCapability, Uint8Array.from(data));
       }
       connection.open = open;
-      const rival = this.#rivalOf(connection);
+      const rival = this.#otherConnection(connection);
       if (rival && !this.#survivesCollision(connection, rival, open, now)) {
         if (connection.held) connection.held.push({ ...message, body: message.body.slice() });
         return;
@@ -313,7 +313,7 @@ export class Peer {
     this.#other = before;
   }
 
-  #endRivalOf(connection: Connection): void {
+  #closeOtherConnection(connection: Connection): void {
     const rival = this.#other;
     if (!rival) return;
     const { state } = rival.fsm;
@@ -353,7 +353,7 @@ export class Peer {
       },
       established: () => {
         this.#promote(connection);
-        this.#endRivalOf(connection);
+        this.#closeOtherConnection(connection);
         this.lastError = undefined;
         effects.established(this.#session(connection));
       },

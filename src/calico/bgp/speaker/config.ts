@@ -22,7 +22,7 @@ export interface NeighborConfig {
   keepaliveTime?: number;
   connectRetryTime: number;
   delayOpenTime: number;
-  idleHoldTime: readonly [first: number, most: number];
+  idleHoldTime: readonly [first: number, max: number];
   /** The graceful restart time in seconds. 0 disables it. */
   restartTime: number;
   /** Whether the peer is a route reflector client. */

@@ -318,7 +318,7 @@ test("a flapping peer is damped", () => {
     network.run(150);
   }
   expect(a.log.filter((line) => line.includes("session established")).length).toBeLessThan(12);
-  // Its routes return once it is stable.
+  // The peer's routes return once its session is stable.
   network.run(60_000);
   expect(a.routes().size).toBe(2);
 });

@@ -151,7 +151,7 @@ export function decodeAttributes(bytes: Uint8Array, session: Session): ReadAttri
   const seen = new Set<number>();
   const faults: string[] = [];
   let withdraw = false;
-  const wrong = (what: string, fault: Fault) => {
+  const recordFault = (what: string, fault: Fault) => {
     faults.push(fault === "withdraw" ? `${what}, so its routes are treated as withdrawn` : `${what}, so it is discarded`);
     withdraw ||= fault === "withdraw";
   };
@@ -160,7 +160,7 @@ export function decodeAttributes(bytes: Uint8Array, session: Session): ReadAttri
     const head = flags & Flag.extended ? 4 : 3;
     const length = head === 4 ? (bytes[at + 2]! << 8) | bytes[at + 3]! : bytes[at + 2]!;
     if (at + head > bytes.length || at + head + length > bytes.length) {
-      wrong("the last attribute is truncated", "withdraw");
+      recordFault("the last attribute is truncated", "withdraw");
       break;
     }
     const whole = bytes.subarray(at, at + head + length);
@@ -176,8 +176,8 @@ export function decodeAttributes(bytes: Uint8Array, session: Session): ReadAttri
       if (!(flags & Flag.optional)) throw new BgpError(Code.update, Update.unrecognizedWellKnown, whole.slice());
       if (flags & Flag.transitive) others.push({ flags: kind | Flag.partial, type, value: copy(value) });
     } else if (row.internal && !session.internal) continue;
-    else if ((flags & kind) !== row.flags) wrong(`${row.name} has invalid flags`, row.fault);
-    else if (!row.read(draft, value, session)) wrong(`${row.name} is malformed`, row.fault);
+    else if ((flags & kind) !== row.flags) recordFault(`${row.name} has invalid flags`, row.fault);
+    else if (!row.read(draft, value, session)) recordFault(`${row.name} is malformed`, row.fault);
   }
   const { nextHop, mpReach, mpUnreach, as4Path, as4Aggregator, ...known } = draft;
   if (!session.fourOctetAs) mergeFourOctets(known, as4Path, as4Aggregator);

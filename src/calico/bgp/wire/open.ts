@@ -52,12 +52,12 @@ const EXTENDED = 255;
 
 const u16 = (b: Uint8Array, at: number) => (b[at]! << 8) | b[at + 1]!;
 const u32 = (b: Uint8Array, at: number) => ((b[at]! << 24) | (b[at + 1]! << 16) | (b[at + 2]! << 8) | b[at + 3]!) >>> 0;
-const of16 = (n: number) => [n >> 8, n & 0xff];
-const of32 = (n: number) => [n >>> 24, (n >>> 16) & 0xff, (n >>> 8) & 0xff, n & 0xff];
+const encodeU16 = (n: number) => [n >> 8, n & 0xff];
+const encodeU32 = (n: number) => [n >>> 24, (n >>> 16) & 0xff, (n >>> 8) & 0xff, n & 0xff];
 
 /** Decodes the body, and throws BgpError. The caller checks it against the peer's configuration. */
 export function decodeOpen(body: Uint8Array): OpenMessage {
-  if (body[0] !== VERSION) throw new BgpError(Code.open, Open.unsupportedVersion, Uint8Array.from(of16(VERSION)));
+  if (body[0] !== VERSION) throw new BgpError(Code.open, Open.unsupportedVersion, Uint8Array.from(encodeU16(VERSION)));
   const holdTime = u16(body, 3);
   if (holdTime === 1 || holdTime === 2) throw new BgpError(Code.open, Open.unacceptableHoldTime);
   const identifier = u32(body, 5);
@@ -152,15 +152,15 @@ export function encodeOpen({ as, holdTime, identifier, capabilities: c }: OpenMe
   if (c.gracefulRestart) {
     const { restarted, time, families: kept } = c.gracefulRestart;
     const each = [...kept].flatMap(([family, forwarding]) => [0, afiOf[family], UNICAST, forwarding ? 0x80 : 0]);
-    add(CapabilityCode.gracefulRestart, [...of16((restarted ? 0x8000 : 0) | time), ...each]);
+    add(CapabilityCode.gracefulRestart, [...encodeU16((restarted ? 0x8000 : 0) | time), ...each]);
   }
-  if (c.fourOctetAs) add(CapabilityCode.fourOctetAs, of32(as));
+  if (c.fourOctetAs) add(CapabilityCode.fourOctetAs, encodeU32(as));
   if (c.addPath.size > 0) {
     const modes = [...c.addPath].flatMap(([family, mode]) => [0, afiOf[family], UNICAST, (mode.receive ? 1 : 0) | (mode.send ? 2 : 0)]);
     add(CapabilityCode.addPath, modes);
   }
   const short = as > 0xffff ? AS_TRANS : as;
   const parameter = list.length === 0 ? [] : [CAPABILITIES, list.length, ...list];
-  const body = [VERSION, ...of16(short), ...of16(holdTime), ...of32(identifier), parameter.length, ...parameter];
+  const body = [VERSION, ...encodeU16(short), ...encodeU16(holdTime), ...encodeU32(identifier), parameter.length, ...parameter];
   return frame(MessageType.open, Uint8Array.from(body));
 }

@@ -90,8 +90,8 @@ function decodeUnreach(value: Uint8Array, session: Session): Nlri | undefined {
 }
 
 function decodeReach(value: Uint8Array, session: Session): { nlri: Nlri; nextHop: Uint8Array } | undefined {
-  const wrong = () => new BgpError(Code.update, Update.optionalAttribute);
-  if (value.length < 5) throw wrong();
+  const attributeError = () => new BgpError(Code.update, Update.optionalAttribute);
+  if (value.length < 5) throw attributeError();
   const family = familyOf(u16(value, 0), value[2]!);
   if (family === undefined) return undefined;
   const length = value[3]!;
@@ -99,7 +99,7 @@ function decodeReach(value: Uint8Array, session: Session): { nlri: Nlri; nextHop
   const fits = family === IPV6 ? isLength : length === 4 || (session.extendedNextHop && isLength);
   // A reserved byte follows the next hop.
   const at = 5 + length;
-  if (!fits || at > value.length) throw wrong();
+  if (!fits || at > value.length) throw attributeError();
   const nlri = checked({ family, bytes: value.subarray(at), hasPaths: session.receivesPaths.has(family) }, Update.optionalAttribute);
   return { nlri, nextHop: value.slice(4, 4 + length) };
 }

@@ -23,41 +23,41 @@ const OPTIONAL = 0x80;
 const OPTIONAL_TRANSITIVE = OPTIONAL | TRANSITIVE;
 const EXTENDED = 0x10;
 
-const of16 = (n: number) => [n >> 8, n & 0xff];
-const of32 = (n: number) => [n >>> 24, (n >>> 16) & 0xff, (n >>> 8) & 0xff, n & 0xff];
+const encodeU16 = (n: number) => [n >> 8, n & 0xff];
+const encodeU32 = (n: number) => [n >>> 24, (n >>> 16) & 0xff, (n >>> 8) & 0xff, n & 0xff];
 
 const short = (as: number) => (as > 0xffff ? AS_TRANS : as);
 const path = (segments: readonly AsSegment[], fourOctets: boolean) =>
-  segments.flatMap(({ type, ases }) => [type, ases.length, ...ases.flatMap((as) => (fourOctets ? of32(as) : of16(short(as))))]);
+  segments.flatMap(({ type, ases }) => [type, ases.length, ...ases.flatMap((as) => (fourOctets ? encodeU32(as) : encodeU16(short(as))))]);
 const isWide = (segments: readonly AsSegment[]) => segments.some(({ ases }) => ases.some((as) => as > 0xffff));
 
 /** Encodes all attributes except the next hop, ordered by type. */
 export function encodeAttributes(a: Attributes, fourOctetAs: boolean): Uint8Array {
   const out: number[] = [];
   const add = (flags: number, type: number, value: ArrayLike<number>) => {
-    if (value.length > 255) out.push(flags | EXTENDED, type, ...of16(value.length));
+    if (value.length > 255) out.push(flags | EXTENDED, type, ...encodeU16(value.length));
     else out.push(flags, type, value.length);
     for (let i = 0; i < value.length; i++) out.push(value[i]!);
   };
   add(TRANSITIVE, Type.origin, [a.origin]);
   add(TRANSITIVE, Type.asPath, path(a.asPath, fourOctetAs));
-  if (a.med !== undefined) add(OPTIONAL, Type.med, of32(a.med));
-  if (a.localPref !== undefined) add(TRANSITIVE, Type.localPref, of32(a.localPref));
+  if (a.med !== undefined) add(OPTIONAL, Type.med, encodeU32(a.med));
+  if (a.localPref !== undefined) add(TRANSITIVE, Type.localPref, encodeU32(a.localPref));
   if (a.atomicAggregate) add(TRANSITIVE, Type.atomicAggregate, []);
   if (a.aggregator) {
     const { as, address } = a.aggregator;
-    add(OPTIONAL_TRANSITIVE, Type.aggregator, [...(fourOctetAs ? of32(as) : of16(short(as))), ...of32(address)]);
+    add(OPTIONAL_TRANSITIVE, Type.aggregator, [...(fourOctetAs ? encodeU32(as) : encodeU16(short(as))), ...encodeU32(address)]);
   }
-  if (a.communities) add(OPTIONAL_TRANSITIVE, Type.communities, a.communities.flatMap(of32));
-  if (a.originatorId !== undefined) add(OPTIONAL, Type.originatorId, of32(a.originatorId));
-  if (a.clusterList) add(OPTIONAL, Type.clusterList, a.clusterList.flatMap(of32));
+  if (a.communities) add(OPTIONAL_TRANSITIVE, Type.communities, a.communities.flatMap(encodeU32));
+  if (a.originatorId !== undefined) add(OPTIONAL, Type.originatorId, encodeU32(a.originatorId));
+  if (a.clusterList) add(OPTIONAL, Type.clusterList, a.clusterList.flatMap(encodeU32));
   if (a.extendedCommunities) add(OPTIONAL_TRANSITIVE, Type.extendedCommunities, a.extendedCommunities);
   if (!fourOctetAs) {
     if (isWide(a.asPath)) add(OPTIONAL_TRANSITIVE, Type.as4Path, path(a.asPath, true));
     if (a.aggregator && a.aggregator.as > 0xffff)
-      add(OPTIONAL_TRANSITIVE, Type.as4Aggregator, [...of32(a.aggregator.as), ...of32(a.aggregator.address)]);
+      add(OPTIONAL_TRANSITIVE, Type.as4Aggregator, [...encodeU32(a.aggregator.as), ...encodeU32(a.aggregator.address)]);
   }
-  if (a.largeCommunities) add(OPTIONAL_TRANSITIVE, Type.largeCommunities, a.largeCommunities.flatMap(of32));
+  if (a.largeCommunities) add(OPTIONAL_TRANSITIVE, Type.largeCommunities, a.largeCommunities.flatMap(encodeU32));
   for (const { flags, type, value } of a.others ?? []) add(flags, type, value);
   return Uint8Array.from(out);
 }

@@ -17,7 +17,7 @@ interface IndexedSelection extends Selection {
 
 interface Item {
   readonly labels: Labels;
-  /** Its keys in the label index. */
+  /** The object's keys in the label index. */
   readonly pairs: readonly string[];
   readonly in: Set<IndexedSelection>;
 }

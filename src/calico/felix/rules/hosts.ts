@@ -66,11 +66,11 @@ function failsafeRules(family: Family, { stage, direction }: Hook, { inbound, ou
   const other = `${family === "IPv4" ? "ip" : "ip6"} ${direction === "ingress" ? "saddr" : "daddr"}`;
   const lines = (ports: readonly FailsafePort[], side: "sport" | "dport") =>
     (["tcp", "udp"] as const).flatMap((protocol) => {
-      const ofProtocol = ports.filter((p) => p.protocol === protocol);
-      const open = ofProtocol.filter(({ net }) => !net).map(({ port }) => String(port));
+      const protocolPorts = ports.filter((p) => p.protocol === protocol);
+      const open = protocolPorts.filter(({ net }) => !net).map(({ port }) => String(port));
       return [
         ...(open.length > 0 ? [`${protocol} ${side} ${oneOf([...new Set(open)])} accept`] : []),
-        ...ofProtocol.flatMap(({ net, port }) => {
+        ...protocolPorts.flatMap(({ net, port }) => {
           if (net?.family !== family) return [];
           return [`${net.prefix === 0 ? "" : `${other} ${networkText(net)} `}${protocol} ${side} ${port} accept`];
         }),

@@ -59,7 +59,7 @@ export interface ModelEndpoint {
   ports?: Record<string, string>;
   /** Set for a host endpoint. */
   interfaceName?: string;
-  /** Whether it has the default-allow profile. */
+  /** Whether the endpoint has the default-allow profile. */
   open?: boolean;
 }
 

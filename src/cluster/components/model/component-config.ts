@@ -77,15 +77,15 @@ export async function parseConfig(
   of: Pick<ConfigKind, "kind" | "apiVersion">,
   flag = "config",
 ): Promise<Record<string, unknown>> {
-  const wrong = (why: string) => new UsageError(`--${flag} ${file}: ${why}`);
+  const invalid = (why: string) => new UsageError(`--${flag} ${file}: ${why}`);
   let config: Record<string, unknown>;
   try {
     config = (await import("../../../api/config/documents.ts")).parseDocument(readTextFile(file)) as Record<string, unknown>;
   } catch (error) {
-    throw wrong((error as Error).message);
+    throw invalid((error as Error).message);
   }
   const { kind, apiVersion, ...rest } = config ?? {};
-  if (kind !== of.kind || apiVersion !== of.apiVersion) throw wrong(`must be a ${of.kind} of ${of.apiVersion}`);
+  if (kind !== of.kind || apiVersion !== of.apiVersion) throw invalid(`must be a ${of.kind} of ${of.apiVersion}`);
   return rest;
 }
 

@@ -46,8 +46,8 @@ export interface MachineOptions extends StoreMemberOptions {
   /** The API, with administrator credentials. */
   api: ApiTransport;
   client: StoreClient;
-  /** The built-in etcd: `alone` if it started standalone, `member` if it started with peers. Both are absent with an external etcd. */
-  store: { alone?: Store; member?: StoreMember };
+  /** The built-in etcd: `standalone` if it started standalone, `member` if it started with peers. Both are absent with an external etcd. */
+  store: { standalone?: Store; member?: StoreMember };
   fence: Fence;
   /** The Kubernetes version. */
   version: string;
@@ -78,7 +78,7 @@ export class ControlPlaneMachine implements Component {
   async serveDns(endpoint: DnsEndpoint): Promise<void> {
     this.#dns = endpoint;
     const membership = readMembership(this.#options.dir);
-    if (membership && !membership.joining && !this.#options.store.alone) await this.#admitPeers(membership);
+    if (membership && !membership.joining && !this.#options.store.standalone) await this.#admitPeers(membership);
   }
 
   /** The last step of a start. Only now does a joining machine get its vote, so that no earlier failure costs the quorum. */
@@ -166,9 +166,9 @@ export class ControlPlaneMachine implements Component {
     const { name, api, store, fence, enableLeaderElection } = this.#options;
     await fence.start();
     await enableLeaderElection(electionIdentity(name, membership));
-    if (store.alone) {
+    if (store.standalone) {
       const { StoreMember } = await import("./store-member.ts");
-      this.#member ??= new StoreMember(this.#options, store.alone);
+      this.#member ??= new StoreMember(this.#options, store.standalone);
       await this.#member.start();
     }
     if (this.#stopping) return;

@@ -141,7 +141,7 @@ test("a lost quorum is recovered from one member, above every earlier revision, 
   await b.member.stop();
   await recoverStore(b.dir);
   expect(existsSync(b.dir.file(BEFORE_RECOVERY, "wal"))).toBe(true);
-  // As if it had been killed between its two renames.
+  // Simulate a recovery that was killed between its two renames.
   mkdirSync(b.dir.file("etcd.recovering"));
   renameSync(b.dir.file("etcd"), b.dir.file("etcd.recovering/etcd"));
   await recoverStore(b.dir);

@@ -76,7 +76,7 @@ export function recoveryTests(subject: () => Subject): void {
     await node.kubelet.stop();
     await node.api.delete({ ...pods, namespace: "default", name: "orphan" }, { gracePeriodSeconds: 0 });
     await node.restart();
-    await eventually("the folder is gone", () => !existsSync(join(node.rootDir, "pods", pod.metadata.uid!)) || undefined);
+    await eventually("the directory is gone", () => !existsSync(join(node.rootDir, "pods", pod.metadata.uid!)) || undefined);
     expect(readdirSync(saved).sort()).toEqual(["hook", "program"]);
     expect(readdirSync(join(node.rootDir, "logs")).filter((name) => name.includes("_orphan_"))).toEqual([]);
     expect(cgroupDirs(podCgroup(runtime, pod)).filter(existsSync)).toEqual([]);
@@ -92,7 +92,7 @@ export function recoveryTests(subject: () => Subject): void {
     for (const dir of [savedDir, logs, others]) mkdirSync(dir!, { recursive: true });
     createCgroup(cgroup);
     await node.restart();
-    await eventually("the folder is gone", () => !existsSync(savedDir!) || undefined);
+    await eventually("the directory is gone", () => !existsSync(savedDir!) || undefined);
     expect([logs!, others!, ...cgroupDirs(cgroup)].filter(existsSync)).toEqual([others!]);
   });
 

@@ -66,7 +66,7 @@ function keyIdentifier(publicKey: Uint8Array): Uint8Array {
 export const spkiOf = (key: KeyObject): Buffer => key.export({ type: "spki", format: "der" });
 
 export interface Issuer {
-  /** Its distinguished name in DER. */
+  /** The issuer's distinguished name in DER. */
   readonly name: Uint8Array;
   readonly keyIdentifier: Uint8Array;
   readonly notAfter: Date;

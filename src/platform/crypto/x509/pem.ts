@@ -3,7 +3,7 @@
 export interface PemBlock {
   /** Such as "CERTIFICATE". */
   readonly type: string;
-  /** Whether it has RFC 1421 headers, such as Proc-Type. */
+  /** Whether the block has RFC 1421 headers, such as Proc-Type. */
   readonly hasHeaders: boolean;
   readonly bytes: Buffer;
 }

@@ -28,7 +28,7 @@ const open = (from: string) =>
 
 /** "3/10" for a NOTIFICATION, "closed" for a close without one, "up" if the session survives. */
 function runCase(target: string, one: Case): Promise<string> {
-  const { from, open: wrong, update } = one;
+  const { from, open: malformedOpen, update } = one;
   return new Promise((resolve) => {
     const socket = createConnection({ host: target, port: 179, localAddress: from });
     const frames = new Frames();
@@ -38,7 +38,7 @@ function runCase(target: string, one: Case): Promise<string> {
       socket.destroy();
     };
     const send = (bytes: Uint8Array) => socket.write(bytes);
-    socket.on("connect", () => send(wrong === undefined ? open(from) : Buffer.from(wrong, "hex")));
+    socket.on("connect", () => send(malformedOpen === undefined ? open(from) : Buffer.from(malformedOpen, "hex")));
     socket.on("error", (error: NodeJS.ErrnoException) => {
       // The speaker is still starting.
       if (error.code === "ECONNREFUSED") setTimeout(() => resolve(runCase(target, one)), 100);
@@ -48,7 +48,7 @@ function runCase(target: string, one: Case): Promise<string> {
     socket.on("data", (data) =>
       frames.push(data, ({ type, body }: Message) => {
         if (type === MessageType.notification) done(`${body[0]}/${body[1]}`);
-        else if (type === MessageType.open && wrong === undefined) send(keepalive);
+        else if (type === MessageType.open && malformedOpen === undefined) send(keepalive);
         else if (type === MessageType.keepalive && update !== undefined) {
           send(keepalives === 0 ? Buffer.from(update, "hex") : keepalive);
           if (keepalives++ === KEEPALIVES_TO_ACCEPT) done("up");

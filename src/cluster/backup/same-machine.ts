@@ -16,7 +16,7 @@ function ownAuditLog(argument: string, note: (line: string) => void): string {
   return `audit-log-path=log/${basename(path)}`;
 }
 
-export function settingsBeside(source: ClusterFile, note: (line: string) => void): ClusterFile {
+export function sameMachineSettings(source: ClusterFile, note: (line: string) => void): ClusterFile {
   if (source.registry) note("The copy's registry has another port. Pods that name the source's port still pull from the source.");
   if (source.runtime === "external") note(`The copy uses the embedded runtime instead of ${source.runtimeEndpoint}.`);
   if (source.nodeMounts?.length || source.portMappings?.length)
