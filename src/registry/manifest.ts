@@ -1,35 +1,15 @@
-// The fields of a manifest or an index that the registry needs.
+// Validates pushed manifests and indexes.
+import type { Descriptor, Index, Manifest } from "../api/rules/image-manifest.ts";
 import { RegistryError } from "./errors.ts";
 import { isDigest } from "./names.ts";
 
-export interface Descriptor {
-  mediaType?: string;
-  digest: string;
-  size?: number;
-  artifactType?: string;
-  annotations?: Record<string, string>;
-  /** Set for content that is kept elsewhere. */
-  urls?: string[];
-}
-
-export interface Manifest {
-  mediaType?: string;
-  artifactType?: string;
-  config?: Descriptor;
-  layers?: Descriptor[];
-  manifests?: Descriptor[];
-  subject?: Descriptor;
-  annotations?: Record<string, string>;
-}
-
-export const INDEX_TYPE = "application/vnd.oci.image.index.v1+json";
-export const MANIFEST_TYPE = "application/vnd.oci.image.manifest.v1+json";
+type ManifestOrIndex = Partial<Manifest & Index> & { artifactType?: string; subject?: Descriptor; annotations?: Record<string, string> };
 
 const isDescriptor = (value: unknown): boolean => isDigest((value as Descriptor | null)?.digest);
 const areDescriptors = (value: unknown): boolean => Array.isArray(value) && value.every(isDescriptor);
 
-export function parseManifest(bytes: Buffer): Manifest {
-  let value: (Manifest & { schemaVersion?: unknown }) | null;
+export function parseManifest(bytes: Buffer): ManifestOrIndex {
+  let value: ManifestOrIndex | null;
   try {
     value = JSON.parse(bytes.toString());
   } catch (error) {
@@ -44,5 +24,5 @@ export function parseManifest(bytes: Buffer): Manifest {
 }
 
 /** The digests of a manifest's config and layers. */
-export const blobsOf = ({ config, layers }: Manifest): string[] =>
+export const blobsOf = ({ config, layers }: ManifestOrIndex): string[] =>
   [...(config ? [config] : []), ...(layers ?? [])].flatMap(({ digest, urls }) => (urls?.length ? [] : [digest]));

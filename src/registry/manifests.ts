@@ -1,16 +1,14 @@
 // /v2/NAME/manifests/, and the lists of tags, referrers and repositories.
-import { hash } from "node:crypto";
+import { type Descriptor, digestOf, MediaType } from "../api/rules/image-manifest.ts";
 import { RegistryError } from "./errors.ts";
 import { json, type RegistryRequest, type RegistryResponse, type RepositoryRequest } from "./http.ts";
 import type { ImageSource } from "./image-source.ts";
-import { blobsOf, type Descriptor, INDEX_TYPE, MANIFEST_TYPE, parseManifest } from "./manifest.ts";
+import { blobsOf, parseManifest } from "./manifest.ts";
 import { algorithmOf, checkedDigest, isDigest, isTag } from "./names.ts";
 import type { Storage, StoredManifest } from "./storage.ts";
 
 /** The size limit of a manifest, in bytes. The specification asks every registry to accept this size. */
 const MAX_MANIFEST = 4 << 20;
-
-const digestOf = (bytes: Uint8Array, algorithm = "sha256"): string => `${algorithm}:${hash(algorithm, bytes)}`;
 
 const unknown = ({ repository, reference }: RepositoryRequest) =>
   new RegistryError("MANIFEST_UNKNOWN", `repository ${repository} has no manifest ${reference}`);
@@ -68,7 +66,7 @@ export class Manifests {
       manifest.manifests?.find((child) => !this.#storage.manifest(repository, child.digest))?.digest;
     if (missing) throw new RegistryError("MANIFEST_BLOB_UNKNOWN", `the manifest refers to ${missing}, which is not in this repository`);
     const declared = String(headers["content-type"] ?? "").split(";")[0]!;
-    const mediaType = declared.startsWith("application/vnd.") ? declared : manifest.manifests ? INDEX_TYPE : MANIFEST_TYPE;
+    const mediaType = declared.startsWith("application/vnd.") ? declared : manifest.manifests ? MediaType.index : MediaType.manifest;
     // An index may refer to an exported cluster image, which must now survive a restart.
     for (const child of manifest.manifests ?? []) this.#storage.addManifest(repository, this.#storage.manifest(repository, child.digest)!);
     this.#storage.addManifest(repository, { digest, mediaType, bytes });
@@ -106,7 +104,7 @@ export class Manifests {
       if (manifest.subject?.digest !== subject || (wanted !== null && artifactType !== wanted)) return [];
       return [{ mediaType, digest, size: bytes.length, artifactType, annotations: manifest.annotations }];
     });
-    const response = json({ schemaVersion: 2, mediaType: INDEX_TYPE, manifests }, INDEX_TYPE);
+    const response = json({ schemaVersion: 2, mediaType: MediaType.index, manifests }, MediaType.index);
     if (wanted !== null) response.headers!["oci-filters-applied"] = "artifactType";
     return response;
   }
@@ -130,7 +128,7 @@ export class Manifests {
     const { manifest: bytes, config } = await this.#source.export(name, this.#storage.sha256Dir);
     this.#storage.addBlob(repository, digestOf(config), config);
     for (const digest of blobsOf(parseManifest(bytes))) this.#storage.linkBlob(repository, digest);
-    const manifest: StoredManifest = { digest: digestOf(bytes), mediaType: MANIFEST_TYPE, bytes };
+    const manifest: StoredManifest = { digest: digestOf(bytes), mediaType: MediaType.manifest, bytes };
     this.#storage.addManifest(repository, manifest, "_exports");
     return manifest.digest;
   }

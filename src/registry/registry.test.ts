@@ -4,8 +4,8 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { get } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { MediaType } from "../api/rules/image-manifest.ts";
 import type { ImageSource } from "./image-source.ts";
-import { INDEX_TYPE, MANIFEST_TYPE } from "./manifest.ts";
 import { Registry } from "./registry.ts";
 import { Storage } from "./storage.ts";
 
@@ -43,7 +43,7 @@ const refusal = async (response: Response) => [
 
 async function push(repository: string, tag: string, layer: string, more = {}): Promise<string> {
   for (const blob of ["{}", layer]) await send("POST", `${repository}/blobs/uploads/?digest=${digestOf(blob)}`, blob);
-  const response = await send("PUT", `${repository}/manifests/${tag}`, manifestOf(layer, more), { "content-type": MANIFEST_TYPE });
+  const response = await send("PUT", `${repository}/manifests/${tag}`, manifestOf(layer, more), { "content-type": MediaType.manifest });
   expect(response.status).toBe(201);
   return response.headers.get("docker-content-digest")!;
 }
@@ -115,7 +115,7 @@ test("tags are listed in pages, and referrers by their type", async () => {
   expect(await first.json()).toEqual({ name: "listed", tags: ["a"] });
   expect(JSON.parse(await text(/<(.*)>/.exec(first.headers.get("link")!)![1]!)).tags).toEqual(["b"]);
   expect(JSON.parse(await text(`listed/referrers/${subject}`))).toMatchObject({
-    mediaType: INDEX_TYPE,
+    mediaType: MediaType.index,
     manifests: [{ digest: signature }],
   });
   expect(JSON.parse(await text(`listed/referrers/${subject}?artifactType=other`)).manifests).toEqual([]);

@@ -2,9 +2,10 @@
 import { createReadStream, createWriteStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
+import { digestOf, type Index, type Manifest, MediaType } from "../../api/rules/image-manifest.ts";
 import { normalise } from "../../api/rules/image-reference.ts";
 import { binary } from "../images/bytes.ts";
-import { architecture, digestOf, hex, type ImageConfig, type Index, type Manifest, MediaType } from "../images/oci.ts";
+import { architecture, hex, type ImageConfig } from "../images/oci.ts";
 import type { ImageFiles } from "./image-root.ts";
 import type { BuiltLayer } from "./layer.ts";
 import { TarFile } from "./tar-file.ts";

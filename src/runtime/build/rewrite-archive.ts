@@ -1,10 +1,11 @@
 // Writes the images of an archive to another one, uncompressed and with the names that they have been given.
 import { mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { type Descriptor, digestOf, type Manifest, MediaType } from "../../api/rules/image-manifest.ts";
 import { normalise } from "../../api/rules/image-reference.ts";
 import { type ArchivedImage, readArchive } from "../images/archive.ts";
 import { binary } from "../images/bytes.ts";
-import { type Descriptor, digestOf, hex, type Manifest, MediaType } from "../images/oci.ts";
+import { hex } from "../images/oci.ts";
 import { TarFile } from "./tar-file.ts";
 
 /** Copies an archive of one image into a new directory, with other names. Returns the copy. */

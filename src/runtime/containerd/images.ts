@@ -5,12 +5,13 @@ import { createReadStream, createWriteStream, lstatSync, mkdirSync, readdirSync,
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
+import { digestOf, type Manifest, MediaType } from "../../api/rules/image-manifest.ts";
 import { readText, writeAtomic } from "../../platform/files.ts";
 import type { Channel } from "../../rpc/client.ts";
 import { BUN_REPOSITORY, bunFingerprint, writeBunRoot } from "../images/bun.ts";
 import { binary } from "../images/bytes.ts";
 import { hashed } from "../images/compression.ts";
-import { architecture, digestOf, type ImageConfig, type Manifest, MediaType, type ProcessDefaults } from "../images/oci.ts";
+import { architecture, type ImageConfig, type ProcessDefaults } from "../images/oci.ts";
 import { end, paddingOf, tarHeader } from "../images/tar-writer.ts";
 import { pauseProgram } from "../sandbox/pause.ts";
 import { type ContainerdPaths, PAUSE_IMAGE } from "./config.ts";

@@ -2,6 +2,7 @@
 import { createReadStream, linkSync, mkdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { digestOf } from "../../api/rules/image-manifest.ts";
 import type { Channel } from "../../rpc/client.ts";
 import { createClient } from "../../rpc/client.ts";
 import { Content, WriteAction, type WriteContentRequestSchema } from "../../rpc/gen/containerd/content_pb.ts";
@@ -9,7 +10,7 @@ import { Images } from "../../rpc/gen/containerd/images_pb.ts";
 import { Leases } from "../../rpc/gen/containerd/leases_pb.ts";
 import { Snapshots } from "../../rpc/gen/containerd/snapshots_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
-import { digestOf, hex } from "../images/oci.ts";
+import { hex } from "../images/oci.ts";
 import type { ContainerdPaths } from "./config.ts";
 
 /** The containerd namespace that the CRI plugin uses. */

@@ -2,9 +2,10 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { digestOf } from "../../api/rules/image-manifest.ts";
 import { rounds, seed, seeded } from "../../testing/seed.ts";
 import { readArchive } from "./archive.ts";
-import { digestOf, hex } from "./oci.ts";
+import { hex } from "./oci.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-archive-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));

@@ -14,25 +14,13 @@ import {
 } from "node:fs";
 import { rm } from "node:fs/promises";
 import { dirname, join, posix } from "node:path";
+import { type Descriptor, digestOf, type Manifest } from "../../api/rules/image-manifest.ts";
 import { normalise, parseReference } from "../../api/rules/image-reference.ts";
 import { message } from "../model/errors.ts";
 import { bytesOf } from "./bytes.ts";
 import { decompressed } from "./compression.ts";
 import { resolveInside } from "./layer.ts";
-import {
-  areStrings,
-  type Descriptor,
-  digestOf,
-  hex,
-  isIndex,
-  isManifest,
-  isSha256,
-  MAX_CONFIG,
-  MAX_DEPTH,
-  MAX_MANIFEST,
-  type Manifest,
-  parseConfig,
-} from "./oci.ts";
+import { areStrings, hex, isIndex, isManifest, isSha256, MAX_CONFIG, MAX_DEPTH, MAX_MANIFEST, parseConfig } from "./oci.ts";
 import { forThisMachine, noMatchingPlatform } from "./platforms.ts";
 import type { Hold, ImageRecord, ImageStore, NewImage } from "./store.ts";
 import { type TarEntry, tarEntries } from "./tar-reader.ts";

@@ -2,9 +2,9 @@ import { afterEach, beforeEach, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { digestOf } from "../../api/rules/image-manifest.ts";
 import { configOf } from "../testing/archives.ts";
 import { BUN_REPOSITORY, ensureBunImage } from "./bun.ts";
-import { digestOf } from "./oci.ts";
 import { ImageStore } from "./store.ts";
 
 let dir: string;

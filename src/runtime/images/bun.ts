@@ -13,9 +13,10 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
+import { digestOf } from "../../api/rules/image-manifest.ts";
 import { bunProgram, bunRevision, bunVersion } from "../../platform/program.ts";
 import { sharedObjects } from "./elf.ts";
-import { architecture, digestOf, type ImageConfig } from "./oci.ts";
+import { architecture, type ImageConfig } from "./oci.ts";
 import type { ImageRecord, ImageStore } from "./store.ts";
 
 export const BUN_REPOSITORY = "kubun.dev/bun";

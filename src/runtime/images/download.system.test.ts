@@ -5,11 +5,11 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { digestOf } from "../../api/rules/image-manifest.ts";
 import { lacks } from "../../testing/needs.ts";
 import { seeded } from "../../testing/seed.ts";
 import { ociParts } from "../testing/archives.ts";
 import { rawTar } from "../testing/random-layers.ts";
-import { digestOf } from "./oci.ts";
 import { Puller } from "./registry.ts";
 import { ImageStore } from "./store.ts";
 

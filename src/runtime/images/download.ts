@@ -2,9 +2,10 @@
 // (RFC 9110, range requests), so that a large layer also arrives over an unreliable network.
 import { createHash, type Hash } from "node:crypto";
 import { closeSync, createReadStream, openSync, writeSync } from "node:fs";
+import type { Descriptor } from "../../api/rules/image-manifest.ts";
 import { ConnectionError, DigestMismatch } from "./errors.ts";
 import type { Reply } from "./exchange.ts";
-import { algorithmOf, type Descriptor } from "./oci.ts";
+import { algorithmOf } from "./oci.ts";
 import type { Session } from "./session.ts";
 
 class PartialBlob implements Disposable {

@@ -1,40 +1,7 @@
-// The parts of the OCI image format that are used here
-// (opencontainers/image-spec: descriptor, image index, manifest, config, layout).
-import { hash } from "node:crypto";
+// Parses and verifies OCI manifests and image configs (opencontainers/image-spec).
 import { isObject } from "../../api/equal.ts";
+import { type Descriptor, digestOf, type Index, type Manifest, MediaType } from "../../api/rules/image-manifest.ts";
 import { DigestMismatch } from "./errors.ts";
-
-export interface Platform {
-  architecture?: string;
-  os?: string;
-  "os.features"?: string[];
-  variant?: string;
-}
-
-export interface Descriptor {
-  mediaType?: string;
-  digest: string;
-  size: number;
-  platform?: Platform;
-  /** Alternative URLs of the content. */
-  urls?: string[];
-  /** The content itself, in base64. */
-  data?: string;
-  annotations?: Record<string, string>;
-}
-
-export interface Index {
-  schemaVersion?: number;
-  mediaType?: string;
-  manifests: Descriptor[];
-}
-
-export interface Manifest {
-  schemaVersion?: number;
-  mediaType?: string;
-  config: Descriptor;
-  layers: Descriptor[];
-}
 
 export interface ImageConfig {
   architecture: string;
@@ -63,17 +30,6 @@ export interface ProcessDefaults {
   /** Instructions for builds on this image. Docker's own addition. */
   OnBuild?: string[] | null;
 }
-
-export const MediaType = {
-  index: "application/vnd.oci.image.index.v1+json",
-  manifest: "application/vnd.oci.image.manifest.v1+json",
-  config: "application/vnd.oci.image.config.v1+json",
-  layer: "application/vnd.oci.image.layer.v1.tar",
-  layerGzip: "application/vnd.oci.image.layer.v1.tar+gzip",
-  dockerConfig: "application/vnd.docker.container.image.v1+json",
-  dockerIndex: "application/vnd.docker.distribution.manifest.list.v2+json",
-  dockerManifest: "application/vnd.docker.distribution.manifest.v2+json",
-} as const;
 
 /** This machine as GOARCH names it. */
 export const architecture: string = process.arch === "x64" ? "amd64" : process.arch;
@@ -136,9 +92,6 @@ export function parseConfig(bytes: Uint8Array, mediaType: string = MediaType.con
 export const historyOf = ({ history, rootfs }: ImageConfig): NonNullable<ImageConfig["history"]> =>
   history?.length ? history : rootfs.diff_ids.map(() => ({ created: new Date(0).toISOString() }));
 
-/** "sha256:…" of bytes. */
-export const digestOf = (bytes: Uint8Array | string): string => `sha256:${hash("sha256", bytes)}`;
-
 const SHA256 = /^sha256:[0-9a-f]{64}$/;
 
 export const isSha256 = (digest: string): boolean => SHA256.test(digest);
@@ -152,8 +105,7 @@ export function algorithmOf(digest: string): string {
 
 /** Returns `bytes`. @throws DigestMismatch if they do not have the digest. */
 export function verified(bytes: Buffer, digest: string): Buffer {
-  const algorithm = algorithmOf(digest);
-  const actual = `${algorithm}:${hash(algorithm, bytes)}`;
+  const actual = digestOf(bytes, algorithmOf(digest));
   if (actual !== digest) throw new DigestMismatch(`unexpected digest ${actual}, expected ${digest}`);
   return bytes;
 }

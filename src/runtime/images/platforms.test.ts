@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { Index } from "./oci.ts";
+import type { Index } from "../../api/rules/image-manifest.ts";
 import { forThisMachine, platformsOf } from "./platforms.ts";
 
 const V2 = "processor\t: 0\nflags\t\t: fpu cx16 lahf_lm popcnt sse4_1 sse4_2 ssse3 avx\n";

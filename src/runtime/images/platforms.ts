@@ -1,6 +1,8 @@
 // Which entry of an image index runs on this machine. It ranks as github.com/containerd/platforms does.
+
+import type { Descriptor, Index, Platform } from "../../api/rules/image-manifest.ts";
 import { readText } from "../../platform/files.ts";
-import { architecture, type Descriptor, type Index, type Platform } from "./oci.ts";
+import { architecture } from "./oci.ts";
 
 /** Other spellings of "architecture/variant". */
 const aliases: readonly [RegExp, string][] = [

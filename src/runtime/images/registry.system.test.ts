@@ -4,12 +4,13 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
+import { digestOf, MediaType } from "../../api/rules/image-manifest.ts";
 import { Code } from "../../rpc/model/types.ts";
 import { lacks } from "../../testing/needs.ts";
 import { freePort } from "../../testing/ports.ts";
 import { configOf, type OciParts, ociParts, tarOf } from "../testing/archives.ts";
 import { wrapPullError } from "./errors.ts";
-import { architecture, digestOf, type ImageConfig, MediaType } from "./oci.ts";
+import { architecture, type ImageConfig } from "./oci.ts";
 import { Puller } from "./registry.ts";
 import { ImageStore } from "./store.ts";
 

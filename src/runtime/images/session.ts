@@ -1,4 +1,6 @@
 // The requests of one pull (opencontainers/distribution-spec), each to the first host that can serve it.
+
+import { type Descriptor, digestOf, MediaType } from "../../api/rules/image-manifest.ts";
 import type { Reference } from "../../api/rules/image-reference.ts";
 import { logger } from "../../platform/log.ts";
 import type { Clock } from "../../platform/time/clock.ts";
@@ -7,7 +9,7 @@ import type { Credentials } from "./authorizer.ts";
 import { Endpoint } from "./endpoint.ts";
 import { ImageNotFound, UnexpectedStatus } from "./errors.ts";
 import { exchange, type ReadReply, readAll } from "./exchange.ts";
-import { algorithmOf, type Descriptor, digestOf, isSha256, MAX_MANIFEST, MediaType, verified } from "./oci.ts";
+import { algorithmOf, isSha256, MAX_MANIFEST, verified } from "./oci.ts";
 import type { RegistryHost } from "./registry-hosts.ts";
 import { isTransientStatus, type RetryOptions, withRetries } from "./retry.ts";
 

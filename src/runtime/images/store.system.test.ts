@@ -4,13 +4,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { gzipSync } from "node:zlib";
+import { digestOf } from "../../api/rules/image-manifest.ts";
 import { getXattr } from "../../platform/ffi.ts";
 import { detachMount, mountOverlay } from "../../platform/linux/mount.ts";
 import { lacks } from "../../testing/needs.ts";
 import { configOf, dockerArchive, type Entry, type OciParts, ociArchive, ociParts, tarOf } from "../testing/archives.ts";
 import { importArchive } from "./archive.ts";
 import { resolveInside, unpackLayer } from "./layer.ts";
-import { architecture, digestOf } from "./oci.ts";
+import { architecture } from "./oci.ts";
 import { type ImageRecord, ImageStore } from "./store.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-store-"));

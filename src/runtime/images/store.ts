@@ -16,6 +16,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSy
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
+import { digestOf } from "../../api/rules/image-manifest.ts";
 import { formatReference, normalise, parseReference, repository } from "../../api/rules/image-reference.ts";
 import { readJson, readText, writeAtomic, writeDurable } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
@@ -23,7 +24,7 @@ import { bootId } from "../../platform/process.ts";
 import { decompressed, hashed } from "./compression.ts";
 import { unpackLayer } from "./layer.ts";
 import { MergedLayers } from "./merged-layers.ts";
-import { digestOf, hex, type ImageConfig, isSha256 } from "./oci.ts";
+import { hex, type ImageConfig, isSha256 } from "./oci.ts";
 import { Transfers } from "./transfers.ts";
 import { Unsynced } from "./unsynced.ts";
 

@@ -3,12 +3,12 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { digestOf } from "../../api/rules/image-manifest.ts";
 import { lacks } from "../../testing/needs.ts";
 import { freePort } from "../../testing/ports.ts";
 import { buildImage } from "../build/build.ts";
 import { localTarget } from "../targets/runtime.ts";
 import { ociParts, tarOf } from "../testing/archives.ts";
-import { digestOf } from "./oci.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-target-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));

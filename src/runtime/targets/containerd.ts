@@ -3,6 +3,7 @@
 import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { type Index, type Manifest, MediaType } from "../../api/rules/image-manifest.ts";
 import { normalise } from "../../api/rules/image-reference.ts";
 import { mustRun } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
@@ -12,7 +13,7 @@ import { rewriteArchive } from "../build/rewrite-archive.ts";
 import { readArchive, unpackArchive } from "../images/archive.ts";
 import { compressionOfFile } from "../images/compression.ts";
 import { missingImageError } from "../images/errors.ts";
-import { hex, type ImageConfig, type Index, isIndex, isManifest, type Manifest, MediaType } from "../images/oci.ts";
+import { hex, type ImageConfig, isIndex, isManifest } from "../images/oci.ts";
 import { forThisMachine } from "../images/platforms.ts";
 import { message } from "../model/errors.ts";
 import { ctrNames } from "../settings.ts";

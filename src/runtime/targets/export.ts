@@ -5,9 +5,10 @@ import { createWriteStream } from "node:fs";
 import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
+import { digestOf, MediaType } from "../../api/rules/image-manifest.ts";
 import type { ExportedImage, LayerFile } from "../build/archive.ts";
 import { hashed } from "../images/compression.ts";
-import { digestOf, hex, historyOf, type ImageConfig, MediaType } from "../images/oci.ts";
+import { hex, historyOf, type ImageConfig } from "../images/oci.ts";
 import type { ExportOptions } from "./target.ts";
 
 const COPY_OF = "kubun: copy of ";

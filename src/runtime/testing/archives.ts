@@ -3,7 +3,8 @@ import { readFileSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
 import { type Header, pack } from "tar-stream";
-import { architecture, digestOf, type ImageConfig, MediaType, type ProcessDefaults } from "../images/oci.ts";
+import { digestOf, MediaType } from "../../api/rules/image-manifest.ts";
+import { architecture, type ImageConfig, type ProcessDefaults } from "../images/oci.ts";
 
 export type Entry = Partial<Header> & { name: string; content?: string | Uint8Array };
 

@@ -1,6 +1,7 @@
 // A registry on loopback whose behavior a test can change request by request.
+
+import { type Descriptor, digestOf, MediaType, type Platform } from "../../api/rules/image-manifest.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
-import { type Descriptor, digestOf, MediaType, type Platform } from "../images/oci.ts";
 import { ociParts, tarOf } from "./archives.ts";
 
 export interface Received {

@@ -2,6 +2,7 @@
 import { createWriteStream, mkdtempSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
+import { MediaType } from "../../../api/rules/image-manifest.ts";
 import { normalise, parseReference } from "../../../api/rules/image-reference.ts";
 import { which } from "../../../platform/runtime/which.ts";
 import type { Base, ExportedImage } from "../../../runtime/build/archive.ts";
@@ -10,7 +11,7 @@ import { filesOfTars } from "../../../runtime/build/base-files.ts";
 import { Unsupported } from "../../../runtime/build/dockerfile.ts";
 import { readArchive } from "../../../runtime/images/archive.ts";
 import { compressionOfFile } from "../../../runtime/images/compression.ts";
-import { isManifest, MediaType, parseConfig } from "../../../runtime/images/oci.ts";
+import { isManifest, parseConfig } from "../../../runtime/images/oci.ts";
 import { isConfigured, isLoopback } from "../../../runtime/images/registry-hosts.ts";
 import { isBuiltIn } from "../../../runtime/targets/runtime.ts";
 import type { Nodes } from "../nodes.ts";

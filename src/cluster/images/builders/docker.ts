@@ -3,6 +3,7 @@ import { randomUUID } from "node:crypto";
 import { chownSync, createWriteStream, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
+import type { Index } from "../../../api/rules/image-manifest.ts";
 import { removeTree } from "../../../platform/remove-tree.ts";
 import { writeArchive } from "../../../runtime/build/archive.ts";
 import type { BuildContext } from "../../../runtime/build/context.ts";
@@ -12,7 +13,7 @@ import { rewriteArchive } from "../../../runtime/build/rewrite-archive.ts";
 import { stageContext } from "../../../runtime/build/stage.ts";
 import { unpackArchive } from "../../../runtime/images/archive.ts";
 import { bytesOf } from "../../../runtime/images/bytes.ts";
-import { hex, type Index, parseConfig } from "../../../runtime/images/oci.ts";
+import { hex, parseConfig } from "../../../runtime/images/oci.ts";
 import { chownTree } from "../../model/owner.ts";
 import {
   BASE_REPOSITORY,
