@@ -10,13 +10,12 @@ import type { HttpTransport } from "../../client/http.ts";
 import { waitToRetry } from "../../client/retry-now.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { CertificateRefused, type CertificateRequest, kubeletRequest, requestCertificate } from "../../kubelet/certificates/request.ts";
-import { lifetimePoint, rotationFraction, writePrivate } from "../../kubelet/certificates/rotation.ts";
+import { CertificateStore, lifetimePoint, runRotation } from "../../kubelet/certificates/rotation.ts";
 import type { Component } from "../../platform/component.ts";
 import { certificatesIn, issuerIn, type KeyPair } from "../../platform/crypto/certificate.ts";
-import { readText } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { Backoff } from "../../platform/time/backoff.ts";
-import { type Clock, realClock, wait } from "../../platform/time/clock.ts";
+import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { orStored } from "../model/offline.ts";
 import { SpecError } from "../model/spec-error.ts";
 import type { NodeCredentials, RenewedCertificate } from "../node/credentials.ts";
@@ -31,12 +30,9 @@ const ISSUE_TIMEOUT = 60_000;
 /** Failed renewals back off, because each rejected CertificateSigningRequest stays in the cluster for an hour. */
 const retries = { initial: 250, max: 20_000, factor: 1.5, jitter: 0.25 } as const;
 
-/** A certificate and its key in one file, so that they change together. */
-class RequestedCertificate implements RenewedCertificate {
-  readonly path: string;
+class RequestedCertificate extends CertificateStore implements RenewedCertificate {
   readonly #request: CertificateRequest;
   readonly #consumers: ((pair: KeyPair) => unknown)[] = [];
-  readonly #rotationFraction = rotationFraction();
   /**
    * Whether the certificate was issued for an earlier address of the node. It stays in use until it is replaced, because the cluster may
    * reject a new one until other nodes have published their new addresses.
@@ -46,9 +42,9 @@ class RequestedCertificate implements RenewedCertificate {
 
   /** @param ca a stored certificate of another CA, as after a rotation, counts as missing */
   constructor(path: string, request: CertificateRequest, ca: string) {
-    this.path = path;
+    super(path);
     this.#request = { ...request, labels: { [NODE_REQUEST_LABEL]: "true" } };
-    const key = readText(path) ?? "";
+    const key = this.load()?.key ?? "";
     const [cert] = certificatesIn(key);
     const address = request.hosts?.[1];
     if (cert && issuerIn(ca, cert)) this.#use({ cert, key });
@@ -86,7 +82,7 @@ class RequestedCertificate implements RenewedCertificate {
       if (timeout.aborted) throw new Error("the control plane issued no certificate within a minute: check 'kubun status' there");
       throw error;
     });
-    writePrivate(this.path, pair.cert + pair.key);
+    this.save(pair);
     this.#use(pair);
     this.#isForOtherAddress = false;
     log.info("Obtained a certificate", { file: this.path, expires: new Date(this.expiry).toISOString() });
@@ -94,12 +90,7 @@ class RequestedCertificate implements RenewedCertificate {
   }
 
   #use(pair: KeyPair): void {
-    this.#state = {
-      pair,
-      from: lifetimePoint(0, pair.cert),
-      due: lifetimePoint(this.#rotationFraction, pair.cert),
-      expiry: lifetimePoint(1, pair.cert),
-    };
+    this.#state = { pair, from: lifetimePoint(0, pair.cert), due: this.rotationDeadline(pair.cert), expiry: lifetimePoint(1, pair.cert) };
   }
 }
 
@@ -199,22 +190,19 @@ export class NodeIdentity implements NodeCredentials, Component {
     );
   }
 
-  async #keepRenewing(): Promise<void> {
+  #keepRenewing(): Promise<void> {
     const { signal } = this.#end;
     const backoff = new Backoff(retries);
-    while (!signal.aborted) {
-      try {
-        await this.#renew((certificate) => certificate.isDue(this.#clock.now()));
-        this.#failure = undefined;
-        backoff.reset();
-      } catch (error) {
-        if (signal.aborted) return;
-        const { message } = error as Error;
-        if (message !== this.#failure) log.error("Failed to renew a node certificate; will retry", error);
-        this.#failure = message;
-        await waitToRetry(this.#clock, backoff.next(), signal);
-      }
-      await wait(this.#clock, INTERVAL, signal);
-    }
+    const renew = async () => {
+      await this.#renew((certificate) => certificate.isDue(this.#clock.now()));
+      this.#failure = undefined;
+      backoff.reset();
+    };
+    const failed = async (error: Error) => {
+      if (error.message !== this.#failure) log.error("Failed to renew a node certificate; will retry", error);
+      this.#failure = error.message;
+      await waitToRetry(this.#clock, backoff.next(), signal);
+    };
+    return runRotation(renew, failed, { interval: INTERVAL, clock: this.#clock, signal });
   }
 }

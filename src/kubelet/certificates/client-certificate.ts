@@ -8,12 +8,11 @@ import { userAgentOf } from "../../api/version.ts";
 import { HttpTransport, type RestConfig } from "../../client/http.ts";
 import { defaultConfig, loadKubeconfig } from "../../client/kubeconfig.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
-import { readText } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { backoffDelay } from "../../platform/time/backoff.ts";
 import { certificateExpiries, metrics } from "../model/metrics.ts";
 import { kubeletRequest, requestCertificate } from "./request.ts";
-import { lifetimePoint, PERIOD, rotationFraction, writePrivate } from "./rotation.ts";
+import { CertificateStore, lifetimePoint, PERIOD, runRotation, writePrivate } from "./rotation.ts";
 
 const log = logger("kubelet");
 const FIRST_RETRY = 1000;
@@ -58,14 +57,12 @@ function kubeconfigText({ server, ca, insecureSkipTlsVerify, tlsServerName, prox
 
 export class ClientCertificate {
   readonly #o: ClientCertificateOptions;
-  /** The file with both the certificate and the key, so that they are replaced atomically. */
-  readonly #file: string;
-  readonly #due = rotationFraction();
+  readonly #store: CertificateStore;
   #config!: RestConfig;
 
   constructor(options: ClientCertificateOptions) {
     this.#o = options;
-    this.#file = resolve(options.certDir, "kubelet-client-current.pem");
+    this.#store = new CertificateStore(resolve(options.certDir, "kubelet-client-current.pem"));
   }
 
   /** Returns the client config. Without a valid certificate, it first bootstraps one, retrying until it succeeds. */
@@ -82,7 +79,7 @@ export class ClientCertificate {
   /** Returns a new certificate if rotation is due. */
   async renew(now = Date.now()): Promise<KeyPair | undefined> {
     const { cert } = this.#config;
-    if (cert === undefined || now < lifetimePoint(this.#due, cert)) return undefined;
+    if (cert === undefined || now < this.#store.rotationDeadline(cert)) return undefined;
     const { bootstrapKubeconfig } = this.#o;
     const needsBootstrap = bootstrapKubeconfig && isExpired(this.#config, now);
     const pair = await this.#requestCertificate(needsBootstrap ? await loadKubeconfig(bootstrapKubeconfig) : this.#config);
@@ -91,28 +88,27 @@ export class ClientCertificate {
   }
 
   /** Rotates the certificate until the signal aborts. */
-  async rotate(use: (pair: KeyPair) => void): Promise<void> {
+  rotate(use: (pair: KeyPair) => void): Promise<void> {
     const { signal } = this.#o;
-    while (!signal.aborted) {
-      try {
-        if (this.#config.cert) certificateExpiries.set("client", lifetimePoint(1, this.#config.cert));
-        await delay(PERIOD, undefined, { signal });
-        const pair = await this.renew();
-        if (pair) use(pair);
-      } catch (error) {
-        if (signal.aborted) return;
-        metrics.clientRenewErrors.inc();
-        log.error("Failed to rotate the client certificate; will retry", error);
-      }
-    }
+    const waitAndRenew = async () => {
+      if (this.#config.cert) certificateExpiries.set("client", lifetimePoint(1, this.#config.cert));
+      await delay(PERIOD, undefined, { signal });
+      const pair = await this.renew();
+      if (pair) use(pair);
+    };
+    const failed = (error: Error) => {
+      metrics.clientRenewErrors.inc();
+      log.error("Failed to rotate the client certificate; will retry", error);
+    };
+    return runRotation(waitAndRenew, failed, { interval: 0, signal });
   }
 
   /** Loads the kubeconfig, with the newer of its certificate and the stored one. */
   async #loadConfig(): Promise<RestConfig> {
     const config = await defaultConfig(this.#o.kubeconfig || undefined);
-    const both = readText(this.#file);
-    const isNewer = both !== undefined && config.cert !== undefined && lifetimePoint(0, both) >= lifetimePoint(0, config.cert);
-    return isNewer ? withPair(config, { cert: both, key: both }) : config;
+    const stored = this.#store.load();
+    const isNewer = stored !== undefined && config.cert !== undefined && lifetimePoint(0, stored.cert) >= lifetimePoint(0, config.cert);
+    return isNewer ? withPair(config, stored) : config;
   }
 
   async #bootstrap(): Promise<RestConfig> {
@@ -124,7 +120,7 @@ export class ClientCertificate {
         log.error("Failed to obtain a client certificate by TLS bootstrap; will retry", error),
       );
       if (pair) {
-        if (!existsSync(kubeconfig)) writePrivate(kubeconfig, kubeconfigText(config, this.#file));
+        if (!existsSync(kubeconfig)) writePrivate(kubeconfig, kubeconfigText(config, this.#store.path));
         return withPair(config, pair);
       }
       await delay(backoffDelay({ initial: FIRST_RETRY, max: PERIOD }, retries), undefined, { signal });
@@ -135,7 +131,7 @@ export class ClientCertificate {
     const transport = new HttpTransport(as, { userAgent: userAgentOf("kubelet") });
     const pair = await requestCertificate(transport, kubeletRequest(this.#o.nodeName), this.#o.signal).finally(() => transport.close());
     const until = new Date(lifetimePoint(1, pair.cert)).toISOString();
-    writePrivate(this.#file, pair.cert + pair.key);
+    this.#store.save(pair);
     log.info("Obtained a new client certificate", { until });
     return pair;
   }

@@ -1,8 +1,10 @@
-// Rotation deadlines and storage for the kubelet's client and serving certificates.
+// Certificate rotation by CSR (client-go's util/certificate), for the kubelet and for the other components of a joined node.
 import { X509Certificate } from "node:crypto";
 import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
-import { writeDurable } from "../../platform/files.ts";
+import { certificatesIn, type KeyPair } from "../../platform/crypto/certificate.ts";
+import { readText, writeDurable } from "../../platform/files.ts";
+import { type PollOptions, pollUntil } from "../../platform/time/wait.ts";
 
 /** Milliseconds between deadline checks. A single timer would not advance while the machine is suspended. */
 export const PERIOD = 30_000;
@@ -13,10 +15,41 @@ export function lifetimePoint(part: number, cert: string): number {
   return from.getTime() + part * (to.getTime() - from.getTime());
 }
 
-/** The fraction of the lifetime at which to rotate. Jitter spreads out nodes that joined together. */
-export const rotationFraction = (): number => 0.7 + 0.2 * Math.random();
-
 export function writePrivate(file: string, text: string): void {
   mkdirSync(dirname(file), { recursive: true });
   writeDurable(file, text, 0o600);
+}
+
+/** A certificate and its key in one file, so that they are replaced atomically. */
+export class CertificateStore {
+  readonly path: string;
+  /** The fraction of the lifetime at which to rotate. Jitter spreads out nodes that joined together. */
+  readonly #fraction = 0.7 + 0.2 * Math.random();
+
+  constructor(path: string) {
+    this.path = path;
+  }
+
+  load(): KeyPair | undefined {
+    const pem = readText(this.path);
+    return pem === undefined ? undefined : { cert: certificatesIn(pem).join("\n"), key: pem };
+  }
+
+  save({ cert, key }: KeyPair): void {
+    writePrivate(this.path, cert + key);
+  }
+
+  rotationDeadline(cert: string): number {
+    return lifetimePoint(this.#fraction, cert);
+  }
+}
+
+/** Calls `renew` at once and after each interval, until the signal aborts. Errors that follow the abort are dropped. */
+export async function runRotation(
+  renew: () => Promise<void>,
+  failed: (error: Error) => void | Promise<void>,
+  options: PollOptions,
+): Promise<void> {
+  if (!options.signal?.aborted)
+    await pollUntil(() => renew().catch((error) => (options.signal?.aborted ? undefined : failed(error))), options);
 }

@@ -4,14 +4,12 @@
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { resolve } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import type { ApiTransport } from "../../client/transport.ts";
-import { certificatesIn, type KeyPair } from "../../platform/crypto/certificate.ts";
-import { readText } from "../../platform/files.ts";
+import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import { logger } from "../../platform/log.ts";
 import { certificateExpiries, metrics } from "../model/metrics.ts";
 import { kubeletRequest, requestCertificate } from "./request.ts";
-import { lifetimePoint, PERIOD, rotationFraction, writePrivate } from "./rotation.ts";
+import { CertificateStore, lifetimePoint, PERIOD, runRotation } from "./rotation.ts";
 
 const log = logger("kubelet");
 
@@ -33,47 +31,39 @@ function coversHosts(cert: string, hosts: readonly string[]): boolean {
 
 export class ServingCertificate {
   readonly #o: ServingCertificateOptions;
-  /** The file with both the certificate and the key, so that they are replaced atomically. */
-  readonly #file: string;
-  readonly #due = rotationFraction();
+  readonly #store: CertificateStore;
   #cert: string | undefined;
 
   constructor(options: ServingCertificateOptions) {
     this.#o = options;
-    this.#file = resolve(options.certDir, "kubelet-server-current.pem");
+    this.#store = new CertificateStore(resolve(options.certDir, "kubelet-server-current.pem"));
   }
 
   /** Loads the stored certificate, and requests a new one if rotation is due or the addresses changed. */
   async renew(now = Date.now()): Promise<void> {
     const { transport, nodeName, hosts, signal } = this.#o;
     if (this.#cert === undefined) await this.#loadStored();
-    if (this.#cert !== undefined && now < lifetimePoint(this.#due, this.#cert) && coversHosts(this.#cert, hosts)) return;
+    if (this.#cert !== undefined && now < this.#store.rotationDeadline(this.#cert) && coversHosts(this.#cert, hosts)) return;
     const pair = await requestCertificate(transport, kubeletRequest(nodeName, hosts), signal);
     await this.#use(pair);
-    writePrivate(this.#file, pair.cert + pair.key);
+    this.#store.save(pair);
     log.info("Obtained a new serving certificate", { until: new Date(lifetimePoint(1, pair.cert)).toISOString() });
   }
 
   /** Rotates the certificate until the signal aborts. */
-  async rotate(): Promise<void> {
-    const { signal } = this.#o;
-    for (let wait = 0; !signal.aborted; wait = PERIOD) {
-      try {
-        await delay(wait, undefined, { signal });
-        await this.renew();
-      } catch (error) {
-        if (signal.aborted) return;
-        metrics.serverRenewErrors.inc();
-        log.error("Failed to obtain a serving certificate; will retry", error);
-      }
-    }
+  rotate(): Promise<void> {
+    const failed = (error: Error) => {
+      metrics.serverRenewErrors.inc();
+      log.error("Failed to obtain a serving certificate; will retry", error);
+    };
+    return runRotation(() => this.renew(), failed, { interval: PERIOD, signal: this.#o.signal });
   }
 
   async #loadStored(): Promise<void> {
-    const both = readText(this.#file);
-    if (both === undefined) return;
-    await this.#use({ cert: certificatesIn(both).join("\n"), key: both }).catch((error: unknown) =>
-      log.warn("Failed to load the stored serving certificate", { file: this.#file, err: error }),
+    const stored = this.#store.load();
+    if (!stored) return;
+    await this.#use(stored).catch((error: unknown) =>
+      log.warn("Failed to load the stored serving certificate", { file: this.#store.path, err: error }),
     );
   }
 
