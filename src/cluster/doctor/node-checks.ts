@@ -1,9 +1,9 @@
 // Whether pods can start on a machine with these facts. `up` refuses what is "missing", and prints the warnings.
+
+import { formatFreeSpace, GIB, MIB } from "../../platform/byte-size.ts";
 import { missing, ok, type Rule, warning } from "./finding.ts";
 import type { NodeFacts } from "./node-facts.ts";
 
-const GIB = 2 ** 30;
-const MIB = 2 ** 20;
 const MIN_INODES = 1000;
 const IN_CONTAINER = "a container needs --privileged";
 const notTested = warning("not tested, which needs root");
@@ -109,7 +109,7 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
   {
     name: "disk",
     evaluate: ({ clusterExists, disk: { free, files } }) => {
-      const text = `${free < GIB ? `${Math.floor(free / MIB)} MiB` : `${(free / GIB).toFixed(1)} GiB`} free for the data directory`;
+      const text = `${formatFreeSpace(free)} free for the data directory`;
       const advice = "free some space, or choose a --data-dir on another disk";
       // An existing cluster has to start, so that its user can delete what fills the disk.
       const full = clusterExists ? warning : missing;

@@ -2,6 +2,7 @@
 import { createPublicKey } from "node:crypto";
 import { existsSync, readdirSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { formatFreeSpace, MIB } from "../../platform/byte-size.ts";
 import { readText } from "../../platform/files.ts";
 import { expiryOf, pairIn, RENEW_BEFORE } from "../certificates/pki.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
@@ -10,7 +11,6 @@ import { isPlaneDir } from "../model/layout.ts";
 import { type Problem, problem } from "../model/problems.ts";
 
 const DAY = 86_400_000;
-const MIB = 2 ** 20;
 /** How many milliseconds before its expiry a certificate is reported. By then its renewal has failed for a day. */
 const warnBefore = { certificate: RENEW_BEFORE - DAY, ca: 90 * DAY };
 /** A pod needs a few dozen inodes. */
@@ -92,7 +92,7 @@ export function usageProblems(path: string, usage: Record<"bsize" | "blocks" | "
   const problems: Problem[] = [];
   // A file system without a limit reports a total of 0, as btrfs does for inodes.
   if (usage.blocks > 0 && free < bytes.warning)
-    problems.push(problem(free < bytes.error ? "DiskFull" : "DiskNearlyFull", path, `${Math.floor(free / MIB)} MiB`));
+    problems.push(problem(free < bytes.error ? "DiskFull" : "DiskNearlyFull", path, formatFreeSpace(free)));
   if (usage.files > 0 && usage.ffree < inodes.warning)
     problems.push(problem(usage.ffree < inodes.error ? "InodesExhausted" : "InodesLow", path, String(usage.ffree)));
   return problems;

@@ -1,10 +1,11 @@
 // `kubun image list`
 import { listNodeImages } from "../../cluster/images/nodes.ts";
+import { formatMebibytes } from "../../platform/byte-size.ts";
 import { columns } from "../../platform/text-table.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
 import { output } from "../model/shared-flags.ts";
-import { describeTransfers, mib } from "./progress.ts";
+import { describeTransfers } from "./progress.ts";
 import { openTarget } from "./targets.ts";
 
 export default command({
@@ -28,7 +29,7 @@ export default command({
       return;
     }
     const rows = images.flatMap((i) =>
-      (i.names.length > 0 ? i.names : ["<none>"]).map((name) => [name, i.id.slice(7, 19), mib(i.size), i.nodes.join(",")]),
+      (i.names.length > 0 ? i.names : ["<none>"]).map((name) => [name, i.id.slice(7, 19), formatMebibytes(i.size, 1), i.nodes.join(",")]),
     );
     const sorted = [["NAME", "ID", "SIZE", "NODES"], ...rows.sort((a, b) => (a[0]! < b[0]! ? -1 : 1))];
     // With a single node, the column that lists each image's nodes is omitted.

@@ -1,6 +1,7 @@
 // The progress line of a pull or an import on a terminal.
 import { createWriteStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
+import { formatMebibytes } from "../../platform/byte-size.ts";
 import { singleLine, withControls } from "../../platform/output.ts";
 import type { Transfer } from "../../runtime/images/transfers.ts";
 import type { ImageTarget } from "../../runtime/targets/target.ts";
@@ -14,12 +15,10 @@ interface Screen {
   write(data: Uint8Array): unknown;
 }
 
-export const mib = (bytes: number): string => `${(bytes / 2 ** 20).toFixed(1)} MiB`;
-
 export function describeTransfers(transfers: readonly Transfer[]): string {
   const sum = (key: "done" | "total") => transfers.reduce((bytes, transfer) => bytes + transfer[key], 0);
   const [done, total] = [sum("done"), sum("total")];
-  return total === 0 ? "" : `${mib(done)} of ${mib(total)} (${Math.floor((100 * done) / total)}%)`;
+  return total === 0 ? "" : `${formatMebibytes(done, 1)} of ${formatMebibytes(total, 1)} (${Math.floor((100 * done) / total)}%)`;
 }
 
 /** Shows "WHAT: STATE" until the work has ended, and then erases it. Shows nothing in a pipe or a log. */
@@ -55,7 +54,7 @@ export const withTransfers = <T>(what: string, nodes: ImageTarget, work: Promise
 /** Writes a stream to a file, from which every node can then read it. Returns its bytes. */
 export async function spool(what: string, source: AsyncIterable<Uint8Array>, file: string): Promise<number> {
   const output = createWriteStream(file, { mode: 0o600 });
-  await withProgress(what, () => mib(output.bytesWritten), pipeline(source, output));
+  await withProgress(what, () => formatMebibytes(output.bytesWritten, 1), pipeline(source, output));
   return output.bytesWritten;
 }
 

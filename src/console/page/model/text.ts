@@ -31,13 +31,6 @@ export const millicores = (cores: number): string => `${Math.ceil(cores * 1000)}
 /** "64Mi": mebibytes, as `kubectl top` writes them. */
 export const mebibytes = (bytes: number): string => `${Math.floor(bytes / 2 ** 20)}Mi`;
 
-/** "512 B", "3 KiB", "1.5 GiB" */
-export function size(bytes: number): string {
-  if (bytes >= 2 ** 30) return `${(bytes / 2 ** 30).toFixed(1)} GiB`;
-  if (bytes >= 2 ** 20) return `${Math.round(bytes / 2 ** 20)} MiB`;
-  return bytes >= 1024 ? `${Math.round(bytes / 1024)} KiB` : `${Math.round(bytes)} B`;
-}
-
 /** "1 pod", "2 pods" */
 export const count = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? "" : "s"}`;
 

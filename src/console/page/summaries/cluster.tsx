@@ -5,10 +5,11 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import { toNumber } from "../../../api/quantity.ts";
 import { totalOf, usageOf } from "../../../api/rules/machines.ts";
 import { podRequests } from "../../../api/rules/resources.ts";
+import { formatBytes } from "../../../platform/byte-size.ts";
 import { usageKey, useUsage } from "../client/metrics.ts";
 import { usePods } from "../client/workloads.ts";
 import { isFinished } from "../model/health.ts";
-import { millicores, size } from "../model/text.ts";
+import { millicores } from "../model/text.ts";
 import { lastSeen } from "../ui/events.tsx";
 import { ago, chips, Meter, Ref, ref, stacked, TableCard } from "../ui/parts.tsx";
 import { linkTo } from "../ui/route.ts";
@@ -56,11 +57,11 @@ export const node: Summary<core.Node> = {
           columns={["Resource", "Allocatable", "Requested by pods", "Used on the machine"]}
           rows={[
             row("CPU", "cpu", millicores),
-            row("Memory", "memory", size),
+            row("Memory", "memory", formatBytes),
             ["Pods", maxPods, share("Pods", active?.length, Number(maxPods), String)],
             ...Object.entries(others)
               .filter(([, amount]) => amount !== "0")
-              .map(([name, amount]) => [name, /storage|hugepages/.test(name) ? size(toNumber(amount)) : amount]),
+              .map(([name, amount]) => [name, /storage|hugepages/.test(name) ? formatBytes(toNumber(amount)) : amount]),
           ]}
         />
         <PodTable pods={pods} namespace={undefined} />

@@ -5,8 +5,8 @@ import type * as autoscaling from "../../../api/gen/autoscaling/v2.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type * as policy from "../../../api/gen/policy/v1.ts";
 import { toNumber } from "../../../api/quantity.ts";
+import { formatBytes } from "../../../platform/byte-size.ts";
 import { selectorText } from "../client/workloads.ts";
-import { size } from "../model/text.ts";
 import { ago, Card, Meter, Ref, TableCard } from "../ui/parts.tsx";
 import { Pods, UsedBy } from "./pod-list.tsx";
 import type { Summary } from "./summary-parts.ts";
@@ -43,7 +43,7 @@ function Entry({ name, bytes, isSecret }: EntryProps) {
     <div class="entry">
       <div class="bar">
         <h3>{name}</h3>
-        <small>{`${size(bytes.length)}${text === undefined ? ", binary, shown as base64" : ""}`}</small>
+        <small>{`${formatBytes(bytes.length)}${text === undefined ? ", binary, shown as base64" : ""}`}</small>
         <div class="actions">
           {isSecret && (
             <button type="button" aria-label={`${isShown ? "Hide" : "Reveal"} ${name}`} onClick={() => setShown(!isShown)}>

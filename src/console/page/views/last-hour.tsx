@@ -1,9 +1,9 @@
 /** @jsxImportSource preact */
 // Charts of the cluster's metrics over the last hour.
 import { useMemo } from "preact/hooks";
+import { formatBytes } from "../../../platform/byte-size.ts";
 import { usePolled } from "../client/objects.ts";
 import { callCluster } from "../client/rpc.ts";
-import { size } from "../model/text.ts";
 import { Chart } from "../ui/chart.tsx";
 import { Alert, Card } from "../ui/parts.tsx";
 
@@ -25,7 +25,7 @@ interface Metric {
 
 const metrics: readonly Metric[] = [
   { title: "CPU (cores)", of: "cpu", format: number(1), isOptional: true },
-  { title: "Memory", of: "memory", format: size, isOptional: true },
+  { title: "Memory", of: "memory", format: formatBytes, isOptional: true },
   { title: "Pods", of: "pods", format: number(0) },
   { title: "API requests per second", of: "requests", format: number(1) },
   { title: "API latency (mean)", of: "requestLatency", format: number(1, " ms") },

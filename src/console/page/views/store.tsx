@@ -1,9 +1,10 @@
 /** @jsxImportSource preact */
 // etcd's members, and whether the apiserver's own checks succeed.
+
+import { formatBytes } from "../../../platform/byte-size.ts";
 import { type ApiError, request } from "../client/api.ts";
 import { usePolled } from "../client/objects.ts";
 import { callCluster } from "../client/rpc.ts";
-import { size } from "../model/text.ts";
 import { Alert, Badge, Card, Table } from "../ui/parts.tsx";
 
 /** Milliseconds. */
@@ -43,7 +44,9 @@ export function StoreMembers() {
   return (
     <Card
       title="etcd"
-      aside={value && <small>{`Version ${version}, ${size(Number(bytes))}, linearizable read in ${milliseconds(readLatency)}`}</small>}
+      aside={
+        value && <small>{`Version ${version}, ${formatBytes(Number(bytes))}, linearizable read in ${milliseconds(readLatency)}`}</small>
+      }
     >
       <Alert of={problem} />
       {errors.map((message) => (

@@ -2,13 +2,14 @@
 // CPU and memory of the cluster's machines.
 import type * as core from "../../../api/gen/core/v1.ts";
 import { type Machine, machinesOf, totalOf } from "../../../api/rules/machines.ts";
+import { formatBytes } from "../../../platform/byte-size.ts";
 import { usageKey, useUsage } from "../client/metrics.ts";
-import { count, size } from "../model/text.ts";
+import { count } from "../model/text.ts";
 import { Meter, ref, stacked, TableCard } from "../ui/parts.tsx";
 
 const resources = [
   { title: "CPU", name: "cpu", format: (cores: number) => cores.toFixed(1), unit: " cores" },
-  { title: "Memory", name: "memory", format: size, unit: "" },
+  { title: "Memory", name: "memory", format: formatBytes, unit: "" },
 ] as const;
 
 /** The list is empty if the cluster has no metrics. */
