@@ -76,21 +76,22 @@ function resizeRefusal(
   pod: coreV1.Pod,
   held: coreV1.Pod,
   others: readonly coreV1.Pod[],
-  place: AdmissionContext,
+  admission: AdmissionContext,
 ): PendingResize | undefined {
   if (isStaticPod(pod)) return { reason: "Infeasible", message: "In-place resize of static-pods is not supported" };
-  if (place.noVolumeResize && resizesMemoryVolume(held.spec, pod.spec))
-    return { reason: "Infeasible", message: `Memory-backed emptyDir volume resize ${place.noVolumeResize}` };
-  if (place.pinnedBy && podQos(pod) === "Guaranteed" && withAllocation(pod, allocationOf(held)) !== pod)
-    return { reason: "Infeasible", message: `Resize is infeasible for Guaranteed Pods alongside ${place.pinnedBy}` };
-  if (changesSwap(pod, held, place)) return { reason: "Infeasible", message: "In-place resize of containers with swap is not supported." };
+  if (admission.noVolumeResize && resizesMemoryVolume(held.spec, pod.spec))
+    return { reason: "Infeasible", message: `Memory-backed emptyDir volume resize ${admission.noVolumeResize}` };
+  if (admission.pinnedBy && podQos(pod) === "Guaranteed" && withAllocation(pod, allocationOf(held)) !== pod)
+    return { reason: "Infeasible", message: `Resize is infeasible for Guaranteed Pods alongside ${admission.pinnedBy}` };
+  if (changesSwap(pod, held, admission))
+    return { reason: "Infeasible", message: "In-place resize of containers with swap is not supported." };
   const wants = podRequests(pod.spec);
   for (const name of ["memory", "cpu"] as const) {
-    const [requested, capacity] = [wants.get(name) ?? 0, amount(name, place.allocatable[name])];
+    const [requested, capacity] = [wants.get(name) ?? 0, amount(name, admission.allocatable[name])];
     if (requested <= capacity) continue;
     return { reason: "Infeasible", message: `Node didn't have enough capacity: ${name}, requested: ${requested}, capacity: ${capacity}` };
   }
-  const refused = admissionFailure(pod, others, place);
+  const refused = admissionFailure(pod, others, admission);
   return refused && { reason: "Deferred", message: refused.message };
 }
 
@@ -128,10 +129,10 @@ export class Allocations {
   }
 
   /** Allocates an updated pod's resources if they fit beside the other pods. */
-  allocate(pod: coreV1.Pod, others: readonly coreV1.Pod[], place: AdmissionContext): AllocationResult {
+  allocate(pod: coreV1.Pod, others: readonly coreV1.Pod[], admission: AdmissionContext): AllocationResult {
     const held = this.#held(pod);
     if (held === pod) return { pod };
-    const pending = resizeRefusal(pod, held, others, place);
+    const pending = resizeRefusal(pod, held, others, admission);
     if (pending) return { pod: held, pending };
     this.#allocated.set(pod.metadata.uid!, allocationOf(pod));
     this.#sizeLimits.set(pod.metadata.uid!, sizeLimitsOf(pod));

@@ -24,7 +24,7 @@ import { historyOptions } from "../model/history-settings.ts";
 import { readIngressPorts } from "../model/ingress-ports.ts";
 import { type ClusterSpec, isEnabled, storageOptions } from "../model/spec.ts";
 import { LeaderElected } from "./leader-elected.ts";
-import { type Measured, Monitoring, monitoredComponents } from "./monitoring.ts";
+import { type MetricsProvider, Monitoring, monitoredComponents } from "./monitoring.ts";
 
 /** Where and how one instance of the control plane runs. */
 export interface Placement extends Files {
@@ -68,30 +68,30 @@ const configuration = () => import("../components/plane.ts");
 const warnAs = (component: string) => (warning: string) => logger(component).warn(warning);
 
 /** Resolves when the API server serves, and the controllers and the scheduler run or stand for election. */
-export async function controlPlane(spec: ClusterSpec, pki: PlanePki, store: StoreClient, place: Placement): Promise<RunningPlane> {
-  const { group, candidate } = place;
-  const hosts = describeHosts(place.listen.map(({ host }) => host));
+export async function controlPlane(spec: ClusterSpec, pki: PlanePki, store: StoreClient, placement: Placement): Promise<RunningPlane> {
+  const { group, candidate } = placement;
+  const hosts = describeHosts(placement.listen.map(({ host }) => host));
   const api = await group.start(
-    place.apiServer ?? (await createApiServer(spec, pki, store, place)),
+    placement.apiServer ?? (await createApiServer(spec, pki, store, placement)),
     ({ address }) => `${address}  ${hosts}`,
   );
   // An API server with its own flags may use authorization modes that grant the controllers nothing.
-  const always = [...(place.apiServer ? ["system:masters"] : []), "system:authenticated"];
+  const always = [...(placement.apiServer ? ["system:masters"] : []), "system:authenticated"];
   const transport = (name: string, ...groups: string[]) => api.transport({ name, groups: [...groups, ...always] });
   const [controllers, scheduler] = await Promise.all([
-    controllersOf(spec, pki, transport, place),
-    place.controllerOptions?.controllers ? undefined : schedulerOf(spec, transport, place),
-    place.serving?.(api),
+    controllersOf(spec, pki, transport, placement),
+    placement.controllerOptions?.controllers ? undefined : schedulerOf(spec, transport, placement),
+    placement.serving?.(api),
   ]);
   const monitoring = new Monitoring();
   const elected = Object.entries({
     "kube-controller-manager": monitoring.track(controllers),
     ...(scheduler && { "kube-scheduler": monitoring.track(scheduler) }),
-    ...(spec.network?.name === "calico" ? { "calico-kube-controllers": await calicoControllersOf(transport, place) } : {}),
+    ...(spec.network?.name === "calico" ? { "calico-kube-controllers": await calicoControllersOf(transport, placement) } : {}),
   }).map(([name, make]) => new LeaderElected({ name, lease: name, identity: candidate, transport: transport(`system:${name}`), make }));
   await group.startTogether(elected);
   api.colocated.push(...elected);
-  for (const port of await monitoring.ports(spec, pki, place, elected, transport)) {
+  for (const port of await monitoring.ports(spec, pki, placement, elected, transport)) {
     group.adopt(port);
     await port.start();
   }
@@ -106,11 +106,11 @@ const consoleFacts = ({ name, id, path }: ClusterSpec & { id?: string; path?: st
 });
 
 /** An API server that is not started yet. It follows the renewals of its certificates. */
-export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: StoreClient, place: Placement): Promise<ApiServer> {
+export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: StoreClient, placement: Placement): Promise<ApiServer> {
   // Imported lazily, so that a cluster's start can generate keys before the whole API server has loaded.
   const { ApiServer, proxiedHeaders } = await import("../../apiserver/mod.ts");
   const { serving, kubeletClient, frontProxy, serviceAccountKeys: keys, trusted = pki.ca.cert } = pki;
-  const { listen, advertiseAddress, clock } = place;
+  const { listen, advertiseAddress, clock } = placement;
   const base: ApiServerOptions = {
     store,
     ...storageOptions(spec),
@@ -123,7 +123,7 @@ export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: S
     peers: frontProxy && { ca: trusted },
     requestHeaders: frontProxy && { ...proxiedHeaders, clientCa: frontProxy.ca, allowedNames: [PROXY_NAME] },
     serviceAccount: {
-      issuer: place.issuer ?? `https://kubernetes.default.svc.${spec.clusterDomain}`,
+      issuer: placement.issuer ?? `https://kubernetes.default.svc.${spec.clusterDomain}`,
       signingKeyPem: keys.privateKey,
       publicKeysPem: keys.publicKey.split(/(?=-----BEGIN)/),
     },
@@ -132,13 +132,13 @@ export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: S
     generation: spec.generation,
     enabledAdmission: ["NodeRestriction"],
     explainers,
-    history: historyOptions(spec, place.historyDir),
+    history: historyOptions(spec, placement.historyDir),
     console: isEnabled(spec, "console") ? (request) => serveConsole(request, () => consoleFacts(spec)) : undefined,
-    testing: place.testing,
+    testing: placement.testing,
     now: clock && (() => clock.now()),
   };
   const hasArguments = spec.apiServerArgs?.length || spec.encryptionKey;
-  const own = hasArguments ? await (await configuration()).apiServerOptionsOf(spec, base, place, warnAs("kube-apiserver")) : {};
+  const own = hasArguments ? await (await configuration()).apiServerOptionsOf(spec, base, placement, warnAs("kube-apiserver")) : {};
   const api = new ApiServer({ ...base, ...own });
   serving?.onRenewed((pair) => api.useCertificate(pair));
   kubeletClient?.onRenewed((pair) => api.useClientCertificate("kubelet", pair));
@@ -148,7 +148,12 @@ export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: S
 
 type Transports = RunningPlane["transport"];
 
-async function controllersOf(spec: ClusterSpec, pki: PlanePki, transport: Transports, place: Placement): Promise<() => Measured> {
+async function controllersOf(
+  spec: ClusterSpec,
+  pki: PlanePki,
+  transport: Transports,
+  placement: Placement,
+): Promise<() => MetricsProvider> {
   const own = spec.controllerManagerArgs?.length
     ? await (await configuration()).controllerOptionsOf(spec, warnAs("kube-controller-manager"))
     : undefined;
@@ -164,13 +169,13 @@ async function controllersOf(spec: ClusterSpec, pki: PlanePki, transport: Transp
       loadBalancerCidr: isEnabled(spec, "load-balancers") ? rangesOf(spec, "serviceCidr").join() : "",
       loadBalancerNodeIp: (spec.loadBalancerAddress === "node" ? nodeAddress(familyOf(spec.serviceCidr)) : spec.loadBalancerAddress) ?? "",
       loadBalancerClaims:
-        spec.network?.name === "calico" ? new LoadBalancerClaims(transport("system:kube-controller-manager"), place.clock) : undefined,
-      components: monitoredComponents(spec, place),
+        spec.network?.name === "calico" ? new LoadBalancerClaims(transport("system:kube-controller-manager"), placement.clock) : undefined,
+      components: monitoredComponents(spec, placement),
       ...featuresOf(spec),
-      clock: place.clock,
-      transportAs: (own?.usesAccounts ?? place.usesAccounts) ? asAccount : undefined,
+      clock: placement.clock,
+      transportAs: (own?.usesAccounts ?? placement.usesAccounts) ? asAccount : undefined,
       ...own,
-      ...place.controllerOptions,
+      ...placement.controllerOptions,
     });
 }
 
@@ -179,10 +184,10 @@ async function calicoControllersOf(transport: Transports, { clock }: Placement):
   return () => new KubeControllers({ transport: transport("system:calico-kube-controllers"), clock });
 }
 
-async function schedulerOf(spec: ClusterSpec, transport: Transports, place: Placement): Promise<() => Measured> {
+async function schedulerOf(spec: ClusterSpec, transport: Transports, placement: Placement): Promise<() => MetricsProvider> {
   const { Scheduler } = await import("../../scheduler/mod.ts");
   const hasArguments = spec.schedulerArgs?.length || spec.schedulerConfig;
-  const create = hasArguments ? await (await configuration()).schedulerFactoryOf(spec, place, warnAs("kube-scheduler")) : undefined;
-  const options = { transport: transport("system:kube-scheduler"), ...featuresOf(spec), clock: place.clock };
+  const create = hasArguments ? await (await configuration()).schedulerFactoryOf(spec, placement, warnAs("kube-scheduler")) : undefined;
+  const options = { transport: transport("system:kube-scheduler"), ...featuresOf(spec), clock: placement.clock };
   return () => create?.(options) ?? new Scheduler(options);
 }

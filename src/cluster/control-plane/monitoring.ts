@@ -9,7 +9,7 @@ import type { PlanePki } from "../certificates/plane-pki.ts";
 import { isWildcard } from "../model/bind-address.ts";
 import { type ClusterSpec, isEnabled } from "../model/spec.ts";
 
-export interface Measured extends Component {
+export interface MetricsProvider extends Component {
   readonly name: "kube-controller-manager" | "kube-scheduler";
   readonly metrics: MetricSource;
   readonly described: ComponentInfo;
@@ -28,17 +28,17 @@ const podFacingAddress = ({ monitored, listen, advertiseAddress }: MonitoringOpt
   monitored && listen.some(({ host }) => isWildcard(host) || host === advertiseAddress) ? advertiseAddress : undefined;
 
 /** The components that pods can scrape. */
-export function monitoredComponents(spec: ClusterSpec, place: MonitoringOptions): MonitoredComponent[] {
-  if (podFacingAddress(place) === undefined) return [];
+export function monitoredComponents(spec: ClusterSpec, options: MonitoringOptions): MonitoredComponent[] {
+  if (podFacingAddress(options) === undefined) return [];
   const others = ["kube-controller-manager", "kube-scheduler", "kube-proxy"] as const;
   return ["kube-dns", ...(isEnabled(spec, "metrics-endpoints") ? others : [])];
 }
 
 /** The instances of the two components. Under leader election, each term has a new one. */
 export class Monitoring {
-  readonly #current = new Map<Measured["name"], Measured>();
+  readonly #current = new Map<MetricsProvider["name"], MetricsProvider>();
 
-  track(make: () => Measured): () => Component {
+  track(make: () => MetricsProvider): () => Component {
     return () => {
       const component = make();
       this.#current.set(component.name, component);
@@ -53,15 +53,15 @@ export class Monitoring {
   async ports(
     spec: ClusterSpec,
     { serving, ca, trusted = ca.cert }: PlanePki,
-    place: MonitoringOptions,
+    options: MonitoringOptions,
     members: readonly Component[],
     transport: (user: string) => ApiTransport,
   ): Promise<Component[]> {
-    if (!place.monitored || !serving || !isEnabled(spec, "metrics-endpoints")) return [];
+    if (!options.monitored || !serving || !isEnabled(spec, "metrics-endpoints")) return [];
     const { MetricsPort } = await import("./metrics-port.ts");
-    const hosts = [...new Set(["127.0.0.1", podFacingAddress(place) ?? "127.0.0.1"])];
+    const hosts = [...new Set(["127.0.0.1", podFacingAddress(options) ?? "127.0.0.1"])];
     const hasArguments = spec.schedulerArgs?.length || spec.controllerManagerArgs?.length;
-    const settings = hasArguments ? await (await import("../components/plane.ts")).portSettingsOf(spec, place) : undefined;
+    const settings = hasArguments ? await (await import("../components/plane.ts")).portSettingsOf(spec, options) : undefined;
     return Array.from(this.#current.keys(), (name) => {
       const member = members.find((m) => m.name === name)!;
       const source = () => this.#current.get(name)!.metrics;

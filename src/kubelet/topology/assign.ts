@@ -128,9 +128,9 @@ class Assigner {
     const fewest = [...demand].map(([resource, n]) => sets.find((nodes) => has(this.#supply, resource, nodes) >= n)?.length);
     // A preferred set has no more nodes than each resource would need on an idle machine.
     const isPreferred = ({ length }: number[]) => fewest.every((n) => n === length) && (policy !== "single-numa-node" || length === 1);
-    const fitting = this.#feasibleNodeSets(demand, pool);
-    const preferred = fitting.find(isPreferred);
-    if (preferred || policy === "best-effort") return preferred ?? fitting[0];
+    const feasible = this.#feasibleNodeSets(demand, pool);
+    const preferred = feasible.find(isPreferred);
+    if (preferred || policy === "best-effort") return preferred ?? feasible[0];
     throw new Unassignable("TopologyAffinityError", "Resources cannot be allocated with Topology locality");
   }
 
