@@ -90,5 +90,5 @@ export async function openNamedNodes(dir: DataDir, cluster: ClusterFile, names: 
     nodes.push(stack.use(await openNode(dir, cluster, home)));
   }
   const opened = stack.move();
-  return { ...onEvery(nodes[0]!, nodes.slice(1)), [Symbol.asyncDispose]: () => opened.disposeAsync() };
+  return { ...combineNodes(nodes[0]!, nodes.slice(1)), [Symbol.asyncDispose]: () => opened.disposeAsync() };
 }
