@@ -23,6 +23,7 @@ export default async function wholeTasks({ quick, only }: BenchOptions): Promise
   for (const task of chosen) {
     const lines = new Lines("tasks");
     const run = await task.prepare(quick);
+    if (!run) continue;
     for (let round = 0; round < (quick ? 1 : task.rounds); round++)
       for (const side of upstream ? [ours, upstream] : [ours])
         await run(side, (value, metric, unit, aim = "") => {

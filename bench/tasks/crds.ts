@@ -1,23 +1,13 @@
-// Installing the CRDs of published projects with kubectl, until discovery lists all of them.
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+// Installing the user's CRDs with kubectl, until discovery lists all of them.
+import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseAllDocuments } from "yaml";
+import { UsageError } from "../../src/api/options/usage-error.ts";
 import { mustRun } from "../../src/platform/process.ts";
+import { readTextFile } from "../../src/platform/text-file.ts";
 import { kubectl135 } from "../../test/e2e/support/tools.ts";
 import { until } from "../processes.ts";
-import { moduleDirectory } from "./go-modules.ts";
 import { connect, measure, scratchDirectory, type Task, TIMEOUT } from "./task.ts";
-
-/** Go modules, and the directory of their CRDs. */
-const sources = [
-  ["github.com/cert-manager/cert-manager@v1.21.1", "deploy/crds"],
-  ["sigs.k8s.io/gateway-api@v1.5.1", "config/crd/experimental"],
-  ["istio.io/api@v1.31.1", "kubernetes"],
-  ["github.com/prometheus-operator/prometheus-operator@v0.92.1", "example/prometheus-operator-crd"],
-  ["sigs.k8s.io/cluster-api@v1.14.2", "core/config/crd/bases"],
-  ["sigs.k8s.io/kueue@v0.17.0", "config/components/crd/bases"],
-  ["github.com/external-secrets/external-secrets@v0.16.2", "config/crds/bases"],
-] as const;
 
 interface Definition {
   kind: string;
@@ -25,16 +15,12 @@ interface Definition {
   spec: { group: string; names: { plural: string } };
 }
 
-/** Returns `count` CRDs. If too few are published, they are repeated in other API groups. */
-async function definitions(count: number): Promise<Definition[]> {
-  const published: Definition[] = [];
-  for (const [module, path] of sources) {
-    if (published.length >= count) break;
-    const dir = join(await moduleDirectory(module), path);
-    const files = readdirSync(dir).filter((file) => file.endsWith(".yaml"));
-    const objects = files.sort().flatMap((file) => parseAllDocuments(readFileSync(join(dir, file), "utf8")).map((d) => d.toJS()));
-    published.push(...objects.filter((object) => object?.kind === "CustomResourceDefinition"));
-  }
+/** Returns `count` CRDs from the manifests below a directory. If it has too few, they are repeated in other API groups. */
+function definitions(dir: string, count: number): Definition[] {
+  const files = readdirSync(dir, { recursive: true, encoding: "utf8" }).filter((file) => /\.(ya?ml|json)$/.test(file));
+  const objects = files.sort().flatMap((file) => parseAllDocuments(readTextFile(join(dir, file))).map((document) => document.toJS()));
+  const published: Definition[] = objects.filter((object) => object?.kind === "CustomResourceDefinition");
+  if (published.length === 0) throw new UsageError(`KUBUN_CRDS: ${dir} has no CustomResourceDefinition`);
   console.error(`${Math.min(count, published.length)} of the ${count} CRDs are distinct`);
   return Array.from({ length: count }, (_, i) => {
     const { metadata, spec, ...rest } = published[i % published.length]!;
@@ -48,8 +34,10 @@ export const crds: Task = {
   name: "crds",
   rounds: 1,
   async prepare(quick) {
+    const manifests = process.env.KUBUN_CRDS;
+    if (!manifests) return void console.error("without the task crds: KUBUN_CRDS names no directory of CRDs");
     const kubectl = kubectl135();
-    const items = await definitions(quick ? 15 : 300);
+    const items = definitions(manifests, quick ? 15 : 300);
     return async (side, report) => {
       await using parts = new AsyncDisposableStack();
       const dir = scratchDirectory(parts);

@@ -1,38 +1,28 @@
-// Two of controller-runtime's own test suites, unchanged. Each starts etcd and
-// kube-apiserver through envtest, runs its specs and stops them.
-import { existsSync } from "node:fs";
-import { basename, join } from "node:path";
+// The user's compiled Go test suites, unchanged. Each starts etcd and kube-apiserver through envtest, runs and stops them.
+import { basename, delimiter, dirname, resolve } from "node:path";
 import { mustRun } from "../../src/platform/process.ts";
-import { root } from "../cluster.ts";
-import { moduleDirectory } from "./go-modules.ts";
 import { scratchDirectory, secondsOf, type Task } from "./task.ts";
-
-/** The release for Kubernetes 1.35. */
-const VERSION = "v0.23.3";
-const built = join(root, `.cache/tools/controller-runtime-${VERSION}/`);
-/** A short one, and one with hundreds of specs. */
-const suites = ["pkg/controller/controllerutil", "pkg/client"];
-
-const programOf = (suite: string) => join(built, `${basename(suite)}.test`);
 
 export const envtest: Task = {
   name: "envtest",
-  rounds: 3,
+  rounds: 7,
   async prepare(quick) {
-    const source = await moduleDirectory(`sigs.k8s.io/controller-runtime@${VERSION}`);
-    if (!suites.map(programOf).every(existsSync))
-      await mustRun(["go", "test", "-c", "-vet=off", "-o", built, ...suites.map((suite) => `./${suite}`)], { cwd: source });
+    const suites = process.env.KUBUN_ENVTEST_SUITES?.split(delimiter).filter(Boolean) ?? [];
+    if (suites.length === 0) return void console.error("without the task envtest: KUBUN_ENVTEST_SUITES lists no output of 'go test -c'");
     return async (side, report) => {
       await using parts = new AsyncDisposableStack();
       const assets = scratchDirectory(parts);
       await side.writeAssets(assets);
-      const env = { ...process.env, KUBEBUILDER_ASSETS: assets, KUBEBUILDER_CONTROLPLANE_START_TIMEOUT: "2m" };
-      for (const suite of quick ? suites.slice(0, 1) : suites) {
-        let output = "";
-        const seconds = await secondsOf(async () => {
-          output = await mustRun([programOf(suite), "-ginkgo.no-color", "-ginkgo.seed=1"], { cwd: join(source, suite), env });
-        });
-        report(seconds, `envtest suite ${suite}, ${/(\d+) Passed/.exec(output)![1]} specs`, "s", "5 times upstream's");
+      const env = {
+        ...process.env,
+        KUBEBUILDER_ASSETS: assets,
+        KUBEBUILDER_CONTROLPLANE_START_TIMEOUT: "2m",
+        USE_EXISTING_CLUSTER: "false",
+      };
+      for (const [i, suite] of (quick ? suites.slice(0, 1) : suites).entries()) {
+        // Suites find their CRDs relative to their package's directory.
+        const seconds = await secondsOf(() => mustRun([resolve(suite)], { cwd: dirname(suite), env }));
+        report(seconds, `envtest suite ${i + 1}, ${basename(suite)}`, "s", "6 times upstream's");
       }
     };
   },

@@ -30,8 +30,8 @@ export type Report = (value: number, metric: string, unit: string, aim?: string)
 export interface Task {
   name: string;
   rounds: number;
-  /** Fetches what it needs, and returns one round for one side. */
-  prepare(quick: boolean): Promise<(side: Side, report: Report) => Promise<void>>;
+  /** Returns one round for one side, or undefined if the input for the task is missing. */
+  prepare(quick: boolean): Promise<((side: Side, report: Report) => Promise<void>) | undefined>;
 }
 
 /** Seconds. */
