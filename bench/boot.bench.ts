@@ -1,9 +1,13 @@
-// Measures the time to a Ready cluster, the time from apply to the first response, and idle memory. It has no peer to compare with.
+// Measures the time to a Ready cluster, the time from apply to the first response, and idle memory. Its peer is an earlier commit.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { clusterMiB, kubun, ok, root } from "./cluster.ts";
-import { type BenchOptions, type Row, spread } from "./report.ts";
+import { UsageError } from "../src/api/options/usage-error.ts";
+import { executable } from "../src/testing/executable.ts";
+import { checkOutRelease, releaseInHistory } from "../test/e2e/support/release.ts";
+import { clusterMiB, ok, root } from "./cluster.ts";
+import { Lines } from "./lines.ts";
+import type { BenchOptions, Row } from "./report.ts";
 
 interface Figures {
   ready: number;
@@ -17,7 +21,8 @@ interface Figures {
 /** Milliseconds after which an idle cluster has released its JIT code. */
 const IDLE_TIME = 20_000;
 
-async function once(waitsForIdle: boolean): Promise<Figures> {
+async function once(program: string, waitsForIdle: boolean): Promise<Figures> {
+  const kubun = (...args: string[]): Promise<string> => ok([program, ...args]);
   const dir = mkdtempSync(join(tmpdir(), "kubun-bench-"));
   const data = join(dir, "data");
   const flags = [`--data-dir=${data}`, "--port=0", "--pod-cidr=10.245.0.0/16", "--service-cidr=10.97.0.0/16", "--runtime=embedded"];
@@ -62,24 +67,34 @@ async function once(waitsForIdle: boolean): Promise<Figures> {
   }
 }
 
-export default async function boot({ quick }: BenchOptions): Promise<Row[]> {
-  const runs: Figures[] = [];
-  for (let i = 0; i < (quick ? 3 : 5); i++) runs.push(await once(!quick || i === 0));
-  const row = (metric: string, unit: string, pick: (f: Figures) => number | undefined, aim: string): Row => ({
-    name: "boot",
-    metric,
-    unit,
-    ours: spread(runs.flatMap((run) => pick(run) ?? [])),
-    peer: null,
-    peerValue: null,
-    ratio: null,
-    aim,
-  });
-  return [
-    row("from nothing to every component ready and the node Ready", "s", (f) => f.ready, "< 1, goal 0.5"),
-    row("the same with an existing data directory", "s", (f) => f.restart, "< 1, goal 0.5"),
-    row("from kubectl apply to the first served request", "s", (f) => f.served, "< 1, goal 0.5"),
-    row("memory (PSS) of all of kubun's processes, idle", "MiB", (f) => f.memory, "< 150, goal 100"),
-    row("the same after 20 s of quiet", "MiB", (f) => f.idleMemory, "< 150, goal 100"),
-  ];
+const metrics: readonly [figure: keyof Figures, title: string, unit: string, aim: string][] = [
+  ["ready", "from nothing to every component ready and the node Ready", "s", "< 1, goal 0.5"],
+  ["restart", "the same with an existing data directory", "s", "< 1, goal 0.5"],
+  ["served", "from kubectl apply to the first served request", "s", "< 1, goal 0.5"],
+  ["memory", "memory (PSS) of all of kubun's processes, idle", "MiB", "< 150, goal 100"],
+  ["idleMemory", "the same after 20 s of quiet", "MiB", "< 150, goal 100"],
+];
+
+/** Returns the path of a commit's executable, which is deleted with `cleanup`. */
+async function compileCommit(commit: string, cleanup: AsyncDisposableStack): Promise<string> {
+  const [need, isMet] = await releaseInHistory(commit);
+  if (!isMet) throw new UsageError(`--baseline needs ${need}`);
+  const { dir, program } = cleanup.use(await checkOutRelease(commit));
+  await ok([program[0]!, join(dir, "scripts/build.ts")]);
+  return join(dir, "dist/kubun");
+}
+
+export default async function boot({ quick, baseline }: BenchOptions): Promise<Row[]> {
+  await using cleanup = new AsyncDisposableStack();
+  const programs = baseline ? [executable, await compileCommit(baseline, cleanup)] : [executable];
+  const lines = new Lines("boot");
+  for (let round = 0; round < (quick ? 3 : 7); round++)
+    for (const program of programs) {
+      const figures = await once(program, !quick || round === 0);
+      for (const [figure, ...metric] of metrics) {
+        const value = figures[figure];
+        if (value !== undefined) lines.add(program === executable, value, ...metric, false);
+      }
+    }
+  return lines.rows(`kubun at ${baseline}`);
 }

@@ -28,6 +28,8 @@ export interface BenchOptions {
   quick: boolean;
   /** Matches the names of the workloads to run, in benchmarks that name theirs. */
   only: RegExp;
+  /** An earlier commit that `boot` is compared with, or "". */
+  baseline: string;
 }
 
 export type Benchmark = (options: BenchOptions) => Promise<Row[]>;

@@ -1,4 +1,4 @@
-// `bun run bench NAME… [--quick] [--only REGEX] [--json FILE]`: runs the named
+// `bun run bench NAME… [--quick] [--only REGEX] [--baseline COMMIT] [--json FILE]`: runs the named
 // benchmarks, or all of them.
 import { readdirSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
@@ -11,6 +11,7 @@ import { type Benchmark, type Row, table } from "./report.ts";
 const flags = {
   quick: bool(false, "end within a minute"),
   only: text("REGEX", "", "of api, tasks and scheduler, run only the workloads whose names match"),
+  baseline: text("COMMIT", "", "compare boot with the executable of this commit"),
   json: text("FILE", "", "write the rows there too"),
 };
 
@@ -22,18 +23,25 @@ const names = readdirSync(import.meta.dirname)
 try {
   const { values, args, help } = parseFlags({ name: "bench", flags, maxArguments: names.length }, process.argv.slice(2));
   if (help) {
-    console.log(`bun run bench [NAME…] [--quick] [--only REGEX] [--json FILE]\n\nBenchmarks: ${names.join(", ")}`);
+    console.log(`bun run bench [NAME…] [--quick] [--only REGEX] [--baseline COMMIT] [--json FILE]\n\nBenchmarks: ${names.join(", ")}`);
     process.exit(0);
   }
   const unknown = args.find((a) => !names.includes(a));
   if (unknown !== undefined) throw new UsageError(`no benchmark ${JSON.stringify(unknown)}; there are: ${names.join(", ")}`);
+  if (values.baseline && args.length > 0 && !args.includes("boot")) throw new UsageError("--baseline applies only to the benchmark boot");
   installPackages(benchPackages);
   await new ExecutableCache(join(import.meta.dirname, "..")).build();
   const rows: Row[] = [];
   for (const name of args.length > 0 ? args : names) {
     console.error(`bench ${name} ...`);
     const { default: benchmark } = (await import(join(import.meta.dirname, `${name}.bench.ts`))) as { default: Benchmark };
-    rows.push(...(await benchmark({ quick: values.quick as boolean, only: new RegExp(values.only as string) })));
+    rows.push(
+      ...(await benchmark({
+        quick: values.quick as boolean,
+        only: new RegExp(values.only as string),
+        baseline: values.baseline as string,
+      })),
+    );
   }
   console.log(table(rows));
   if (values.json) writeFileSync(values.json as string, `${JSON.stringify(rows, null, 2)}\n`);

@@ -7,6 +7,8 @@ import { ok, run } from "./cluster.ts";
 import { root } from "./tools.ts";
 
 export interface Release extends AsyncDisposable {
+  /** The directory of its sources. */
+  dir: string;
   /** The command that is `kubun` of that version. */
   program: readonly string[];
 }
@@ -65,7 +67,7 @@ export async function checkOutRelease(commit: string): Promise<Release> {
   const dir = mkdtempSync(join(tmpdir(), "kubun-release-"));
   const remove = () => rmSync(dir, { recursive: true, force: true });
   try {
-    await ok(["sh", "-c", `git archive ${commit} | tar -x -C "$1"`, "sh", dir]);
+    await ok(["sh", "-c", 'git archive "$1" | tar -x -C "$2"', "sh", commit, dir]);
     await linkPackages(commit, dir);
     // Later versions have what it makes in their history.
     const build = join(dir, "scripts/build-wasm.ts");
@@ -75,6 +77,7 @@ export async function checkOutRelease(commit: string): Promise<Release> {
     throw e;
   }
   return {
+    dir,
     program: [join(dir, "node_modules/bun/bin/bun.exe"), join(dir, "src/main.ts")],
     async [Symbol.asyncDispose]() {
       remove();
