@@ -54,7 +54,7 @@ export class Http1Exchange implements Exchange {
     return this.#framing === "chunks" || this.#framing === "close";
   }
 
-  /** Whether only the end of the connection tells the client where the response body ends. */
+  /** Whether the response body has no framing, and ends with the connection. */
   get closeDelimited(): boolean {
     return this.#framing === "close";
   }
