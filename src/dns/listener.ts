@@ -100,7 +100,7 @@ export class Listener {
     if (this.#forwarded.of(from) >= MAX_PER_SOURCE) return undefined;
     const startedAt = performance.now();
     const recordMetrics = (answer: Answer) => {
-      this.#metrics.answered(tcp ? "tcp" : "udp", data, answer);
+      this.#metrics.answered(tcp ? "tcp" : "udp", data, answer, from);
       this.#metrics.observeDuration(performance.now() - startedAt);
       return answer;
     };

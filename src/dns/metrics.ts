@@ -2,7 +2,7 @@
 import { bucketOf, exponentialBounds, type Histogram, MetricSet } from "../platform/metrics.ts";
 import { processMetrics } from "../platform/process-metrics.ts";
 import type { Answer } from "./model/answer.ts";
-import { countAnswer, newCounts, takeCounts } from "./model/counts.ts";
+import { countAnswer, isIPv6Client, newCounts, takeCounts } from "./model/counts.ts";
 import { RecordType, rcodeName, typeName } from "./wire.ts";
 
 const SERVER = "dns://:53";
@@ -80,8 +80,8 @@ export class Metrics {
     if (index === this.#kinds.size) this.#kinds.set(key, { index, proto, type, rcode, dnssecOk, queryBucket, responseBucket });
     return index;
   }
-  answered(proto: "udp" | "tcp", query: Uint8Array, answer: Answer): void {
-    countAnswer(this.counts, this.kindOf(proto, query, answer), query.length, answer.bytes.length);
+  answered(proto: "udp" | "tcp", query: Uint8Array, answer: Answer, from: string): void {
+    countAnswer(this.counts, this.kindOf(proto, query, answer), query.length, answer.bytes.length, isIPv6Client(from));
   }
   observeDuration(ms: number): void {
     this.#duration.observe(ms / 1000, { server: SERVER, zone: "." });
@@ -107,8 +107,9 @@ export class Metrics {
 
   text(): string {
     for (const { index, proto, type, rcode, dnssecOk, queryBucket, responseBucket } of this.#kinds.values()) {
-      const { answers, queryBytes, responseBytes } = takeCounts(this.counts, index);
-      this.#requests.inc(answers, { server: SERVER, zone: ".", proto, family: "1", type });
+      const { answers, overIPv6, queryBytes, responseBytes } = takeCounts(this.counts, index);
+      for (const [family, count] of Object.entries({ 1: answers - overIPv6, 2: overIPv6 }))
+        if (count > 0) this.#requests.inc(count, { server: SERVER, zone: ".", proto, family, type });
       this.#responses.inc(answers, { server: SERVER, zone: ".", rcode: rcodeName(rcode) });
       this.#dnssec.inc(dnssecOk ? answers : 0, { server: SERVER, zone: "." });
       addSizes(this.#querySizes, proto, queryBucket, answers, queryBytes);

@@ -4,7 +4,7 @@
 import type { Logger } from "../../platform/log.ts";
 import { bindUdp, type HostPort, type UdpSocket } from "../../platform/sockets.ts";
 import type { Answer } from "../model/answer.ts";
-import { countAnswer } from "../model/counts.ts";
+import { countAnswer, isIPv6Client } from "../model/counts.ts";
 import { FairScheduler } from "../model/fair-queue.ts";
 
 export interface UdpOptions {
@@ -85,7 +85,7 @@ export class MainThreadUdp implements UdpServer {
       const bytes = cached.answers[cached.rotation++ % cached.answers.length]!;
       bytes[0] = data[0]!;
       bytes[1] = data[1]!;
-      countAnswer(this.#options.counts, cached.count, data.length, bytes.length);
+      countAnswer(this.#options.counts, cached.count, data.length, bytes.length, isIPv6Client(address));
       this.#send(socket, bytes, port, address);
       return;
     }

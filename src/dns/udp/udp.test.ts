@@ -1,24 +1,26 @@
 // Tests both UDP implementations on loopback.
 
 import { expect, test } from "bun:test";
+import { parseAddress } from "../../api/rules/ip.ts";
 import { logger } from "../../platform/log.ts";
 import { connectUdp } from "../../platform/sockets.ts";
 import { until } from "../../testing/until.ts";
+import { Metrics } from "../metrics.ts";
 import type { Answer } from "../model/answer.ts";
 import { newCounts, takeCounts } from "../model/counts.ts";
 import { BATCH_SIZE } from "../model/fair-queue.ts";
 import { MainThreadUdp, type UdpOptions, type UdpServer } from "./main-thread.ts";
 import { UdpThread } from "./thread.ts";
 
-const servers: Record<string, (options: UdpOptions) => Promise<UdpServer>> = {
-  "on a worker thread": async (options) => new UdpThread({ family: "IPv4", value: 0x7f000001n }, 0, options),
-  "on the main thread": (options) => MainThreadUdp.open({ host: "127.0.0.1", port: 0 }, options),
+const servers: Record<string, (options: UdpOptions, host?: string) => Promise<UdpServer>> = {
+  "on a worker thread": async (options, host = "127.0.0.1") => new UdpThread(parseAddress(host)!, 0, options),
+  "on the main thread": (options, host = "127.0.0.1") => MainThreadUdp.open({ host, port: 0 }, options),
 };
 
 /** A client that sends queries one by one with new IDs, and returns each response's text after the ID. */
-async function connectClient(port: number) {
+async function connectClient(port: number, host = "127.0.0.1") {
   let next = Promise.withResolvers<Buffer>();
-  const socket = await connectUdp({ host: "127.0.0.1", port }, { data: (_, data) => next.resolve(Buffer.from(data)), error: () => {} });
+  const socket = await connectUdp({ host, port }, { data: (_, data) => next.resolve(Buffer.from(data)), error: () => {} });
   let id = 0;
   const sendQuery = async (question: string): Promise<string> => {
     next = Promise.withResolvers();
@@ -99,6 +101,31 @@ for (const [name, open] of Object.entries(servers))
       expect(queries).toContain("127.0.0.2");
     } finally {
       for (const socket of [flooder, other]) socket!.close();
+      await udp.close();
+    }
+  });
+
+for (const [name, open] of Object.entries(servers))
+  test.each([
+    ["127.0.0.1", "127.0.0.1", "1"],
+    ["::ffff:127.0.0.1", "127.0.0.1", "1"],
+    ["::1", "::1", "2"],
+  ])(`${name}, queries to %s from %s count under family %s, cached or not`, async (host, source, family) => {
+    const metrics = new Metrics();
+    let [sent, misses] = [0, 0];
+    const answer = (data: Uint8Array, from: string): Answer => {
+      const echo = { bytes: Buffer.from(data), rcode: 0, type: 1, generation: 0 };
+      metrics.answered("udp", data, echo, from);
+      misses++;
+      return echo;
+    };
+    const [generation, kindOf] = [new Uint32Array(new SharedArrayBuffer(4)), metrics.kindOf.bind(metrics, "udp")];
+    const udp = await open({ answer, isCacheable: () => true, kindOf, counts: metrics.counts, generation, log: logger("dns") }, host);
+    try {
+      using client = await connectClient(udp.port, source);
+      for (; sent === misses; sent++) await client.sendQuery("a question");
+      expect(metrics.text().match(/family=".*/g)).toEqual([`family="${family}",type="A"} ${sent}`]);
+    } finally {
       await udp.close();
     }
   });

@@ -111,7 +111,7 @@ class UdpWorker {
         const answer = batch.reply(i, cached.answers[cached.rotation++ % cached.answers.length]!);
         answer[0] = data[0]!;
         answer[1] = data[1]!;
-        countAnswer(counts, cached.count, data.length, answer.length);
+        countAnswer(counts, cached.count, data.length, answer.length, batch.isFromIPv6(i));
       } else if (data.length >= HEADER) {
         const from = Uint8Array.from(batch.sender(i));
         this.#misses.push(sourceOf(from), { data: Uint8Array.from(data), from });

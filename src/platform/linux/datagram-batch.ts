@@ -5,6 +5,9 @@ import { Errno, errno, libc, ptr } from "../ffi.ts";
 const HEADER = 64;
 const LENGTH = 56;
 const ADDRESS = 28;
+/** The size of a sockaddr_in. */
+const IPV4_ADDRESS = 16;
+const mappedPrefix = Buffer.from("00000000000000000000ffff", "hex");
 const MSG_DONTWAIT = 0x40;
 /** A send can fail with an earlier datagram's ICMP error, so it is retried. */
 const TRIES = 3;
@@ -44,6 +47,12 @@ class MessageVector {
   }
   addressOf(i: number): Buffer {
     return this.addresses.subarray(i * ADDRESS, i * ADDRESS + this.#headers.readUInt32LE(i * HEADER + 8));
+  }
+  /** Reads the sockaddr in place, because it is called for every datagram. */
+  isIPv6(i: number): boolean {
+    if (this.#headers.readUInt32LE(i * HEADER + 8) === IPV4_ADDRESS) return false;
+    const at = i * ADDRESS + 8;
+    return this.addresses.compare(mappedPrefix, 0, mappedPrefix.length, at, at + mappedPrefix.length) !== 0;
   }
   startOf(i: number): number {
     return i * this.#size;
@@ -85,6 +94,11 @@ export class DatagramBatch {
   /** The sender's sockaddr. */
   sender(i: number): Buffer {
     return this.#in.addressOf(i);
+  }
+
+  /** Whether the sender has an IPv6 address that is not IPv4-mapped. */
+  isFromIPv6(i: number): boolean {
+    return this.#in.isIPv6(i);
   }
 
   /** Queues a reply for the next `send`. Returns the queued copy, which the caller may modify. */
