@@ -244,3 +244,16 @@ test("each node gets its own pod CIDR, which is released when the node is delete
   await resource(api, nodes).create({ metadata: { name: "c" }, spec: {} });
   expect(await until("a range", () => cidr("c"))).toMatch(/^10\.244\.[02]\.0\/24$/);
 });
+
+test.each([
+  ["fd00::/64", 80, ["fd00::/80"]],
+  ["fd00::/56", 0, ["fd00::/64"]],
+  ["10.244.0.0/16,fd00::/56", 26, ["10.244.0.0/26", "fd00::/64"]],
+])("in %s with a mask size of %d, a node gets %j", async (clusterCidr, nodeCidrMaskSize, wanted) => {
+  const api = new MemoryApi();
+  const manager = new ControllerManager({ transport: api, controllers: ["node-ipam-controller"], clusterCidr, nodeCidrMaskSize });
+  running.push(manager);
+  await manager.start();
+  await resource(api, nodes).create({ metadata: { name: "a" }, spec: {} });
+  expect(await until("its ranges", async () => (await resource(api, nodes).get("a")).spec?.podCIDRs)).toEqual(wanted);
+});

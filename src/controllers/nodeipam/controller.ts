@@ -13,9 +13,11 @@ const defaultSize = { IPv4: 24, IPv6: 64 };
 
 export function nodeIpamController(ctx: ControllerContext, settings: ManagerSettings): Controller {
   const ranges = settings.clusterCidr.split(",").map((text) => parseNetwork(text.trim()));
-  const sets = ranges.map(
-    (r) => new CidrSet(r, r.family === "IPv4" ? settings.nodeCidrMaskSize || Math.max(defaultSize.IPv4, r.prefix) : defaultSize.IPv6),
-  );
+  const sets = ranges.map((range) => {
+    // No size fits both families, so in a dual-stack cluster the setting is for IPv4.
+    const size = range.family === "IPv4" || ranges.length === 1 ? settings.nodeCidrMaskSize : 0;
+    return new CidrSet(range, size || Math.max(defaultSize[range.family], range.prefix));
+  });
   const services = settings.serviceClusterIpRange.split(",").filter((text) => text !== "");
   for (const text of services) for (const set of sets) set.occupy(parseNetwork(text.trim()));
 
