@@ -18,17 +18,29 @@ export async function servePortForward(upgrade: Upgrade, request: PortForwardReq
 
 /** Connects to localhost as a program in the pod would: IPv4 first, then IPv6. */
 async function dial(netns: string | undefined, port: number): Promise<net.Socket> {
-  let failure: unknown;
+  const failures: string[] = [];
   for (const family of [4, 6] as const) {
     try {
       return netns === undefined ? await dialHost(family, port) : await dialPod(netns, family, port);
     } catch (error) {
-      failure ??= error;
+      failures.push(`IPv${family}: ${dialFailure(family, port, error as NodeJS.ErrnoException)}`);
     }
   }
-  throw new Error(`failed to connect to localhost:${port} inside namespace ${JSON.stringify(netns ?? "host")}: connection refused`, {
-    cause: failure,
-  });
+  throw new Error(`failed to connect to localhost:${port} inside namespace ${JSON.stringify(netns ?? "host")}, ${failures.join(" ")}`);
+}
+
+/** In the words of Go's net package, which clients match on. */
+function dialFailure(family: 4 | 6, port: number, { code = "", message }: NodeJS.ErrnoException): string {
+  const reasons: Readonly<Record<string, string>> = {
+    ECONNREFUSED: "connect: connection refused",
+    ENETUNREACH: "connect: network is unreachable",
+    EHOSTUNREACH: "connect: no route to host",
+    EADDRNOTAVAIL: "connect: cannot assign requested address",
+    ETIMEDOUT: "i/o timeout",
+    // The connection was still in progress at the deadline.
+    EALREADY: "i/o timeout",
+  };
+  return `dial tcp${family} ${family === 4 ? "127.0.0.1" : "[::1]"}:${port}: ${reasons[code] ?? message}`;
 }
 
 async function dialPod(netns: string, family: 4 | 6, port: number): Promise<net.Socket> {
