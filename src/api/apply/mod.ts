@@ -298,7 +298,9 @@ function applyConfiguration(live: object | undefined, patch: Json, options: Appl
   capManagers(managers);
 
   const metadata: Json = { ...(object.metadata as Json) };
-  const changed = !isSame || !sameManagers(before, managers);
+  // A write to /scale can leave two entries for one manager, of which decoding keeps the last.
+  const hasRepeated = before.size < (metadataOf(base)?.managedFields?.length ?? 0);
+  const changed = !isSame || hasRepeated || !sameManagers(before, managers);
   if (changed) metadata.managedFields = withSharedFields(encodeManagers(managers));
   if (options.manager === "kubectl") syncLastApplied(patch, metadata);
   return { object: { ...object, metadata }, changed };

@@ -100,3 +100,11 @@ export function keyOf(type: ListType | SetType, element: unknown): string | unde
   }
   return text === "" ? undefined : `k:{${text}}`;
 }
+
+/** Whether a path of field names, without list indexes and map keys, leads through a list that is owned as a whole. */
+export function crossesAtomicList(schema: MessageSchema | undefined, [name, ...rest]: readonly string[], isInAtomic = false): boolean {
+  if (!schema || name === undefined) return false;
+  const [type, field] = [mergeTypeOf(schema), schema.byJsonName.get(name)];
+  const isAtomic = isInAtomic || type.kind !== "struct" || type.field(name)?.kind === "leaf";
+  return (isAtomic && field?.list) || crossesAtomicList(field?.message, rest, isAtomic);
+}

@@ -14,6 +14,7 @@ export const keptFields: Readonly<Record<string, string>> = {
   "AllocationResult.allocationTimestamp": "upstream drops only the binding conditions",
   "ContainerStatus.allocatedResources": "upstream asks InPlacePodVerticalScaling instead, which can't be off",
   "ContainerStatus.stopSignal": "the kubelet reports what the runtime says",
+  "DeviceRequestAllocationResult.tolerations": "upstream drops only those of the requests",
   "ListMeta.shardInfo": "only the server writes it",
   "ListOptions.shardSelector": "a parameter of a request",
   "NodeRuntimeHandlerFeatures.userNamespaces": "upstream drops handlers only where RecursiveReadOnlyMounts is off too, and it can't be",
@@ -147,8 +148,8 @@ function drop(object: Json, { whole, off, into }: Plan, before: () => FieldsInUs
   whole?.(object, before().whole);
   for (const { field, parent } of off) {
     if (object[field.json] === undefined || before().fields.has(field)) continue;
-    // An empty namespace is the object's own, so the reference does not use the feature.
-    if (parent === "always" && object[field.json] === "") continue;
+    // An empty namespace is the object's own, so the reference does not use the feature. A stored reference is never dropped.
+    if (parent === "always" && (object[field.json] === "" || old)) continue;
     delete object[field.json];
     dropsParent ||= parent === "always" || (parent === "empty" && Object.keys(object).length === 0);
   }

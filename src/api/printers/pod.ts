@@ -1,6 +1,6 @@
 // A pod's row, whose STATUS sums up what its containers do.
 import type * as core from "../gen/core/v1.ts";
-import { isReady } from "../rules/conditions.ts";
+import { condition, isReady } from "../rules/conditions.ts";
 import { isTerminal, sidecarsOf } from "../rules/pods.ts";
 import { ageColumn, humanDuration, name, nameColumn, type Printer, since, text, wide } from "./column.ts";
 
@@ -96,7 +96,7 @@ export function summary(pod: core.Pod): Summary {
 function readinessGates(pod: core.Pod): string {
   const gates = pod.spec.readinessGates ?? [];
   if (gates.length === 0) return "<none>";
-  const met = gates.filter((g) => pod.status?.conditions?.some((c) => c.type === g.conditionType && c.status === "True")).length;
+  const met = gates.filter((g) => condition(pod, g.conditionType)?.status === "True").length;
   return `${met}/${gates.length}`;
 }
 
@@ -117,7 +117,7 @@ export const pod: Printer<core.Pod> = {
   cells(p) {
     const s = summary(p);
     const restarts =
-      s.restarts > 0 && s.lastRestart > 0 ? `${s.restarts} (${humanDuration(Date.now() - s.lastRestart)} ago)` : String(s.restarts);
+      s.restarts !== 0 && s.lastRestart > 0 ? `${s.restarts} (${humanDuration(Date.now() - s.lastRestart)} ago)` : String(s.restarts);
     return [
       name(p),
       `${s.ready}/${s.total}`,

@@ -1,4 +1,5 @@
 // The conditions in the status of an object.
+import type { PodCondition } from "../gen/core/v1.ts";
 
 interface Condition {
   type: string;
@@ -14,3 +15,11 @@ export const condition = <C extends Condition>(object: Conditioned<C>, type: str
 
 /** Whether a pod or a node says that it is ready. */
 export const isReady = <C extends Condition>(object: Conditioned<C>): boolean => condition(object, "Ready")?.status === "True";
+
+/** Replaces the condition of that type in its place, or appends it. An unchanged status keeps its time (upstream's UpdatePodCondition). */
+export function withPodCondition(conditions: readonly PodCondition[] = [], next: PodCondition): PodCondition[] {
+  const at = conditions.findIndex(({ type }) => type === next.type);
+  if (at < 0) return [...conditions, next];
+  const { status, lastTransitionTime } = conditions[at]!;
+  return conditions.with(at, status === next.status ? { ...next, lastTransitionTime } : next);
+}

@@ -42,7 +42,7 @@ export function illegallyRestarted(
   if (key && canRestartAll(spec)) return [];
   return (old[list] ?? []).filter(({ name, state }) => {
     if (!state?.terminated || !next[list]?.some((now) => now.name === name && !now.state?.terminated)) return false;
-    const container = key && spec[key]?.find((c) => c.name === name);
+    const container = key && (spec[key]?.find((c) => c.name === name) ?? { name });
     return !container || !restartsAfter(container, spec, state.terminated.exitCode);
   });
 }

@@ -1,6 +1,6 @@
 // Validates the status of a ResourceClaim (pkg/apis/resource/validation, validateResourceClaimStatusUpdate).
 
-import { deepEqual } from "../equal.ts";
+import { copy, deepEqual } from "../equal.ts";
 import type * as resource from "../gen/resource/v1.ts";
 import { dns1123Label } from "../names.ts";
 import { validateInterfaceAddress } from "./addresses.ts";
@@ -77,6 +77,7 @@ function validateAllocation(
     const field = `${at}.results[${i}]`;
     validateRequestReference(result.request, names, `${field}.request`, errors);
     validateDevice(result, field, errors);
+    if (!errors.gates.has("DeclarativeValidation")) errors.skip(`${field}.tolerations`);
     validateBindingConditions(result, field, errors);
     validateCapacityAmounts(result.consumedCapacity, `${field}.consumedCapacity`, errors);
     validateSkippedOperations(result.skipNodeOperations, `${field}.skipNodeOperations`, errors);
@@ -112,6 +113,10 @@ function validateDeviceStatuses({ devices = [], allocation: given }: resource.Re
   });
 }
 
+export function allocationDefaults(given: resource.AllocationResult | undefined): void {
+  for (const { tolerations = [] } of given?.devices?.results ?? []) for (const toleration of tolerations) toleration.operator ||= "Equal";
+}
+
 /** An allocation is immutable until it is cleared. */
 export function validateResourceClaimStatus(claim: resource.ResourceClaim, old: resource.ResourceClaim | undefined, errors: Errors): void {
   const { status = {} } = claim;
@@ -125,8 +130,11 @@ export function validateResourceClaimStatus(claim: resource.ResourceClaim, old: 
       errors.forbidden("status.reservedFor", "new entries may not be added while `deallocationRequested` or `deletionTimestamp` are set");
   }
   if (!status.allocation) return;
-  if (!before.allocation) validateAllocation(status.allocation, claim, errors);
-  else if (!deepEqual(before.allocation, status.allocation)) {
+  if (!before.allocation) return validateAllocation(status.allocation, claim, errors);
+  // Earlier releases stored it without defaults.
+  const stored = copy(before.allocation);
+  allocationDefaults(stored);
+  if (!deepEqual(stored, status.allocation)) {
     errors.invalid("status.allocation", status.allocation, IMMUTABLE);
     errors.skip("status.allocation");
   }

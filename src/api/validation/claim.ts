@@ -17,11 +17,16 @@ export function validatePositiveQuantity(quantity: string, field: string, errors
   if (compareQuantity(quantity, "0") <= 0) errors.invalid(field, quantity, "must be greater than zero");
 }
 
-function validateDataSource(ref: core.TypedObjectReference | core.TypedLocalObjectReference, at: string, errors: Errors): void {
+function validateDataSource(
+  ref: core.TypedObjectReference | core.TypedLocalObjectReference,
+  at: string,
+  errors: Errors,
+  checksGroup: boolean,
+): void {
   if (!ref.name) errors.required(`${at}.name`);
   if (!ref.kind) errors.required(`${at}.kind`);
-  if (ref.apiGroup) errors.names(`${at}.apiGroup`, ref.apiGroup, dns1123Subdomain(ref.apiGroup));
-  else if (ref.kind !== "PersistentVolumeClaim")
+  if (ref.apiGroup && checksGroup) errors.names(`${at}.apiGroup`, ref.apiGroup, dns1123Subdomain(ref.apiGroup));
+  if (!ref.apiGroup && ref.kind !== "PersistentVolumeClaim")
     errors.invalid(at, ref.kind ?? "", "must be 'PersistentVolumeClaim' when referencing the default apiGroup");
   const { namespace } = ref as core.TypedObjectReference;
   if (namespace) errors.names(`${at}.namespace`, namespace, dns1123Label(namespace));
@@ -30,7 +35,12 @@ function validateDataSource(ref: core.TypedObjectReference | core.TypedLocalObje
 export const isSameSource = (a: core.TypedLocalObjectReference, b: core.TypedObjectReference): boolean =>
   (["apiGroup", "kind", "name"] as const).every((key) => (a[key] ?? undefined) === (b[key] ?? undefined));
 
-export function validatePersistentVolumeClaimSpec(spec: core.PersistentVolumeClaimSpec, field: string, errors: Errors): void {
+export function validatePersistentVolumeClaimSpec(
+  spec: core.PersistentVolumeClaimSpec,
+  field: string,
+  errors: Errors,
+  old?: core.PersistentVolumeClaimSpec,
+): void {
   if (!spec.accessModes?.length) errors.required(`${field}.accessModes`, "at least 1 access mode is required");
   validateLabelSelector(spec.selector, `${field}.selector`, errors);
   validateAccessModes(spec.accessModes, `${field}.accessModes`, errors);
@@ -40,8 +50,10 @@ export function validatePersistentVolumeClaimSpec(spec: core.PersistentVolumeCla
   for (const key of ["storageClassName", "volumeAttributesClassName"] as const)
     if (spec[key]) errors.names(`${field}.${key}`, spec[key], dns1123Subdomain(spec[key]));
   const { dataSource, dataSourceRef } = spec;
-  if (dataSource) validateDataSource(dataSource, `${field}.dataSource`, errors);
-  if (dataSourceRef) validateDataSource(dataSourceRef, `${field}.dataSourceRef`, errors);
+  // Older versions of upstream stored any group.
+  const checksGroup = typeof (old?.dataSource?.apiGroup ?? old?.dataSourceRef?.apiGroup) !== "string";
+  if (dataSource) validateDataSource(dataSource, `${field}.dataSource`, errors, checksGroup);
+  if (dataSourceRef) validateDataSource(dataSourceRef, `${field}.dataSourceRef`, errors, checksGroup);
   if (!dataSource || !dataSourceRef) return;
   if (dataSourceRef.namespace)
     errors.invalid(field, `${field}.dataSource`, "may not be specified when dataSourceRef.namespace is specified");

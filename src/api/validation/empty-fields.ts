@@ -7,7 +7,7 @@ type Json = Record<string, unknown>;
 /** Matches the paths of these fields by suffix. A path has no list indexes or map keys. */
 const significant = new RegExp(
   `^\\.(parameters|data|binaryData)$|\\.(${[
-    "ephemeralContainers.(ports|resizePolicy|restartPolicyRules|resources.claims)",
+    "ephemeralContainers.(ports|resizePolicy|restartPolicyRules|resources.(claims|limits|requests))",
     "spec.resources.claims",
     "(volumeClaimTemplate|spec).metadata.(ownerReferences|finalizers|managedFields)",
     "behavior.scale(Up|Down).policies",
@@ -16,12 +16,22 @@ const significant = new RegExp(
   ].join("|")})$`,
 );
 
-const significantOnWindows = new RegExp(`${significant.source}|\\.supplementalGroups$`);
+/** Selects an empty field of the request by its path, and by what decoding has left of it. */
+type Selector = (path: string, decoded: null | undefined) => boolean;
+
+const isSignificant: Selector = (path, decoded) => decoded === undefined && significant.test(path);
+const isSignificantOnWindows: Selector = (path, decoded) => isSignificant(path, decoded) || path.endsWith(".supplementalGroups");
 
 /** Defaulting has already filled this field in. If any other field has a value, it comes from the stored object. */
 const DEFAULTED = "policies";
 
 const isComposite = (value: unknown): value is Json => typeof value === "object" && value !== null;
+
+/** The original of each copy that has restored fields. */
+const originals = new WeakMap<object, object>();
+
+/** Undoes `withEmptyFields`, for a comparison with the stored object. */
+export const withoutEmptyFields = <T extends object>(object: T): T => (originals.get(object) as T | undefined) ?? object;
 
 /** The members of an object or list, each changed by `restore`. Copies only if one changes. */
 function mapped(value: Json, keys: readonly string[], restore: (key: string) => unknown): Json {
@@ -32,32 +42,33 @@ function mapped(value: Json, keys: readonly string[], restore: (key: string) => 
     if (result === value) result = (Array.isArray(value) ? [...value] : { ...value }) as Json;
     result[key] = member;
   }
+  if (result !== value) originals.set(result, value);
   return result;
 }
 
 /**
  * The object with the significant empty fields of the request's body. Neither is changed.
  * @param sent a whole object, or a patch of the same shape
- * @param paths of the fields to restore
+ * @param selects the fields to restore
  */
-export function withEmptyFields<T>(schema: MessageSchema, object: T, sent: unknown, paths = significant, path = ""): T {
+export function withEmptyFields<T>(schema: MessageSchema, object: T, sent: unknown, selects = isSignificant, path = ""): T {
   if (!isComposite(object) || !isComposite(sent)) return object;
-  if (paths === significant && (object.os as Json | undefined)?.name === "windows") paths = significantOnWindows;
+  if (selects === isSignificant && (object.os as Json | undefined)?.name === "windows") selects = isSignificantOnWindows;
   return mapped(object, Object.keys(sent), (name) => {
     const [field, value, given] = [schema.byJsonName.get(name), object[name], sent[name]];
     if (!field || !isComposite(given)) return value;
     const at = `${path}.${name}`;
     const isCollection = field.list || field.map;
     if (isCollection && Object.keys(given).length === 0)
-      return paths.test(at) && (value === undefined || name === DEFAULTED) ? given : value;
+      return (!value || name === DEFAULTED) && selects(at, value === null ? null : undefined) ? given : value;
     const inner = field.message?.json.startsWith("SCHEMA_OR") ? schema : field.message;
     if (inner?.json !== "OBJECT" || !isComposite(value)) return value;
-    if (!isCollection) return withEmptyFields(inner, value, given, paths, at);
+    if (!isCollection) return withEmptyFields(inner, value, given, selects, at);
     // Patches and admission move the elements of a list.
     const idOf = (key: string, element: unknown): unknown => (field.list && (element as Json | null)?.name) || key;
     const byId = new Map(Object.entries(given).map(([key, element]) => [idOf(key, element), element]));
     const sentFor = (key: string): unknown => byId.get(idOf(key, value[key])) ?? byId.get(key);
-    return mapped(value, Object.keys(value), (key) => withEmptyFields(inner, value[key], sentFor(key), paths, at));
+    return mapped(value, Object.keys(value), (key) => withEmptyFields(inner, value[key], sentFor(key), selects, at));
   }) as T;
 }
 

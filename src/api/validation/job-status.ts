@@ -31,6 +31,8 @@ function validateConditions(job: batch.Job, old: batch.Job, errors: Errors): voi
   for (const [end, before] of interimConditions)
     if (hasTrueCondition(job, end) && !hasTrueCondition(job, before))
       reportConditions(errors, `cannot set ${end}=True condition without the ${before}=true condition`);
+  if (job.spec.successPolicy && hasTrueCondition(job, "Complete") && !hasTrueCondition(job, "SuccessCriteriaMet"))
+    reportConditions(errors, "cannot set Complete=True for Job with SuccessPolicy unless SuccessCriteriaMet=True");
   const isRevoked = (type: string) => hasTrueCondition(old, type) && !hasTrueCondition(job, type);
   for (const type of ["Failed", "Complete", "FailureTarget"].filter(isRevoked))
     reportConditions(errors, `cannot disable the terminal ${type}=True condition`);

@@ -37,8 +37,10 @@ export function validateJobSpec(spec: Spec, field: string, errors: Errors): void
       if (spec[key] !== undefined) errors.invalid(`${field}.${key}`, spec[key], "requires indexed completion mode");
   }
   if (spec.podFailurePolicy) validatePodFailurePolicy(spec, spec.podFailurePolicy, `${field}.podFailurePolicy.rules`, errors);
-  if (spec.podFailurePolicy && spec.podReplacementPolicy === "TerminatingOrFailed")
+  if (spec.podFailurePolicy && (spec.podReplacementPolicy ?? "Failed") !== "Failed") {
     errors.notSupported(`${field}.podReplacementPolicy`, spec.podReplacementPolicy, ["Failed"]);
+    errors.skip(`${field}.podReplacementPolicy`);
+  }
   validatePodTemplate(spec.template, `${field}.template`, errors);
   const at = `${field}.template.spec.restartPolicy`;
   const policy = spec.template?.spec?.restartPolicy || "Always";
@@ -61,7 +63,7 @@ function validateManagedBy(name: string, field: string, errors: Errors): void {
 }
 
 function validateIndexedJob(spec: Spec, field: string, errors: Errors): void {
-  const { completions, parallelism = 0, maxFailedIndexes, backoffLimitPerIndex } = spec;
+  const { completions, maxFailedIndexes, backoffLimitPerIndex } = spec;
   const atMost = (key: "parallelism" | "maxFailedIndexes", max: number, when = "") => {
     if ((spec[key] ?? 0) > max) errors.invalid(`${field}.${key}`, spec[key], `must be less than or equal to ${max}${when}`);
   };
@@ -74,7 +76,7 @@ function validateIndexedJob(spec: Spec, field: string, errors: Errors): void {
     const when = ` when completions are above ${COMPLETIONS_SOFT_LIMIT} and used with backoff limit per index`;
     if (maxFailedIndexes === undefined)
       errors.required(`${field}.maxFailedIndexes`, `must be specified when completions is above ${COMPLETIONS_SOFT_LIMIT}`);
-    if (parallelism <= COMPLETIONS_SOFT_LIMIT) atMost("parallelism", HIGH_COMPLETIONS_LIMIT, when);
+    atMost("parallelism", HIGH_COMPLETIONS_LIMIT, when);
     atMost("maxFailedIndexes", HIGH_COMPLETIONS_LIMIT, when);
   }
   if (spec.successPolicy) validateSuccessPolicy(spec.successPolicy, completions ?? 0, `${field}.successPolicy.rules`, errors);

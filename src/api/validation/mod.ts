@@ -1,11 +1,11 @@
 // Validates objects before they are stored, with upstream's errors. Start at `validate`.
 
-import { decodeJson } from "../codec/json.ts";
 import { copy, deepEqual } from "../equal.ts";
 import type { FeatureGates } from "../features/gates.ts";
 import { fieldAt, type KubeObject } from "../object.ts";
 import type { MessageSchema } from "../schema.ts";
 import type { FieldError } from "../status.ts";
+import { withoutEmptyFields } from "./empty-fields.ts";
 import { validateEnums } from "./enums.ts";
 import { Errors, IMMUTABLE, type Validator } from "./errors.ts";
 import { type NamingRules, validateObjectMeta, validateObjectMetaUpdate } from "./meta.ts";
@@ -25,9 +25,7 @@ function validateImmutable(kind: Checked, object: KubeObject, old: KubeObject, e
     // An earlier release may have stored the object without a default that every update now gets.
     const defaulted = copy(old);
     kind.defaults?.(defaulted, errors.gates);
-    // Decoding drops the empty lists and maps of the request, which are no change.
-    const decoded = decodeJson(kind.schema, object).object;
-    if (!deepEqual(fieldAt(decoded, field), fieldAt(defaulted, field))) errors.invalid(field, value, IMMUTABLE);
+    if (!deepEqual(fieldAt(withoutEmptyFields(object), field), fieldAt(defaulted, field))) errors.invalid(field, value, IMMUTABLE);
   }
 }
 

@@ -41,7 +41,7 @@ function validateClaims(spec: core.PodSpec, field: string, errors: Errors): void
     if (!c.name) errors.required(`${at}.name`);
     else if (declared.has(c.name)) errors.duplicate(`${at}.name`, c.name);
     else errors.names(`${at}.name`, c.name, dns1123Label(c.name));
-    declared.add(c.name);
+    if (c.name) declared.add(c.name);
     for (const key of ["resourceClaimName", "resourceClaimTemplateName"] as const)
       if (c[key] !== undefined) errors.names(`${at}.${key}`, c[key], dns1123Subdomain(c[key]));
     if (c.resourceClaimName === undefined && c.resourceClaimTemplateName === undefined)

@@ -67,7 +67,10 @@ export function validatePodUpdate({ spec }: core.Pod, { spec: old }: core.Pod, e
   if (!validateActiveDeadlineUpdate(spec.activeDeadlineSeconds, old.activeDeadlineSeconds, errors)) return;
   const gated = (old.schedulingGates?.length ?? 0) > 0;
   if (gated) validateNodeConstraintsUpdate(spec, old, errors);
-  const relaxed = gated ? withoutNodeConstraints : (s: core.PodSpec) => s;
+  // An empty `affinity` differs from none, unless the node affinity changes with it.
+  const keepsAffinity = deepEqual(spec.affinity?.nodeAffinity, old.affinity?.nodeAffinity);
+  const relaxed = (s: core.PodSpec): core.PodSpec =>
+    gated ? { ...withoutNodeConstraints(s), ...(keepsAffinity && { affinity: s.affinity }) } : s;
   const [period, before] = [spec.terminationGracePeriodSeconds, old.terminationGracePeriodSeconds];
   const grace = period !== before && !(before! < 0 && period === 1);
   if (grace || !deepEqual(immutablePart(relaxed(spec)), immutablePart(relaxed(old)))) errors.forbidden("spec", MUTABLE);
@@ -87,7 +90,9 @@ export function validatePodUpdate({ spec }: core.Pod, { spec: old }: core.Pod, e
 
 /** An update through /ephemeralcontainers cannot change or remove existing containers. */
 export function validateEphemeralContainersUpdate({ spec }: core.Pod, { spec: old, metadata, status }: core.Pod, errors: Errors): void {
-  if (isMirrorPod({ metadata })) errors.forbidden("[]", "static pods do not support ephemeral containers");
+  // The stored pod is validated against itself to find the errors to tolerate. These never are.
+  if (spec === old) return;
+  if (isMirrorPod({ metadata })) return errors.forbidden("[]", "static pods do not support ephemeral containers");
   for (const before of old.ephemeralContainers ?? []) {
     const now = spec.ephemeralContainers?.findLast((c) => c.name === before.name);
     const what = `existing ephemeral containers ${JSON.stringify(before.name)} may not be`;

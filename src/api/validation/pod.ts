@@ -42,6 +42,8 @@ export function validatePodSpec(spec: core.PodSpec, field: string, errors: Error
       errors.skip(`${at}.${key}`);
     }
   });
+  // An init container without a name collides with such an ephemeral container, but not with another init container.
+  if (spec.initContainers?.some(({ name }) => !name)) context.names.add("");
   validateEphemeralContainers(added, `${field}.ephemeralContainers`, context, errors);
   if (spec.nodeSelector) validateLabels(spec.nodeSelector, `${field}.nodeSelector`, errors);
   if (spec.serviceAccountName)

@@ -43,7 +43,7 @@ const requiredFields: Readonly<Record<string, readonly string[]>> = {
   persistentVolumeClaim: ["claimName"],
   photonPersistentDisk: ["pdID"],
   portworxVolume: ["volumeID"],
-  quobyte: ["registry", "volume"],
+  quobyte: ["volume"],
   rbd: ["monitors", "image"],
   scaleIO: ["gateway", "system", "volumeName"],
   storageos: ["volumeName"],
@@ -147,7 +147,9 @@ const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
   gcePersistentDisk: validatePartition,
   gitRepo: (s, field, errors) => validateRelativePath(s.directory ?? "", `${field}.directory`, errors),
   glusterfs({ endpointsNamespace: name }: core.GlusterfsPersistentVolumeSource, field, errors) {
-    if (name !== undefined) errors.names(`${field}.endpointsNamespace`, name, dns1123Label(name));
+    if (name === "")
+      errors.invalid(`${field}.endpointsNamespace`, name, "if the endpointnamespace is set, it must be a valid namespace name");
+    else if (name !== undefined) errors.names(`${field}.endpointsNamespace`, name, dns1123Label(name));
   },
   hostPath(s, field, errors) {
     if (s.path) noBacksteps(s, field, errors, false);
@@ -169,10 +171,11 @@ const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
     if (!s.path?.startsWith("/")) errors.invalid(`${field}.path`, s.path ?? "", "must be an absolute path");
   },
   quobyte(s, field, errors) {
-    if (!s.registry) return;
+    const form = "must be a host:port pair or multiple pairs separated by commas";
+    if (!s.registry) return errors.required(`${field}.registry`, form);
     if ((s.tenant?.length ?? 0) >= 65) errors.required(`${field}.tenant`, "must be a UUID and may not exceed a length of 64 characters");
     else if (!s.registry.split(",").every((pair) => /^(\[[^\]]*\]|[^:]*):[^:]*$/.test(pair)))
-      errors.invalid(`${field}.registry`, s.registry, "must be a host:port pair or multiple pairs separated by commas");
+      errors.invalid(`${field}.registry`, s.registry, form);
   },
   storageos(s, field, errors, isPersistent) {
     for (const key of ["volumeName", "volumeNamespace"] as const) if (s[key]) errors.names(`${field}.${key}`, s[key], dns1123Label(s[key]));

@@ -179,9 +179,9 @@ export function validateVolumeDevices(c: core.Container, known: ReadonlyMap<stri
     if (!devicePath) errors.required(`${at}.devicePath`);
     if (paths.has(devicePath)) errors.invalid(`${at}.devicePath`, devicePath, "must be unique");
     if (devicePath?.split("/").includes("..")) errors.invalid(`${at}.devicePath`, devicePath, "can not contain backsteps ('..')");
+    else paths.add(devicePath);
     if (mounts.has(name)) errors.invalid(`${at}.name`, name, "must not already exist in volumeMounts");
     if (mountPaths.has(devicePath)) errors.invalid(`${at}.devicePath`, devicePath, "must not already exist as a path in volumeMounts");
     if (name) names.add(name);
-    paths.add(devicePath);
   });
 }

@@ -71,8 +71,8 @@ function decodePatched(scope: Scope, type: PatchType, next: Body, patch: Body): 
 }
 
 /** The spec, if a status patch left it untouched. It needs no decoding, because the stored spec is kept. */
-function keptSpec({ schema }: Kind, { spec }: ApiObject, next: unknown): unknown {
-  return !schema.own && (next as ApiObject | null)?.spec === spec ? spec : undefined;
+function keptSpec({ schema, statusDefaultsReadSpec }: Kind, { spec }: ApiObject, next: unknown): unknown {
+  return !schema.own && !statusDefaultsReadSpec && (next as ApiObject | null)?.spec === spec ? spec : undefined;
 }
 
 function unprocessable(message: string): StatusError {

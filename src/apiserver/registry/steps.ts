@@ -1,6 +1,7 @@
 // The steps of a write, in the order of pipeline.ts.
 
 import { emptyObject } from "../../api/apply/mod.ts";
+import { crossesAtomicList } from "../../api/apply/types.ts";
 import { copy, deepEqual, setKey } from "../../api/equal.ts";
 import { dropDisabled, unimplementedWarnings } from "../../api/features/fields.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
@@ -8,6 +9,7 @@ import type { ManagedFieldsEntry } from "../../api/gen/meta/v1.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { apiVersion, fieldAt, type KubeObject } from "../../api/object.ts";
 import { timestamp } from "../../api/rules/time.ts";
+import { type MessageSchema, schemaIn } from "../../api/schema.ts";
 import { badRequest, conflict, type FieldError, invalid, type StatusError } from "../../api/status.ts";
 import { withEmptyFields, withEmptyForNull } from "../../api/validation/empty-fields.ts";
 import { IMMUTABLE } from "../../api/validation/errors.ts";
@@ -147,12 +149,25 @@ export function storageVersion(write: Write): void {
   write.object = toStored(write.resource, write.object);
 }
 
+/** Upstream's field manager tells an empty list or map from null, and inside an atomic list also from an absent one. */
+function withEmptyChanges(schema: MessageSchema, object: MutableObject, sent: unknown): MutableObject {
+  if (schema.own) return object;
+  return withEmptyFields(
+    schema,
+    object,
+    sent,
+    (path, decoded) => decoded === null || crossesAtomicList(schema, path.split(".").slice(1, -1)),
+  );
+}
+
 /** A manager's field paths are those of the API version that it wrote. */
 export function fieldManagers(write: Write): Promise<void> | void {
   const { registry, resource, kind: info, old, object, context, subresource, options, large = false } = write;
   if (options.tracked) return;
   const written = fromStored(resource, object) as MutableObject;
-  const next = old ? written : withEmptyForNull(emptyObject(info.schema), written, options.sent);
+  const next = old
+    ? withEmptyChanges(schemaIn(registry.gates.version, info.schema), written, options.sent)
+    : withEmptyForNull(emptyObject(info.schema), written, options.sent);
   const input = { live: old && fromStored(resource, old), next, subresource, time: timestamp(registry.now()) };
   const record = (entries: ManagedFieldsEntry[] | undefined) => {
     if (entries) object.metadata.managedFields = entries;
@@ -205,7 +220,9 @@ export function generation({ registry, kind, subresource, object, old, options }
     return;
   }
   const before = old.metadata.generation;
-  const compared = kind.generationCountsEmpty ? withEmptyFields(kind.schema, object, options.sent, /./) : object;
+  const compared = kind.generationCountsEmpty
+    ? withEmptyFields(schemaIn(registry.gates.version, kind.schema), object, options.sent, () => true)
+    : object;
   const next = isCounted && changesSpec.has(subresource) && incrementsGeneration(kind, compared, old) ? (before ?? 0) + 1 : before;
   if (next === undefined) delete metadata.generation;
   else metadata.generation = next;

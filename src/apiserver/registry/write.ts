@@ -167,8 +167,11 @@ export async function update(
       attempt = new WriteAttempt();
       absent = answer = undefined;
       if (!current) {
-        // Upstream goes on to create a Service from a write to its status, so it reports a malformed apply first.
-        if (options.create && options.subresource && info.createOnUpdate) await transform(undefined);
+        // Upstream goes on to create a Service from a write to its status, so it reports a malformed apply or a stale UID first.
+        if (options.create && options.subresource && info.createOnUpdate) {
+          const { uid } = (await transform(undefined)).metadata;
+          if (uid) throw failedPrecondition({ resource, context }, key, "UID", uid);
+        }
         if (!options.create || options.subresource) throw notFound(named(resource), name);
         await options.create();
         absent = await transform(undefined);

@@ -3,6 +3,7 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import { kindOf } from "../../api/kinds/mod.ts";
 import { dns1123Subdomain } from "../../api/names.ts";
+import { withPodCondition } from "../../api/rules/conditions.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { badRequest, conflict, invalid } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
@@ -70,7 +71,6 @@ export const binding: Subresource<core.Binding> = {
         next.metadata.labels = { ...next.metadata.labels, ...labels, ...topology };
         for (const field of ["annotations", "labels"] as const)
           if (Object.keys(next.metadata[field] ?? {}).length === 0) delete next.metadata[field];
-        const conditions = next.status?.conditions ?? [];
         // Go writes a time that is not there as null.
         const scheduled: object = {
           type: "PodScheduled",
@@ -80,7 +80,7 @@ export const binding: Subresource<core.Binding> = {
         };
         next.status = {
           ...next.status,
-          conditions: [...conditions.filter((c) => c.type !== "PodScheduled"), scheduled as core.PodCondition],
+          conditions: withPodCondition(next.status?.conditions, scheduled as core.PodCondition),
         };
         // A bound pod needs no nominated node.
         if (registry.gates.enabled("ClearingNominatedNodeNameAfterBinding")) delete next.status.nominatedNodeName;

@@ -4,7 +4,7 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as policy from "../../api/gen/policy/v1.ts";
 import { kindOf } from "../../api/kinds/mod.ts";
-import { condition, isReady } from "../../api/rules/conditions.ts";
+import { condition, isReady, withPodCondition } from "../../api/rules/conditions.ts";
 import { DISRUPTION_ALLOWED, disruptionAllowedState, SYNC_FAILED, withDisruptionAllowed } from "../../api/rules/disruption-budgets.ts";
 import { labelSelectorAsSelector } from "../../api/rules/selectors.ts";
 import { timestamp } from "../../api/rules/time.ts";
@@ -120,8 +120,7 @@ async function addDisruptionCondition(
   const append = (current: core.Pod) => {
     checkPreconditions(resource.info, current, preconditions);
     const next = mutableCopy(current);
-    const others = (next.status?.conditions ?? []).filter((c) => c.type !== disrupted.type);
-    next.status = { ...next.status, conditions: [...others, disrupted] };
+    next.status = { ...next.status, conditions: withPodCondition(next.status?.conditions, disrupted) };
     return next;
   };
   const { entry } = await update(registry, resource, context, target.namespace, target.name, (c) => append(c as core.Pod), {

@@ -38,9 +38,10 @@ export interface Replicas {
 }
 
 /** A Scale's labels and annotations are not stored, but must be valid. */
-function checkMetadata(metadata: autoscaling.Scale["metadata"]): void {
+function validateScale({ metadata, spec }: autoscaling.Scale): void {
   const errors = new Errors();
   validateObjectMeta({ namespaced: true, nameErrors: () => [] }, metadata, errors);
+  errors.nonNegative("spec.replicas", spec?.replicas);
   if (errors.list.length > 0) throw invalid({ group: "autoscaling", kind: "Scale" }, metadata.name ?? "", errors.list);
 }
 
@@ -74,7 +75,7 @@ export function scaleBy(replicas: Replicas): Required<Pick<Subresource<autoscali
         const attributes = { operation: "update", resource, subresource: "scale", body: info, old, context } as const;
         const wanted = await runAdmission(registry, { ...attributes, object: sent });
         if (!registry.gates.has("ScaleMetadataIgnored") && !resource.info.definition)
-          checkMetadata({ ...wanted.metadata, name: target.name, namespace: target.namespace });
+          validateScale({ ...wanted, metadata: { ...wanted.metadata, name: target.name, namespace: target.namespace } });
         const { resourceVersion } = wanted.metadata;
         if (resourceVersion && resourceVersion !== object.metadata.resourceVersion)
           throw conflict(named(resource), target.name, MODIFIED_TEXT);

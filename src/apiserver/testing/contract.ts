@@ -4,6 +4,7 @@ import { beforeAll, describe, expect, test } from "bun:test";
 import type { TestApiServer } from "../../testing/api-server.ts";
 import { until } from "../../testing/until.ts";
 import { startConverter } from "./converter.ts";
+import { rareWrites } from "./rare-writes.ts";
 import { send, types } from "./raw-requests.ts";
 
 export type Endpoint = Pick<TestApiServer, "server" | "ca" | "admin">;
@@ -375,5 +376,6 @@ export function apiContract(endpoint: () => Endpoint): void {
   describe("CEL", () => rules(client));
   describe("decoding", () => decoding(client));
   describe("custom resources", () => customResources(client));
+  describe("rare writes", () => rareWrites(client.call));
   describe("responses", () => responses(client));
 }

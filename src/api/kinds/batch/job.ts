@@ -6,6 +6,7 @@ import { dns1123Label } from "../../names.ts";
 import { age, ageColumn, containers, humanDuration, name, nameColumn, text, wide } from "../../printers/column.ts";
 import { condition } from "../../rules/conditions.ts";
 import { formatLabelSelector, labelSelectorAsSelector } from "../../rules/selectors.ts";
+import { withoutEmptyFields } from "../../validation/empty-fields.ts";
 import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
 import { jobSpecWarnings, validateJobSpec } from "../../validation/job.ts";
 import { validateJobStatusUpdate } from "../../validation/job-status.ts";
@@ -87,7 +88,7 @@ function validateTemplateUpdate(template: batch.JobSpec["template"], old: batch.
 }
 
 function jobStatus(j: batch.Job): string {
-  const hasCondition = (type: string) => j.status?.conditions?.some((c) => c.type === type && c.status === "True");
+  const hasCondition = (type: string) => condition(j, type)?.status === "True";
   if (hasCondition("Complete")) return "Complete";
   if (hasCondition("Failed")) return "Failed";
   if (j.metadata.deletionTimestamp) return "Terminating";
@@ -136,7 +137,7 @@ export const job: Rules<batch.Job> = {
     }
     for (const key of ["selector", "completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"] as const)
       if (!deepEqual(spec[key], old.spec[key])) errors.invalid(`spec.${key}`, spec[key], IMMUTABLE);
-    validateTemplateUpdate(spec.template, old, errors);
+    validateTemplateUpdate(withoutEmptyFields(spec).template, old, errors);
   },
   warnings: (j, old) => [...(old ? [] : nameWarnings(j)), ...(deepEqual(j.spec, old?.spec) ? [] : jobSpecWarnings(j.spec, "spec"))],
   table: {

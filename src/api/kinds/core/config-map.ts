@@ -8,7 +8,7 @@ export const configMap: Rules<core.ConfigMap> = {
     let size = 0;
     for (const [key, value] of Object.entries(c.data ?? {})) {
       validateDataKey(key, `data[${key}]`, errors);
-      if (c.binaryData && key in c.binaryData) errors.invalid(`data[${key}]`, key, "duplicate of key present in binaryData");
+      if (c.binaryData && Object.hasOwn(c.binaryData, key)) errors.invalid(`data[${key}]`, key, "duplicate of key present in binaryData");
       size += Buffer.byteLength(value);
     }
     for (const [key, value] of Object.entries(c.binaryData ?? {})) {

@@ -9,7 +9,7 @@ import { cidrWarnings } from "../../warnings/addresses.ts";
 import type { Rules } from "../model/kind.ts";
 
 function nodeStatus(n: core.Node): string {
-  const ready = n.status?.conditions?.find((c) => c.type === "Ready");
+  const ready = n.status?.conditions?.findLast((c) => c.type === "Ready");
   const words = [ready ? (ready.status === "True" ? "Ready" : "NotReady") : "Unknown"];
   if (n.spec.unschedulable) words.push("SchedulingDisabled");
   return words.join(",");
@@ -37,7 +37,8 @@ function validateTaints(list: readonly core.Taint[] | undefined, errors: Errors)
     const at = `metadata.taints[${i}]`;
     const { key = "", effect, value = "" } = t;
     errors.names(`${at}.key`, key, qualifiedName(key));
-    errors.names(`${at}.value`, value, labelValue(value));
+    const problems = labelValue(value);
+    if (problems.length > 0) errors.invalid(`${at}.value`, value, problems.join(";"));
     if (!effect) errors.required(`${at}.effect`);
     else if (!effects.includes(effect)) errors.notSupported(`${at}.effect`, effect, effects, true);
     if (seen.has(`${key}:${effect}`)) errors.duplicate(at, t, "taints must be unique by key and effect pair");

@@ -85,7 +85,7 @@ export const persistentVolumeClaim: Rules<core.PersistentVolumeClaim> = {
   defaults: claimDefaults,
   validate(claim, errors, old, subresource) {
     if (subresource === "status") return validateStatus(claim.status ?? {}, errors);
-    validatePersistentVolumeClaimSpec(claim.spec, "spec", errors);
+    validatePersistentVolumeClaimSpec(claim.spec, "spec", errors, old?.spec);
     if (old) validateUpdate(claim, old, errors);
   },
   warnings: ({ metadata, spec }) => [

@@ -3,6 +3,7 @@ import type * as core from "../../gen/core/v1.ts";
 import { dns1123Subdomain } from "../../names.ts";
 import { pod as podTable } from "../../printers/pod.ts";
 import { isMirrorPod } from "../../rules/pods.ts";
+import { withoutEmptyFields } from "../../validation/empty-fields.ts";
 import type { Errors } from "../../validation/errors.ts";
 import { validatePodSpec } from "../../validation/pod.ts";
 import { validateAnnotationsMatchFields, validatePodAnnotations, validatePodAnnotationsUpdate } from "../../validation/pod-annotations.ts";
@@ -93,9 +94,9 @@ export const pod: Rules<core.Pod> = {
       if (p.spec.nodeName && p.spec.schedulingGates?.length)
         errors.forbidden("spec.nodeName", "cannot be set until all schedulingGates have been cleared");
       validateAnnotationsMatchFields(p.metadata.annotations, p.spec, "spec", errors);
-    } else if (subresource === "ephemeralcontainers") validateEphemeralContainersUpdate(p, old, errors);
+    } else if (subresource === "ephemeralcontainers") validateEphemeralContainersUpdate(withoutEmptyFields(p), old, errors);
     else if (subresource === "resize") validatePodResize(p, old, errors);
-    else validatePodUpdate(p, old, errors);
+    else validatePodUpdate(withoutEmptyFields(p), old, errors);
   },
   // Updates get no warnings, because they are frequent and come from controllers.
   warnings: (p, old) => (old ? [] : [...nameWarnings(p, "the Pod's hostname"), ...podWarnings(p.spec, p.metadata)]),

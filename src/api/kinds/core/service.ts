@@ -111,6 +111,7 @@ export const service: Rules<core.Service> = {
   collection: "services/specs",
   createOnUpdate: true,
   returnsDeleted: true,
+  statusDefaultsReadSpec: true,
   nameErrors: serviceName,
   fields: {
     "spec.clusterIP": (s) => s.spec?.clusterIP,
@@ -132,12 +133,12 @@ export const service: Rules<core.Service> = {
     if (isExternal(spec)) spec.externalTrafficPolicy ||= "Cluster";
     if (spec.type !== "ExternalName") spec.internalTrafficPolicy ??= "Cluster";
     if (spec.type === "LoadBalancer") spec.allocateLoadBalancerNodePorts ??= true;
-    for (const ingress of status?.loadBalancer?.ingress ?? []) if (ingress.ip) ingress.ipMode ??= "VIP";
+    for (const ingress of status?.loadBalancer?.ingress ?? []) if (ingress.ip && spec.type === "LoadBalancer") ingress.ipMode ??= "VIP";
   },
   validate(s, errors, old, subresource) {
     const spec = s.spec;
     if (subresource === "status") {
-      if (spec.type === "LoadBalancer") validateLoadBalancerStatus(s.status, errors);
+      if (spec.type === "LoadBalancer") validateLoadBalancerStatus(s.status, errors, { requiresMode: true });
       else if (s.status?.loadBalancer?.ingress?.length)
         errors.forbidden(INGRESS_FIELD, "may only be used when `spec.type` is 'LoadBalancer'");
       return;

@@ -1,3 +1,4 @@
+import { deepEqual } from "../../equal.ts";
 import type * as discovery from "../../gen/discovery/v1.ts";
 import { dns1123Label, dns1123Subdomain, labelValue, qualifiedName } from "../../names.ts";
 import { age, ageColumn, listWithMore, name, nameColumn, text } from "../../printers/column.ts";
@@ -62,6 +63,7 @@ export const endpointSlice: Rules<discovery.EndpointSlice> = {
     else if (!["IPv4", "IPv6", "FQDN"].includes(s.addressType)) errors.notSupported("addressType", s.addressType, ["FQDN", "IPv4", "IPv6"]);
     if (isChanged) errors.invalid("addressType", s.addressType, IMMUTABLE);
     if ((s.endpoints?.length ?? 0) > 1000) errors.tooMany("endpoints", s.endpoints!.length, 1000);
+    const checksAddresses = !isChanged || !deepEqual(s.endpoints, old.endpoints);
     (s.endpoints ?? []).forEach((e, i) => {
       const at = `endpoints[${i}]`;
       if (!e.addresses?.length) errors.required(`${at}.addresses`, "must contain at least 1 address");
@@ -69,7 +71,7 @@ export const endpointSlice: Rules<discovery.EndpointSlice> = {
       if (e.nodeName !== undefined) errors.names(`${at}.nodeName`, e.nodeName, dns1123Subdomain(e.nodeName));
       validateHints(e.hints, `${at}.hints`, errors);
       if (e.hostname !== undefined) errors.names(`${at}.hostname`, e.hostname, dns1123Label(e.hostname));
-      e.addresses?.forEach((text, j) => validateAddressOfType(s.addressType, text, `${at}.addresses`, j, errors));
+      if (checksAddresses) e.addresses?.forEach((text, j) => validateAddressOfType(s.addressType, text, `${at}.addresses`, j, errors));
     });
     if ((s.ports?.length ?? 0) > MAX_PORTS) return errors.tooMany("ports", s.ports!.length, MAX_PORTS);
     const names = new Set<string>();

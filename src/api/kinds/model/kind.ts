@@ -57,6 +57,8 @@ export interface Traits {
   readonly statusKeeps?: "labels" | "metadata";
   /** status is part of an ordinary write, although there is a subresource. */
   readonly statusWithSpec: boolean;
+  /** The defaults of the status depend on the spec that is sent with it. */
+  readonly statusDefaultsReadSpec?: true;
   /** The Kubernetes version that added the status subresource, where proto/ lists none. */
   readonly statusSince?: KubernetesVersion;
   /** Allows finalizers without a domain, which most built-in kinds reject. */

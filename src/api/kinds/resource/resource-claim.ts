@@ -1,6 +1,6 @@
 import type * as resource from "../../gen/resource/v1.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
-import { validateResourceClaimStatus } from "../../validation/claim-status.ts";
+import { allocationDefaults, validateResourceClaimStatus } from "../../validation/claim-status.ts";
 import { deviceDefaults, validateDeviceClaim } from "../../validation/devices.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -16,7 +16,10 @@ export const resourceClaim: Rules<resource.ResourceClaim> = {
   returnsDeleted: true,
   statusKeeps: "metadata",
   immutable: ["spec"],
-  defaults: (c) => deviceDefaults(c.spec?.devices),
+  defaults({ spec, status }) {
+    deviceDefaults(spec?.devices);
+    allocationDefaults(status?.allocation);
+  },
   validate(c, errors, old, subresource) {
     if (subresource === "status") validateResourceClaimStatus(c, old, errors);
     if (old) errors.skip("spec");

@@ -33,7 +33,9 @@ export const certificateSigningRequest: Strategy<certificates.CertificateSigning
   /** Only /approval may change the Approved and Denied conditions. */
   prepareStatus(next, old) {
     const decided = old.status?.conditions?.find(({ type }) => type === "Approved" || type === "Denied");
-    const conditions = next.status?.conditions?.map((c) => (c.type === decided?.type ? decided : c));
+    // Validation rejects a repeated one as it was sent.
+    const isSingle = next.status?.conditions?.filter(({ type }) => type === decided?.type).length === 1;
+    const conditions = next.status?.conditions?.map((c) => (isSingle && c.type === decided?.type ? decided : c));
     next.status = { ...next.status, conditions: withTimestamps(conditions, old) };
   },
   subresources: {
