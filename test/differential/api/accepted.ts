@@ -173,6 +173,11 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     reason: "Upstream takes the empty key for the stable form of any label.",
   },
   {
+    accepts: [error(/^(Job|CronJob)$/, /^(spec|metadata)\./, INVALID, "500 (the server reset the stream)")],
+    difference: "An Indexed Job with a `successPolicy` and without `completions` gets 422.",
+    reason: "Upstream's validation panics, and the client gets no response.",
+  },
+  {
     accepts: [error("Pod", /^($|target|metadata)/, INVALID, /^500/, { subresource: "binding" })],
     difference: "An invalid Binding gets 422 instead of 500.",
     reason: "Clients retry a 500.",
@@ -207,7 +212,6 @@ export const apiDifferences: readonly Row<Pattern>[] = [
   },
   {
     accepts: [
-      object(WITH_METADATA, /^metadata\.managedFields/, OWNERSHIP, OWNERSHIP, { hasEmpty: true, isUnchanged: true }),
       error(
         "ResourceSlice",
         /^spec$|attributes\[\]\.\w+$/,
@@ -218,17 +222,18 @@ export const apiDifferences: readonly Row<Pattern>[] = [
         },
       ),
     ],
-    difference:
-      "An update that only adds an empty list or `caBundle` changes no owner in `managedFields`, and a ResourceSlice's empty list counts as unset.",
-    reason: "Nothing is stored for it. Upstream compares how Go holds the two in memory.",
+    difference: "A ResourceSlice's empty list counts as unset.",
+    reason: "Nothing is stored for it. Upstream rejects it in the request, but accepts the object that it would store.",
   },
   {
     difference: "An update of a new PVC or Job that changes nothing causes no watch event.",
     reason: "Upstream stores some of their defaults only then.",
   },
   {
-    difference: "An update that only sets a CSR's `certificate` or a webhook's `caBundle` to `\"\"` causes no watch event.",
-    reason: "Upstream stores the empty value, and sends an event whose object differs only in its resourceVersion.",
+    accepts: [object(/^\w+WebhookConfiguration$/, GENERATION, NUMBER, NUMBER, { hasEmpty: false, isUnchanged: true })],
+    difference:
+      "An update that only changes a CSR's `certificate` or a webhook's `caBundle` between `\"\"` and absent causes no watch event and no new generation.",
+    reason: "Upstream stores the empty value, but omits it from the JSON of the object.",
   },
   {
     accepts: [
@@ -277,11 +282,14 @@ export const apiDifferences: readonly Row<Pattern>[] = [
   },
   {
     accepts: [
-      error("Service", "metadata.annotations[]", OK_OR_OTHER_ERRORS, /^422 .*(CIDR|IP ranges|LoadBalancer)/, { verb: UPDATES }),
+      error("Service", "metadata.annotations[]", OK_OR_OTHER_ERRORS, /^422 .*(CIDR|IP ranges|LoadBalancer|must match annotations)/, {
+        verb: UPDATES,
+      }),
+      error("Node", "metadata.nodeSwapStatus.capacity", OK_OR_OTHER_ERRORS, /^422 Invalid value/, { verb: UPDATES }),
       error("Pod", "spec.nodeName", OK_OR_OTHER_ERRORS, /^422 Invalid value/, { verb: UPDATES }),
     ],
     difference:
-      "A Service that got an invalid annotation through its status, or a pod that was bound to an invalid node name, can still be updated.",
+      "A Service or Node that got an invalid annotation or swap capacity through its status, or a pod that was bound to an invalid node name, can still be updated.",
     reason: "kubun rejects only errors that the stored object does not have.",
   },
   {
@@ -471,7 +479,10 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     reason: "kubun does not copy upstream's documentation.",
   },
   {
-    accepts: [object("ResourceClaim", /^metadata\.managedFields/, OWNERSHIP, OWNERSHIP, { subresource: "status" })],
+    accepts: [
+      object("ResourceClaim", /^metadata\.managedFields/, OWNERSHIP, OWNERSHIP, { subresource: "status" }),
+      error("ResourceClaim", /^\.metadata\./, OK, /^409 conflict with/, { verb: "apply", subresource: "status" }),
+    ],
     difference: "A write to a ResourceClaim's status manages no metadata.",
     reason: "In 1.34, `GetResetFields` in pkg/registry/resource/resourceclaim/strategy.go names only the spec, not the discarded metadata.",
     onlyAgainst: "1.34",
@@ -507,7 +518,7 @@ export const apiDifferences: readonly Row<Pattern>[] = [
         /^422 .*Duplicate value/,
         /^422 .*Duplicate value/,
       ),
-      error(/^ResourceClaim/, /matchAttribute$/, /^422 .*Invalid value: ""/, /^422 Required value: name required/),
+      error(/^ResourceClaim/, /matchAttribute$/, /^422 .*Invalid value: ""/, /^422 (\(.*matchAttribute: )?Required value: name required/),
       error("ResourceClaim", /^status\.reservedFor\[\]/, /^422 .*Duplicate value/, /^422 .*Duplicate value/),
     ],
     difference: "Some invalid objects are rejected with other causes.",
@@ -530,6 +541,8 @@ export const apiDifferences: readonly Row<Pattern>[] = [
   {
     accepts: [
       object("ResourceSlice", "spec.devices", ABSENT, "null"),
+      object("ResourceSlice", MANAGERS, /^(?!.*"f:devices")/, /"f:devices"/),
+      object("ResourceSlice", /\.fieldsV1\.f:spec$/, ABSENT, '{"f:devices":{}}'),
       object("ResourceSlice", /\.f:spec\.f:devices$/, OWNERSHIP, OWNERSHIP),
     ],
     difference: "A ResourceSlice without devices omits the field.",

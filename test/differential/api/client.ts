@@ -6,6 +6,9 @@ import { type RawRequest, type RawResponse, types } from "../../../src/apiserver
 /** Milliseconds. A server that takes a request for a watch would never end it. */
 const TIMEOUT = 90_000;
 
+/** Stands for the response of a handler that panicked, so that the request is reported like any other difference. */
+const reset: RawResponse = { code: 500, text: JSON.stringify({ message: "the server reset the stream" }), warnings: "" };
+
 export class Client implements Disposable {
   readonly #endpoint: Endpoint;
   #session: ClientHttp2Session | undefined;
@@ -43,7 +46,7 @@ export class Client implements Disposable {
         stream.destroy();
       });
       stream.on("end", () => resolve(response));
-      stream.on("error", reject);
+      stream.on("error", (error) => (error.message.includes("NGHTTP2_INTERNAL_ERROR") ? resolve(reset) : reject(error)));
       const timer = setTimeout(() => stream.destroy(new Error(`${method} ${path} did not end`)), TIMEOUT);
       stream.on("close", () => clearTimeout(timer));
     });

@@ -13,7 +13,7 @@ export interface Circumstances {
   subresource: string;
   /** The request has a status, although it is not one for that subresource. */
   hasStatus: boolean;
-  /** The request has an empty list, map or `caBundle`. */
+  /** The request has an empty list or map. */
   hasEmpty: boolean;
   isRejected: boolean;
   /** kubun's object is as it was before the request, apart from its metadata. */

@@ -123,7 +123,7 @@ export class Player {
         const differences = [...differencesOf(ours!, upstream!, hasStatusController)];
         const { verb, subresource = "", edits } = step;
         const hasStatus = !subresource && edits.some(({ path }) => path[0] === "status");
-        const hasEmpty = edits.some((edit) => /[=:](\[\]|\{\})|caBundle"?[=:]""/.test(describeEdit(edit)));
+        const hasEmpty = edits.some((edit) => /[=:](\[\]|\{\})/.test(describeEdit(edit)));
         const isUnchanged = Bun.deepEquals(before, contentOf(JSON.parse(ours!.text)));
         const circumstances = { ...watching, verb, subresource, hasStatus, hasEmpty, isRejected: ours!.code >= 400, isUnchanged };
         const difference = differences.find((one) => !isAccepted(one, circumstances));
