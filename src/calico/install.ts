@@ -34,19 +34,19 @@ const ignoreAlreadyExists = async (creation: Promise<unknown>): Promise<void> =>
 /** Marks the CRDs that kubun installed and may replace. Its value is a digest. */
 const INSTALLED_ANNOTATION = "kubun.dev/installed";
 
-async function define(api: ApiTransport, definition: (typeof allDefinitions)[number]): Promise<void> {
-  const all = resource(api, definitions);
+async function applyCrd(api: ApiTransport, definition: (typeof allDefinitions)[number]): Promise<void> {
+  const crds = resource(api, definitions);
   const { metadata, ...rest } = definition;
   const digest = createHash("sha256").update(JSON.stringify(definition)).digest("hex").slice(0, 16);
   const marked = { ...rest, metadata: { ...metadata, annotations: { ...annotationsOf(definition), [INSTALLED_ANNOTATION]: digest } } };
   try {
-    await all.create(marked as never);
+    await crds.create(marked as never);
   } catch (error) {
     if (!isAlreadyExists(error)) throw error;
-    const found = await all.get(metadata.name);
+    const found = await crds.get(metadata.name);
     const before = found.metadata.annotations?.[INSTALLED_ANNOTATION];
     if (before === undefined || before === digest) return;
-    await all.update({ ...marked, metadata: { ...marked.metadata, resourceVersion: found.metadata.resourceVersion } } as never);
+    await crds.update({ ...marked, metadata: { ...marked.metadata, resourceVersion: found.metadata.resourceVersion } } as never);
   }
 }
 
@@ -75,7 +75,7 @@ export const createControllersConfiguration = (api: ApiTransport): Promise<void>
 
 /** Creates what is missing. Default pools are only created if there is no pool at all. */
 export async function install(api: ApiTransport, { podNetworks, reserved }: Installation, clock = realClock): Promise<void> {
-  await Promise.all(allDefinitions.map((definition) => define(api, definition)));
+  await Promise.all(allDefinitions.map((definition) => applyCrd(api, definition)));
   const information = { clusterGUID: randomUUID().replaceAll("-", ""), clusterType: "k8s,bgp", datastoreReady: true };
   await onceServed(clock, () => ensureExists(api, clusterInformations, "default", information));
   // Upstream's `calicoctl ipam check` fails without a KubeControllersConfiguration.

@@ -49,7 +49,7 @@ export class BfdSession {
     this.#timers = timers;
     this.#effects = effects;
     this.#random = random;
-    this.#tx = this.#wantedTx;
+    this.#tx = this.#desiredTx;
     this.#rx = timers.minimumRecvInterval;
     this.#sentAt = this.#sendAt = now;
   }
@@ -76,7 +76,7 @@ export class BfdSession {
     return this.#remote ? this.#remote.multiplier * Math.max(this.#rx, this.#remote.desiredTx / 1000) : 0;
   }
 
-  get #wantedTx(): number {
+  get #desiredTx(): number {
     const { minimumSendInterval: up, idleSendInterval: idle } = this.#timers;
     return this.#state === State.up ? up : Math.max(idle, MIN_IDLE_INTERVAL);
   }
@@ -89,7 +89,7 @@ export class BfdSession {
     if (now >= this.#expiresAt) {
       this.#expiresAt = Number.POSITIVE_INFINITY;
       this.#remote = undefined;
-      if (this.#state !== State.down) this.#become(State.down, Diagnostic.timeExpired, now);
+      if (this.#state !== State.down) this.#transition(State.down, Diagnostic.timeExpired, now);
     }
     if (now >= this.#sendAt) this.#send(now);
   }
@@ -121,17 +121,17 @@ export class BfdSession {
   #updateState({ state }: ControlPacket, now: number): void {
     const local = this.#state;
     if (state === State.adminDown) {
-      if (local !== State.down) this.#become(State.down, Diagnostic.administrativelyDown, now);
+      if (local !== State.down) this.#transition(State.down, Diagnostic.administrativelyDown, now);
     } else if (local === State.down) {
-      if (state === State.down) this.#become(State.init, Diagnostic.none, now);
-      else if (state === State.init) this.#become(State.up, Diagnostic.none, now);
+      if (state === State.down) this.#transition(State.init, Diagnostic.none, now);
+      else if (state === State.init) this.#transition(State.up, Diagnostic.none, now);
     } else if (local === State.init) {
-      if (state !== State.down) this.#become(State.up, Diagnostic.none, now);
-    } else if (state === State.down) this.#become(State.down, Diagnostic.neighborDown, now);
+      if (state !== State.down) this.#transition(State.up, Diagnostic.none, now);
+    } else if (state === State.down) this.#transition(State.down, Diagnostic.neighborDown, now);
   }
 
   /** @param diagnostic administrativelyDown if the peer sent AdminDown */
-  #become(state: State, diagnostic: number, now: number): void {
+  #transition(state: State, diagnostic: number, now: number): void {
     const before = this.#state;
     this.#state = state;
     this.#diagnostic = diagnostic === Diagnostic.administrativelyDown ? Diagnostic.neighborDown : diagnostic;
@@ -143,7 +143,7 @@ export class BfdSession {
 
   #renegotiate(): void {
     if (this.#state !== State.up) return this.#commitTimers();
-    const [tx, rx] = [this.#wantedTx, this.#timers.minimumRecvInterval];
+    const [tx, rx] = [this.#desiredTx, this.#timers.minimumRecvInterval];
     this.#isPolling ||= tx !== this.#tx || rx !== this.#rx;
     // Sending faster and waiting longer are safe before the peer has confirmed the change.
     this.#tx = Math.min(tx, this.#tx);
@@ -152,7 +152,7 @@ export class BfdSession {
 
   #commitTimers(): void {
     this.#isPolling = false;
-    [this.#tx, this.#rx] = [this.#wantedTx, this.#timers.minimumRecvInterval];
+    [this.#tx, this.#rx] = [this.#desiredTx, this.#timers.minimumRecvInterval];
   }
 
   #send(now: number): void {
@@ -163,9 +163,9 @@ export class BfdSession {
 
   #schedule(): void {
     const minJitter = this.#timers.multiplier === 1 ? jitter.min : 0;
-    const part = 1 - minJitter - (jitter.max - minJitter) * this.#random();
+    const jitterFactor = 1 - minJitter - (jitter.max - minJitter) * this.#random();
     this.#interval = this.sendInterval;
-    this.#sendAt = this.#interval === 0 ? Number.POSITIVE_INFINITY : this.#sentAt + this.#interval * part;
+    this.#sendAt = this.#interval === 0 ? Number.POSITIVE_INFINITY : this.#sentAt + this.#interval * jitterFactor;
   }
 
   #packet(final: boolean): ControlPacket {
@@ -176,7 +176,7 @@ export class BfdSession {
         myDiscriminator: this.discriminator,
         yourDiscriminator: this.#remote?.myDiscriminator ?? 0,
       },
-      ...{ desiredTx: micro(this.#wantedTx), requiredRx: micro(this.#timers.minimumRecvInterval) },
+      ...{ desiredTx: micro(this.#desiredTx), requiredRx: micro(this.#timers.minimumRecvInterval) },
     };
   }
 }

@@ -56,8 +56,8 @@ export class Bgp implements Component {
   readonly #bfd: BfdMonitor;
   #events: RouteEvents | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
-  #late: ReturnType<typeof setTimeout> | undefined;
-  #watch: ReturnType<typeof setInterval> | undefined;
+  #readGraceTimer: ReturnType<typeof setTimeout> | undefined;
+  #pollTimer: ReturnType<typeof setInterval> | undefined;
   #immediate: ReturnType<typeof setImmediate> | undefined;
   #isRunning = false;
   #resyncAt = 0;
@@ -101,7 +101,7 @@ export class Bgp implements Component {
     if (this.#kernel) {
       this.#events = this.#kernel.events();
       this.#maybeResync();
-      this.#watch = setInterval(() => this.#maybeResync(), POLL_INTERVAL);
+      this.#pollTimer = setInterval(() => this.#maybeResync(), POLL_INTERVAL);
     } else this.#bfd.watch(this.#config.transports.values());
     for (const { address } of this.#config.transports.values()) if (!this.#bfd.watches(address)) this.speaker.bfdUp(address);
     this.#schedule();
@@ -133,8 +133,8 @@ export class Bgp implements Component {
   #advertise(pods: readonly Network[]): void {
     this.#pods = pods;
     const { speaker } = this.#config;
-    const single = pods.map((network) => ({ network, attributes: { origin: Origin.igp, asPath: [], nextHop: new Uint8Array(0) } }));
-    this.speaker.configure({ ...speaker, routes: [...speaker.routes, ...single] });
+    const podRoutes = pods.map((network) => ({ network, attributes: { origin: Origin.igp, asPath: [], nextHop: new Uint8Array(0) } }));
+    this.speaker.configure({ ...speaker, routes: [...speaker.routes, ...podRoutes] });
     this.#schedule();
   }
 
@@ -151,9 +151,9 @@ export class Bgp implements Component {
   async stop(): Promise<void> {
     if (!this.#isRunning) return;
     this.#isRunning = false;
-    clearInterval(this.#watch);
+    clearInterval(this.#pollTimer);
     clearTimeout(this.#timer);
-    clearTimeout(this.#late);
+    clearTimeout(this.#readGraceTimer);
     clearImmediate(this.#immediate);
     this.#connections[Symbol.dispose]();
     this.#events?.[Symbol.dispose]();
@@ -182,19 +182,19 @@ export class Bgp implements Component {
   }
 
   #scheduleTick(): void {
-    if (this.#late) return;
+    if (this.#readGraceTimer) return;
     clearTimeout(this.#timer);
     const due = this.speaker.next();
     const expired = () => {
       // After a stall, read the sockets first, so that hold timers do not expire wrongly.
       if (performance.now() - due < LATE_THRESHOLD) this.#tick();
-      else this.#late = setTimeout(() => this.#tick(), READ_GRACE);
+      else this.#readGraceTimer = setTimeout(() => this.#tick(), READ_GRACE);
     };
     this.#timer = setTimeout(expired, Math.min(MAX_TIMER_DELAY, Math.max(0, Math.ceil(due - performance.now()))));
   }
 
   #tick(): void {
-    this.#late = undefined;
+    this.#readGraceTimer = undefined;
     this.speaker.tick();
     this.#schedule();
   }

@@ -9,7 +9,7 @@ import { Speaker } from "./speaker/speaker.ts";
 
 export const address = (text: string): Uint8Array => bytesOf(parseAddress(text)!);
 
-const all = new Filter([]);
+const acceptAll = new Filter([]);
 
 /** Returns a neighbour with default settings. */
 export const neighbor = (ip: string, overrides: Partial<NeighborConfig> = {}): NeighborConfig => ({
@@ -27,8 +27,8 @@ export const neighbor = (ip: string, overrides: Partial<NeighborConfig> = {}): N
   nextHop: "auto",
   allowedLocalAs: 0,
   addPaths: false,
-  import: [all, all],
-  export: [all, all],
+  import: [acceptAll, acceptAll],
+  export: [acceptAll, acceptAll],
   ...overrides,
 });
 
@@ -111,7 +111,7 @@ export class Simulation {
     const options = { now: () => this.now, random: this.random, awaitingBfd, ...(restart === undefined ? {} : { restart }) };
     const node = new Node(ip, speakerConfig(ip, config), options);
     this.nodes.set(ip, node);
-    this.#after(node);
+    this.#processEffects(node);
     return node;
   }
 
@@ -152,7 +152,7 @@ export class Simulation {
   inject(from: Node, to: Node, bytes: Uint8Array): void {
     const connection = [...from.connections.values()].find((c) => c.to === to)!;
     to.speaker.received(connection.peer, bytes);
-    this.#after(to);
+    this.#processEffects(to);
   }
 
   heal(a: string, b: string): void {
@@ -164,13 +164,13 @@ export class Simulation {
   configure(node: Node, config: Partial<Pick<SpeakerConfig, "neighbors" | "routes">>): void {
     Object.assign(node.config, config);
     node.speaker.configure(node.config);
-    this.#after(node);
+    this.#processEffects(node);
   }
 
   /** Runs an action on a speaker, and processes its effects. */
   act(node: Node, act: () => void): void {
     act();
-    this.#after(node);
+    this.#processEffects(node);
   }
 
   /** Advances the simulation by this many milliseconds. */
@@ -189,7 +189,7 @@ export class Simulation {
       }
       if (this.nodes.get(next.node.ip) !== next.node) continue;
       next.act();
-      this.#after(next.node);
+      this.#processEffects(next.node);
     }
     this.now = end;
   }
@@ -198,7 +198,7 @@ export class Simulation {
     this.#queue.push({ at: this.now + 1, node, act });
   }
 
-  #after(node: Node): void {
+  #processEffects(node: Node): void {
     this.#resolve(node, false);
     node.speaker.settle();
     for (const effect of node.speaker.takeEffects()) {
@@ -250,6 +250,6 @@ export class Simulation {
       const isCut = this.#cut.has(this.#key(node.ip, hop.address.join(".")));
       node.speaker.resolved(hop, !isCut ? [{ gateway: hop.address, link: 1, name: "eth0" }] : undefined, 1);
     }
-    if (again) this.#after(node);
+    if (again) this.#processEffects(node);
   }
 }

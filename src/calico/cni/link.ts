@@ -12,12 +12,12 @@ const HOST_MAC = "ee:ee:ee:ee:ee:ee";
 const GATEWAY = "169.254.1.1";
 const GATEWAY_V6 = "fe80::ecee:eeff:feee:eeee";
 const MAX_NAME_LENGTH = 15;
-const UPSTREAM = "cali";
+const UPSTREAM_PREFIX = "cali";
 
 /** Returns the host-side interface name. With the prefix "cali", it matches upstream's. */
 export function hostLink(prefix: string, namespace: string, pod: string): string {
   const hash = createHash("sha1").update(`${namespace}.${pod}`).digest("hex");
-  const text = prefix === UPSTREAM ? hash : BigInt(`0x${hash}`).toString(36);
+  const text = prefix === UPSTREAM_PREFIX ? hash : BigInt(`0x${hash}`).toString(36);
   return prefix + text.slice(0, MAX_NAME_LENGTH - prefix.length);
 }
 

@@ -16,8 +16,8 @@ export interface DataplaneOptions extends BaseOptions {
   log: Logger;
 }
 
-function firstDifference(known: string, listing: string): string {
-  const [expected, found] = [known.split("\n"), listing.split("\n")];
+function firstDifference(baseline: string, listing: string): string {
+  const [expected, found] = [baseline.split("\n"), listing.split("\n")];
   const at = expected.findIndex((line, i) => line !== found[i]);
   return `expected '${expected[at]?.trim()}', found '${found[at]?.trim()}'`;
 }
@@ -38,9 +38,9 @@ export class Dataplane {
     this.#nft = new Nft(commandPrefix);
     const options = { name, podNetworks, bridge, ipv4Only, failsafe };
     // A kernel without IPv6 would reject the whole transaction.
-    const known = existsSync("/proc/net/if_inet6") ? (["IPv4", "IPv6"] as const) : (["IPv4"] as const);
-    this.#policies = known.map((family) => new PolicyTable(family, options));
-    if (bridge && known.length > 1) this.#noIPv6 = new NftTable({ family: "ip6", name }, noIPv6Base(bridge));
+    const supportedFamilies = existsSync("/proc/net/if_inet6") ? (["IPv4", "IPv6"] as const) : (["IPv4"] as const);
+    this.#policies = supportedFamilies.map((family) => new PolicyTable(family, options));
+    if (bridge && supportedFamilies.length > 1) this.#noIPv6 = new NftTable({ family: "ip6", name }, noIPv6Base(bridge));
   }
 
   /** Records the graph's changes for the next apply(). */
@@ -118,9 +118,9 @@ export class Dataplane {
     for (const [i, table] of tables.entries()) {
       const listing = found[i];
       if (listing === undefined) return "a table is missing";
-      const known = this.#listings.get(table) ?? listing;
-      this.#listings.set(table, known);
-      if (listing !== known) return firstDifference(known, listing);
+      const baseline = this.#listings.get(table) ?? listing;
+      this.#listings.set(table, baseline);
+      if (listing !== baseline) return firstDifference(baseline, listing);
     }
     return undefined;
   }

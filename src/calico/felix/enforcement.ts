@@ -38,7 +38,7 @@ export interface EnforcementOptions extends DataplaneOptions {
 const DEBOUNCE = 2;
 const retryBackoff = { initial: 100, max: 30_000 };
 /** The delay before conntrack is scanned, which batches several changes. */
-const FLOWS_DELAY = 20;
+const CONNTRACK_SCAN_DELAY = 20;
 /** Milliseconds between checks of which interface has a host endpoint's address. */
 const INTERFACE_POLL = 1000;
 
@@ -59,11 +59,11 @@ export class Enforcement {
   #hostBackends: readonly HostBackend[] = [];
   /** False until all pods are known. Applying rules earlier would block the traffic of unknown pods. */
   #isInSync = false;
-  #running: Promise<void> = Promise.resolve();
-  #next: Promise<void> | undefined;
+  #currentSync: Promise<void> = Promise.resolve();
+  #nextSync: Promise<void> | undefined;
   #failures = 0;
   #problem: string | undefined = "waiting for the pod cache to sync";
-  #flows: Promise<void> | undefined;
+  #conntrackScan: Promise<void> | undefined;
   #slices: Informer<discoveryV1.EndpointSlice> | undefined;
   #resync: Resync | undefined;
 
@@ -81,7 +81,7 @@ export class Enforcement {
   /** The first sync waits for `after`. */
   start(after: Promise<void>): void {
     this.ready = (async () => {
-      const known = Promise.all([
+      const cachesSynced = Promise.all([
         this.#endpoints.start(),
         watchClusterDns(this.#o.informers, (backends) => {
           this.#hostBackends = backends;
@@ -89,7 +89,7 @@ export class Enforcement {
         }),
       ]);
       this.#o.informers.start();
-      await Promise.race([known, this.#ended()]);
+      await Promise.race([cachesSynced, this.#ended()]);
       await after;
       if (this.#end.signal.aborted) return;
       this.#isInSync = true;
@@ -109,7 +109,7 @@ export class Enforcement {
     this.#interfacePoll?.cancel();
     this.#endpoints.stop();
     await this.#o.informers.stop();
-    await Promise.all([this.ready, this.#next, this.#running, this.#flows, this.#resync?.ended]);
+    await Promise.all([this.ready, this.#nextSync, this.#currentSync, this.#conntrackScan, this.#resync?.ended]);
   }
 
   /** Stops, and deletes the tables. */
@@ -199,22 +199,22 @@ export class Enforcement {
 
   /** Resolves once the graph's current state was applied, or the attempt failed. Syncs do not overlap. */
   #sync(): Promise<void> {
-    this.#next ??= (async () => {
-      await this.#running;
+    this.#nextSync ??= (async () => {
+      await this.#currentSync;
       const backoff = this.#failures === 0 ? DEBOUNCE : backoffDelay(retryBackoff, this.#failures);
       await wait(this.#o.clock, backoff, this.#end.signal);
       // Until its Service's endpoints are known, a Deny rule would let traffic through, and an Allow rule would end connections.
       if (this.#slices?.hasSynced === false) await Promise.race([this.#slices.synced, this.#ended()]);
-      this.#next = undefined;
+      this.#nextSync = undefined;
       if (this.#end.signal.aborted) return;
-      this.#running = this.#round();
-      await this.#running;
+      this.#currentSync = this.#syncOnce();
+      await this.#currentSync;
       if (this.#failures > 0) void this.#sync();
     })();
-    return this.#next;
+    return this.#nextSync;
   }
 
-  async #round(): Promise<void> {
+  async #syncOnce(): Promise<void> {
     const { clock, metrics, log } = this.#o;
     try {
       const began = clock.elapsed();
@@ -240,13 +240,13 @@ export class Enforcement {
   /** Schedules the deletion of denied connections. A change during a scan triggers another. */
   #scheduleConntrackScan(): void {
     const { clock, ownAddresses, log, metrics } = this.#o;
-    const before = this.#flows;
-    if (before && this.#flowsDue) return;
-    this.#flowsDue = true;
-    this.#flows = (async () => {
+    const before = this.#conntrackScan;
+    if (before && this.#isConntrackScanScheduled) return;
+    this.#isConntrackScanScheduled = true;
+    this.#conntrackScan = (async () => {
       await before;
-      await wait(clock, FLOWS_DELAY, this.#end.signal);
-      this.#flowsDue = false;
+      await wait(clock, CONNTRACK_SCAN_DELAY, this.#end.signal);
+      this.#isConntrackScanScheduled = false;
       if (this.#end.signal.aborted || this.#graph.counts.activePolicies === 0) return;
       try {
         for (const family of ["IPv4", "IPv6"] as const)
@@ -256,7 +256,7 @@ export class Enforcement {
       }
     })();
   }
-  #flowsDue = false;
+  #isConntrackScanScheduled = false;
 
   #watchKernel(): void {
     const { clock, nftablesRefreshInterval, log, metrics, tableName } = this.#o;
@@ -269,7 +269,7 @@ export class Enforcement {
     };
     const check = async () => {
       try {
-        await this.#running;
+        await this.#currentSync;
         const drift = await this.#dataplane.check();
         if (drift === undefined) return;
         log.warn("Another program changed the network policy nftables tables; recreating them", { table: tableName, drift });

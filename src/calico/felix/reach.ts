@@ -84,17 +84,18 @@ export function reach({ from, to, protocol, port }: ReachQuery, objects: PolicyO
 
   const { family } = parseAddress(destination)!;
   // A pod is always reachable from its node and from itself.
-  const ownNode = typeof to !== "string" && from.spec.hostNetwork && from.spec.nodeName === to.spec.nodeName;
+  const isFromOwnNode = typeof to !== "string" && from.spec.hostNetwork && from.spec.nodeName === to.spec.nodeName;
   const isSelf = source === destination;
   const results = verdicts(graph, { family, protocol, source, destination, destinationPort: port });
-  const of = (direction: Direction): Verdict | undefined => (ownNode && direction === "ingress" ? { allowed: true } : results[direction]);
+  const verdictFor = (direction: Direction): Verdict | undefined =>
+    isFromOwnNode && direction === "ingress" ? { allowed: true } : results[direction];
   const explain = (direction: Direction): string => {
     if (isSelf) return "a pod always reaches itself";
-    if (ownNode && direction === "ingress") return "a node always reaches its own pods";
-    return explainVerdict(of(direction));
+    if (isFromOwnNode && direction === "ingress") return "a node always reaches its own pods";
+    return explainVerdict(verdictFor(direction));
   };
   return {
-    allowed: (of("egress")?.allowed ?? true) && (of("ingress")?.allowed ?? true),
+    allowed: (verdictFor("egress")?.allowed ?? true) && (verdictFor("ingress")?.allowed ?? true),
     egress: explain("egress"),
     ingress: explain("ingress"),
   };

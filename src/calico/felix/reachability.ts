@@ -17,14 +17,14 @@ function portOf({ port, protocol }: Connection, pod: coreV1.Pod | undefined): nu
   if (/^\d+$/.test(port) && Number(port) >= 1 && Number(port) <= 65_535) return Number(port);
   const named = pod?.spec.containers.flatMap((c) => c.ports ?? []).find((p) => p.name === port && (p.protocol ?? "TCP") === protocol);
   if (named) return named.containerPort;
-  const unnamed = pod ? `, and no container of ${pod.metadata.name} has a ${protocol} port with that name` : "";
-  throw badRequest(`${JSON.stringify(port)} is not a port number${unnamed}`);
+  const hint = pod ? `, and no container of ${pod.metadata.name} has a ${protocol} port with that name` : "";
+  throw badRequest(`${JSON.stringify(port)} is not a port number${hint}`);
 }
 
 async function policiesOf(api: ApiTransport): Promise<PolicyObjects> {
   const list = async <T extends KubeObject>(of: Collection<T>) => (await api.list<T>(of)).items;
   /** Returns nothing if the CRD does not exist. */
-  const calico = async <T extends KubeObject>(plural: string, group = GROUP, version = VERSION): Promise<T[]> => {
+  const listCustom = async <T extends KubeObject>(plural: string, group = GROUP, version = VERSION): Promise<T[]> => {
     for (const of of collectionsOf(collection<T>(group, version, plural, "", "Cluster"))) {
       try {
         return (await list(of)).map(unpacked);
@@ -39,12 +39,12 @@ async function policiesOf(api: ApiTransport): Promise<PolicyObjects> {
     list(serviceAccounts),
     list(endpointSlices),
     list(networkPolicies),
-    calico<CalicoPolicy>("networkpolicies"),
-    calico<CalicoPolicy>("globalnetworkpolicies"),
-    calico<CalicoTier>("tiers"),
-    calico<CalicoNetworkSet>("networksets"),
-    calico<CalicoNetworkSet>("globalnetworksets"),
-    calico<ClusterNetworkPolicy>("clusternetworkpolicies", "policy.networking.k8s.io", "v1alpha2"),
+    listCustom<CalicoPolicy>("networkpolicies"),
+    listCustom<CalicoPolicy>("globalnetworkpolicies"),
+    listCustom<CalicoTier>("tiers"),
+    listCustom<CalicoNetworkSet>("networksets"),
+    listCustom<CalicoNetworkSet>("globalnetworksets"),
+    listCustom<ClusterNetworkPolicy>("clusternetworkpolicies", "policy.networking.k8s.io", "v1alpha2"),
   ]);
   return {
     namespaces: all,

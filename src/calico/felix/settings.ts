@@ -23,11 +23,11 @@ function parsePorts(text: string): FailsafePort[] {
 }
 
 /** The ports of BGP, etcd, Typha and the API server. */
-const CLUSTER = "tcp:179,tcp:2379,tcp:2380,tcp:5473,tcp:6443,tcp:6666,tcp:6667";
+const CLUSTER_PORTS = "tcp:179,tcp:2379,tcp:2380,tcp:5473,tcp:6443,tcp:6666,tcp:6667";
 
 export const felixOptions = {
-  failsafeInboundHostPorts: ports(`tcp:22,udp:68,${CLUSTER}`, "inbound host ports that stay open regardless of policy"),
-  failsafeOutboundHostPorts: ports(`udp:53,udp:67,${CLUSTER}`, "outbound ports that the host can reach regardless of policy"),
+  failsafeInboundHostPorts: ports(`tcp:22,udp:68,${CLUSTER_PORTS}`, "inbound host ports that stay open regardless of policy"),
+  failsafeOutboundHostPorts: ports(`udp:53,udp:67,${CLUSTER_PORTS}`, "outbound ports that the host can reach regardless of policy"),
   nftablesRefreshInterval: duration(
     180_000,
     "interval between full checks of the nftables tables, in addition to checks after a detected change",

@@ -35,13 +35,13 @@ export interface RecorderOptions {
 /** Milliseconds between reads, and packets in each: 5,000 connections a second. */
 const READ_PERIOD = 100;
 const MAX_PER_READ = 500;
-/** Milliseconds for which a connection waits for an unknown address to become a pod's, and how many may wait. */
+/** A connection with an unknown address is buffered for this many milliseconds, in case its pod is not in the cache yet. */
 const UNKNOWN_DELAY = 2_000;
 const MAX_WAITING = 1_000;
 /** Milliseconds between checks that the tables are still there. */
 const CHECK_PERIOD = 3000;
 
-interface Seen {
+interface Observation {
   connection: Connection;
   time: number;
 }
@@ -60,7 +60,7 @@ export class FlowRecorder {
   readonly #flows: FlowLog;
   readonly #stopped = Promise.withResolvers<void>();
   #isStopped = false;
-  #waiting: Seen[] = [];
+  #waiting: Observation[] = [];
   #readTimer: Timer | undefined;
   #checkTimer: Timer | undefined;
   #applying: Promise<void> = Promise.resolve();
@@ -84,7 +84,7 @@ export class FlowRecorder {
     if (this.#isStopped) return;
     this.#applying = this.#apply();
     await this.#applying;
-    await this.#addTracked();
+    await this.#addExistingConnections();
     if (this.#isStopped) return;
     this.#read();
     this.#scheduleCheck();
@@ -114,7 +114,7 @@ export class FlowRecorder {
   }
 
   /** Include existing connections, so that a policy generated from the log does not break connection pools. */
-  async #addTracked(): Promise<void> {
+  async #addExistingConnections(): Promise<void> {
     const conntrack = new Conntrack([], this.#o.log, "flow logs lack the connections that were already open");
     const localAddresses = ownAddresses();
     for (const family of this.#families)
@@ -130,16 +130,16 @@ export class FlowRecorder {
   #read(): void {
     const { clock, tableName, log } = this.#o;
     const time = clock.now();
-    const seen = this.#waiting.splice(0);
+    const observations = this.#waiting.splice(0);
     try {
       this.#packets.read(MAX_PER_READ, (prefix, packet) => {
         const connection = prefix === tableName ? connectionOf(packet) : undefined;
-        if (connection) seen.push({ connection, time });
+        if (connection) observations.push({ connection, time });
       });
-      for (const one of seen) {
-        const isKnown = this.#view.knows(one.connection.source) && this.#view.knows(one.connection.destination);
-        if (isKnown || time - one.time >= UNKNOWN_DELAY || this.#waiting.length >= MAX_WAITING) this.#add(one);
-        else this.#waiting.push(one);
+      for (const observation of observations) {
+        const isKnown = this.#view.knows(observation.connection.source) && this.#view.knows(observation.connection.destination);
+        if (isKnown || time - observation.time >= UNKNOWN_DELAY || this.#waiting.length >= MAX_WAITING) this.#add(observation);
+        else this.#waiting.push(observation);
       }
     } catch (error) {
       log.error("Failed to record flows", error);
@@ -147,7 +147,7 @@ export class FlowRecorder {
     this.#readTimer = clock.after(READ_PERIOD, () => this.#read());
   }
 
-  #add({ connection, time }: Seen): void {
+  #add({ connection, time }: Observation): void {
     const flow = this.#view.describe(connection);
     if (flow) this.#flows.add(flow, time);
   }

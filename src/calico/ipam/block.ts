@@ -13,7 +13,7 @@ import { timestamp } from "../../api/rules/time.ts";
 import type { Attribute, BlockSpec } from "./model/resources.ts";
 
 /** The handle of addresses that Windows keeps for itself in each block of a node. */
-const WINDOWS = "windows-reserved-ipam-handle";
+const WINDOWS_HANDLE = "windows-reserved-ipam-handle";
 /** The increment above 2^53, where adding 1 would be lost to rounding. */
 const LARGE_INCREMENT = 1024;
 
@@ -27,16 +27,16 @@ export interface BlockOptions {
 
 export function newBlock(block: Network, { affinity, now, windows = false }: BlockOptions): BlockSpec {
   const size = Number(sizeOf(block));
-  const isKept = (ordinal: number) => windows && (ordinal < 3 || ordinal === size - 1);
+  const isReservedForWindows = (ordinal: number) => windows && (ordinal < 3 || ordinal === size - 1);
   const ordinals = Array.from({ length: size }, (_, i) => i);
   return {
     cidr: formatNetwork(block),
     affinity,
     affinityClaimTime: timestamp(now),
     strictAffinity: false,
-    allocations: ordinals.map((i) => (isKept(i) ? 0 : null)),
-    unallocated: ordinals.filter((i) => !isKept(i)),
-    attributes: windows ? [{ handle_id: WINDOWS, secondary: { note: "windows host rsvd" } }] : [],
+    allocations: ordinals.map((i) => (isReservedForWindows(i) ? 0 : null)),
+    unallocated: ordinals.filter((i) => !isReservedForWindows(i)),
+    attributes: windows ? [{ handle_id: WINDOWS_HANDLE, secondary: { note: "windows host rsvd" } }] : [],
     // A recreated block starts with a different sequence number.
     sequenceNumber: now * 1000,
     sequenceNumberForAllocation: {},
@@ -51,7 +51,7 @@ const isReserved = (address: Address, reserved: readonly Network[]) => reserved.
 export const freeAddresses = (block: BlockSpec, reserved: readonly Network[]): Address[] =>
   block.unallocated.map((ordinal) => addressOf(block, ordinal)).filter((address) => !isReserved(address, reserved));
 
-const next = (sequence: number | undefined) => {
+const nextSequenceNumber = (sequence: number | undefined) => {
   // An in-process API server returns a bigint for the large values that upstream writes.
   const now = Number(sequence ?? 0);
   return now + (Number.isSafeInteger(now + 1) ? 1 : LARGE_INCREMENT);
@@ -76,7 +76,7 @@ export function allocate(block: BlockSpec, addresses: readonly Address[], owner:
   }
   return {
     ...block,
-    ...{ allocations, sequenceNumberForAllocation: sequences, sequenceNumber: next(block.sequenceNumber) },
+    ...{ allocations, sequenceNumberForAllocation: sequences, sequenceNumber: nextSequenceNumber(block.sequenceNumber) },
     attributes: known < 0 ? [...block.attributes, owner] : block.attributes,
     unallocated: block.unallocated.filter((ordinal) => !taken.has(ordinal)),
   };
@@ -95,23 +95,23 @@ export const allocationsOf = (block: BlockSpec): Allocation[] =>
 
 /** Whether a block has no allocations other than the addresses reserved for Windows. */
 export const isEmpty = (block: BlockSpec): boolean =>
-  block.allocations.every((index) => index === null || block.attributes[index]?.handle_id?.toLowerCase() === WINDOWS);
+  block.allocations.every((index) => index === null || block.attributes[index]?.handle_id?.toLowerCase() === WINDOWS_HANDLE);
 
 /** Releases the matching addresses. They can be reused after `cooldown` seconds. */
 export function release(block: BlockSpec, matches: (allocation: Allocation) => boolean, cooldown: number, now: number): BlockSpec {
-  const chosen = new Set(
+  const releasedOrdinals = new Set(
     allocationsOf(block)
       .filter(matches)
       .map(({ address }) => ordinalOf(block, address)),
   );
-  if (chosen.size === 0) return block;
+  if (releasedOrdinals.size === 0) return block;
   const cooldownIndex = block.attributes.length;
   return expireCooldowns(
     {
       ...block,
-      allocations: block.allocations.map((index, ordinal) => (chosen.has(ordinal) ? cooldownIndex : index)),
+      allocations: block.allocations.map((index, ordinal) => (releasedOrdinals.has(ordinal) ? cooldownIndex : index)),
       attributes: [...block.attributes, { releasedAt: timestamp(now) }],
-      sequenceNumber: next(block.sequenceNumber),
+      sequenceNumber: nextSequenceNumber(block.sequenceNumber),
     },
     cooldown,
     now,

@@ -35,9 +35,9 @@ export class Blocks {
   async affinitiesOf(node: string, family?: Family): Promise<BlockAffinity[]> {
     const { "projectcalico.org/ip-version": version, ...labels } = affinityLabels(node, this.#type, { family: family ?? "IPv4" });
     const found = await this.#store.list(blockAffinities, family ? { ...labels, "projectcalico.org/ip-version": version! } : labels);
-    const isOf = ({ spec }: BlockAffinity) =>
+    const belongsToNode = ({ spec }: BlockAffinity) =>
       spec.node === node && (spec.type || "host") === this.#type && (!family || parseNetwork(spec.cidr).family === family);
-    return found.filter(isOf);
+    return found.filter(belongsToNode);
   }
 
   /** Returns whether the node owns the block, and completes an interrupted claim. */
@@ -81,7 +81,7 @@ export class Blocks {
     const block = await this.#store.find(ipamBlocks, blockId);
     const isOwn = block?.spec.affinity === affinity;
     if (isOwn && onlyEmpty && !isEmpty(block.spec)) return false;
-    const leaving = await this.#store.change(blockAffinities, name, inState("pendingDeletion"));
+    const pendingDeletion = await this.#store.change(blockAffinities, name, inState("pendingDeletion"));
     if (isOwn && !(isEmpty(block.spec) && (await this.#store.delete(ipamBlocks, block)))) {
       if (onlyEmpty) {
         // An address was allocated concurrently.
@@ -92,7 +92,7 @@ export class Blocks {
         now === affinity ? existing : undefined,
       );
     }
-    if (leaving) await this.#store.delete(blockAffinities, leaving);
+    if (pendingDeletion) await this.#store.delete(blockAffinities, pendingDeletion);
     return true;
   }
 

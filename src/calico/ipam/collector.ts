@@ -14,10 +14,10 @@ export interface Leak {
 
 /** Returns the allocations whose pod is gone, on another node, or has other addresses. */
 export function leaksOf(blocks: readonly BlockSpec[], node: string, nodePods: readonly coreV1.Pod[]): Leak[] {
-  const known = new Map(nodePods.map((pod) => [`${pod.metadata.namespace}/${pod.metadata.name}`, pod]));
+  const podsByKey = new Map(nodePods.map((pod) => [`${pod.metadata.namespace}/${pod.metadata.name}`, pod]));
   const isLeaked = ({ address, attribute: { secondary = {} } }: Allocation) => {
     if (secondary.node !== node || secondary.pod === undefined) return false;
-    const pod = known.get(`${secondary.namespace}/${secondary.pod}`);
+    const pod = podsByKey.get(`${secondary.namespace}/${secondary.pod}`);
     const ips = pod?.status?.podIPs ?? [];
     return !pod || (ips.length > 0 && !ips.some(({ ip }) => ip === formatAddress(address)));
   };
@@ -29,9 +29,9 @@ export function leaksOf(blocks: readonly BlockSpec[], node: string, nodePods: re
 }
 
 /** Returns the deleted nodes that still have allocations or affinities. */
-export function vanishedNodes(blocks: readonly BlockSpec[], affine: readonly string[], existing: ReadonlySet<string>): string[] {
-  const named = blocks.flatMap((block) => allocationsOf(block).flatMap(({ attribute }) => attribute.secondary?.node ?? []));
-  return [...new Set([...named, ...affine])].filter((node) => !existing.has(node));
+export function vanishedNodes(blocks: readonly BlockSpec[], affinityNodes: readonly string[], existing: ReadonlySet<string>): string[] {
+  const allocationNodes = blocks.flatMap((block) => allocationsOf(block).flatMap(({ attribute }) => attribute.secondary?.node ?? []));
+  return [...new Set([...allocationNodes, ...affinityNodes])].filter((node) => !existing.has(node));
 }
 
 const keyOf = ({ block, allocation }: Leak) => `${block} ${allocation.address.value} ${JSON.stringify(allocation.attribute)}`;
@@ -62,12 +62,12 @@ export class Collector {
       resource(this.#transport, blockAffinities).list(),
     ]);
     const specs = blocks.items.map(({ spec }) => spec);
-    const gone = vanishedNodes(
+    const deletedNodes = vanishedNodes(
       specs,
       affinities.items.filter(({ spec }) => spec.type !== "virtual").map(({ spec }) => spec.node),
       new Set(all.items.map(({ metadata }) => metadata.name ?? "")),
     );
-    const found = [...leaksOf(specs, this.#node, nodePods.items), ...gone.flatMap((node) => leaksOf(specs, node, []))];
+    const found = [...leaksOf(specs, this.#node, nodePods.items), ...deletedNodes.flatMap((node) => leaksOf(specs, node, []))];
     const confirmed = found.filter((leak) => now - (this.#candidates.get(keyOf(leak)) ?? Number.POSITIVE_INFINITY) >= grace);
     this.#candidates = new Map(found.map((leak) => [keyOf(leak), this.#candidates.get(keyOf(leak)) ?? now]));
     for (const [block, leaks] of Map.groupBy(confirmed, (leak) => leak.block))
@@ -75,7 +75,7 @@ export class Collector {
         parseNetwork(block),
         leaks.map(({ allocation }) => allocation),
       );
-    for (const node of gone) await this.#ipam.releaseNode(node);
+    for (const node of deletedNodes) await this.#ipam.releaseNode(node);
     return confirmed.length;
   }
 }

@@ -214,10 +214,10 @@ export class Ipam {
 
   async #claimAndAllocate(request: Request, cluster: Cluster, pools: readonly Pool[]): Promise<Address | undefined> {
     const blocks = this.#blocksOf(request);
-    const refused: Network[] = [];
+    const failedClaims: Network[] = [];
     for (let i = 0; i < MAX_CLAIM_ATTEMPTS; i++) {
       const existing = await this.#store.list(ipamBlocks);
-      const taken = [...existing.map(({ spec }) => parseNetwork(spec.cidr)), ...refused];
+      const taken = [...existing.map(({ spec }) => parseNetwork(spec.cidr)), ...failedClaims];
       const block =
         pools
           .map((pool) => freeBlock(pool, request.node, [...taken, ...blockReservations(cluster.reserved, pool)]))
@@ -226,7 +226,7 @@ export class Ipam {
       const windows = cluster.nodeLabels["kubernetes.io/os"] === "windows";
       const address = (await blocks.claim(block, request.node, windows)) && (await this.#allocateAny(block, request, cluster, true));
       if (address) return address;
-      refused.push(block);
+      failedClaims.push(block);
     }
     return undefined;
   }
@@ -305,24 +305,24 @@ export class Ipam {
   async #release(block: Network, which: (attribute: Attribute, address: Address) => boolean): Promise<void> {
     const configuration = await this.#store.find(ipamConfigurations, "default");
     const cooldown = configuration?.spec.ipCooldownSeconds ?? defaults.ipCooldownSeconds;
-    let allocated = new Map<string, number>();
-    const left = await this.#store.change(ipamBlocks, blockName(block), (spec) => {
-      allocated = new Map();
+    let releasedByHandle = new Map<string, number>();
+    const updated = await this.#store.change(ipamBlocks, blockName(block), (spec) => {
+      releasedByHandle = new Map();
       return release(
         spec,
         ({ address, attribute }) => {
           if (!which(attribute, address)) return false;
           const handle = attribute.handle_id ?? "";
-          allocated.set(handle, (allocated.get(handle) ?? 0) + 1);
+          releasedByHandle.set(handle, (releasedByHandle.get(handle) ?? 0) + 1);
           return true;
         },
         cooldown,
         this.#clock.now(),
       );
     });
-    for (const [handle, count] of allocated) if (handle) await this.#updateHandle(handle, block, -count);
+    for (const [handle, count] of releasedByHandle) if (handle) await this.#updateHandle(handle, block, -count);
     // A block without an affinity is deleted once it is empty.
-    if (left && left.spec.affinity === undefined && isEmpty(left.spec)) await this.#store.delete(ipamBlocks, left);
+    if (updated && updated.spec.affinity === undefined && isEmpty(updated.spec)) await this.#store.delete(ipamBlocks, updated);
   }
 
   /** Adjusts a handle's address count for a block. */

@@ -90,15 +90,15 @@ export function freeBlock({ network, blockSize }: Pool, node: string, taken: rea
   const others = taken.filter((t) => t.prefix !== blockSize);
   const isLarger = (t: Network) => t.prefix < blockSize;
   const first = startOf(node, blocks);
-  for (let passed = 0n; passed < blocks; ) {
-    const index = (first + passed) % blocks;
+  for (let offset = 0n; offset < blocks; ) {
+    const index = (first + offset) % blocks;
     const block = nthSubnet(network, blockSize, index);
     const larger = others.find((t) => isLarger(t) && overlaps(t, block));
     if (!larger && !names.has(formatNetwork(block)) && !others.some((t) => overlaps(t, block))) return block;
     // Skip a large network in one step, because an IPv6 pool can have too many blocks to iterate.
     const end = larger ? larger.base + sizeOf(larger) : undefined;
-    const left = end === undefined ? 1n : (end - block.base) >> BigInt(widthOf(network.family) - blockSize);
-    passed += left < blocks - index ? left : blocks - index;
+    const step = end === undefined ? 1n : (end - block.base) >> BigInt(widthOf(network.family) - blockSize);
+    offset += step < blocks - index ? step : blocks - index;
   }
   return undefined;
 }

@@ -69,8 +69,8 @@ export function checkAddresses({ pools, blocks, handles, pods }: CheckInput): Fi
   const live = pods.filter(({ spec, status }) => !spec.hostNetwork && status?.phase !== "Succeeded" && status?.phase !== "Failed");
   const used = new Set(live.flatMap(({ status }) => (status?.podIPs ?? []).map(({ ip }) => ip ?? "")));
   const allocations = blocks.flatMap(({ spec }) => allocationsOf(spec));
-  const known = new Set(allocations.map(({ address }) => formatAddress(address)));
-  const named = new Set(allocations.flatMap(({ attribute }) => (attribute.handle_id ? [handleName(attribute.handle_id)] : [])));
+  const allocatedIps = new Set(allocations.map(({ address }) => formatAddress(address)));
+  const referencedHandles = new Set(allocations.flatMap(({ attribute }) => (attribute.handle_id ? [handleName(attribute.handle_id)] : [])));
   const existing = new Set(handles.map(({ metadata }) => metadata.name!));
   const isPooled = (ip: string) => {
     const address = parseAddress(ip);
@@ -82,8 +82,8 @@ export function checkAddresses({ pools, blocks, handles, pods }: CheckInput): Fi
       .filter(({ attribute }) => attribute.secondary?.pod)
       .map(({ address }) => formatAddress(address))
       .filter((ip) => !used.has(ip)),
-    unknown: [...used].filter((ip) => isPooled(ip) && !known.has(ip)),
-    emptyHandles: [...existing].filter((name) => !named.has(name)),
-    missingHandles: [...named].filter((name) => !existing.has(name)),
+    unknown: [...used].filter((ip) => isPooled(ip) && !allocatedIps.has(ip)),
+    emptyHandles: [...existing].filter((name) => !referencedHandles.has(name)),
+    missingHandles: [...referencedHandles].filter((name) => !existing.has(name)),
   };
 }

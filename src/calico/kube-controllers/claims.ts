@@ -33,12 +33,12 @@ export class LoadBalancerClaims {
     const informers = this.#informers;
     const handler = { add: changed, update: changed, delete: changed };
     informers.for(namespaces).on(handler);
-    const defined = followServed(informers, kinds, {
+    const crdsSynced = followServed(informers, kinds, {
       served: (kind) => informers.for(kind as typeof ipPools).on(handler),
       gone: (kind) => void informers.drop(kind).then(changed),
     });
     informers.start();
-    await defined;
+    await crdsSynced;
     await informers.synced();
   }
 

@@ -79,12 +79,12 @@ function fromTemplate(node: coreV1.Node, template: HostEndpointTemplate): Calico
   const pattern = interfacePattern ? RE2JS.compile(interfacePattern) : undefined;
   if (pattern && !generateName) throw new Error("interfacePattern needs a generateName");
   if (!matches(parseSelector(nodeSelector), [node.metadata.labels ?? {}])) return [];
-  const within = addressesOf(node).filter((address) => networks.some((network) => contains(network, address)));
+  const matchingAddresses = addressesOf(node).filter((address) => networks.some((network) => contains(network, address)));
   const prefix = [node.metadata.name, generateName];
-  if (!pattern) return within.length > 0 ? [endpointOf(node, nameOf(...prefix), within, undefined, labels)] : [];
+  if (!pattern) return matchingAddresses.length > 0 ? [endpointOf(node, nameOf(...prefix), matchingAddresses, undefined, labels)] : [];
   return interfacesOf(node)
     .filter(({ name }) => pattern.matcher(name).find())
-    .map(({ name, addresses }) => endpointOf(node, nameOf(...prefix, name), [...within, ...addresses], name, labels));
+    .map(({ name, addresses }) => endpointOf(node, nameOf(...prefix, name), [...matchingAddresses, ...addresses], name, labels));
 }
 
 export interface HostEndpointPlan {
@@ -115,11 +115,11 @@ export function planHostEndpoints(
     }
   }
   const wanted = new Map(all.map((endpoint) => [endpoint.metadata.name, endpoint]));
-  const managed = ({ metadata, spec }: CalicoHostEndpoint) => [metadata.labels, spec.interfaceName, spec.expectedIPs];
+  const managedFieldsOf = ({ metadata, spec }: CalicoHostEndpoint) => [metadata.labels, spec.interfaceName, spec.expectedIPs];
   for (const [name, endpoint] of wanted) {
     const found = existing.find(({ metadata }) => metadata.name === name);
     if (!found) plan.create.push(endpoint);
-    else if (!deepEqual(managed(found), managed(endpoint)))
+    else if (!deepEqual(managedFieldsOf(found), managedFieldsOf(endpoint)))
       plan.update.push({ ...endpoint, metadata: { ...found.metadata, ...endpoint.metadata } });
   }
   // A typo in a template must not take the firewall off its interfaces.

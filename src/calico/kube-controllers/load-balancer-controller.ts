@@ -47,17 +47,17 @@ export function loadBalancerController({ informers, events, clock, log }: Contex
   };
 
   const sync = async (service: coreV1.Service): Promise<void> => {
-    const held = await ipam.addressesOf(handleOf(service));
+    const allocated = await ipam.addressesOf(handleOf(service));
     let plan: LoadBalancerPlan;
     try {
-      plan = planLoadBalancer(service, held, assignmentContext(informers, service));
+      plan = planLoadBalancer(service, allocated, assignmentContext(informers, service));
     } catch (error) {
       return warn(service, (error as Error).message);
     }
     if (plan.problem) warn(service, plan.problem);
     const results = await Promise.allSettled(plan.assign.map((request) => allocate(service, request)));
     const addresses = [...plan.keep, ...results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []))];
-    const released = held.filter((address) => !plan.keep.map(formatAddress).includes(formatAddress(address)));
+    const released = allocated.filter((address) => !plan.keep.map(formatAddress).includes(formatAddress(address)));
     const ingress = nextIngress(service, plan.isManaged, addresses, released);
     if (ingress) {
       const target = { ...services, ...splitKey(keyOf(service)), subresource: "status" };

@@ -8,7 +8,7 @@ import type { AssignIps } from "../resources/kube-controllers.ts";
 import { digestOf } from "./digest.ts";
 
 const CLASS = "calico";
-const ADDRESSES = "projectcalico.org/loadBalancerIPs";
+const IPS_ANNOTATION = "projectcalico.org/loadBalancerIPs";
 const poolAnnotations = { IPv4: "projectcalico.org/ipv4pools", IPv6: "projectcalico.org/ipv6pools" } as const;
 
 /** The inputs of an assignment, besides the Service itself. */
@@ -30,26 +30,28 @@ export const holdersIn = (block: BlockSpec): { service: string; handle: string; 
       : [],
   );
 
-const usable = (pools: readonly IpPool[]): IpPool[] => pools.filter((pool) => isForLoadBalancers(pool) && !pool.metadata.deletionTimestamp);
+const usablePools = (pools: readonly IpPool[]): IpPool[] =>
+  pools.filter((pool) => isForLoadBalancers(pool) && !pool.metadata.deletionTimestamp);
 const poolContains = ({ spec }: IpPool, address: Address): boolean => contains(parseNetwork(spec.cidr), address);
 const familiesOf = ({ spec }: coreV1.Service): Family[] => (spec?.ipFamilies ?? ["IPv4"]) as Family[];
 const ingressOf = ({ status }: coreV1.Service): readonly coreV1.LoadBalancerIngress[] => status?.loadBalancer?.ingress ?? [];
 
-const automatic = (family: Family, { pools, namespaceLabels }: AssignmentContext): string[] =>
-  automaticPools(usable(pools), { family, nodeLabels: {}, namespaceLabels, use: "LoadBalancer" }).map(({ name }) => name);
+const automaticPoolNames = (family: Family, { pools, namespaceLabels }: AssignmentContext): string[] =>
+  automaticPools(usablePools(pools), { family, nodeLabels: {}, namespaceLabels, use: "LoadBalancer" }).map(({ name }) => name);
 
 /** Whether a Service selects Calico, has no preference, or selects another implementation. */
 function choiceOf({ metadata, spec }: coreV1.Service, assignIPs: AssignIps): "calico" | "open" | "other" {
   if (spec?.type !== "LoadBalancer" || (spec.loadBalancerClass ?? CLASS) !== CLASS) return "other";
-  if (spec.loadBalancerClass || [ADDRESSES, ...Object.values(poolAnnotations)].some((key) => metadata.annotations?.[key])) return "calico";
+  if (spec.loadBalancerClass || [IPS_ANNOTATION, ...Object.values(poolAnnotations)].some((key) => metadata.annotations?.[key]))
+    return "calico";
   return assignIPs === "AllServices" ? "open" : "other";
 }
 
 /** Whether another controller has to leave the Service to Calico. */
 export function isClaimed(service: coreV1.Service, context: AssignmentContext): boolean {
   const choice = choiceOf(service, context.assignIPs);
-  if (choice !== "open") return choice === "calico" && usable(context.pools).length > 0;
-  return ingressOf(service).length === 0 && familiesOf(service).some((family) => automatic(family, context).length > 0);
+  if (choice !== "open") return choice === "calico" && usablePools(context.pools).length > 0;
+  return ingressOf(service).length === 0 && familiesOf(service).some((family) => automaticPoolNames(family, context).length > 0);
 }
 
 /** A specific address, or any from these pools. */
@@ -82,15 +84,16 @@ function listIn({ metadata }: coreV1.Service, key: string): string[] | undefined
 
 function requestedAddresses(service: coreV1.Service, pools: readonly IpPool[]): Address[] | undefined {
   const families = familiesOf(service);
-  const addresses = listIn(service, ADDRESSES)?.map((text) => {
+  const addresses = listIn(service, IPS_ANNOTATION)?.map((text) => {
     const address = parseAddress(text);
-    if (!address || !families.includes(address.family)) throw new Error(`${ADDRESSES}: ${text} is not an ${families.join(" or ")} address`);
+    if (!address || !families.includes(address.family))
+      throw new Error(`${IPS_ANNOTATION}: ${text} is not an ${families.join(" or ")} address`);
     if (!pools.some((pool) => poolContains(pool, address)))
-      throw new Error(`${ADDRESSES}: ${text} is in no IPPool with allowedUses: [LoadBalancer]`);
+      throw new Error(`${IPS_ANNOTATION}: ${text} is in no IPPool with allowedUses: [LoadBalancer]`);
     return address;
   });
   if (addresses && new Set(addresses.map(({ family }) => family)).size < addresses.length)
-    throw new Error(`${ADDRESSES}: a Service can have only one address of each IP family`);
+    throw new Error(`${IPS_ANNOTATION}: a Service can have only one address of each IP family`);
   return addresses;
 }
 
@@ -105,32 +108,36 @@ function requestedPools(service: coreV1.Service, family: Family, pools: readonly
 
 /**
  * Throws an Error for an invalid annotation, after which the Service stays as it is.
- * @param held the addresses of its handle
+ * @param allocated the addresses that IPAM has allocated to the Service's handle
  */
-export function planLoadBalancer(service: coreV1.Service, held: readonly Address[], context: AssignmentContext): LoadBalancerPlan {
-  const pools = usable(context.pools);
+export function planLoadBalancer(service: coreV1.Service, allocated: readonly Address[], context: AssignmentContext): LoadBalancerPlan {
+  const pools = usablePools(context.pools);
   const choice = choiceOf(service, context.assignIPs);
   const unmanaged: LoadBalancerPlan = { isManaged: false, keep: [], assign: [] };
   if (choice === "calico" && pools.length === 0) return { ...unmanaged, problem: "no IPPool has allowedUses: [LoadBalancer]" };
-  const isHeld = (address: Address) => held.some(({ family, value }) => family === address.family && value === address.value);
+  const isAllocated = (address: Address) => allocated.some(({ family, value }) => family === address.family && value === address.value);
   const isForeign = ({ ip = "" }: coreV1.LoadBalancerIngress) => {
     const address = parseAddress(ip);
-    return !address || !(isHeld(address) || pools.some((pool) => poolContains(pool, address)));
+    return !address || !(isAllocated(address) || pools.some((pool) => poolContains(pool, address)));
   };
   // Leave another controller's address alone. Upstream overwrites it, and the two controllers then fight over the status.
   if (choice === "other" || pools.length === 0 || (choice === "open" && ingressOf(service).some(isForeign))) return unmanaged;
 
   const addresses = requestedAddresses(service, pools);
   if (addresses)
-    return { isManaged: true, keep: addresses.filter(isHeld), assign: addresses.filter((a) => !isHeld(a)).map((address) => ({ address })) };
+    return {
+      isManaged: true,
+      keep: addresses.filter(isAllocated),
+      assign: addresses.filter((a) => !isAllocated(a)).map((address) => ({ address })),
+    };
   const plan: LoadBalancerPlan = { isManaged: true, keep: [], assign: [] };
   for (const family of familiesOf(service)) {
     const requested = requestedPools(service, family, pools);
     const mayKeep = (address: Address) =>
       requested?.some((pool) => poolContains(pool, address)) ??
       !pools.some((pool) => pool.spec.assignmentMode === "Manual" && poolContains(pool, address));
-    const kept = held.find((address) => address.family === family && mayKeep(address));
-    const names = requested?.map(({ metadata }) => metadata.name!) ?? automatic(family, context);
+    const kept = allocated.find((address) => address.family === family && mayKeep(address));
+    const names = requested?.map(({ metadata }) => metadata.name!) ?? automaticPoolNames(family, context);
     if (kept) plan.keep.push(kept);
     else if (names.length > 0) plan.assign.push({ family, pools: names });
     else if (choice === "calico") plan.problem = `no enabled ${family} IPPool for LoadBalancers is automatic and selects the namespace`;

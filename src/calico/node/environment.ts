@@ -7,7 +7,7 @@ import { isIgnored, isUnsupported } from "../resources/schema.ts";
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Variables that must have one of these values, if they are set. */
-const fixed: Readonly<Record<string, readonly string[]>> = {
+const supportedValues: Readonly<Record<string, readonly string[]>> = {
   DATASTORE_TYPE: ["kubernetes"],
   FELIX_DATASTORETYPE: ["kubernetes"],
   CALICO_NETWORKING_BACKEND: ["bird"],
@@ -19,7 +19,7 @@ const fixed: Readonly<Record<string, readonly string[]>> = {
 
 /** Throws an Error that names a variable whose value kubun does not support. */
 export function checkEnvironment(env: Environment): void {
-  for (const [name, values] of Object.entries(fixed)) {
+  for (const [name, values] of Object.entries(supportedValues)) {
     const value = env[name];
     if (value && !values.includes(value.toLowerCase()))
       throw new Error(`${name}=${value} is not supported: unset it${values.length > 0 ? ` or use ${values.join(" or ")}` : ""}`);
@@ -50,7 +50,7 @@ export function felixEnvironment(env: Environment): { spec: FelixSpec; ignored: 
   const spec: Record<string, unknown> = {};
   const ignored: string[] = [];
   for (const [name, text] of Object.entries(env)) {
-    if (!text || !name.toUpperCase().startsWith("FELIX_") || name in fixed) continue;
+    if (!text || !name.toUpperCase().startsWith("FELIX_") || name in supportedValues) continue;
     const field = fieldNames.get(name.slice("FELIX_".length).toUpperCase());
     const schema = felixFields[field ?? ""];
     if (!field || !schema || isIgnored(schema)) {
@@ -73,7 +73,7 @@ export interface HostAddress {
 }
 
 /** Interfaces of container networks and tunnels, which `first-found` skips. */
-const VIRTUAL =
+const VIRTUAL_INTERFACES =
   /^(docker|br-|cbr|dummy|virbr|lxcbr|veth|lo$|cali|tunl|flannel|kube-ipvs|cni|podman|vxlan(-v6)?\.calico|wireguard\.cali|wg-v6\.cali|nodelocaldns)/;
 
 /**
@@ -85,9 +85,9 @@ export function detect(method: string, all: readonly HostAddress[], internal: re
   const [name, list] = at < 0 ? [method, []] : [method.slice(0, at), method.slice(at + 1).split(",")];
   const isNamed = ({ link }: HostAddress) => list.some((pattern) => new RegExp(pattern.trim()).test(link));
   if (name === "kubernetes-internal-ip") return all.find(({ address }) => internal.includes(address));
-  if (name === "first-found") return all.find(({ link }) => !VIRTUAL.test(link));
+  if (name === "first-found") return all.find(({ link }) => !VIRTUAL_INTERFACES.test(link));
   if (name === "interface") return all.find(isNamed);
-  if (name === "skip-interface") return all.find((one) => !isNamed(one) && !VIRTUAL.test(one.link));
+  if (name === "skip-interface") return all.find((one) => !isNamed(one) && !VIRTUAL_INTERFACES.test(one.link));
   if (name === "cidr") return all.find(({ address }) => list.some((cidr) => contains(parseNetwork(cidr.trim()), parseAddress(address)!)));
   throw new Error(
     `IP_AUTODETECTION_METHOD=${method} is not supported: use first-found, kubernetes-internal-ip, can-reach=, interface=, skip-interface= or cidr=`,

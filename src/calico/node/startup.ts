@@ -30,10 +30,11 @@ export async function chosenAddress({ IP, IP_AUTODETECTION_METHOD }: Environment
   const isGiven = IP && IP !== "autodetect";
   const internal = (node.status?.addresses ?? []).filter(({ type }) => type === "InternalIP").map(({ address }) => address);
   // A node that has an address keeps it, so that its peers need not follow a change.
-  const kept = !IP || method === "first-found" ? withAddress(node.metadata.annotations?.["projectcalico.org/IPv4Address"]) : undefined;
+  const publishedAddress =
+    !IP || method === "first-found" ? withAddress(node.metadata.annotations?.["projectcalico.org/IPv4Address"]) : undefined;
   const found = isGiven
     ? withAddress(IP)
-    : (kept ??
+    : (publishedAddress ??
       (method.startsWith(CAN_REACH) ? withAddress(await sourceFor(method.slice(CAN_REACH.length))) : detect(method, all, internal)));
   if (!found) throw new Error(`no IPv4 address of this host matches ${isGiven ? `IP=${IP}` : `IP_AUTODETECTION_METHOD=${method}`}`);
   return found;

@@ -168,7 +168,7 @@ export class Overlay {
   async #sync(): Promise<void> {
     const { log } = this.#o;
     const problems: string[] = [];
-    const done: string[] = [];
+    const changes: string[] = [];
     try {
       const pools = this.#informers.for(ipPools).lister.list();
       this.#pools = pools.map(({ spec }) => ({
@@ -179,14 +179,14 @@ export class Overlay {
       const podPools = pools.filter((pool) => !isForLoadBalancers(pool));
       this.#podPools = podPools.map(({ spec }) => parseNetwork(spec.cidr));
       // Sync NAT first, because the tunnels may have to wait for the API server.
-      done.push(...(await this.#syncNat(podPools)));
+      changes.push(...(await this.#syncNat(podPools)));
       const nodeNetworks = await this.#nodeNetworks();
-      for (const family of families) done.push(...(await this.#syncWireGuard(family, nodeNetworks, problems)));
-      for (const family of families) done.push(...(await this.#syncTunnels(family, nodeNetworks, problems)));
+      for (const family of families) changes.push(...(await this.#syncWireGuard(family, nodeNetworks, problems)));
+      for (const family of families) changes.push(...(await this.#syncTunnels(family, nodeNetworks, problems)));
     } catch (error) {
       problems.push((error as Error).message);
     }
-    for (const what of done) log.info(what, {}, 1);
+    for (const what of changes) log.info(what, {}, 1);
     const problem = problems.length > 0 ? problems.join("; ") : undefined;
     if (problem && problem !== this.#problem) log.warn("Failed to sync the overlay network", { problems: problem });
     this.#problem = problem;
@@ -220,8 +220,11 @@ export class Overlay {
         const address = annotated(node, names.host);
         if (!address) return [];
         if (name === this.#o.nodeName) self = parseNetwork(node.metadata.annotations![`projectcalico.org/${names.host}`]!);
-        const [end, mac] = [annotated(node, names.address), parseMac(node.metadata.annotations?.[`projectcalico.org/${names.mac}`])];
-        return [{ name, address, ...(end && mac ? { vtep: { address: end, mac } } : {}) }];
+        const [tunnelAddress, mac] = [
+          annotated(node, names.address),
+          parseMac(node.metadata.annotations?.[`projectcalico.org/${names.mac}`]),
+        ];
+        return [{ name, address, ...(tunnelAddress && mac ? { vtep: { address: tunnelAddress, mac } } : {}) }];
       });
     return { self, hosts };
   }
@@ -233,11 +236,12 @@ export class Overlay {
     if (familyPools.length > 0) this.#clean.delete(family);
     else if (this.#clean.has(family)) return [];
     const { self, hosts } = this.#hosts(family);
-    const done: string[] = [];
+    const changes: string[] = [];
     const usesVxlan = familyPools.some(({ vxlan }) => isOn(vxlan));
-    const me = hosts.find(({ name }) => name === nodeName);
-    if (usesVxlan && me) done.push(...(await this.#vxlan(family, me, familyPools)));
-    const ipip = family === "IPv4" && familyPools.some((pool) => isOn(pool.ipip)) ? await this.#ipip(me, problems) : undefined;
+    const localHost = hosts.find(({ name }) => name === nodeName);
+    if (usesVxlan && localHost) changes.push(...(await this.#syncVxlanDevice(family, localHost, familyPools)));
+    const ipip =
+      family === "IPv4" && familyPools.some((pool) => isOn(pool.ipip)) ? await this.#syncIpipDevice(localHost, problems) : undefined;
     const nodeNetworks = all.filter(({ network }) => network.family === family);
     const encapsulation = self
       ? overlayRoutes({
@@ -258,30 +262,32 @@ export class Overlay {
     const scope = { protocol: PROTOCOL, networks: [{ family, base: 0n, prefix: 0 }], devices };
     // Add routes last, or the kernel would send ARP requests for the gateway that nothing answers.
     if (usesVxlan) {
-      done.push(
+      changes.push(
         ...(await runCommands(this.#ip, "bridge", forwardingChanges(links[family], encapsulation.vteps, forwarding!.rows), problems)),
       );
       const found = neighbors!.rows as ListedNeighbor[];
-      done.push(...(await runCommands(this.#ip, "ip", neighborChanges(links[family], encapsulation.vteps, found), problems)));
+      changes.push(...(await runCommands(this.#ip, "ip", neighborChanges(links[family], encapsulation.vteps, found), problems)));
     }
-    done.push(...(await runCommands(this.#ip, "ip", routeChanges(encapsulation.routes, listed, scope), problems)));
+    changes.push(...(await runCommands(this.#ip, "ip", routeChanges(encapsulation.routes, listed, scope), problems)));
     // Delete the device after its routes.
     if (!usesVxlan && neighbors!.failed === undefined) {
-      done.push(...(await runCommands(this.#ip, "ip", [`link delete ${links[family]}`], problems)));
+      changes.push(...(await runCommands(this.#ip, "ip", [`link delete ${links[family]}`], problems)));
       await this.#releaseVxlanAddress(family);
     }
     if (familyPools.length === 0 && problems.length === 0) this.#clean.add(family);
-    return done;
+    return changes;
   }
 
   /** Creates the VXLAN device with an address from the pool, and publishes it on the Node. */
-  async #vxlan(family: Family, me: OverlayHost, pools: readonly OverlayPool[]): Promise<string[]> {
+  async #syncVxlanDevice(family: Family, localHost: OverlayHost, pools: readonly OverlayPool[]): Promise<string[]> {
     const { ipam, nodeName, transport, links, uplink, vni } = this.#o;
     const names = annotationsOf[family];
     const handle = `${names.handle}-${nodeName}`;
     const inVxlan = pools.filter(({ vxlan }) => isOn(vxlan)).map(({ network }) => network);
     // While the API server is down, the device is repaired with the address that it had.
-    const assigned = await ipam.addressesOf(handle).catch((error: unknown) => (me.vtep ? [me.vtep.address] : Promise.reject(error)));
+    const assigned = await ipam
+      .addressesOf(handle)
+      .catch((error: unknown) => (localHost.vtep ? [localHost.vtep.address] : Promise.reject(error)));
     const currentAddress = assigned.find((address) => inVxlan.some((network) => isUnder(hostNetwork(address), network)));
     const address =
       currentAddress ??
@@ -301,7 +307,7 @@ export class Overlay {
       gbp: false,
       learning: false,
       link: uplink,
-      local: formatAddress(me.address),
+      local: formatAddress(localHost.address),
     };
     const { commands } = deviceChanges(device, hostNetwork(address), found!.rows[0]);
     await this.#ip.must("ip", commands);
@@ -320,16 +326,16 @@ export class Overlay {
   }
 
   /** Creates the IPIP device. Returns undefined if the kernel does not support it. */
-  async #ipip(me: OverlayHost | undefined, problems: string[]): Promise<string | undefined> {
+  async #syncIpipDevice(localHost: OverlayHost | undefined, problems: string[]): Promise<string | undefined> {
     const name = this.#o.links.ipip;
-    if (!me) return undefined;
+    if (!localHost) return undefined;
     const [found] = await this.#ip.list<{ mtu: number }>("ip", [`link show dev ${name}`]);
     if (found!.failed === undefined) {
       if (found!.rows[0]?.mtu !== this.#mtuOf("ipip")) await this.#ip.must("ip", [`link set ${name} mtu ${this.#mtuOf("ipip")}`]);
       return name;
     }
     const [created] = await this.#ip.apply("ip", [
-      `link add ${name} mtu ${this.#mtuOf("ipip")} type ipip local ${formatAddress(me.address)}`,
+      `link add ${name} mtu ${this.#mtuOf("ipip")} type ipip local ${formatAddress(localHost.address)}`,
       `link set ${name} up`,
     ]);
     if (created!.failed === undefined) return name;

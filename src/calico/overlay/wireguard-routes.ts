@@ -69,10 +69,10 @@ const cidrOf = ({ dst }: ListedRoute): string => (dst.includes("/") ? dst : `${d
 /** Returns the `ip` commands that sync a routing table. */
 export function tableChanges(id: number, device: string, desired: Table, found: readonly ListedRoute[]): string[] {
   const current = new Map(found.map((route) => [cidrOf(route), route]));
-  const isRight = (route: ListedRoute | undefined, type: string) => route?.type === type && (type !== "unicast" || route.dev === device);
+  const isUpToDate = (route: ListedRoute | undefined, type: string) => route?.type === type && (type !== "unicast" || route.dev === device);
   return [
     ...[...desired]
-      .filter(([cidr, type]) => !isRight(current.get(cidr), type))
+      .filter(([cidr, type]) => !isUpToDate(current.get(cidr), type))
       .map(([cidr, type]) => `route replace ${type} ${cidr}${type === "unicast" ? ` dev ${device}` : ""} table ${id}`),
     ...[...current].filter(([cidr]) => !desired.has(cidr)).map(([cidr, { type }]) => `route delete ${type} ${cidr} table ${id}`),
   ];

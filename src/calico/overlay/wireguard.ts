@@ -143,7 +143,7 @@ export class WireGuard {
       const publicKey = node.metadata.annotations?.[`projectcalico.org/${names.key}`];
       return address ? [{ name: node.metadata.name!, address, publicKey }] : [];
     });
-    // The first node of `up` has an address of the pool, which is in no block while all nodes are on its machine.
+    // With `kubun up`, the first node's IP is inside the pool, but no IPAM block covers it while all nodes share one machine.
     const nodeAddresses = nodes.flatMap(({ metadata, status }) =>
       (status?.addresses ?? [])
         .flatMap(({ address = "" }) => parseAddress(address) ?? [])

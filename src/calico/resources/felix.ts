@@ -63,7 +63,7 @@ const arePorts = (ports: readonly ProtoPort[]): boolean =>
   ports.every(({ protocol = "TCP", port, net }) => /^(tcp|udp)$/i.test(protocol) && isPort(port) && (!net || isNetwork(net)));
 
 /** Checks values that reach nft or ip. Upstream's CRDs accept any text, and an MTU of 0 stands for the default. */
-const usable: { readonly [K in keyof FelixSpec]?: (value: NonNullable<FelixSpec[K]>) => boolean } = {
+const validators: { readonly [K in keyof FelixSpec]?: (value: NonNullable<FelixSpec[K]>) => boolean } = {
   defaultEndpointToHostAction: (action) => /^(drop|accept|return)$/i.test(action),
   ...{ failsafeInboundHostPorts: arePorts, failsafeOutboundHostPorts: arePorts },
   natOutgoingAddress: (text) => parseAddress(text)?.family === "IPv4",
@@ -78,7 +78,7 @@ const usable: { readonly [K in keyof FelixSpec]?: (value: NonNullable<FelixSpec[
 /** Returns the spec without its invalid fields, so that their defaults apply. */
 export function usableFields(spec: FelixSpec = {}): FelixSpec {
   const all = { ...spec, ...(spec.natPortRange ? { natPortRange: String(spec.natPortRange) } : {}) };
-  return Object.fromEntries(Object.entries(all).filter(([name, value]) => usable[name as keyof FelixSpec]?.(value as never) ?? true));
+  return Object.fromEntries(Object.entries(all).filter(([name, value]) => validators[name as keyof FelixSpec]?.(value as never) ?? true));
 }
 
 /** Merges the default configuration with the node's own. */

@@ -73,15 +73,15 @@ const reaches = async () =>
 const isReady = await until(async () => (await fetch(READY).catch(() => undefined))?.status === 200);
 const open = await until(reaches);
 /** Whether a deny-all policy is enforced exactly while it exists. */
-const holds = async (of: Collection, spec: object) => {
+const isEnforced = async (of: Collection, spec: object) => {
   await transport.create(inDefault(of), { apiVersion: `${of.group}/${of.version}`, kind: of.kind, metadata: { name: "closed" }, spec });
-  const held = await until(async () => !(await reaches()));
+  const blocked = await until(async () => !(await reaches()));
   await transport.delete({ ...inDefault(of), name: "closed" });
-  return held && (await until(reaches));
+  return blocked && (await until(reaches));
 };
 const calicoPolicies = { ...networkPolicies, group: "projectcalico.org", version: "v3" };
-const kubernetes = await holds(networkPolicies, { podSelector: { matchLabels: { app: "two" } }, policyTypes: ["Ingress"] });
-const calico = await holds(calicoPolicies, { selector: "app == 'one'", types: ["Egress"], egress: [{ action: "Deny" }] });
+const kubernetes = await isEnforced(networkPolicies, { podSelector: { matchLabels: { app: "two" } }, policyTypes: ["Ingress"] });
+const calico = await isEnforced(calicoPolicies, { selector: "app == 'one'", types: ["Egress"], egress: [{ action: "Deny" }] });
 felix.kill();
 await felix.exited;
 

@@ -12,16 +12,16 @@ const MAX_CACHED_TOKENS = 4096;
 export class JwtTokens {
   readonly #method: string;
   readonly #ttl: number;
-  readonly #verifying: KeyObject | Uint8Array;
-  readonly #signing: KeyObject | Uint8Array | undefined;
+  readonly #verificationKey: KeyObject | Uint8Array;
+  readonly #signingKey: KeyObject | Uint8Array | undefined;
   /** Verified tokens. */
   readonly #cache = new LruCache<AuthInfo>(MAX_CACHED_TOKENS, () => Date.now());
 
-  private constructor(options: JwtOptions, verifying: KeyObject | Uint8Array, signing: KeyObject | Uint8Array | undefined) {
+  private constructor(options: JwtOptions, verificationKey: KeyObject | Uint8Array, signingKey: KeyObject | Uint8Array | undefined) {
     this.#method = options.method;
     this.#ttl = options.ttl;
-    this.#verifying = verifying;
-    this.#signing = signing;
+    this.#verificationKey = verificationKey;
+    this.#signingKey = signingKey;
   }
 
   /** Reads the keys, and throws if they are invalid. */
@@ -31,24 +31,24 @@ export class JwtTokens {
     let tokens: JwtTokens;
     if (options.method.startsWith("HS")) tokens = new JwtTokens(options, privateKey!, privateKey);
     else {
-      const signing = privateKey && createPrivateKey(privateKey);
-      const derived = signing && createPublicKey(signing);
+      const signingKey = privateKey && createPrivateKey(privateKey);
+      const derived = signingKey && createPublicKey(signingKey);
       const given = publicKey && createPublicKey(publicKey);
       if (derived && given && !given.equals(derived)) throw new Error("auth: public and private keys don't match");
-      tokens = new JwtTokens(options, (given ?? derived)!, signing);
+      tokens = new JwtTokens(options, (given ?? derived)!, signingKey);
     }
     // Check now that the key matches the signing method, instead of failing the first client.
-    if (tokens.#signing) await tokens.#verify(await tokens.sign({ user: "", revision: 0 }));
+    if (tokens.#signingKey) await tokens.#verify(await tokens.sign({ user: "", revision: 0 }));
     return tokens;
   }
 
   /** @throws Refused "no-signing-key" */
   async sign({ user, revision }: AuthInfo): Promise<string> {
-    if (!this.#signing) throw new Refused("no-signing-key");
+    if (!this.#signingKey) throw new Refused("no-signing-key");
     return new SignJWT({ username: user, revision })
       .setProtectedHeader({ alg: this.#method, typ: "JWT" })
       .setExpirationTime(Math.floor((Date.now() + this.#ttl) / 1000))
-      .sign(this.#signing);
+      .sign(this.#signingKey);
   }
 
   /** Returns undefined for an invalid or expired token. */
@@ -57,7 +57,7 @@ export class JwtTokens {
   }
 
   async #verify(token: string): Promise<AuthInfo | undefined> {
-    const { payload } = await jwtVerify(token, this.#verifying, { algorithms: [this.#method] });
+    const { payload } = await jwtVerify(token, this.#verificationKey, { algorithms: [this.#method] });
     const { username, revision, exp } = payload;
     if (typeof username !== "string" || typeof revision !== "number") return undefined;
     return this.#cache.set(token, { user: username, revision }, exp === undefined ? undefined : exp * 1000 - Date.now());

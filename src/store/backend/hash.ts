@@ -65,14 +65,14 @@ export function* hashKv(mvcc: Mvcc, at: number): Generator<void, HashKv> {
   };
   if (compactRevision > 0) {
     // As in etcd, a pair from before the compaction counts if it still exists at `revision`. If no key exists there, all count.
-    const kept: Version[] = [];
-    let any = false;
+    const fromBeforeCompaction: Version[] = [];
+    let hasKeys = false;
     yield* pairsAt(mvcc, revision, (version) => {
-      any = true;
-      if (version.modRevision <= compactRevision) kept.push(version);
+      hasKeys = true;
+      if (version.modRevision <= compactRevision) fromBeforeCompaction.push(version);
     });
-    if (!any) yield* pairsAt(mvcc, compactRevision, (version) => kept.push(version));
-    for (const version of yield* sortInSlices(kept)) {
+    if (!hasKeys) yield* pairsAt(mvcc, compactRevision, (version) => fromBeforeCompaction.push(version));
+    for (const version of yield* sortInSlices(fromBeforeCompaction)) {
       add(version);
       if (hasher.shouldYield) yield;
     }

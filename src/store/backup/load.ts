@@ -51,16 +51,16 @@ export function* versionsOf(db: BoltReader): Generator<Version> {
 function loadVersions(db: BoltReader, state: StateMachine, scheduled: number, bump: number): void {
   // A gap between revisions comes from a restore that bumped them, so no client can have watched across it.
   let compacted = scheduled;
-  let before = 0;
+  let lastRevision = 0;
   for (const { modRevision } of versionsOf(db)) {
-    if (modRevision > Math.max(before, compacted, 1) + 1) compacted = modRevision - 1;
-    before = modRevision;
+    if (modRevision > Math.max(lastRevision, compacted, 1) + 1) compacted = modRevision - 1;
+    lastRevision = modRevision;
   }
-  if (bump > 0) compacted = Math.max(before, compacted, 1) + bump;
+  if (bump > 0) compacted = Math.max(lastRevision, compacted, 1) + bump;
 
   const pairs = new Map<string, Version>();
   let changesAtCompaction: Version[] = [];
-  let open: Version[] = [];
+  let pendingChanges: Version[] = [];
   let restored = false;
   const restore = () => {
     if (restored) return;
@@ -75,8 +75,8 @@ function loadVersions(db: BoltReader, state: StateMachine, scheduled: number, bu
     changesAtCompaction = [];
   };
   const flush = () => {
-    if (open.length > 0) state.mvcc.replay(open);
-    open = [];
+    if (pendingChanges.length > 0) state.mvcc.replay(pendingChanges);
+    pendingChanges = [];
   };
   for (const v of versionsOf(db)) {
     if (v.modRevision <= compacted) {
@@ -85,11 +85,12 @@ function loadVersions(db: BoltReader, state: StateMachine, scheduled: number, bu
       continue;
     }
     restore();
-    if (open[0] && open[0].modRevision !== v.modRevision) flush();
-    open.push(v);
+    if (pendingChanges[0] && pendingChanges[0].modRevision !== v.modRevision) flush();
+    pendingChanges.push(v);
   }
   restore();
   flush();
   const { revision } = state.mvcc;
-  if (revision !== Math.max(1, before, compacted)) throw new Error(`revisions end at ${before}, but ${revision} of them are there`);
+  if (revision !== Math.max(1, lastRevision, compacted))
+    throw new Error(`revisions end at ${lastRevision}, but ${revision} of them are there`);
 }

@@ -13,32 +13,32 @@ interface Waiter {
 const BASE_REQUEST_TIMEOUT = 5000;
 
 export class Deadlines {
-  readonly #election: number;
+  readonly #electionTimeout: number;
   readonly #network: { connectedSince(id: bigint): number | undefined };
   #leader = 0n;
   #isLeader = false;
   /** When the current leader became known. */
   #electedAt = Number.NEGATIVE_INFINITY;
-  #positions: (Waiter & { at: Position })[] = [];
-  #progress: Waiter[] = [];
-  #transfers: (Waiter & { target: bigint })[] = [];
-  #indexes: (Waiter & { index: number })[] = [];
-  #leaderless: Waiter[] = [];
+  #entryWaiters: (Waiter & { at: Position })[] = [];
+  #nextEntryWaiters: Waiter[] = [];
+  #transferWaiters: (Waiter & { target: bigint })[] = [];
+  #indexWaiters: (Waiter & { index: number })[] = [];
+  #leaderWaiters: Waiter[] = [];
 
   /** @param election milliseconds */
   constructor(election: number, network: { connectedSince(id: bigint): number | undefined }) {
-    this.#election = election;
+    this.#electionTimeout = election;
     this.#network = network;
   }
 
   /** Milliseconds that a request may take. */
   get requestTimeout(): number {
-    return BASE_REQUEST_TIMEOUT + 2 * this.#election;
+    return BASE_REQUEST_TIMEOUT + 2 * this.#electionTimeout;
   }
 
   /** Returns the error for a timed-out request that started at `since`. */
   timeoutError(since: number): Refused {
-    if (since > this.#electedAt - 2 * this.#election && since < this.#electedAt) return new Refused("timeout-leader-failure");
+    if (since > this.#electedAt - 2 * this.#electionTimeout && since < this.#electedAt) return new Refused("timeout-leader-failure");
     const connected = this.#isLeader || this.#leader === 0n ? undefined : this.#network.connectedSince(this.#leader);
     const lost = !this.#isLeader && this.#leader !== 0n && (connected === undefined || connected > since);
     return new Refused(lost ? "timeout-connection-lost" : "timeout");
@@ -46,22 +46,22 @@ export class Deadlines {
 
   /** Resolves once the entry at this position is applied; rejects when another took its place. */
   waitForEntry(at: Position, since: number): Promise<void> {
-    return new Promise((resolve, reject) => this.#positions.push({ at, since, resolve, reject }));
+    return new Promise((resolve, reject) => this.#entryWaiters.push({ at, since, resolve, reject }));
   }
 
   /** Resolves with the next entry that is applied. */
   waitForNextEntry(since: number): Promise<void> {
-    return new Promise((resolve, reject) => this.#progress.push({ since, resolve, reject }));
+    return new Promise((resolve, reject) => this.#nextEntryWaiters.push({ since, resolve, reject }));
   }
 
   /** Resolves when `target` is the leader. */
   waitForTransfer(target: bigint): Promise<void> {
-    return new Promise((resolve, reject) => this.#transfers.push({ target, since: performance.now(), resolve, reject }));
+    return new Promise((resolve, reject) => this.#transferWaiters.push({ target, since: performance.now(), resolve, reject }));
   }
 
   /** Fails a leadership transfer to this member. */
   abortTransfer(id: bigint): void {
-    this.#transfers = this.#transfers.filter((w) => {
+    this.#transferWaiters = this.#transferWaiters.filter((w) => {
       if (w.target === id) w.reject(new Refused("bad-transferee"));
       return w.target !== id;
     });
@@ -69,19 +69,19 @@ export class Deadlines {
 
   /** Resolves once an entry of this index is applied. */
   waitForIndex(index: number): Promise<void> {
-    return new Promise((resolve, reject) => this.#indexes.push({ index, since: performance.now(), resolve, reject }));
+    return new Promise((resolve, reject) => this.#indexWaiters.push({ index, since: performance.now(), resolve, reject }));
   }
 
   /** Resolves when a leader is known. */
   waitForLeader(): Promise<void> {
-    return new Promise((resolve, reject) => this.#leaderless.push({ since: performance.now(), resolve, reject }));
+    return new Promise((resolve, reject) => this.#leaderWaiters.push({ since: performance.now(), resolve, reject }));
   }
 
   applied(entry: Entry): void {
-    if (this.#progress.length > 0) for (const w of this.#progress.splice(0)) w.resolve();
-    if (this.#indexes.length > 0) this.#resolveUpTo(entry.index);
-    if (this.#positions.length === 0) return;
-    this.#positions = this.#positions.filter((w) => {
+    if (this.#nextEntryWaiters.length > 0) for (const w of this.#nextEntryWaiters.splice(0)) w.resolve();
+    if (this.#indexWaiters.length > 0) this.#resolveUpTo(entry.index);
+    if (this.#entryWaiters.length === 0) return;
+    this.#entryWaiters = this.#entryWaiters.filter((w) => {
       if (w.at.index !== entry.index) return true;
       if (w.at.term === entry.term) w.resolve();
       else w.reject(new Refused("leader-changed"));
@@ -92,7 +92,7 @@ export class Deadlines {
   /** A snapshot replaced the entries up to `index`, so their outcome is unknown. */
   skipped(index: number): void {
     this.#resolveUpTo(index);
-    this.#positions = this.#positions.filter((w) => {
+    this.#entryWaiters = this.#entryWaiters.filter((w) => {
       if (w.at.index > index) return true;
       w.reject(new Refused("timeout-leader-failure"));
       return false;
@@ -101,12 +101,12 @@ export class Deadlines {
 
   /** The entries starting at `from` were removed from the log. */
   retracted(from: number, error: Refused): void {
-    this.#positions = this.#positions.filter((w) => {
+    this.#entryWaiters = this.#entryWaiters.filter((w) => {
       if (w.at.index < from) return true;
       w.reject(error);
       return false;
     });
-    for (const w of this.#progress.splice(0)) w.reject(error);
+    for (const w of this.#nextEntryWaiters.splice(0)) w.reject(error);
   }
 
   status({ leader, role }: Status): void {
@@ -115,8 +115,8 @@ export class Deadlines {
     this.#leader = leader;
     if (leader === 0n) return;
     this.#electedAt = performance.now();
-    for (const w of this.#leaderless.splice(0)) w.resolve();
-    this.#transfers = this.#transfers.filter((w) => {
+    for (const w of this.#leaderWaiters.splice(0)) w.resolve();
+    this.#transferWaiters = this.#transferWaiters.filter((w) => {
       if (w.target === leader) w.resolve();
       else w.reject(new Refused("transfer-timeout"));
       return false;
@@ -124,26 +124,26 @@ export class Deadlines {
   }
 
   expire(now: number): void {
-    const live = <W extends Waiter>(waiting: W[], timeout: number, reason: (w: W) => Refused): W[] =>
+    const rejectExpired = <W extends Waiter>(waiting: W[], timeout: number, reason: (w: W) => Refused): W[] =>
       waiting.filter((w) => {
         if (w.since > now - timeout) return true;
         w.reject(reason(w));
         return false;
       });
-    this.#positions = live(this.#positions, this.requestTimeout, (w) => this.timeoutError(w.since));
-    this.#progress = live(this.#progress, this.requestTimeout, (w) => this.timeoutError(w.since));
-    this.#indexes = live(this.#indexes, this.requestTimeout, (w) => this.timeoutError(w.since));
-    this.#leaderless = live(this.#leaderless, this.requestTimeout, () => new Refused("no-leader"));
-    this.#transfers = live(this.#transfers, 2 * this.#election, () => new Refused("transfer-timeout"));
+    this.#entryWaiters = rejectExpired(this.#entryWaiters, this.requestTimeout, (w) => this.timeoutError(w.since));
+    this.#nextEntryWaiters = rejectExpired(this.#nextEntryWaiters, this.requestTimeout, (w) => this.timeoutError(w.since));
+    this.#indexWaiters = rejectExpired(this.#indexWaiters, this.requestTimeout, (w) => this.timeoutError(w.since));
+    this.#leaderWaiters = rejectExpired(this.#leaderWaiters, this.requestTimeout, () => new Refused("no-leader"));
+    this.#transferWaiters = rejectExpired(this.#transferWaiters, 2 * this.#electionTimeout, () => new Refused("transfer-timeout"));
   }
 
   rejectAll(error: Refused): void {
-    const lists: Waiter[][] = [this.#positions, this.#progress, this.#transfers, this.#indexes, this.#leaderless];
+    const lists: Waiter[][] = [this.#entryWaiters, this.#nextEntryWaiters, this.#transferWaiters, this.#indexWaiters, this.#leaderWaiters];
     for (const list of lists) for (const w of list.splice(0)) w.reject(error);
   }
 
   #resolveUpTo(index: number): void {
-    this.#indexes = this.#indexes.filter((w) => {
+    this.#indexWaiters = this.#indexWaiters.filter((w) => {
       if (w.index > index) return true;
       w.resolve();
       return false;

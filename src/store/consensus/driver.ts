@@ -41,7 +41,7 @@ export class RaftConsensus implements Consensus {
   #lastIndexAtElection = 0;
   #isRemoved = false;
   readonly #ticker: Ticker;
-  #retrying: ReturnType<typeof setTimeout> | undefined;
+  #diskRetryTimer: ReturnType<typeof setTimeout> | undefined;
   /** Set while the leader is unreachable or has rejected a proposal. */
   #proposalsPaused = false;
   #scheduled = false;
@@ -82,7 +82,7 @@ export class RaftConsensus implements Consensus {
       },
       failed: (error, writes) => this.#diskFailed(error, writes),
     });
-    this.#configured(raft.configuration);
+    this.#onConfigurationChange(raft.configuration);
     this.#pump();
   }
 
@@ -216,7 +216,7 @@ export class RaftConsensus implements Consensus {
     for (this.#pump(); this.#isSingleMember && this.#proposals.size > 0 && this.#disk.writing; this.#pump()) await this.#disk.idle();
     this.#stopped = true;
     this.#ticker.stop();
-    clearTimeout(this.#retrying);
+    clearTimeout(this.#diskRetryTimer);
     const stopped = new Refused("unavailable");
     this.#proposals.rejectAll(stopped);
     this.#reads.rejectAll(stopped);
@@ -271,7 +271,7 @@ export class RaftConsensus implements Consensus {
   }
 
   #processReady(ready: Ready): void {
-    if (ready.configuration) this.#configured(ready.configuration);
+    if (ready.configuration) this.#onConfigurationChange(ready.configuration);
     if (ready.status) this.#statusChanged(ready.status);
     if (ready.messages.length > 0) this.#network.send(ready.messages);
     if (ready.write !== undefined) {
@@ -320,7 +320,7 @@ export class RaftConsensus implements Consensus {
     proposal?.settle.resolve(answer);
   }
 
-  #configured(configuration: Configuration): void {
+  #onConfigurationChange(configuration: Configuration): void {
     this.#isRemoved = !membersOf(configuration).includes(this.#raft.id);
     this.#updateSingleMember();
   }
@@ -386,6 +386,6 @@ export class RaftConsensus implements Consensus {
       this.#leadership.stepDown();
       this.#retry(error);
     };
-    this.#retrying = setTimeout(retry, DISK_RETRY).unref();
+    this.#diskRetryTimer = setTimeout(retry, DISK_RETRY).unref();
   }
 }

@@ -79,12 +79,12 @@ export class Proposals {
 
   /** Requeues the forwarded batches that the leader rejected. */
   refused(contexts: ReadonlySet<number>): void {
-    const back = [...this.#inflight.values()].filter((p) => p.context !== undefined && contexts.has(p.context));
-    for (const p of back) {
+    const requeued = [...this.#inflight.values()].filter((p) => p.context !== undefined && contexts.has(p.context));
+    for (const p of requeued) {
       this.#inflight.delete(p.number);
       p.context = undefined;
     }
-    this.putBack(back);
+    this.putBack(requeued);
   }
 
   /** Removes and returns an entry's proposal, or undefined if another member proposed it. */

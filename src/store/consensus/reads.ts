@@ -22,7 +22,7 @@ interface Round {
 const firstContext = () => Math.floor(Math.random() * 2 ** 48);
 
 export class Reads {
-  #next = firstContext();
+  #nextContext = firstContext();
   /** The number of failed reads, for metrics. */
   failures = 0;
   #waiting: ReadBatch[] = [];
@@ -48,7 +48,7 @@ export class Reads {
   /** Starts a round if one is needed, and returns its context. */
   start(now: number): number | undefined {
     if (this.#round || this.#waiting.length === 0) return undefined;
-    this.#round = { context: this.#next++, at: now, reads: this.#waiting };
+    this.#round = { context: this.#nextContext++, at: now, reads: this.#waiting };
     this.#waiting = [];
     return this.#round.context;
   }
@@ -79,16 +79,16 @@ export class Reads {
 
   /** Rejects the reads that started before this time. */
   expire(before: number, reason: () => Error): void {
-    const live = (reads: ReadBatch[]) =>
+    const rejectExpired = (reads: ReadBatch[]) =>
       reads.filter((read) => {
         if (read.since > before) return true;
         this.failures += read.count;
         read.reject(reason());
         return false;
       });
-    this.#waiting = live(this.#waiting);
-    if (this.#round) this.#round = { ...this.#round, reads: live(this.#round.reads) };
-    this.#answered = this.#answered.map((round) => ({ ...round, reads: live(round.reads) }));
+    this.#waiting = rejectExpired(this.#waiting);
+    if (this.#round) this.#round = { ...this.#round, reads: rejectExpired(this.#round.reads) };
+    this.#answered = this.#answered.map((round) => ({ ...round, reads: rejectExpired(round.reads) }));
   }
 
   rejectAll(error: Error): void {

@@ -21,13 +21,13 @@ export class Replay implements LogVisitor {
   readonly #state: StateMachine;
   readonly #snapshotTrigger: SnapshotTrigger;
   readonly #now: number;
-  readonly #catchUp: number;
+  readonly #maxCatchUpEntries: number;
   #memberId = 0n;
   #hardState: HardState = { term: 0, vote: 0n, commit: 0 };
   #base: SnapshotMeta;
   /** Applied entries after the base. */
-  #kept: Entry[] = [];
-  #keptBytes = 0;
+  #catchUpEntries: Entry[] = [];
+  #catchUpBytes = 0;
   #uncommitted: Entry[] = [];
 
   /**
@@ -35,7 +35,7 @@ export class Replay implements LogVisitor {
    * @param catchUp the number of entries to keep for followers
    */
   constructor(state: StateMachine, snapshotTrigger: SnapshotTrigger, now: number, catchUp: number) {
-    this.#catchUp = catchUp;
+    this.#maxCatchUpEntries = catchUp;
     this.#snapshotTrigger = snapshotTrigger;
     this.#state = state;
     this.#now = now;
@@ -48,7 +48,7 @@ export class Replay implements LogVisitor {
 
   entry(entry: LogEntry): void {
     this.truncate(entry.index);
-    if (entry.type === BASE) return this.#begin(entry);
+    if (entry.type === BASE) return this.#applyBase(entry);
     if (this.#isSingleMember) {
       // A single member commits an entry by writing it. The data is a view, and is not retained.
       this.#apply(entry as Entry);
@@ -56,12 +56,12 @@ export class Replay implements LogVisitor {
       return;
     }
     this.#uncommitted.push({ ...(entry as Entry), data: entry.data.slice() });
-    this.#advance();
+    this.#applyCommitted();
   }
 
   hardState(state: HardState): void {
     this.#hardState = state;
-    this.#advance();
+    this.#applyCommitted();
   }
 
   truncate(from: number): void {
@@ -81,7 +81,7 @@ export class Replay implements LogVisitor {
     return {
       hardState: { ...this.#hardState, commit: Math.max(this.#hardState.commit, index) },
       base,
-      entries: [...this.#kept, ...this.#uncommitted],
+      entries: [...this.#catchUpEntries, ...this.#uncommitted],
       applied: index,
     };
   }
@@ -90,38 +90,45 @@ export class Replay implements LogVisitor {
   get #isSingleMember(): boolean {
     const { configuration } = this.#state.membership;
     const { voters, learners } = configuration;
-    return this.#kept.length === 0 && voters.every((id) => id === this.#memberId) && learners.length === 0 && !isJoint(configuration);
+    return (
+      this.#catchUpEntries.length === 0 && voters.every((id) => id === this.#memberId) && learners.length === 0 && !isJoint(configuration)
+    );
   }
 
-  #begin(entry: LogEntry): void {
+  #applyBase(entry: LogEntry): void {
     const { state, index, term } = { state: this.#state, ...entry };
     state.membership.restore(decodeBase(entry.data));
     state.advance(index, term);
     this.#base = { index, term, configuration: state.membership.configuration };
   }
 
-  #advance(): void {
+  #applyCommitted(): void {
     let n = 0;
     for (; n < this.#uncommitted.length && this.#uncommitted[n]!.index <= this.#hardState.commit; n++) {
       const entry = this.#uncommitted[n]!;
       this.#apply(entry);
-      this.#kept.push(entry);
-      this.#keptBytes += entry.data.length;
+      this.#catchUpEntries.push(entry);
+      this.#catchUpBytes += entry.data.length;
     }
     if (n > 0) this.#uncommitted.splice(0, n);
-    if (this.#kept.length > 2 * this.#catchUp || this.#keptBytes > CATCH_UP_BYTES) this.#trim();
+    if (this.#catchUpEntries.length > 2 * this.#maxCatchUpEntries || this.#catchUpBytes > CATCH_UP_BYTES) this.#trim();
   }
 
   #trim(): void {
     let n = 0;
-    for (; n < this.#kept.length && (this.#kept.length - n > this.#catchUp || this.#keptBytes > CATCH_UP_BYTES / 2); n++) {
-      const { index, term, type, data } = this.#kept[n]!;
+    for (
+      ;
+      n < this.#catchUpEntries.length &&
+      (this.#catchUpEntries.length - n > this.#maxCatchUpEntries || this.#catchUpBytes > CATCH_UP_BYTES / 2);
+      n++
+    ) {
+      const { index, term, type, data } = this.#catchUpEntries[n]!;
       const { configuration } = this.#base;
       const next = type === EntryType.confChange ? applyConfChange(configuration, decodeConfChange(data)) : configuration;
       this.#base = { index, term, configuration: next };
-      this.#keptBytes -= data.length;
+      this.#catchUpBytes -= data.length;
     }
-    this.#kept.splice(0, n);
+    this.#catchUpEntries.splice(0, n);
   }
 
   #apply({ index, term, type, data }: Entry): void {

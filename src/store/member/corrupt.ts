@@ -41,16 +41,16 @@ export async function findInconsistentPeers(member: Member): Promise<bigint[]> {
   const { mvcc, membership } = member.state;
   const { revision } = mvcc;
   const others = membership.members.filter((m) => m.id !== member.identity.memberId);
-  const differ: bigint[] = [];
+  const inconsistent: bigint[] = [];
   for (const { id } of others) {
     const found = await hashOf(member, id, revision);
     if (!found || found.revision > revision || found.compactRevision > found.revision) continue;
     if (found.revision < mvcc.compactRevision) continue;
     const local = await localHash(member, found.revision);
     // Hashes with different compact revisions are not comparable.
-    if (found.compactRevision === local.compactRevision && found.hash !== local.hash) differ.push(id);
+    if (found.compactRevision === local.compactRevision && found.hash !== local.hash) inconsistent.push(id);
   }
-  return differ;
+  return inconsistent;
 }
 
 /** Throws etcd's error if a peer has different data. */

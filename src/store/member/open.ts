@@ -47,7 +47,7 @@ export interface Opened {
 }
 
 /** Where a new cluster's log begins; see raft/configuration.ts. */
-const first = { index: 1, term: 1 } as const;
+const firstPosition = { index: 1, term: 1 } as const;
 
 export async function openMember(member: MemberParts, options: FullOptions): Promise<Opened> {
   const { dataDir, heartbeatInterval, electionTimeout, catchUpEntries } = options;
@@ -60,19 +60,19 @@ export async function openMember(member: MemberParts, options: FullOptions): Pro
     await snapshots.load();
     member.snapshotTrigger.reset(state.index);
     const replay = new Replay(state, member.snapshotTrigger, performance.now(), catchUpEntries);
-    const fresh = Wal.exists(walDir) ? undefined : await bootstrapMember(options);
+    const bootstrapped = Wal.exists(walDir) ? undefined : await bootstrapMember(options);
     const wal = Wal.open(walDir, {
       segmentBytes: options.segmentBytes,
       unsafeNoFsync: options.unsafeNoFsync,
       after: state.index,
       synced: (milliseconds) => member.metrics.walFsync.observe(milliseconds / 1000),
-      create: () => ({ ...fresh!.identity, ...(state.index === 0 ? baseOf(fresh!.cluster) : {}) }),
+      create: () => ({ ...bootstrapped!.identity, ...(state.index === 0 ? baseOf(bootstrapped!.cluster) : {}) }),
       visit: replay,
     });
-    if (fresh?.cluster && state.membership.size === 0) {
+    if (bootstrapped?.cluster && state.membership.size === 0) {
       // A restored snapshot has no membership, and a newly written base record is not replayed.
-      state.membership.restore(fresh.cluster.membership);
-      if (state.index === 0) state.advance(first.index, first.term);
+      state.membership.restore(bootstrapped.cluster.membership);
+      if (state.index === 0) state.advance(firstPosition.index, firstPosition.term);
     }
     const { memberId } = wal.identity;
     const singleMembership = () => {
@@ -86,28 +86,30 @@ export async function openMember(member: MemberParts, options: FullOptions): Pro
       };
     };
     // Membership that is not in the log must be saved in a snapshot, for restarts and for joining members.
-    let needsSnapshot = fresh?.cluster !== undefined && snapshots.newest !== undefined;
+    let needsSnapshot = bootstrapped?.cluster !== undefined && snapshots.newest !== undefined;
     if (options.forceNewCluster) {
       replay.commitAll();
       const removed = state.membership.members.map((m) => m.id).filter((id) => id !== memberId);
       state.membership.restore({ ...singleMembership(), removed });
       needsSnapshot = true;
-    } else if (!fresh && state.membership.size === 0 && (state.index > 0 || wal.version === 1)) {
+    } else if (!bootstrapped && state.membership.size === 0 && (state.index > 0 || wal.version === 1)) {
       // The log predates recorded membership.
       state.membership.restore(singleMembership());
       needsSnapshot = true;
     }
     if (needsSnapshot) {
-      if (state.index === 0) state.advance(first.index, first.term);
+      if (state.index === 0) state.advance(firstPosition.index, firstPosition.term);
       await snapshots.take();
       // The earlier entries must not be replicated.
       wal.restart(state.index, { term: Math.max(state.term, wal.hardState.term), vote: 0n, commit: state.index });
     }
-    const stored = needsSnapshot || fresh ? undefined : replay.stored();
+    const stored = needsSnapshot || bootstrapped ? undefined : replay.stored();
 
     // A member that joined but never heard from the leader must fetch its peers again.
     const { members: peers } =
-      state.membership.size > 0 ? state.membership : (fresh ?? (await bootstrapMember({ ...options, initialClusterState: "existing" })));
+      state.membership.size > 0
+        ? state.membership
+        : (bootstrapped ?? (await bootstrapMember({ ...options, initialClusterState: "existing" })));
     const events: TransportEvents = {
       unsent: (message) => member.consensus.unsent(message),
       unreachable: (id) => member.consensus?.reportUnreachable(id),
@@ -184,8 +186,8 @@ async function bootstrapMember(options: FullOptions): Promise<Joined & { cluster
 
 function baseOf(cluster: NewCluster | undefined): { base?: Entry; hardState?: HardState } {
   if (!cluster) return {};
-  const base: Entry = { ...first, type: BASE, data: encodeBase(cluster.membership) };
-  return { base, hardState: { term: first.term, vote: 0n, commit: first.index } };
+  const base: Entry = { ...firstPosition, type: BASE, data: encodeBase(cluster.membership) };
+  return { base, hardState: { term: firstPosition.term, vote: 0n, commit: firstPosition.index } };
 }
 
 /** Creates and locks all directories, or locks none. Throws DirectoryLocked. */

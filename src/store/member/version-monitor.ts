@@ -19,10 +19,10 @@ const rank = (version: string) => {
   const [major = 0, minor = 0] = version.split(".").map(Number);
   return major * 1000 + minor;
 };
-const base = (version: string) => `${version.split(".").slice(0, 2).join(".")}.0`;
+const withoutPatch = (version: string) => `${version.split(".").slice(0, 2).join(".")}.0`;
 
 /** Returns the lowest version, with a patch level of 0. */
-export const commonVersion = (versions: readonly string[]): string => base(versions.reduce((a, b) => (rank(b) < rank(a) ? b : a)));
+export const commonVersion = (versions: readonly string[]): string => withoutPatch(versions.reduce((a, b) => (rank(b) < rank(a) ? b : a)));
 
 export class VersionMonitor {
   readonly #host: VersionHost;

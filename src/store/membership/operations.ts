@@ -40,13 +40,13 @@ const PEER_URL = /^(https?):\/\/([^/?#\s]+:\d+)$/i;
  * @throws Refused "bad-member-urls"
  */
 export function peerUrlsOf(urls: readonly string[]): string[] {
-  const good = urls.map((url) => {
+  const normalized = urls.map((url) => {
     const [, scheme, host] = PEER_URL.exec(url.trim()) ?? [];
     if (!scheme || !URL.canParse(`${scheme}://${host}`)) throw new Refused("bad-member-urls");
     return `${scheme.toLowerCase()}://${host}`;
   });
-  if (good.length === 0) throw new Refused("bad-member-urls");
-  return good.sort();
+  if (normalized.length === 0) throw new Refused("bad-member-urls");
+  return normalized.sort();
 }
 
 /** @throws Refused "peer-url-exists" */
@@ -67,7 +67,7 @@ export function confChangeOf(change: MemberChange, view: LeaderView): { id: bigi
     const peerUrls = peerUrlsOf(change.peerUrls);
     let id = memberIdOf(peerUrls, view.token, view.seconds);
     // A member that is added, removed and added again within a second would get the removed ID.
-    for (let later = 1; membership.wasRemoved(id); later++) id = memberIdOf(peerUrls, view.token, view.seconds + later);
+    for (let offset = 1; membership.wasRemoved(id); offset++) id = memberIdOf(peerUrls, view.token, view.seconds + offset);
     if (kind === "add") checkCanAdd(view);
     if (membership.get(id)) throw new Refused("member-exists");
     checkUnique(membership, peerUrls);
@@ -104,8 +104,8 @@ function checkCanAdd(view: LeaderView, newlyStarted = 0): void {
   if (!view.strict) return;
   const { ids, started } = voters(view);
   // A second member can only start after it was added.
-  const second = started.length === 1 && ids.length === 1;
-  if (!second && started.length + newlyStarted < quorum(ids.length + 1)) throw new Refused("not-enough-started");
+  const isSecondMember = started.length === 1 && ids.length === 1;
+  if (!isSecondMember && started.length + newlyStarted < quorum(ids.length + 1)) throw new Refused("not-enough-started");
   if (ids.some((id) => !reachable(view, id))) throw new Refused("unhealthy");
 }
 

@@ -36,12 +36,12 @@ export class PeerMetrics {
 
   /** Measures the sending of a snapshot. */
   sending<T>(to: bigint, run: () => Promise<T>): Promise<T> {
-    return this.#counted(this.#sent, { To: to.toString(16) }, run);
+    return this.#measure(this.#sent, { To: to.toString(16) }, run);
   }
 
   /** Measures the receiving of a snapshot. */
   receiving<T>(from: bigint, run: () => Promise<T>): Promise<T> {
-    return this.#counted(this.#received, { From: from.toString(16) }, run);
+    return this.#measure(this.#received, { From: from.toString(16) }, run);
   }
 
   #snapshots(direction: "send" | "receive", verb: string): SnapshotCounts {
@@ -58,7 +58,7 @@ export class PeerMetrics {
     };
   }
 
-  async #counted<T>(counts: SnapshotCounts, labels: Record<string, string>, run: () => Promise<T>): Promise<T> {
+  async #measure<T>(counts: SnapshotCounts, labels: Record<string, string>, run: () => Promise<T>): Promise<T> {
     const start = performance.now();
     counts.inflights.inc(1, labels);
     try {

@@ -17,12 +17,12 @@ class Node<T> {
   }
 }
 
-const later = (a: string | undefined, b: string | undefined) => (a === undefined || b === undefined ? undefined : a > b ? a : b);
+const maxOfEnds = (a: string | undefined, b: string | undefined) => (a === undefined || b === undefined ? undefined : a > b ? a : b);
 
 function update<T>(n: Node<T>): Node<T> {
   let end = n.span.end;
-  if (n.left) end = later(end, n.left.maxEnd);
-  if (n.right) end = later(end, n.right.maxEnd);
+  if (n.left) end = maxOfEnds(end, n.left.maxEnd);
+  if (n.right) end = maxOfEnds(end, n.right.maxEnd);
   n.maxEnd = end;
   return n;
 }

@@ -86,7 +86,7 @@ export class Keyspace {
     if (!chunk) {
       this.#chunks.push({ keys: [key], records: [new KeyRecord(version)], live: 0 });
       this.#size++;
-      this.#count(this.#chunks[0]!, undefined, version);
+      this.#updateLiveCount(this.#chunks[0]!, undefined, version);
       return undefined;
     }
     const at = lowerBound(chunk.keys, key);
@@ -94,13 +94,13 @@ export class Keyspace {
       const record = chunk.records[at]!;
       const before = record.latest;
       record.push(version);
-      this.#count(chunk, before, version);
+      this.#updateLiveCount(chunk, before, version);
       return before;
     }
     chunk.keys.splice(at, 0, key);
     chunk.records.splice(at, 0, new KeyRecord(version));
     this.#size++;
-    this.#count(chunk, undefined, version);
+    this.#updateLiveCount(chunk, undefined, version);
     if (chunk.keys.length > MAX_CHUNK_KEYS) this.#split(c);
     return undefined;
   }
@@ -115,7 +115,7 @@ export class Keyspace {
     chunk.keys.push(key);
     chunk.records.push(new KeyRecord(version));
     this.#size++;
-    this.#count(chunk, undefined, version);
+    this.#updateLiveCount(chunk, undefined, version);
   }
 
   /** Forgets a key whose latest version is a deletion. */
@@ -125,7 +125,7 @@ export class Keyspace {
     if (!chunk) return;
     const at = lowerBound(chunk.keys, key);
     if (chunk.keys[at] !== key) return;
-    this.#count(chunk, chunk.records[at]!.latest, undefined);
+    this.#updateLiveCount(chunk, chunk.records[at]!.latest, undefined);
     chunk.keys.splice(at, 1);
     chunk.records.splice(at, 1);
     this.#size--;
@@ -165,7 +165,7 @@ export class Keyspace {
     return total;
   }
 
-  #count(chunk: Chunk, before: Version | undefined, after: Version | undefined): void {
+  #updateLiveCount(chunk: Chunk, before: Version | undefined, after: Version | undefined): void {
     const change = (after && after.version !== 0 ? 1 : 0) - (before && before.version !== 0 ? 1 : 0);
     chunk.live += change;
     this.#live += change;

@@ -30,25 +30,25 @@ export function rangeOver(keys: Keyspace, request: RangeRequest, now: number): M
     const found = keys.find(span.start)?.at(at);
     return buildResult(request, found && (!filter || filter(found)) ? [found] : [], found ? 1 : 0, now);
   }
-  const current = at >= now;
+  const readsLatest = at >= now;
   const sort = request.sort && !(request.sort.target === "key" && !request.sort.descending) ? request.sort : undefined;
-  if (request.countOnly && current) return { revision: now, kvs: [], count: keys.count(span), more: false };
+  if (request.countOnly && readsLatest) return { revision: now, kvs: [], count: keys.count(span), more: false };
 
   // One key past the limit shows whether there are more.
   const scanLimit = request.limit && request.limit > 0 && (!sort || sort.ofPage) && !filter ? request.limit + 1 : Number.POSITIVE_INFINITY;
   const found: Version[] = [];
   let count = 0;
   keys.scan(span, (record) => {
-    const version = current ? (record.latest.version === 0 ? undefined : record.latest) : record.at(at);
+    const version = readsLatest ? (record.latest.version === 0 ? undefined : record.latest) : record.at(at);
     if (!version) return true;
     count++;
     if (found.length < scanLimit) found.push(version);
-    return !((current || request.skipCount) && found.length >= scanLimit);
+    return !((readsLatest || request.skipCount) && found.length >= scanLimit);
   });
-  if (current && found.length >= scanLimit) count = keys.count(span);
-  const kept = filter ? found.filter(filter) : found;
-  if (sort) kept.sort(sort.descending ? (a, b) => order[sort.target](b, a) : order[sort.target]);
-  return buildResult(request, kept, count, now);
+  if (readsLatest && found.length >= scanLimit) count = keys.count(span);
+  const matching = filter ? found.filter(filter) : found;
+  if (sort) matching.sort(sort.descending ? (a, b) => order[sort.target](b, a) : order[sort.target]);
+  return buildResult(request, matching, count, now);
 }
 
 function buildResult(request: RangeRequest, found: Version[], count: number, revision: number): MvccRangeResult {

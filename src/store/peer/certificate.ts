@@ -19,19 +19,19 @@ const verdictCache = new WeakMap<Uint8Array, boolean>();
 function isAllowed(der: Uint8Array, { commonNames, hosts }: AllowedCertificates): boolean {
   const certificate = new X509Certificate(der);
   if (commonNames.length > 0 && !commonNames.includes(subjectOf(der).commonName)) return false;
-  const isFor = (host: string) => (isIP(host) ? certificate.checkIP(host) : certificate.checkHost(host)) !== undefined;
-  return hosts.length === 0 || hosts.some(isFor);
+  const matchesHost = (host: string) => (isIP(host) ? certificate.checkIP(host) : certificate.checkHost(host)) !== undefined;
+  return hosts.length === 0 || hosts.some(matchesHost);
 }
 
 /** @throws RpcError PermissionDenied */
 export function checkCertificate({ peerCertificate }: HandlerContext, allowed: AllowedCertificates | undefined): void {
   if (!allowed || (allowed.commonNames.length === 0 && allowed.hosts.length === 0)) return;
-  let good = peerCertificate && verdictCache.get(peerCertificate);
-  if (good === undefined) {
-    good = peerCertificate !== undefined && isAllowed(peerCertificate, allowed);
-    if (peerCertificate) verdictCache.set(peerCertificate, good);
+  let isAccepted = peerCertificate && verdictCache.get(peerCertificate);
+  if (isAccepted === undefined) {
+    isAccepted = peerCertificate !== undefined && isAllowed(peerCertificate, allowed);
+    if (peerCertificate) verdictCache.set(peerCertificate, isAccepted);
   }
-  if (!good) throw new RpcError(Code.PermissionDenied, "client certificate authentication failed");
+  if (!isAccepted) throw new RpcError(Code.PermissionDenied, "client certificate authentication failed");
 }
 
 /**

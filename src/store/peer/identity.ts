@@ -27,8 +27,8 @@ export const identityHeaders = ({ clusterId, memberId }: Identity, to: bigint, u
  */
 export function callerUrls({ requestHeaders }: HandlerContext): string[] {
   const urls = (requestHeaders.get(URLS) ?? "").split(",").filter((url) => url !== "");
-  const wrong = urls.find((url) => !/^https?:/.test(url) || !URL.canParse(url));
-  if (wrong !== undefined) throw new RpcError(Code.InvalidArgument, `invalid peer URL ${wrong}`);
+  const invalidUrl = urls.find((url) => !/^https?:/.test(url) || !URL.canParse(url));
+  if (invalidUrl !== undefined) throw new RpcError(Code.InvalidArgument, `invalid peer URL ${invalidUrl}`);
   return urls;
 }
 

@@ -52,8 +52,8 @@ export class Transport implements Network {
   /** The URLs of peers that have called. An outdated member must reply to a leader that is not in its membership yet. */
   readonly #callers = new Map<bigint, readonly string[]>();
   /** The `currentUrls` of peers. Each applies until the peer's URLs change in the membership. */
-  readonly #moved = new Map<bigint, { from: string | undefined; to: readonly string[] }>();
-  readonly #sending = new Set<bigint>();
+  readonly #urlOverrides = new Map<bigint, { from: string | undefined; to: readonly string[] }>();
+  readonly #snapshotsInFlight = new Set<bigint>();
   #members: readonly ClusterMember[] = [];
   #module: typeof import("./link.ts") | undefined;
   #loading: Promise<void> | undefined;
@@ -100,7 +100,7 @@ export class Transport implements Network {
   recordCaller(id: bigint, urls: readonly string[], areCurrent = false): void {
     if (this.#closed || id === this.#identity.memberId || urls.length === 0) return;
     this.#callers.set(id, urls);
-    if (areCurrent) this.#moved.set(id, { from: this.#urlsOf(id)?.join(), to: urls });
+    if (areCurrent) this.#urlOverrides.set(id, { from: this.#urlsOf(id)?.join(), to: urls });
     if (areCurrent || !this.#links.has(id)) this.configure(this.#members);
   }
 
@@ -109,18 +109,18 @@ export class Transport implements Network {
   }
 
   #connect(module: typeof import("./link.ts")): void {
-    const wanted = new Map(this.#callers);
+    const desiredUrls = new Map(this.#callers);
     for (const { id, peerUrls } of this.#members) {
-      if (this.#moved.get(id)?.from !== peerUrls.join()) this.#moved.delete(id);
-      if (id !== this.#identity.memberId && peerUrls.length > 0) wanted.set(id, this.#moved.get(id)?.to ?? peerUrls);
+      if (this.#urlOverrides.get(id)?.from !== peerUrls.join()) this.#urlOverrides.delete(id);
+      if (id !== this.#identity.memberId && peerUrls.length > 0) desiredUrls.set(id, this.#urlOverrides.get(id)?.to ?? peerUrls);
     }
     for (const [id, link] of this.#links) {
-      if (wanted.get(id)?.join() === link.options.urls.join()) continue;
+      if (desiredUrls.get(id)?.join() === link.options.urls.join()) continue;
       this.#links.delete(id);
       // Let in-flight messages arrive, such as the one that commits the peer's removal.
       setTimeout(() => link.close(), 1000).unref();
     }
-    for (const [id, urls] of wanted) if (!this.#links.has(id)) this.#links.set(id, this.#link(module, id, urls));
+    for (const [id, urls] of desiredUrls) if (!this.#links.has(id)) this.#links.set(id, this.#link(module, id, urls));
   }
 
   send(messages: readonly Message[]): void {
@@ -207,8 +207,8 @@ export class Transport implements Network {
   }
 
   #sendSnapshot(link: PeerLink, id: bigint, term: number): void {
-    if (this.#sending.has(id)) return;
-    this.#sending.add(id);
+    if (this.#snapshotsInFlight.has(id)) return;
+    this.#snapshotsInFlight.add(id);
     this.#metrics
       .sending(id, () => link.sendSnapshot(this.#events, { ...this.#identity, to: id, term }))
       .then(
@@ -219,7 +219,7 @@ export class Transport implements Network {
         },
       )
       .then((ok) => {
-        this.#sending.delete(id);
+        this.#snapshotsInFlight.delete(id);
         this.#events.snapshotSent(id, ok);
       });
   }

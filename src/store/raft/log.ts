@@ -74,12 +74,12 @@ export class Log {
    * @throws RangeError if a committed entry conflicts
    */
   merge(entries: readonly Entry[], commit: number): number | undefined {
-    const known = entries.findIndex((e) => !this.has(e));
-    if (known < 0) return undefined;
-    const from = entries[known]!.index;
+    const firstNew = entries.findIndex((e) => !this.has(e));
+    if (firstNew < 0) return undefined;
+    const from = entries[firstNew]!.index;
     if (from <= commit) throw new RangeError(`a leader contradicts entry ${from}, and ${commit} are committed`);
     this.truncate(from);
-    for (let i = known; i < entries.length; i++) this.append(entries[i]!);
+    for (let i = firstNew; i < entries.length; i++) this.append(entries[i]!);
     return from;
   }
 
@@ -106,8 +106,8 @@ export class Log {
   findConflictByTerm(index: number, term: number): Position {
     let at = Math.min(index, this.last);
     for (; at > this.#base.index; at--) {
-      const own = this.termAt(at)!;
-      if (own <= term) return { index: at, term: own };
+      const localTerm = this.termAt(at)!;
+      if (localTerm <= term) return { index: at, term: localTerm };
     }
     return at === this.#base.index ? this.#base : { index: at, term: 0 };
   }

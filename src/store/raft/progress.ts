@@ -79,14 +79,14 @@ export class Progress {
    * Handles a rejected append.
    *
    * @param prev the rejected index
-   * @param agreeing the last index at which the logs may match
+   * @param matchHint the last index at which the logs may match
    * @returns false if the rejection is stale
    */
-  rejected(prev: number, agreeing: number): boolean {
+  rejected(prev: number, matchHint: number): boolean {
     if (this.state === "snapshot" || prev <= this.match) return false;
     // While probing, only a rejection of the latest probe counts.
     if (this.state === "probe" && prev !== this.next - 1) return false;
-    this.probe(Math.max(Math.min(prev, agreeing + 1), this.match + 1));
+    this.probe(Math.max(Math.min(prev, matchHint + 1), this.match + 1));
     return true;
   }
 

@@ -161,15 +161,15 @@ export class Raft implements RaftCore {
     node.role.flush();
     const { snapshot } = node;
     node.snapshot = undefined;
-    const entries = this.#unwritten();
-    const hardState = this.#unsaved(entries.length > 0 || snapshot !== undefined);
+    const entries = this.#entriesToWrite();
+    const hardState = this.#hardStateToWrite(entries.length > 0 || snapshot !== undefined);
     let write: number | undefined;
     if (hardState || entries.length > 0 || snapshot) {
       write = node.disk.submit(node.log.last);
       node.saved(write);
     }
     const messages = node.outbox.take();
-    const committed = this.#committed(snapshot);
+    const committed = this.#entriesToApply(snapshot);
     const reads = node.reads.length > 0 ? node.reads : noReads;
     if (reads.length > 0) node.reads = [];
     const refused = node.refused.length > 0 ? node.refused : noneRefused;
@@ -187,7 +187,7 @@ export class Raft implements RaftCore {
     return role instanceof Leader ? role : undefined;
   }
 
-  #unwritten(): readonly Entry[] {
+  #entriesToWrite(): readonly Entry[] {
     const { log, disk } = this.#node;
     const from = Math.max(disk.submitted, log.base.index) + 1;
     return from <= log.last ? log.slice(from, log.last) : noEntries;
@@ -197,14 +197,14 @@ export class Raft implements RaftCore {
    * The commit index does not cause a write, but is included in any. A member that stores a conf change must know that
    * the previous one is committed.
    */
-  #unsaved(writes: boolean): HardState | undefined {
+  #hardStateToWrite(hasOtherWrites: boolean): HardState | undefined {
     const { term, vote, commit, unsaved } = this.#node;
-    if (!unsaved && !(writes && commit !== this.#savedCommit)) return undefined;
+    if (!unsaved && !(hasOtherWrites && commit !== this.#savedCommit)) return undefined;
     this.#savedCommit = commit;
     return { term, vote, commit };
   }
 
-  #committed(snapshot: SnapshotMeta | undefined): readonly Entry[] {
+  #entriesToApply(snapshot: SnapshotMeta | undefined): readonly Entry[] {
     const { log, commit, disk, isSaved, configuredAt } = this.#node;
     if (snapshot) this.#applying = snapshot.index;
     let to = Math.min(commit, disk.durable);
@@ -235,8 +235,8 @@ export class Raft implements RaftCore {
   #trim(): void {
     const { log, applied, options, configuration } = this.#node;
     const leader = this.#leader;
-    const followed = leader ? leader.tracker.size > 0 : configuration.voters.length !== 1 || configuration.learners.length > 0;
-    if (!followed) {
+    const hasPeers = leader ? leader.tracker.size > 0 : configuration.voters.length !== 1 || configuration.learners.length > 0;
+    if (!hasPeers) {
       this.#node.compact(applied);
       return;
     }

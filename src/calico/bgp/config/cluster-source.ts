@@ -10,7 +10,7 @@ import type { ResourceSource } from "./source.ts";
 
 const calicoCollection = (resource: string, kind: string) => collection<KubeObject>("projectcalico.org", "v3", resource, kind, "Cluster");
 
-const custom: Readonly<Partial<Record<keyof Resources, Collection>>> = {
+const calicoCollections: Readonly<Partial<Record<keyof Resources, Collection>>> = {
   configurations: calicoCollection("bgpconfigurations", "BGPConfiguration"),
   bfdConfigurations: calicoCollection("bfdconfigurations", "BFDConfiguration"),
   peers: calicoCollection("bgppeers", "BGPPeer"),
@@ -46,17 +46,18 @@ export class ClusterSource implements ResourceSource {
 
   async open(changed: (resources: Resources) => void): Promise<Resources> {
     this.#watch("nodes", nodes);
-    const keyOf = (of: Collection) => (Object.keys(custom) as (keyof Resources)[]).find((key) => custom[key] === of)!;
-    const defined = followServed(this.#informers, Object.values(custom), {
-      served: (of) => this.#watch(keyOf(of), of),
-      gone: (of) => {
-        this.#watched.delete(keyOf(of));
-        void this.#informers.drop(of);
+    const keyOf = (watchedCollection: Collection) =>
+      (Object.keys(calicoCollections) as (keyof Resources)[]).find((key) => calicoCollections[key] === watchedCollection)!;
+    const crdsSynced = followServed(this.#informers, Object.values(calicoCollections), {
+      served: (watchedCollection) => this.#watch(keyOf(watchedCollection), watchedCollection),
+      gone: (watchedCollection) => {
+        this.#watched.delete(keyOf(watchedCollection));
+        void this.#informers.drop(watchedCollection);
         this.#scheduleUpdate();
       },
     });
     this.#informers.start();
-    await defined;
+    await crdsSynced;
     // This includes the informers that the CRDs have just started.
     await this.#informers.synced();
     this.#watchOptional();
@@ -75,14 +76,14 @@ export class ClusterSource implements ResourceSource {
     await this.#informers.stop();
   }
 
-  #informer(key: keyof Resources, of: Collection) {
-    return this.#informers.for(of, key === "secrets" ? { namespace: this.#namespace } : {});
+  #informer(key: keyof Resources, watchedCollection: Collection) {
+    return this.#informers.for(watchedCollection, key === "secrets" ? { namespace: this.#namespace } : {});
   }
 
-  #watch(key: keyof Resources, of: Collection): void {
-    this.#watched.set(key, of);
+  #watch(key: keyof Resources, watchedCollection: Collection): void {
+    this.#watched.set(key, watchedCollection);
     const onChange = () => this.#scheduleUpdate();
-    this.#informer(key, of).on({ add: onChange, update: onChange, delete: onChange });
+    this.#informer(key, watchedCollection).on({ add: onChange, update: onChange, delete: onChange });
   }
 
   /** Watches Services and Secrets only when needed: Services change often, and reading Secrets may be forbidden. */
@@ -93,9 +94,9 @@ export class ClusterSource implements ResourceSource {
       (configurations.some(({ spec }) => spec?.nodeMeshPassword) || peers.some(({ spec }) => spec?.password))
     )
       this.#watch("secrets", secrets);
-    const wants = ({ spec }: BgpConfiguration) =>
+    const advertisesServices = ({ spec }: BgpConfiguration) =>
       [spec?.serviceClusterIPs, spec?.serviceExternalIPs, spec?.serviceLoadBalancerIPs].some((list) => (list?.length ?? 0) > 0);
-    if (this.#watched.has("services") || !configurations.some(wants)) return;
+    if (this.#watched.has("services") || !configurations.some(advertisesServices)) return;
     this.#watch("services", services);
     this.#watch("endpointSlices", endpointSlices);
   }
@@ -111,8 +112,8 @@ export class ClusterSource implements ResourceSource {
 
   #resources(): Resources {
     const list = (key: keyof Resources) => {
-      const of = this.#watched.get(key);
-      return of ? this.#informer(key, of).lister.list() : [];
+      const watchedCollection = this.#watched.get(key);
+      return watchedCollection ? this.#informer(key, watchedCollection).lister.list() : [];
     };
     return {
       ...{ nodes: list("nodes"), services: list("services"), endpointSlices: list("endpointSlices"), secrets: list("secrets") },

@@ -80,7 +80,7 @@ export function compile(resources: Resources, nodeName: string, { defaults = {},
     return !field;
   });
   const bfd = bfdInterfaces(resources.bfdConfigurations, self, problems);
-  const found = peerings({ self, nodes, configuration, peers, portOf, problems }).flatMap((peering) =>
+  const neighbors = peerings({ self, nodes, configuration, peers, portOf, problems }).flatMap((peering) =>
     problems.orSkip(peering.name, () => ({
       transport: {
         ...transport(peering, resources),
@@ -95,12 +95,12 @@ export function compile(resources: Resources, nodeName: string, { defaults = {},
     speaker: {
       others: poolsRoutedByFelix(resources.pools, spec.programClusterRoutes, problems),
       ...{ as: self.as, identifier, clusterId: self.clusterId ? identifierOf(self.clusterId) : identifier },
-      ...{ neighbors: found.map(({ config }) => config), routes: ownRoutes(resources, self, configuration) },
+      ...{ neighbors: neighbors.map(({ config }) => config), routes: ownRoutes(resources, self, configuration) },
       addresses: [ipv4 && bytesOf(ipv4), ipv6 && bytesOf(ipv6)],
       priority: [spec.ipv4NormalRoutePriority ?? DEFAULT_PRIORITY, spec.ipv6NormalRoutePriority ?? DEFAULT_PRIORITY],
       maxPaths: MAX_PATHS,
     },
-    transports: new Map(found.map(({ config, transport }) => [config.name, transport])),
+    transports: new Map(neighbors.map(({ config, transport }) => [config.name, transport])),
     ...{ port: portOf(self), problems: problems.list },
     pools: resources.pools.flatMap(({ spec }) => (spec?.cidr ? [parseNetwork(spec.cidr)] : [])),
     ...(spec.bindMode === "NodeIP" ? { listen: [ipv4, ipv6].flatMap((a) => (a ? [formatAddress(a)] : [])) } : {}),
@@ -131,11 +131,10 @@ function policies(
     if (!filter) throw new Error(`BGPFilter ${name} not found`);
     return filter;
   });
-  const policy = (direction: "import" | "export", last: (family: Family) => Rule[]) =>
-    families.map((family) => new Filter([...named.flatMap((f) => rulesOf(f, family, direction)), ...last(family)])) as unknown as readonly [
-      Filter,
-      Filter,
-    ];
+  const policy = (direction: "import" | "export", defaultRules: (family: Family) => Rule[]) =>
+    families.map(
+      (family) => new Filter([...named.flatMap((f) => rulesOf(f, family, direction)), ...defaultRules(family)]),
+    ) as unknown as readonly [Filter, Filter];
   return {
     import: policy("import", (family) => [noDefaultRoute(family)]),
     export: policy("export", (family) => defaultExport(family, pools, ranges)),
@@ -161,13 +160,15 @@ function neighbor(p: Peering, self: BgpNode, spec: NonNullable<BgpConfiguration[
 }
 
 /** Returns the pools whose routes Felix programs: VXLAN pools, and those selected by `programClusterRoutes`. */
-function poolsRoutedByFelix(pools: readonly IpPool[], programs: string | undefined, problems: Problems): Network[] {
+function poolsRoutedByFelix(pools: readonly IpPool[], programClusterRoutes: string | undefined, problems: Problems): Network[] {
   const isOn = (mode: string | undefined) => mode === "Always" || mode === "CrossSubnet";
   return pools.flatMap(({ metadata, spec = {} }) => {
     const isIpip = isOn(spec.ipipMode);
     if (isIpip) problems.add(`IPPool ${metadata?.name}: ipipMode is not supported, packets to its pods are not encapsulated`);
     const isRoutedByFelix =
-      isOn(spec.vxlanMode) || programs === "Disabled" || programs === (isIpip ? "EnabledNoEncapOnly" : "EnabledIPIPOnly");
+      isOn(spec.vxlanMode) ||
+      programClusterRoutes === "Disabled" ||
+      programClusterRoutes === (isIpip ? "EnabledNoEncapOnly" : "EnabledIPIPOnly");
     return isRoutedByFelix && spec.cidr ? [parseNetwork(spec.cidr)] : [];
   });
 }

@@ -44,7 +44,7 @@ export function rulesOf({ spec = {} }: BgpFilter, family: Family, direction: "im
   return (lists[direction][family] ?? []).map(rule);
 }
 
-const within = (range: Network, accept: boolean): Rule => ({
+const rangeRule = (range: Network, accept: boolean): Rule => ({
   accept,
   network: { range, operator: "In", lengths: [range.prefix, widthOf(range.family)] },
   operations: [],
@@ -63,13 +63,13 @@ export function defaultExport(family: Family, pools: readonly IpPool[], services
   const familyPools = pools
     .flatMap(({ spec }) => (spec?.cidr ? [{ range: parseNetwork(spec.cidr), spec }] : []))
     .filter(({ range }) => hasFamily(family)(range));
-  const hidden = familyPools.filter(({ spec }) => spec.disableBGPExport).map(({ range }) => within(range, false));
-  if (pools.length === 0) return hidden;
-  const shown = [
+  const rejectRules = familyPools.filter(({ spec }) => spec.disableBGPExport).map(({ range }) => rangeRule(range, false));
+  if (pools.length === 0) return rejectRules;
+  const exportedRanges = [
     ...familyPools.filter(({ spec }) => !spec.disableBGPExport).map(({ range }) => range),
     ...services.filter(hasFamily(family)),
   ];
-  return [...hidden, ...shown.map((range) => within(range, true)), { accept: false, operations: [] }];
+  return [...rejectRules, ...exportedRanges.map((range) => rangeRule(range, true)), { accept: false, operations: [] }];
 }
 
 /** Returns the communities that a BGPConfiguration's prefixAdvertisements attach to a network. */
@@ -78,12 +78,12 @@ export function communitiesFor(network: Network, { spec = {} }: BgpConfiguration
   return (spec.prefixAdvertisements ?? [])
     .filter(({ cidr }) => {
       const range = parseNetwork(cidr ?? "");
-      return range.family === network.family && range.prefix <= network.prefix && networkStarts(range, network);
+      return range.family === network.family && range.prefix <= network.prefix && sharesPrefix(range, network);
     })
     .flatMap(({ communities = [] }) => communities.map((c) => parseCommunity(named.get(c) ?? c)));
 }
 
-const networkStarts = (outer: Network, inner: Network): boolean => {
+const sharesPrefix = (outer: Network, inner: Network): boolean => {
   const host = BigInt(widthOf(outer.family) - outer.prefix);
   return inner.base >> host === outer.base >> host;
 };

@@ -128,13 +128,13 @@ function fromPeer(peer: BgpPeer, cluster: Cluster): Peering[] {
 
 /** Returns a node's peerings. If several have the same address, the most specific wins. */
 export function peerings(cluster: Cluster): Peering[] {
-  const byKind = new Map<string, Peering>();
+  const byAddress = new Map<string, Peering>();
   const found = [
     ...mesh(cluster),
     ...cluster.peers.flatMap((peer) => cluster.problems.orSkip(`BGPPeer ${peer.metadata?.name}`, () => fromPeer(peer, cluster)).flat()),
   ];
   const order = ["Mesh", "Global", "Node"];
   const rank = ({ name }: Peering) => order.indexOf(name.split("_")[0]!);
-  for (const peering of found.sort((a, b) => rank(a) - rank(b))) byKind.set(peering.address.join("."), peering);
-  return [...byKind.values()];
+  for (const peering of found.sort((a, b) => rank(a) - rank(b))) byAddress.set(peering.address.join("."), peering);
+  return [...byAddress.values()];
 }

@@ -8,8 +8,8 @@ import type { BgpConfiguration, Resources } from "./resources.ts";
 
 /** The highest metric, so that any other route to the same network wins, such as that of a bridge. */
 const BLACKHOLE_PRIORITY = 4_294_967_295;
-const EXCLUDED = "node.kubernetes.io/exclude-from-external-load-balancers";
-const SERVICE = "kubernetes.io/service-name";
+const EXCLUDE_FROM_LB_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
+const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
 
 /** Returns the node's IPAM blocks, or its podCIDRs if the cluster has no blocks. */
 function podNetworks(resources: Pick<Resources, "affinities">, node: BgpNode): string[] {
@@ -49,7 +49,7 @@ const servedBy = (node: BgpNode, { endpointSlices }: Pick<Resources, "endpointSl
   new Set(
     endpointSlices
       .filter(({ endpoints }) => (endpoints ?? []).some((e) => e.nodeName === node.name && e.conditions?.ready !== false))
-      .map(({ metadata }) => keyOf(metadata?.namespace, metadata?.labels?.[SERVICE])),
+      .map(({ metadata }) => keyOf(metadata?.namespace, metadata?.labels?.[SERVICE_NAME_LABEL])),
   );
 
 /** Returns the addresses that are advertised individually: those of Local Services, and those whose range is not aggregated. */
@@ -79,12 +79,15 @@ function serviceAddresses(resources: Resources, node: BgpNode, ranges: ServiceNe
 export function ownRoutes(resources: Resources, node: BgpNode, configuration: BgpConfiguration): OwnRoute[] {
   const ranges = serviceNetworks(configuration);
   const aggregates = configuration.spec?.serviceLoadBalancerAggregation !== "Disabled";
-  const whole = [...ranges.cluster, ...[...ranges.external, ...(aggregates ? ranges.balancer : [])].filter((range) => !isSingle(range))];
-  const single = serviceAddresses(resources, node, ranges, aggregates).map((ip) => {
+  const rangeRoutes = [
+    ...ranges.cluster,
+    ...[...ranges.external, ...(aggregates ? ranges.balancer : [])].filter((range) => !isSingle(range)),
+  ];
+  const hostRoutes = serviceAddresses(resources, node, ranges, aggregates).map((ip) => {
     const address = parseAddress(ip)!;
     return { family: address.family, base: address.value, prefix: widthOf(address.family) };
   });
-  const services = EXCLUDED in node.labels ? [] : [...whole, ...single];
+  const services = EXCLUDE_FROM_LB_LABEL in node.labels ? [] : [...rangeRoutes, ...hostRoutes];
   const found = new Map<string, OwnRoute>();
   const add = (network: Network, priority?: number) => {
     const communities = communitiesFor(network, configuration);

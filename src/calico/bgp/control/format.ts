@@ -10,7 +10,7 @@ export interface Line {
 }
 
 const origins = ["IGP", "EGP", "Incomplete"] as const;
-const DAY = 20 * 3_600_000;
+const MAX_AGE_FOR_TIME_OF_DAY = 20 * 3_600_000;
 
 /**
  * Formats the time of day, or the date for older times.
@@ -19,7 +19,7 @@ const DAY = 20 * 3_600_000;
  */
 export function timeText(at: number, now: number, length = 12): string {
   const local = new Date(at - new Date(at).getTimezoneOffset() * 60_000).toISOString();
-  return now - at < DAY ? local.slice(11, 11 + length) : local.slice(0, 10);
+  return now - at < MAX_AGE_FOR_TIME_OF_DAY ? local.slice(11, 11 + length) : local.slice(0, 10);
 }
 
 export function addressText(bytes: Uint8Array): string {

@@ -23,16 +23,16 @@ interface Query {
   isWanted(family: Family, prefix: number): boolean;
 }
 
-function query(context: ControlContext, words: readonly string[]): Query {
+function parseQuery(context: ControlContext, words: readonly string[]): Query {
   const { speaker } = context;
   const found: Query = { all: false, primary: false, filtered: false, count: false, isWanted: () => true };
-  const left = [...words];
+  const remaining = [...words];
   const next = (): string => {
-    const word = left.shift();
+    const word = remaining.shift();
     if (word === undefined) throw new CommandError(9001, "syntax error, unexpected end of the command");
     return word;
   };
-  while (left.length > 0) {
+  while (remaining.length > 0) {
     const word = next();
     if (word === "all" || word === "primary" || word === "filtered" || word === "count") found[word] = true;
     else if (word === "protocol") found.from = findNeighbors(context, next())[0]!;
@@ -88,7 +88,7 @@ function countAll({ paths, prefixes }: Rib): [count: number, networks: number] {
 }
 
 export function* routes(context: ControlContext, words: readonly string[]): Iterable<Line> {
-  const wanted = query(context, words);
+  const query = parseQuery(context, words);
   const counts: string[] = [];
   const addCount = (family: Family, count: number, networks: number) =>
     counts.push(`${count} of ${count} routes for ${networks} networks in table ${tables[family]}`);
@@ -99,25 +99,25 @@ export function* routes(context: ControlContext, words: readonly string[]): Iter
       addCount(family, ...countAll(rib));
       continue;
     }
-    const writer = new Writer(context, family, wanted.all);
+    const writer = new Writer(context, family, query.all);
     let [count, networks] = [0, 0];
     for (let prefix = 1; prefix < prefixes.end; prefix++) {
       const best = rib.bestOf(prefix);
       const isShown = (path: number) =>
-        (paths.accepted[path] === 0) === wanted.filtered &&
-        (!wanted.from || paths.source[path] === wanted.from.number) &&
-        (!wanted.primary || path === best);
+        (paths.accepted[path] === 0) === query.filtered &&
+        (!query.from || paths.source[path] === query.from.number) &&
+        (!query.primary || path === best);
       const found = [...rib.pathsTo(prefix)].filter(isShown);
-      if (found.length === 0 || (wanted.to && !wanted.to.isAdvertised(family, prefix)) || !wanted.isWanted(family, prefix)) continue;
+      if (found.length === 0 || (query.to && !query.to.isAdvertised(family, prefix)) || !query.isWanted(family, prefix)) continue;
       count += found.length;
-      if (networks++ === 0 && !wanted.count) yield { code: Code.route, text: `Table ${tables[family]}:` };
+      if (networks++ === 0 && !query.count) yield { code: Code.route, text: `Table ${tables[family]}:` };
       found.sort((a, b) => Number(b === best) - Number(a === best));
       // Format all paths of a prefix before yielding, because the table may change in between.
-      if (!wanted.count) yield* found.flatMap((path, i) => writer.route(path, i === 0 ? prefixes.textOf(prefix) : "", path === best));
+      if (!query.count) yield* found.flatMap((path, i) => writer.route(path, i === 0 ? prefixes.textOf(prefix) : "", path === best));
     }
     addCount(family, count, networks);
   }
-  if (wanted.count) for (const text of counts) yield { code: Code.count, text };
+  if (query.count) for (const text of counts) yield { code: Code.count, text };
 }
 
 class Writer {

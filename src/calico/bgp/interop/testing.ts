@@ -183,13 +183,14 @@ export class Lab implements AsyncDisposable {
   }
 
   async #setUp(): Promise<void> {
-    const batch = (space: string, ...commands: string[]) =>
-      mustRun(["ip", "-n", space, "-batch", "-"], { input: `${commands.join("\n")}\n` });
-    const spaces = [this.#name, ...this.hosts.map((h) => h.netns)];
-    for (const space of spaces) await mustRun(["ip", "netns", "add", space]);
-    const settings = "echo 1 > /proc/sys/net/ipv4/ip_forward; echo 1 > /proc/sys/net/ipv6/conf/all/forwarding";
-    const quick = "for f in all default; do echo 0 > /proc/sys/net/ipv6/conf/$f/accept_dad; done";
-    for (const space of spaces) await mustRun(["ip", "netns", "exec", space, "sh", "-ec", `${settings}; ${quick}`]);
+    const batch = (namespace: string, ...commands: string[]) =>
+      mustRun(["ip", "-n", namespace, "-batch", "-"], { input: `${commands.join("\n")}\n` });
+    const namespaces = [this.#name, ...this.hosts.map((h) => h.netns)];
+    for (const namespace of namespaces) await mustRun(["ip", "netns", "add", namespace]);
+    const enableForwarding = "echo 1 > /proc/sys/net/ipv4/ip_forward; echo 1 > /proc/sys/net/ipv6/conf/all/forwarding";
+    const disableDad = "for f in all default; do echo 0 > /proc/sys/net/ipv6/conf/$f/accept_dad; done";
+    for (const namespace of namespaces)
+      await mustRun(["ip", "netns", "exec", namespace, "sh", "-ec", `${enableForwarding}; ${disableDad}`]);
     await batch(this.#name, "link add br0 type bridge", "link set br0 up");
     for (const { n, netns, address, addressV6 } of this.hosts) {
       await batch(this.#name, `link add h${n} type veth peer name eth0 netns ${netns}`, `link set h${n} master br0 up`);
@@ -207,7 +208,7 @@ export class Lab implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const host of this.hosts) await host.end();
-    for (const space of [this.#name, ...this.hosts.map((h) => h.netns)]) await run(["ip", "netns", "delete", space]);
+    for (const namespace of [this.#name, ...this.hosts.map((h) => h.netns)]) await run(["ip", "netns", "delete", namespace]);
     if (!process.env.KUBUN_KEEP) rmSync(this.#dir, { recursive: true, force: true });
   }
 }

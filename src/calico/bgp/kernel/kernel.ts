@@ -98,10 +98,10 @@ export class Kernel implements Disposable {
     return found;
   }
 
-  #forEachRoute(family: Family, take: (route: KernelRoute) => void, protocol = this.#protocol): void {
+  #forEachRoute(family: Family, visit: (route: KernelRoute) => void, protocol = this.#protocol): void {
     this.#netlink.list({ type: RTM_GETROUTE, flags: 0, body: encodeRouteDump(family, protocol) }, ({ body }) => {
       const route = decodeRoute(body);
-      if (route?.protocol === protocol && route.table === RT_TABLE_MAIN) take(route);
+      if (route?.protocol === protocol && route.table === RT_TABLE_MAIN) visit(route);
     });
   }
 
@@ -112,9 +112,9 @@ export class Kernel implements Disposable {
       const target = { priority, gateways: isBlackhole ? [] : gateways.map((hop) => this.#toGateway(hop, address)) };
       found.push({ prefix: prefixes.add(address, 0, length), target });
     });
-    const surplus = fib.listed(found);
-    this.#applyChanges(prefixes, surplus);
-    return surplus.length;
+    const duplicates = fib.listed(found);
+    this.#applyChanges(prefixes, duplicates);
+    return duplicates.length;
   }
 
   /** Applies a batch of changes. Returns the rejected ones with their errno, or undefined if none were pending. */
@@ -142,10 +142,10 @@ export class Kernel implements Disposable {
         requests.push({ type, flags, body });
         origins.push(change);
       };
-      const stays = before !== undefined && before.priority === after?.priority;
+      const isReplacement = before !== undefined && before.priority === after?.priority;
       // NLM_F_EXCL prevents replacing another program's route.
-      if (after) add(RTM_NEWROUTE, NLM_F_CREATE | (stays ? NLM_F_REPLACE : NLM_F_EXCL), after);
-      if (before && !stays) add(RTM_DELROUTE, 0, before);
+      if (after) add(RTM_NEWROUTE, NLM_F_CREATE | (isReplacement ? NLM_F_REPLACE : NLM_F_EXCL), after);
+      if (before && !isReplacement) add(RTM_DELROUTE, 0, before);
     }
     const failed = this.#netlink.change(requests);
     return [...failed]

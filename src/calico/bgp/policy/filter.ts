@@ -48,8 +48,8 @@ function hasCommunity({ communities = [], largeCommunities = [] }: Attributes, v
 }
 
 function isInNetwork(network: Network, { range, operator, lengths: [min, max] }: NonNullable<Rule["network"]>): boolean {
-  const isLength = network.prefix >= min && network.prefix <= max;
-  const isWithin = isLength && network.prefix >= range.prefix && contains(range, { family: network.family, value: network.base });
+  const isLengthInRange = network.prefix >= min && network.prefix <= max;
+  const isWithin = isLengthInRange && network.prefix >= range.prefix && contains(range, { family: network.family, value: network.base });
   const isEqual = network.prefix === range.prefix && network.base === range.base && network.family === range.family;
   if (operator === "Equal" || operator === "NotEqual") return isEqual === (operator === "Equal");
   return isWithin === (operator === "In");

@@ -41,7 +41,7 @@ export class AdjOut {
     if (attributes !== 0) this.#attributes.hold(attributes);
     this.#attributes.release(before);
     this.#count += (attributes === 0 ? 0 : 1) - (before === 0 ? 0 : 1);
-    this.#keep(prefix, before !== 0, attributes !== 0);
+    this.#updatePrefixRef(prefix, before !== 0, attributes !== 0);
   }
 
   getPaths(prefix: number): AdvertisedPaths {
@@ -55,11 +55,11 @@ export class AdjOut {
     if (paths.size === 0) this.#paths.delete(prefix);
     else this.#paths.set(prefix, paths);
     this.#count += paths.size - before.size;
-    this.#keep(prefix, before.size > 0, paths.size > 0);
+    this.#updatePrefixRef(prefix, before.size > 0, paths.size > 0);
   }
 
   /** An advertised prefix keeps its ID until it is withdrawn. */
-  #keep(prefix: number, had: boolean, has: boolean): void {
+  #updatePrefixRef(prefix: number, had: boolean, has: boolean): void {
     if (has && !had) this.#prefixes.hold(prefix);
     if (had && !has) this.#prefixes.release(prefix);
   }

@@ -77,9 +77,9 @@ export class Fib {
   take(limit: number): RouteChange[] {
     const changes: RouteChange[] = [];
     // Most routes have attributes in common, and with them the target.
-    const known = new Map<number, number>();
+    const targetByAttributes = new Map<number, number>();
     this.#dirty.take((prefix) => {
-      const [before, after] = [this.#installed[prefix] ?? 0, this.#wanted(prefix, known)];
+      const [before, after] = [this.#installed[prefix] ?? 0, this.#desiredTarget(prefix, targetByAttributes)];
       if (before !== after) {
         this.#set(prefix, after);
         changes.push({ prefix, before: this.#targets[before], after: this.#targets[after] });
@@ -98,9 +98,9 @@ export class Fib {
   /** Replaces the installed state with a dump of this speaker's kernel routes. Returns the deletions of duplicates. */
   listed(routes: readonly { prefix: number; target: Target }[]): RouteChange[] {
     const found = new Map<number, number>();
-    const surplus: RouteChange[] = [];
+    const duplicates: RouteChange[] = [];
     for (const { prefix, target } of routes) {
-      if (found.has(prefix)) surplus.push({ prefix, before: target, after: undefined });
+      if (found.has(prefix)) duplicates.push({ prefix, before: target, after: undefined });
       else found.set(prefix, this.#targetId(target));
     }
     for (const prefix of nonZeroIndexes(this.#installed)) {
@@ -114,25 +114,25 @@ export class Fib {
     }
     for (const prefix of this.#rejected) this.#dirty.add(prefix);
     this.#rejected.clear();
-    return surplus;
+    return duplicates;
   }
 
-  #wanted(prefix: number, known: Map<number, number>): number {
+  #desiredTarget(prefix: number, targetByAttributes: Map<number, number>): number {
     const selected = this.#rib.selectedPaths(prefix);
     if (selected.length === 0 || (this.#excluded.length > 0 && this.#isExcluded(prefix))) return 0;
     const { accepted } = this.#rib.paths;
     const first = accepted[selected[0]!]!;
-    const single = selected.length === 1 ? known.get(first) : undefined;
-    if (single !== undefined) return single;
+    const cached = selected.length === 1 ? targetByAttributes.get(first) : undefined;
+    if (cached !== undefined) return cached;
     const gateways = new Map<string, Gateway>();
     for (const path of selected)
       for (const gateway of this.#attributes.hopOf(accepted[path]!).gateways ?? [])
         if (gateways.size < this.#settings.maxPaths) gateways.set(gatewayKey(gateway), gateway);
     const { priority } = this.#attributes.get(first);
     // Local routes are only installed if they have a priority, and then as blackholes.
-    const isNone = gateways.size === 0 && priority === undefined;
-    const target = isNone ? 0 : this.#targetId({ priority: priority ?? this.#settings.priority, gateways: [...gateways.values()] });
-    if (selected.length === 1) known.set(first, target);
+    const isSkipped = gateways.size === 0 && priority === undefined;
+    const target = isSkipped ? 0 : this.#targetId({ priority: priority ?? this.#settings.priority, gateways: [...gateways.values()] });
+    if (selected.length === 1) targetByAttributes.set(first, target);
     return target;
   }
 

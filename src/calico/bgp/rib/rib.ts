@@ -163,7 +163,7 @@ export class Rib {
   decide(changed: (prefix: number) => void): void {
     this.#changed.take((prefix) => {
       const first = this.#first[prefix]!;
-      const chosen = first !== 0 && this.paths.next[first] === 0 ? this.#only(first) : this.#choose(prefix);
+      const chosen = first !== 0 && this.paths.next[first] === 0 ? this.#selectSingle(first) : this.#selectPaths(prefix);
       const best = chosen.length === 0 ? 0 : chosen[0]!;
       this.#selectedCount += (best === 0 ? 0 : 1) - (this.#best[prefix] === 0 ? 0 : 1);
       this.#best[prefix] = best;
@@ -179,10 +179,10 @@ export class Rib {
   }
 
   /** A reused result for the common case of a single path. */
-  readonly #one = [0];
-  #only(path: number): readonly number[] {
-    this.#one[0] = path;
-    return this.#isUsable(path) ? this.#one : none;
+  readonly #singlePath = [0];
+  #selectSingle(path: number): readonly number[] {
+    this.#singlePath[0] = path;
+    return this.#isUsable(path) ? this.#singlePath : none;
   }
 
   #isUsable(path: number): boolean {
@@ -190,7 +190,7 @@ export class Rib {
     return accepted !== 0 && this.#attributes.hopOf(accepted).gateways !== undefined;
   }
 
-  #choose(prefix: number): readonly number[] {
+  #selectPaths(prefix: number): readonly number[] {
     const candidates: PathCandidate[] = [];
     for (const path of this.pathsTo(prefix)) {
       if (!this.#isUsable(path)) continue;

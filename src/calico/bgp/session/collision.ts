@@ -29,8 +29,8 @@ export type Verdict =
 export function resolveCollision({ ours, isLate }: Contender, rival: Contender, isHigher: boolean, isGraceful: boolean): Verdict {
   switch (rival.state) {
     case "Established": {
-      const decides = isLate ? isGraceful : !isHigher && !ours;
-      return decides ? "goes on" : "ends";
+      const supersedesSession = isLate ? isGraceful : !isHigher && !ours;
+      return supersedesSession ? "goes on" : "ends";
     }
     case "OpenConfirm":
     case "OpenSent":

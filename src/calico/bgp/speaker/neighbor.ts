@@ -174,15 +174,15 @@ export class Neighbor implements Source {
   }
 
   /** Applies a configuration that needs no session reset. OPEN parameters apply to the next session. */
-  reconfigure(config: NeighborConfig, isOtherCluster = false): void {
+  reconfigure(config: NeighborConfig, clusterIdChanged = false): void {
     const before = this.config;
     this.config = config;
     if (this.session) this.#recipient = this.#asRecipient(this.session);
-    const isOtherPeer = isOtherCluster || before.client !== config.client || before.nextHop !== config.nextHop;
-    const isOtherSender = isOtherCluster || before.allowedLocalAs !== config.allowedLocalAs;
+    const exportSettingsChanged = clusterIdChanged || before.client !== config.client || before.nextHop !== config.nextHop;
+    const importSettingsChanged = clusterIdChanged || before.allowedLocalAs !== config.allowedLocalAs;
     for (const family of families) {
-      if (isOtherSender || !before.import[family].equals(config.import[family])) this.reimport(family);
-      if (isOtherPeer || !before.export[family].equals(config.export[family])) this.#outboxes[family]?.recheck();
+      if (importSettingsChanged || !before.import[family].equals(config.import[family])) this.reimport(family);
+      if (exportSettingsChanged || !before.export[family].equals(config.export[family])) this.#outboxes[family]?.recheck();
     }
   }
 
@@ -238,18 +238,24 @@ export class Neighbor implements Source {
   }
 
   #capabilities(): Capabilities {
-    const { families: wanted, restartTime, addPaths } = this.config;
+    const { families: configuredFamilies, restartTime, addPaths } = this.config;
     const restarted = this.#host.isRestarting();
     return {
-      families: new Set(wanted),
+      families: new Set(configuredFamilies),
       fourOctetAs: true,
       routeRefresh: true,
-      extendedNextHop: wanted.includes(IPV4) && this.#host.self.addresses[IPV6] !== undefined,
+      extendedNextHop: configuredFamilies.includes(IPV4) && this.#host.self.addresses[IPV6] !== undefined,
       // Forwarding state is preserved, because routes stay in the kernel.
       ...(restartTime > 0
-        ? { gracefulRestart: { restarted, time: Math.min(restartTime, 4095), families: new Map(wanted.map((f) => [f, restarted])) } }
+        ? {
+            gracefulRestart: {
+              restarted,
+              time: Math.min(restartTime, 4095),
+              families: new Map(configuredFamilies.map((f) => [f, restarted])),
+            },
+          }
         : {}),
-      addPath: new Map(addPaths ? wanted.map((family) => [family, { send: true, receive: true }]) : []),
+      addPath: new Map(addPaths ? configuredFamilies.map((family) => [family, { send: true, receive: true }]) : []),
     };
   }
 
@@ -260,8 +266,8 @@ export class Neighbor implements Source {
     this.#recipient = this.#asRecipient(session);
     this.#busySince = Number.POSITIVE_INFINITY;
     this.#complete.clear();
-    const kept = session.theirs.gracefulRestart?.families;
-    for (const family of [...this.#stale]) if (!session.families.has(family) || !kept?.get(family)) this.#dropStale(family);
+    const forwardingState = session.theirs.gracefulRestart?.families;
+    for (const family of [...this.#stale]) if (!session.families.has(family) || !forwardingState?.get(family)) this.#dropStale(family);
     if (this.#stale.size > 0) this.#staleUntil = now() + STALE_TIME;
     this.#outboxes = families.map((family) =>
       session.families.has(family)

@@ -99,7 +99,7 @@ export class Speaker {
 
   /** Updates neighbours and routes. The AS, identifier, addresses and priorities cannot change. */
   configure({ neighbors, routes, others, clusterId }: Pick<SpeakerConfig, "neighbors" | "routes" | "others" | "clusterId">): void {
-    const isOtherCluster = this.#self.clusterId !== clusterId;
+    const clusterIdChanged = this.#self.clusterId !== clusterId;
     this.#self.clusterId = clusterId;
     for (const fib of this.fibs) fib.exclude(others);
     const known = new Map([...this.#neighbors].map((n) => [n.address.join("."), n]));
@@ -109,14 +109,14 @@ export class Speaker {
       // A peer may get another name, such as when a node of the mesh becomes a reflector.
       const neighbor = known.get(config.address.join("."));
       if (neighbor && isSameSession(neighbor.config, config)) {
-        neighbor.reconfigure(config, isOtherCluster);
+        neighbor.reconfigure(config, clusterIdChanged);
         retained.add(neighbor);
       } else fresh.push(config);
     }
     for (const neighbor of known.values()) {
       if (retained.has(neighbor)) continue;
-      const isOther = fresh.some(({ address }) => Buffer.compare(address, neighbor.address) === 0);
-      neighbor.remove(notification(Code.cease, isOther ? Cease.otherConfigurationChange : Cease.peerDeconfigured));
+      const isReplaced = fresh.some(({ address }) => Buffer.compare(address, neighbor.address) === 0);
+      neighbor.remove(notification(Code.cease, isReplaced ? Cease.otherConfigurationChange : Cease.peerDeconfigured));
       this.#sources[neighbor.number] = undefined;
     }
     this.#advertise(routes);
@@ -238,7 +238,7 @@ export class Speaker {
 
   /** Replaces the local routes. */
   #advertise(routes: readonly OwnRoute[]): void {
-    const place = ({ network }: OwnRoute) => ({
+    const prefixBytesOf = ({ network }: OwnRoute) => ({
       bytes: bytesOf({ family: network.family, value: network.base }),
       at: 0,
       length: network.prefix,
@@ -246,10 +246,10 @@ export class Speaker {
     const ribOf = ({ network }: OwnRoute) => this.ribs[network.family === "IPv4" ? IPV4 : IPV6];
     const key = (r: OwnRoute) => `${r.network.family} ${r.network.base}/${r.network.prefix}`;
     const retained = new Set(routes.map(key));
-    for (const route of this.#localRoutes) if (!retained.has(key(route))) ribOf(route).withdraw(LOCAL_SOURCE, place(route), 0);
+    for (const route of this.#localRoutes) if (!retained.has(key(route))) ribOf(route).withdraw(LOCAL_SOURCE, prefixBytesOf(route), 0);
     for (const route of routes) {
       const id = this.attributes.add(route.attributes);
-      ribOf(route).announce(LOCAL_SOURCE, place(route), 0, id, id, Math.floor(this.#o.now() / 1000));
+      ribOf(route).announce(LOCAL_SOURCE, prefixBytesOf(route), 0, id, id, Math.floor(this.#o.now() / 1000));
       this.attributes.release(id);
     }
     this.#localRoutes = routes;
@@ -279,7 +279,7 @@ export class Speaker {
 
 /** Whether a configuration change needs no session reset. */
 function isSameSession(a: NeighborConfig, b: NeighborConfig): boolean {
-  const rest = ({ remoteAs, localAs, families: exchanged, holdTime, keepaliveTime, addPaths }: NeighborConfig) =>
+  const sessionKey = ({ remoteAs, localAs, families: exchanged, holdTime, keepaliveTime, addPaths }: NeighborConfig) =>
     JSON.stringify([remoteAs, localAs, exchanged, holdTime, keepaliveTime, addPaths]);
-  return rest(a) === rest(b);
+  return sessionKey(a) === sessionKey(b);
 }

@@ -5,7 +5,7 @@ import { AS_TRANS } from "./open.ts";
 import type { Session } from "./session.ts";
 
 const Flag = { optional: 0x80, transitive: 0x40, partial: 0x20, extended: 0x10 } as const;
-const kind = Flag.optional | Flag.transitive;
+const CATEGORY_MASK = Flag.optional | Flag.transitive;
 
 /** RFC 7606's "attribute discard" and "treat-as-withdraw". */
 type Fault = "discard" | "withdraw";
@@ -31,7 +31,7 @@ type Draft = { -readonly [K in keyof Attributes]?: Attributes[K] } & {
   mpUnreach?: Uint8Array;
 };
 
-interface Row {
+interface AttributeSpec {
   name: string;
   flags: number;
   /** Decodes the value into the draft. Returns false if it is malformed. */
@@ -68,11 +68,11 @@ function readPath(value: Uint8Array, size: 2 | 4): AsSegment[] | undefined {
 
 const optional = Flag.optional;
 const transitive = Flag.transitive;
-const optionalTransitive = kind;
+const optionalTransitive = CATEGORY_MASK;
 
 /** Builds a reader that stores the decoded value under `key`. */
 const into =
-  <K extends keyof Draft>(key: K, read: (value: Uint8Array, session: Session) => Draft[K] | undefined): Row["read"] =>
+  <K extends keyof Draft>(key: K, read: (value: Uint8Array, session: Session) => Draft[K] | undefined): AttributeSpec["read"] =>
   (draft, value, session) => {
     const decoded = read(value, session);
     if (decoded !== undefined) draft[key] = decoded;
@@ -85,7 +85,7 @@ const aggregator = (value: Uint8Array, size: number) => {
 };
 const copy = (value: Uint8Array) => value.slice();
 
-const rows: Readonly<Record<number, Row>> = {
+const attributeSpecs: Readonly<Record<number, AttributeSpec>> = {
   [Type.origin]: {
     ...{ name: "ORIGIN", flags: transitive, fault: "withdraw" },
     read: into("origin", (v) => (v.length === 1 && v[0]! <= 2 ? v[0] : undefined)),
@@ -140,7 +140,7 @@ const rows: Readonly<Record<number, Row>> = {
 };
 
 /** A duplicate of these resets the session. For other attributes, the first is used. */
-const once: ReadonlySet<number> = new Set([Type.mpReach, Type.mpUnreach]);
+const mustBeUnique: ReadonlySet<number> = new Set([Type.mpReach, Type.mpUnreach]);
 
 const mandatory = [Type.origin, Type.asPath] as const;
 
@@ -167,17 +167,17 @@ export function decodeAttributes(bytes: Uint8Array, session: Session): ReadAttri
     const value = whole.subarray(head);
     at += whole.length;
     if (seen.has(type)) {
-      if (once.has(type)) throw new BgpError(Code.update, Update.malformedAttributes);
+      if (mustBeUnique.has(type)) throw new BgpError(Code.update, Update.malformedAttributes);
       continue;
     }
     seen.add(type);
-    const row = rows[type];
-    if (!row) {
+    const spec = attributeSpecs[type];
+    if (!spec) {
       if (!(flags & Flag.optional)) throw new BgpError(Code.update, Update.unrecognizedWellKnown, whole.slice());
-      if (flags & Flag.transitive) others.push({ flags: kind | Flag.partial, type, value: copy(value) });
-    } else if (row.internal && !session.internal) continue;
-    else if ((flags & kind) !== row.flags) recordFault(`${row.name} has invalid flags`, row.fault);
-    else if (!row.read(draft, value, session)) recordFault(`${row.name} is malformed`, row.fault);
+      if (flags & Flag.transitive) others.push({ flags: CATEGORY_MASK | Flag.partial, type, value: copy(value) });
+    } else if (spec.internal && !session.internal) continue;
+    else if ((flags & CATEGORY_MASK) !== spec.flags) recordFault(`${spec.name} has invalid flags`, spec.fault);
+    else if (!spec.read(draft, value, session)) recordFault(`${spec.name} is malformed`, spec.fault);
   }
   const { nextHop, mpReach, mpUnreach, as4Path, as4Aggregator, ...known } = draft;
   if (!session.fourOctetAs) mergeFourOctets(known, as4Path, as4Aggregator);
@@ -189,7 +189,7 @@ export function decodeAttributes(bytes: Uint8Array, session: Session): ReadAttri
     ...(mpReach ? { mpReach } : {}),
     ...(mpUnreach ? { mpUnreach } : {}),
     withdraw,
-    missing: mandatory.filter((type) => !seen.has(type)).map((type) => rows[type]!.name),
+    missing: mandatory.filter((type) => !seen.has(type)).map((type) => attributeSpecs[type]!.name),
     faults,
   };
 }

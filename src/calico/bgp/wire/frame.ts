@@ -48,8 +48,9 @@ function check(bytes: Uint8Array, at: number): number {
   const length = (bytes[at + 16]! << 8) | bytes[at + 17]!;
   const type = bytes[at + 18]!;
   const minLength = minLengths[type];
-  const isLength = length >= (minLength ?? HEADER) && length <= MAX_MESSAGE_LENGTH && (type !== MessageType.keepalive || length === HEADER);
-  if (!isLength) throw new BgpError(Code.header, Header.badLength, bytes.slice(at + 16, at + 18));
+  const isValidLength =
+    length >= (minLength ?? HEADER) && length <= MAX_MESSAGE_LENGTH && (type !== MessageType.keepalive || length === HEADER);
+  if (!isValidLength) throw new BgpError(Code.header, Header.badLength, bytes.slice(at + 16, at + 18));
   if (minLength === undefined) throw new BgpError(Code.header, Header.badType, Uint8Array.of(type));
   return length;
 }

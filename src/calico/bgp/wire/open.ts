@@ -62,17 +62,17 @@ export function decodeOpen(body: Uint8Array): OpenMessage {
   if (holdTime === 1 || holdTime === 2) throw new BgpError(Code.open, Open.unacceptableHoldTime);
   const identifier = u32(body, 5);
   if (identifier === 0) throw new BgpError(Code.open, Open.badIdentifier);
-  const read = new ReadCapabilities();
+  const parser = new CapabilityParser();
   for (const { type, value } of parameters(body)) {
     if (type !== CAPABILITIES) throw new BgpError(Code.open, Open.unsupportedParameter);
     for (let at = 0; at < value.length; ) {
       const end = at + 2 + (value[at + 1] ?? Number.POSITIVE_INFINITY);
       if (end > value.length) throw new BgpError(Code.open);
-      read.add(value[at]!, value.subarray(at + 2, end));
+      parser.add(value[at]!, value.subarray(at + 2, end));
       at = end;
     }
   }
-  return { as: read.as ?? u16(body, 1), holdTime, identifier, capabilities: read.result() };
+  return { as: parser.as ?? u16(body, 1), holdTime, identifier, capabilities: parser.result() };
 }
 
 function parameters(body: Uint8Array): { type: number; value: Uint8Array }[] {
@@ -93,10 +93,10 @@ function parameters(body: Uint8Array): { type: number; value: Uint8Array }[] {
 }
 
 /** Collects capabilities. One with an invalid length is ignored. */
-class ReadCapabilities {
+class CapabilityParser {
   as: number | undefined;
   readonly #families = new Set<Family>();
-  #namesFamilies = false;
+  #hasMultiprotocol = false;
   #routeRefresh = false;
   #extendedNextHop = false;
   #gracefulRestart: GracefulRestart | undefined;
@@ -105,7 +105,7 @@ class ReadCapabilities {
   add(code: number, value: Uint8Array): void {
     const { length } = value;
     if (code === CapabilityCode.multiprotocol && length === 4) {
-      this.#namesFamilies = true;
+      this.#hasMultiprotocol = true;
       const family = familyOf(u16(value, 0), value[3]!);
       if (family !== undefined) this.#families.add(family);
     } else if (code === CapabilityCode.routeRefresh && length === 0) this.#routeRefresh = true;
@@ -114,12 +114,12 @@ class ReadCapabilities {
       for (let at = 0; at < length; at += 6)
         if (familyOf(u16(value, at), u16(value, at + 2)) === IPV4 && u16(value, at + 4) === afiOf[IPV6]) this.#extendedNextHop = true;
     } else if (code === CapabilityCode.gracefulRestart && length % 4 === 2) {
-      const kept = new Map<Family, boolean>();
+      const forwardingState = new Map<Family, boolean>();
       for (let at = 2; at < length; at += 4) {
         const family = familyOf(u16(value, at), value[at + 2]!);
-        if (family !== undefined) kept.set(family, (value[at + 3]! & 0x80) !== 0);
+        if (family !== undefined) forwardingState.set(family, (value[at + 3]! & 0x80) !== 0);
       }
-      this.#gracefulRestart = { restarted: (value[0]! & 0x80) !== 0, time: u16(value, 0) & 0x0fff, families: kept };
+      this.#gracefulRestart = { restarted: (value[0]! & 0x80) !== 0, time: u16(value, 0) & 0x0fff, families: forwardingState };
     } else if (code === CapabilityCode.addPath && length % 4 === 0) {
       for (let at = 0; at < length; at += 4) {
         const family = familyOf(u16(value, at), value[at + 2]!);
@@ -132,7 +132,7 @@ class ReadCapabilities {
 
   result(): Capabilities {
     return {
-      families: this.#namesFamilies ? this.#families : new Set([IPV4]),
+      families: this.#hasMultiprotocol ? this.#families : new Set([IPV4]),
       fourOctetAs: this.as !== undefined,
       routeRefresh: this.#routeRefresh,
       extendedNextHop: this.#extendedNextHop,
@@ -150,8 +150,8 @@ export function encodeOpen({ as, holdTime, identifier, capabilities: c }: OpenMe
   if (c.routeRefresh) add(CapabilityCode.routeRefresh, []);
   if (c.extendedNextHop) add(CapabilityCode.extendedNextHop, [0, afiOf[IPV4], 0, UNICAST, 0, afiOf[IPV6]]);
   if (c.gracefulRestart) {
-    const { restarted, time, families: kept } = c.gracefulRestart;
-    const each = [...kept].flatMap(([family, forwarding]) => [0, afiOf[family], UNICAST, forwarding ? 0x80 : 0]);
+    const { restarted, time, families: forwardingState } = c.gracefulRestart;
+    const each = [...forwardingState].flatMap(([family, forwarding]) => [0, afiOf[family], UNICAST, forwarding ? 0x80 : 0]);
     add(CapabilityCode.gracefulRestart, [...encodeU16((restarted ? 0x8000 : 0) | time), ...each]);
   }
   if (c.fourOctetAs) add(CapabilityCode.fourOctetAs, encodeU32(as));
@@ -159,8 +159,8 @@ export function encodeOpen({ as, holdTime, identifier, capabilities: c }: OpenMe
     const modes = [...c.addPath].flatMap(([family, mode]) => [0, afiOf[family], UNICAST, (mode.receive ? 1 : 0) | (mode.send ? 2 : 0)]);
     add(CapabilityCode.addPath, modes);
   }
-  const short = as > 0xffff ? AS_TRANS : as;
+  const twoOctetAs = as > 0xffff ? AS_TRANS : as;
   const parameter = list.length === 0 ? [] : [CAPABILITIES, list.length, ...list];
-  const body = [VERSION, ...encodeU16(short), ...encodeU16(holdTime), ...encodeU32(identifier), parameter.length, ...parameter];
+  const body = [VERSION, ...encodeU16(twoOctetAs), ...encodeU16(holdTime), ...encodeU32(identifier), parameter.length, ...parameter];
   return frame(MessageType.open, Uint8Array.from(body));
 }

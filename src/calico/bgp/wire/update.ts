@@ -37,34 +37,38 @@ export function decodeUpdate(body: Uint8Array, session: Session): UpdateMessage 
   if (nlriAt > body.length) throw new BgpError(Code.update, Update.malformedAttributes);
   if (body.length === 4) return { withdrawn: [], announced: [], endOfRib: IPV4, faults: [] };
 
-  const plain = (bytes: Uint8Array): Nlri =>
+  const ipv4Nlri = (bytes: Uint8Array): Nlri =>
     checked({ family: IPV4, bytes, hasPaths: session.receivesPaths.has(IPV4) }, Update.invalidNetwork);
-  const gone = [plain(body.subarray(2, 2 + withdrawnLength))];
-  const fresh = plain(body.subarray(nlriAt));
+  const withdrawnNlri = [ipv4Nlri(body.subarray(2, 2 + withdrawnLength))];
+  const announcedIpv4 = ipv4Nlri(body.subarray(nlriAt));
   const read = decodeAttributes(body.subarray(attributesAt, nlriAt), session);
   const unreach = read.mpUnreach && decodeUnreach(read.mpUnreach, session);
   if (unreach) {
     const isAlone = nlriAt === body.length && withdrawnLength === 0 && read.missing.length > 0 && !read.mpReach;
     if (unreach.bytes.length === 0 && isAlone) return { withdrawn: [], announced: [], endOfRib: unreach.family, faults: read.faults };
-    gone.push(unreach);
+    withdrawnNlri.push(unreach);
   }
   const reach = read.mpReach && decodeReach(read.mpReach, session);
-  const found = [
-    ...(fresh.bytes.length > 0 ? [{ nlri: fresh, nextHop: read.nextHop }] : []),
+  const announcements = [
+    ...(announcedIpv4.bytes.length > 0 ? [{ nlri: announcedIpv4, nextHop: read.nextHop }] : []),
     ...(reach && reach.nlri.bytes.length > 0 ? [reach] : []),
   ];
   // Treat-as-withdraw is not possible without NLRI (RFC 7606 section 5.2).
-  if (read.withdraw && found.length === 0) throw new BgpError(Code.update, Update.malformedAttributes);
-  const withdrawn = gone.filter(({ family, bytes }) => bytes.length > 0 && session.families.has(family));
-  const exchanged = found.filter(({ nlri }) => session.families.has(nlri.family));
-  return { withdrawn, ...classifyRoutes(exchanged, read, withdrawn) };
+  if (read.withdraw && announcements.length === 0) throw new BgpError(Code.update, Update.malformedAttributes);
+  const withdrawn = withdrawnNlri.filter(({ family, bytes }) => bytes.length > 0 && session.families.has(family));
+  const inNegotiatedFamilies = announcements.filter(({ nlri }) => session.families.has(nlri.family));
+  return { withdrawn, ...classifyRoutes(inNegotiatedFamilies, read, withdrawn) };
 }
 
 /** Returns the valid announcements, and adds the others to `withdrawn`. */
-function classifyRoutes(found: readonly { nlri: Nlri; nextHop?: Uint8Array | undefined }[], read: ReadAttributes, withdrawn: Nlri[]) {
+function classifyRoutes(
+  announcements: readonly { nlri: Nlri; nextHop?: Uint8Array | undefined }[],
+  read: ReadAttributes,
+  withdrawn: Nlri[],
+) {
   const faults = [...read.faults];
   const announced: Announced[] = [];
-  for (const { nlri, nextHop } of found) {
+  for (const { nlri, nextHop } of announcements) {
     const missing = [...read.missing, ...(nextHop ? [] : ["NEXT_HOP"])];
     if (missing.length > 0) faults.push(`${missing.join(" and ")} missing, so the routes are treated as withdrawn`);
     const isUsable = nextHop !== undefined && isHost(nextHop);
@@ -78,8 +82,8 @@ function classifyRoutes(found: readonly { nlri: Nlri; nextHop?: Uint8Array | und
 /** Whether an address is not unspecified, loopback or multicast. */
 function isHost(address: Uint8Array): boolean {
   if (address.length === 4) return address[0] !== 0 && address[0] !== 127 && address[0]! < 224;
-  const isSmall = address.subarray(0, 15).every((byte) => byte === 0) && address[15]! <= 1;
-  return !isSmall && address[0] !== 0xff;
+  const isUnspecifiedOrLoopback = address.subarray(0, 15).every((byte) => byte === 0) && address[15]! <= 1;
+  return !isUnspecifiedOrLoopback && address[0] !== 0xff;
 }
 
 function decodeUnreach(value: Uint8Array, session: Session): Nlri | undefined {
@@ -95,11 +99,11 @@ function decodeReach(value: Uint8Array, session: Session): { nlri: Nlri; nextHop
   const family = familyOf(u16(value, 0), value[2]!);
   if (family === undefined) return undefined;
   const length = value[3]!;
-  const isLength = length === 16 || length === 32;
-  const fits = family === IPV6 ? isLength : length === 4 || (session.extendedNextHop && isLength);
+  const isIpv6Length = length === 16 || length === 32;
+  const isValidLength = family === IPV6 ? isIpv6Length : length === 4 || (session.extendedNextHop && isIpv6Length);
   // A reserved byte follows the next hop.
   const at = 5 + length;
-  if (!fits || at > value.length) throw attributeError();
+  if (!isValidLength || at > value.length) throw attributeError();
   const nlri = checked({ family, bytes: value.subarray(at), hasPaths: session.receivesPaths.has(family) }, Update.optionalAttribute);
   return { nlri, nextHop: value.slice(4, 4 + length) };
 }

@@ -26,10 +26,14 @@ const EXTENDED = 0x10;
 const encodeU16 = (n: number) => [n >> 8, n & 0xff];
 const encodeU32 = (n: number) => [n >>> 24, (n >>> 16) & 0xff, (n >>> 8) & 0xff, n & 0xff];
 
-const short = (as: number) => (as > 0xffff ? AS_TRANS : as);
+const twoOctetAs = (as: number) => (as > 0xffff ? AS_TRANS : as);
 const path = (segments: readonly AsSegment[], fourOctets: boolean) =>
-  segments.flatMap(({ type, ases }) => [type, ases.length, ...ases.flatMap((as) => (fourOctets ? encodeU32(as) : encodeU16(short(as))))]);
-const isWide = (segments: readonly AsSegment[]) => segments.some(({ ases }) => ases.some((as) => as > 0xffff));
+  segments.flatMap(({ type, ases }) => [
+    type,
+    ases.length,
+    ...ases.flatMap((as) => (fourOctets ? encodeU32(as) : encodeU16(twoOctetAs(as)))),
+  ]);
+const hasFourOctetAs = (segments: readonly AsSegment[]) => segments.some(({ ases }) => ases.some((as) => as > 0xffff));
 
 /** Encodes all attributes except the next hop, ordered by type. */
 export function encodeAttributes(a: Attributes, fourOctetAs: boolean): Uint8Array {
@@ -46,14 +50,14 @@ export function encodeAttributes(a: Attributes, fourOctetAs: boolean): Uint8Arra
   if (a.atomicAggregate) add(TRANSITIVE, Type.atomicAggregate, []);
   if (a.aggregator) {
     const { as, address } = a.aggregator;
-    add(OPTIONAL_TRANSITIVE, Type.aggregator, [...(fourOctetAs ? encodeU32(as) : encodeU16(short(as))), ...encodeU32(address)]);
+    add(OPTIONAL_TRANSITIVE, Type.aggregator, [...(fourOctetAs ? encodeU32(as) : encodeU16(twoOctetAs(as))), ...encodeU32(address)]);
   }
   if (a.communities) add(OPTIONAL_TRANSITIVE, Type.communities, a.communities.flatMap(encodeU32));
   if (a.originatorId !== undefined) add(OPTIONAL, Type.originatorId, encodeU32(a.originatorId));
   if (a.clusterList) add(OPTIONAL, Type.clusterList, a.clusterList.flatMap(encodeU32));
   if (a.extendedCommunities) add(OPTIONAL_TRANSITIVE, Type.extendedCommunities, a.extendedCommunities);
   if (!fourOctetAs) {
-    if (isWide(a.asPath)) add(OPTIONAL_TRANSITIVE, Type.as4Path, path(a.asPath, true));
+    if (hasFourOctetAs(a.asPath)) add(OPTIONAL_TRANSITIVE, Type.as4Path, path(a.asPath, true));
     if (a.aggregator && a.aggregator.as > 0xffff)
       add(OPTIONAL_TRANSITIVE, Type.as4Aggregator, [...encodeU32(a.aggregator.as), ...encodeU32(a.aggregator.address)]);
   }
@@ -81,13 +85,13 @@ const finish = (length: number) => frame(MessageType.update, buffer.subarray(HEA
 /** Announces prefixes with the same attributes. Returns undefined if the attributes leave no space for a prefix. */
 export function announce(family: Family, attributes: Attributes, prefixes: Prefixes, { fourOctetAs }: Encoding): Uint8Array[] | undefined {
   const { nextHop } = attributes;
-  const plain = family === IPV4 && nextHop.length === 4;
+  const usesClassicNlri = family === IPV4 && nextHop.length === 4;
   const others = encodeAttributes(attributes, fourOctetAs);
-  const list = plain ? Uint8Array.from([...others, TRANSITIVE, Type.nextHop, 4, ...nextHop]) : others;
+  const list = usesClassicNlri ? Uint8Array.from([...others, TRANSITIVE, Type.nextHop, 4, ...nextHop]) : others;
   const messages: Uint8Array[] = [];
   const ATTRIBUTES = HEADER + 4;
   u16At(HEADER, 0);
-  if (plain) {
+  if (usesClassicNlri) {
     const start = ATTRIBUTES + list.length;
     if (start + MAX_PREFIX_BYTES > MAX_MESSAGE_LENGTH) return undefined;
     for (let at = 0; at < prefixes.count; ) {

@@ -22,7 +22,7 @@ for (const name of ["calico", "calico-ipam"]) symlinkSync(bin, join(dir, "bin", 
 await using api = await startApiServer();
 for (const definition of ipamDefinitions) await api.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition);
 const transport = new HttpTransport({ server: api.server, ca: api.ca, cert: api.admin.cert, key: api.admin.key });
-const make = async (name: string, spec: object): Promise<void> => {
+const createPool = async (name: string, spec: object): Promise<void> => {
   const { code } = await api.call("POST", "/apis/projectcalico.org/v3/ippools", {
     apiVersion: "projectcalico.org/v3",
     kind: "IPPool",
@@ -30,10 +30,10 @@ const make = async (name: string, spec: object): Promise<void> => {
     spec,
   });
   // Retry until the CRD is served.
-  if (code === 404) await make(name, spec);
+  if (code === 404) await createPool(name, spec);
 };
-await make("v4", { cidr: "10.7.0.0/16" });
-await make("v6", { cidr: "fd07::/112" });
+await createPool("v4", { cidr: "10.7.0.0/16" });
+await createPool("v6", { cidr: "fd07::/112" });
 await transport.create(nodes, { metadata: { name: "n1" } });
 await transport.create({ ...serviceAccounts, namespace: "default" }, { metadata: { name: "default" } });
 
@@ -64,12 +64,12 @@ const qdiscs = async (inside: readonly string[]) => (await run([...inside, "tc",
 const rates = [await qdiscs([]), await qdiscs(["nsenter", `--net=${join(dir, "one")}`, "--"])];
 const two = await start("two", { "cni.projectcalico.org/ipAddrs": '["10.7.9.9"]', "cni.projectcalico.org/hwAddr": "02:00:00:00:00:07" });
 const bad = await start("bad", { "cni.projectcalico.org/ipAddrs": '["10.7.9.9"]' });
-const answers = async (from: string | undefined, address: string) => {
+const canPing = async (from: string | undefined, address: string) => {
   const inside = from ? ["nsenter", `--net=${join(dir, from)}`, "--"] : [];
   return (await run([...inside, "busybox", "ping", "-c", "1", "-W", "2", address])).code === 0;
 };
 const [v4, v6] = one.result.ips.map(({ address }: { address: string }) => address.split("/")[0]) as [string, string];
-const reached = [await answers("two", v4), await answers(undefined, v6), await answers("one", "10.7.9.9")];
+const reached = [await canPing("two", v4), await canPing(undefined, v6), await canPing("one", "10.7.9.9")];
 const checked = await plugin("calico", "CHECK", "one", { prevResult: one.result });
 const ended = await plugin("calico", "DEL", "one");
 const lacks = await plugin("calico", "CHECK", "one", { prevResult: one.result });

@@ -43,22 +43,25 @@ function peerMatch(peer: ClusterPolicyPeer): EntityMatch {
 const portMatch = ({ number, range }: DestinationPort): PortMatch =>
   range ? { first: range.start, last: range.end } : { first: number!, last: number! };
 
-function portsOf({ destinationNamedPort: name, ...by }: ClusterPolicyProtocol): { protocol: number; ports?: PortMatch[] }[] {
+function portsOf({ destinationNamedPort: name, ...byProtocol }: ClusterPolicyProtocol): { protocol: number; ports?: PortMatch[] }[] {
   // A named port can have any protocol.
   if (name) return ["tcp", "udp", "sctp"].map((protocol) => ({ protocol: protocols[protocol]!, ports: [name] }));
-  return Object.entries(by).map(([protocol, match]) => ({
+  return Object.entries(byProtocol).map(([protocol, match]) => ({
     protocol: protocols[protocol]!,
     ...(match.destinationPort ? { ports: [portMatch(match.destinationPort)] } : {}),
   }));
 }
 
 function rulesOf(rule: ClusterPolicyRule, peers: readonly ClusterPolicyPeer[], direction: Direction, path: string): Rule[] {
-  const by = rule.protocols ? rule.protocols.flatMap(portsOf) : [undefined];
+  const byProtocol = rule.protocols ? rule.protocols.flatMap(portsOf) : [undefined];
   return peers.map(peerMatch).flatMap((peer) =>
-    by.map((entry): Rule => {
-      const at: EntityMatch | undefined = entry?.ports && { ports: entry.ports };
-      const ends = direction === "ingress" ? { source: peer, ...(at ? { destination: at } : {}) } : { destination: { ...peer, ...at } };
-      return { action: actions[rule.action], ...(entry ? { protocol: entry.protocol } : {}), ...ends, path };
+    byProtocol.map((entry): Rule => {
+      const destinationPorts: EntityMatch | undefined = entry?.ports && { ports: entry.ports };
+      const entityMatches =
+        direction === "ingress"
+          ? { source: peer, ...(destinationPorts ? { destination: destinationPorts } : {}) }
+          : { destination: { ...peer, ...destinationPorts } };
+      return { action: actions[rule.action], ...(entry ? { protocol: entry.protocol } : {}), ...entityMatches, path };
     }),
   );
 }

@@ -26,10 +26,10 @@ export function hostBackendsOf(service: coreV1.Service, slices: readonly discove
       .filter((e) => e.targetRef?.kind !== "Pod")
       .flatMap(({ addresses = [] }) =>
         addresses.flatMap((text) =>
-          (slice.ports ?? []).flatMap(({ name, port: targetPort, protocol: word = "TCP" }): HostBackend[] => {
+          (slice.ports ?? []).flatMap(({ name, port: targetPort, protocol: protocolName = "TCP" }): HostBackend[] => {
             const port = service.spec.ports?.find((p) => (p.name ?? "") === (name ?? ""))?.port;
             if (port === undefined || targetPort === undefined) return [];
-            const protocol = protocols[word.toLowerCase()]!;
+            const protocol = protocols[protocolName.toLowerCase()]!;
             const address = formatAddress({
               family: slice.addressType === "IPv6" ? "IPv6" : "IPv4",
               value: parseNetwork(`${text}/${slice.addressType === "IPv6" ? 128 : 32}`).base,

@@ -113,13 +113,16 @@ function portMatches(ports: readonly Port[]): [protocol: number, ports: readonly
 
 /** A Kubernetes rule allows every combination of its peers and ports. */
 function rulesOf(peers: readonly Peer[], ports: readonly Port[], namespace: string, direction: "ingress" | "egress", path: string): Rule[] {
-  const ends: (EntityMatch | undefined)[] = peers.length > 0 ? validPeers(peers, namespace) : [undefined];
-  const by = ports.length > 0 ? portMatches(ports) : [undefined];
-  return ends.flatMap((peer) =>
-    by.map((entry): Rule => {
-      const [protocol, matched] = entry ?? [];
-      const at: EntityMatch | undefined = matched && { ports: matched };
-      const [source, destination] = direction === "ingress" ? [peer, at] : [undefined, peer || at ? { ...peer, ...at } : undefined];
+  const peerMatches: (EntityMatch | undefined)[] = peers.length > 0 ? validPeers(peers, namespace) : [undefined];
+  const byProtocol = ports.length > 0 ? portMatches(ports) : [undefined];
+  return peerMatches.flatMap((peer) =>
+    byProtocol.map((entry): Rule => {
+      const [protocol, protocolPorts] = entry ?? [];
+      const destinationPorts: EntityMatch | undefined = protocolPorts && { ports: protocolPorts };
+      const [source, destination] =
+        direction === "ingress"
+          ? [peer, destinationPorts]
+          : [undefined, peer || destinationPorts ? { ...peer, ...destinationPorts } : undefined];
       return {
         action: "allow",
         ...(protocol === undefined ? {} : { protocol }),

@@ -83,7 +83,7 @@ function compare<T extends { order?: number; name: string; sortKey?: string }>(a
   return first < second ? -1 : first > second ? 1 : 0;
 }
 
-const passes = (policy: Policy): boolean => rulesOf(policy).some((r) => r.action === "pass");
+const hasPassRule = (policy: Policy): boolean => rulesOf(policy).some((r) => r.action === "pass");
 
 /** Whether replacing a policy leaves its endpoints' chains unchanged. Rules only matter if they pass, because those are inlined. */
 const sameEndpointChains = (a: Policy, b: Policy): boolean =>
@@ -93,8 +93,8 @@ const sameEndpointChains = (a: Policy, b: Policy): boolean =>
   a.order === b.order &&
   (a.ingress === undefined) === (b.ingress === undefined) &&
   (a.egress === undefined) === (b.egress === undefined) &&
-  !passes(a) &&
-  !passes(b);
+  !hasPassRule(a) &&
+  !hasPassRule(b);
 
 export class Graph {
   readonly #tiers = new Map<string, Tier>(builtinTiers);
@@ -190,12 +190,12 @@ export class Graph {
     if (policy) {
       const selection = this.#policyIndex.addSelector(policy.selector);
       this.#policies.set(name, { policy, selection });
-      const touched = before?.selection !== selection || !sameEndpointChains(before.policy, policy);
-      if (before) this.#forget(name, before.selection, touched ? undefined : selection);
+      const affectsEndpoints = before?.selection !== selection || !sameEndpointChains(before.policy, policy);
+      if (before) this.#forget(name, before.selection, affectsEndpoints ? undefined : selection);
       const names = this.#bySelection.get(selection);
       if (names) names.add(name);
       else this.#bySelection.set(selection, new Set([name]));
-      if (touched) for (const endpoint of selection.members) this.#changes.endpoints.add(endpoint);
+      if (affectsEndpoints) for (const endpoint of selection.members) this.#changes.endpoints.add(endpoint);
     } else {
       this.#policies.delete(name);
       this.#forget(name, before!.selection);
@@ -235,14 +235,18 @@ export class Graph {
   /** Activates or deactivates a policy and its sets. */
   #updateActive(name: string): void {
     const now = this.#policies.get(name);
-    const wanted = now && now.selection.members.size > 0 ? now.policy : undefined;
+    const activePolicy = now && now.selection.members.size > 0 ? now.policy : undefined;
     const before = this.#active.get(name);
-    if (before?.policy === wanted) return;
+    if (before?.policy === activePolicy) return;
     this.#changes.policies.add(name);
-    if (wanted) {
-      const ports = portNamesOf(wanted);
+    if (activePolicy) {
+      const ports = portNamesOf(activePolicy);
       for (const port of ports) this.#usePort(port, 1);
-      this.#active.set(name, { policy: wanted, selections: selectorsOf(wanted).map((s) => this.#ipSetIndex.addSelector(s)), ports });
+      this.#active.set(name, {
+        policy: activePolicy,
+        selections: selectorsOf(activePolicy).map((s) => this.#ipSetIndex.addSelector(s)),
+        ports,
+      });
     } else this.#active.delete(name);
     for (const selection of before?.selections ?? []) this.#ipSetIndex.removeSelector(selection);
     for (const port of before?.ports ?? []) this.#usePort(port, -1);

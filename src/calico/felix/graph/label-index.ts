@@ -50,7 +50,7 @@ const pairsOf = (labels: Labels): string[] =>
 export class LabelIndex {
   /** Called when an object enters or leaves a selection. */
   readonly #changed: (item: string, selection: Selection) => void;
-  readonly #known = new Map<string, IndexedSelection>();
+  readonly #selections = new Map<string, IndexedSelection>();
   readonly #byAnchor = new Index<IndexedSelection>();
   readonly #unanchored = new Set<IndexedSelection>();
   readonly #items = new Map<string, Item>();
@@ -61,20 +61,20 @@ export class LabelIndex {
   }
 
   get size(): number {
-    return this.#known.size;
+    return this.#selections.size;
   }
 
   /** Adds a reference to a selector. */
   addSelector(selector: Selector): Selection {
     const id = format(selector);
-    const before = this.#known.get(id);
+    const before = this.#selections.get(id);
     if (before) {
       before.uses++;
       return before;
     }
     const anchors = anchorsOf(selector);
     const selection: IndexedSelection = { id, selector, members: new Set(), anchors, uses: 1 };
-    this.#known.set(id, selection);
+    this.#selections.set(id, selection);
     if (anchors) this.#byAnchor.add(anchors, selection);
     else this.#unanchored.add(selection);
     const candidates = anchors ? new Set(anchors.flatMap((a) => [...this.#byPair.get(a)])) : this.#items.keys();
@@ -87,12 +87,12 @@ export class LabelIndex {
 
   /** Releases a reference. */
   removeSelector(selection: Selection): void {
-    const known = this.#known.get(selection.id)!;
-    if (--known.uses > 0) return;
-    this.#known.delete(known.id);
-    if (known.anchors) this.#byAnchor.delete(known.anchors, known);
-    else this.#unanchored.delete(known);
-    for (const key of [...known.members]) this.#leave(key, this.#items.get(key)!, known);
+    const indexed = this.#selections.get(selection.id)!;
+    if (--indexed.uses > 0) return;
+    this.#selections.delete(indexed.id);
+    if (indexed.anchors) this.#byAnchor.delete(indexed.anchors, indexed);
+    else this.#unanchored.delete(indexed);
+    for (const key of [...indexed.members]) this.#leave(key, this.#items.get(key)!, indexed);
   }
 
   /** Returns the selections that contain an object. */
@@ -112,14 +112,14 @@ export class LabelIndex {
     const item: Item = { labels, pairs: pairsOf(labels), in: before?.in ?? new Set() };
     this.#items.set(key, item);
     this.#byPair.add(item.pairs, key);
-    const wanted = new Set<IndexedSelection>();
+    const matching = new Set<IndexedSelection>();
     const evaluate = (s: IndexedSelection) => {
-      if (matches(s.selector, labels)) wanted.add(s);
+      if (matches(s.selector, labels)) matching.add(s);
     };
     for (const pair of item.pairs) for (const s of this.#byAnchor.get(pair)) evaluate(s);
     for (const s of this.#unanchored) evaluate(s);
-    for (const s of [...item.in]) if (!wanted.has(s)) this.#leave(key, item, s);
-    for (const s of wanted) if (!item.in.has(s)) this.#join(key, item, s);
+    for (const s of [...item.in]) if (!matching.has(s)) this.#leave(key, item, s);
+    for (const s of matching) if (!item.in.has(s)) this.#join(key, item, s);
   }
 
   #join(key: string, item: Item, selection: IndexedSelection): void {

@@ -59,7 +59,7 @@ export function policyBase(
   hosts: boolean,
 ): NftBase {
   const { ip, address } = families[family];
-  const unknown = (end: "saddr" | "daddr") => {
+  const dropUnknownPods = (end: "saddr" | "daddr") => {
     if (bridge?.endsWith("*")) return [`${end === "saddr" ? "iifname" : "oifname"} "${bridge}" drop`];
     return podNetworks.length > 0 ? [`${ip} ${end} ${oneOf(podNetworks)} drop`] : [];
   };
@@ -75,7 +75,7 @@ export function policyBase(
     `${ip} ${end} @policed tcp flags & (fin | syn | rst | ack) != syn reject with tcp reset`,
     `${ip} ${end} @policed ct state invalid drop`,
     `${ip} ${end} vmap @${map}`,
-    ...unknown(end),
+    ...dropUnknownPods(end),
   ];
   const host = hosts ? hostBase(family, DISCOVERY, bridge, failsafe) : { maps: {}, chains: [] };
   return {

@@ -52,33 +52,33 @@ const wildcardChain = (name: string) => `any-${name}`;
 
 const IPIP = 4;
 
-/** @param other the field with the address of the other side */
-function tunnelRules(family: Family, other: string, { peers, vxlanPort, ipip, wireguardPorts }: Tunnels): string[] {
+/** @param remoteAddress the nftables expression for the remote address, such as "ip saddr" */
+function tunnelRules(family: Family, remoteAddress: string, { peers, vxlanPort, ipip, wireguardPorts }: Tunnels): string[] {
   const addresses = [...new Set(peers.filter((peer) => peer.family === family).map(formatAddress))].sort();
   const protocols = [...(vxlanPort ? [`udp dport ${vxlanPort}`] : []), ...(ipip && family === "IPv4" ? [`meta l4proto ${IPIP}`] : [])];
   return [
-    ...(addresses.length > 0 ? protocols.map((protocol) => `${protocol} ${other} ${oneOf(addresses)} accept`) : []),
+    ...(addresses.length > 0 ? protocols.map((protocol) => `${protocol} ${remoteAddress} ${oneOf(addresses)} accept`) : []),
     ...wireguardPorts.map((port) => `udp dport ${port} accept`),
   ];
 }
 
 function failsafeRules(family: Family, { stage, direction }: Hook, { inbound, outbound, tunnels }: Failsafe): string[] {
-  const other = `${family === "IPv4" ? "ip" : "ip6"} ${direction === "ingress" ? "saddr" : "daddr"}`;
+  const remoteAddress = `${family === "IPv4" ? "ip" : "ip6"} ${direction === "ingress" ? "saddr" : "daddr"}`;
   const lines = (ports: readonly FailsafePort[], side: "sport" | "dport") =>
     (["tcp", "udp"] as const).flatMap((protocol) => {
       const protocolPorts = ports.filter((p) => p.protocol === protocol);
-      const open = protocolPorts.filter(({ net }) => !net).map(({ port }) => String(port));
+      const unrestricted = protocolPorts.filter(({ net }) => !net).map(({ port }) => String(port));
       return [
-        ...(open.length > 0 ? [`${protocol} ${side} ${oneOf([...new Set(open)])} accept`] : []),
+        ...(unrestricted.length > 0 ? [`${protocol} ${side} ${oneOf([...new Set(unrestricted)])} accept`] : []),
         ...protocolPorts.flatMap(({ net, port }) => {
           if (net?.family !== family) return [];
-          return [`${net.prefix === 0 ? "" : `${other} ${networkText(net)} `}${protocol} ${side} ${port} accept`];
+          return [`${net.prefix === 0 ? "" : `${remoteAddress} ${networkText(net)} `}${protocol} ${side} ${port} accept`];
         }),
       ];
     });
   if (stage === "forward") return [];
   const [forward, reverse] = direction === "ingress" ? [inbound, outbound] : [outbound, inbound];
-  if (stage === "local" && tunnels) return [...lines(forward, "dport"), ...tunnelRules(family, other, tunnels)];
+  if (stage === "local" && tunnels) return [...lines(forward, "dport"), ...tunnelRules(family, remoteAddress, tunnels)];
   // Without conntrack, replies can only be recognized by their source port.
   return [...lines(forward, "dport"), ...(stage === "untracked" ? lines(reverse, "sport") : [])];
 }
@@ -128,12 +128,12 @@ export function hostPiece(graph: Graph, key: string, family: Family): { piece: N
   for (const { name, stage, direction } of hooks) {
     const tiers = graph.endpoint(key, stage)![direction];
     // Only local traffic is denied by default.
-    const isLast = stage === "local";
+    const isLocalStage = stage === "local";
     const rendered = endpointChains(
-      isLast || stage === "forward" ? tiers : tiers.map((t) => ({ ...t, tier: { ...t.tier, defaultAction: "pass" } })),
+      isLocalStage || stage === "forward" ? tiers : tiers.map((t) => ({ ...t, tier: { ...t.tier, defaultAction: "pass" } })),
       direction,
       family,
-      isLast && !host.open ? "drop" : "accept",
+      isLocalStage && !host.open ? "drop" : "accept",
     );
     stageChains.push(rendered);
     for (const link of host.interfaces) {

@@ -25,24 +25,24 @@ export const selectsNetworks = (selector: Selector): boolean =>
   !(selector.op === "in" && selector.key === SERVICE) &&
   !(selector.op === "and" && selector.terms.some((t) => !selectsNetworks(t)));
 
-const isAll = (net: { prefix: number }) => net.prefix === 0;
+const matchesAnyAddress = (net: { prefix: number }) => net.prefix === 0;
 
 function netMatches({ nets, notNets = [] }: EntityMatch, family: Family, address: string): Alternatives {
-  const wanted = nets && outermost(nets, family);
-  const unwanted = outermost(notNets, family);
-  if (wanted?.length === 0 || unwanted.some(isAll)) return matchesNothing;
+  const included = nets && outermost(nets, family);
+  const excluded = outermost(notNets, family);
+  if (included?.length === 0 || excluded.some(matchesAnyAddress)) return matchesNothing;
   return [
     [
-      ...(wanted && !wanted.some(isAll) ? [`${address} ${oneOf(wanted.map(networkText))}`] : []),
-      ...(unwanted.length > 0 ? [`${address} != ${oneOf(unwanted.map(networkText))}`] : []),
+      ...(included && !included.some(matchesAnyAddress) ? [`${address} ${oneOf(included.map(networkText))}`] : []),
+      ...(excluded.length > 0 ? [`${address} != ${oneOf(excluded.map(networkText))}`] : []),
     ],
   ];
 }
 
 function notSelectorMatches({ notSelector }: EntityMatch, address: string): Alternatives {
   if (!notSelector) return always;
-  const not = [addressSet(notSelector), ...(selectsNetworks(notSelector) ? [networkSet(notSelector)] : [])];
-  return [not.map((set) => `${address} != @${set}`)];
+  const negated = [addressSet(notSelector), ...(selectsNetworks(notSelector) ? [networkSet(notSelector)] : [])];
+  return [negated.map((set) => `${address} != @${set}`)];
 }
 
 /** Named ports are those of the endpoints that the selector matches. A network set has none, even if it contains a pod's address. */
@@ -69,9 +69,12 @@ function portMatches({ ports, notPorts = [] }: EntityMatch, address: string, por
     const { numbers, names } = parts(ports);
     alternatives = [...(numbers.length > 0 ? [[`${port} ${oneOf(numbers)}`]] : []), ...names.map((n) => [`${named} @${portSet(n)}`])];
   }
-  const not = parts(notPorts);
+  const negated = parts(notPorts);
   return crossProduct(alternatives, [
-    [...(not.numbers.length > 0 ? [`${port} != ${oneOf(not.numbers)}`] : []), ...not.names.map((n) => `${named} != @${portSet(n)}`)],
+    [
+      ...(negated.numbers.length > 0 ? [`${port} != ${oneOf(negated.numbers)}`] : []),
+      ...negated.names.map((n) => `${named} != @${portSet(n)}`),
+    ],
   ]);
 }
 

@@ -20,7 +20,7 @@ function wordsOf({ family, base }: Network): Int32Array {
 const bitOf = (words: Int32Array, at: number): 0 | 1 => ((words[at >> 5]! >>> (31 - (at & 31))) & 1) as 0 | 1;
 
 /** Returns the length of the common prefix, up to `limit`. */
-function common(a: Int32Array, b: Int32Array, limit: number): number {
+function commonPrefixLength(a: Int32Array, b: Int32Array, limit: number): number {
   for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return Math.min(limit, 32 * i + Math.clz32(a[i]! ^ b[i]!));
   return limit;
 }
@@ -111,7 +111,7 @@ export class OverlapSuppressor {
       from.children[side] = created;
       return created;
     }
-    const shared = common(words, next.words, Math.min(network.prefix, next.network.prefix));
+    const shared = commonPrefixLength(words, next.words, Math.min(network.prefix, next.network.prefix));
     if (shared === next.network.prefix) return next;
     const host = BigInt(widthOf(this.#family) - shared);
     const created = this.#node({ family: this.#family, base: (network.base >> host) << host, prefix: shared });

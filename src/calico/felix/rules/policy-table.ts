@@ -134,13 +134,13 @@ export class PolicyTable {
 
   #host(graph: Graph, key: string): NftPiece {
     const { piece, stageChains: rendered } = hostPiece(graph, key, this.family)!;
-    this.#use(key, rendered);
+    this.#updateChainRefs(key, rendered);
     return piece;
   }
 
   #endpoint(key: string, applied: EndpointPolicies | undefined): NftPiece | undefined {
     const rendered = applied && { from: this.#renderChains(applied, "egress"), to: this.#renderChains(applied, "ingress") };
-    this.#use(key, rendered ? Object.values(rendered) : []);
+    this.#updateChainRefs(key, rendered ? Object.values(rendered) : []);
     if (!rendered) return undefined;
     const hasPolicies = Object.values(rendered).some((f) => f.chains.size > 0);
     const elements = new Map<string, string>();
@@ -158,7 +158,7 @@ export class PolicyTable {
   }
 
   /** Updates the references to shared chains, and deletes unused ones. */
-  #use(endpoint: string, rendered: readonly EndpointChains[]): void {
+  #updateChainRefs(endpoint: string, rendered: readonly EndpointChains[]): void {
     const before = this.#chainsOf.get(endpoint) ?? [];
     const now = rendered.filter((f) => f.chains.size > 0);
     for (const { verdict, chains } of now) {

@@ -46,7 +46,7 @@ const fieldPattern = new RegExp(`^(${names.join("|")})(?= )`);
 const VALUE = /^(@\S+|\{ [^}]* \}|"[^"]*"|[^ ]+)/;
 
 /** Whether a value is one of a literal, a range, a network or a list of states. */
-function isOne(value: string, wanted: string): boolean {
+function valueMatches(value: string, wanted: string): boolean {
   if (wanted === value || wanted.split(",").includes(value)) return true;
   const range = /^(\d+)-(\d+)$/.exec(wanted);
   if (range) return Number(range[1]) <= Number(value) && Number(value) <= Number(range[2]);
@@ -133,12 +133,12 @@ export class PacketFilter {
       return value
         .slice(2, -2)
         .split(", ")
-        .some((v) => isOne(key, v));
-    if (!value.startsWith("@")) return isOne(key, value);
+        .some((v) => valueMatches(key, v));
+    if (!value.startsWith("@")) return valueMatches(key, value);
     const set = value.slice(1);
     if (this.#nft.elements.has(`${set} ${key}`)) return true;
     if (!this.#nft.sets.get(set)!.includes("interval")) return false;
-    return [...this.#nft.elements.keys()].some((id) => id.startsWith(`${set} `) && isOne(key, id.slice(set.length + 1)));
+    return [...this.#nft.elements.keys()].some((id) => id.startsWith(`${set} `) && valueMatches(key, id.slice(set.length + 1)));
   }
 
   #verdict(packet: Packet, text: string): Verdict {

@@ -55,7 +55,8 @@ export interface CalicoVocabulary {
 
 const everything: Expression = { text: "all()", holds: () => true };
 
-const drop = <T extends object>(fields: T): T => Object.fromEntries(Object.entries(fields).filter(([, v]) => v !== undefined)) as T;
+const omitUndefined = <T extends object>(fields: T): T =>
+  Object.fromEntries(Object.entries(fields).filter(([, v]) => v !== undefined)) as T;
 
 function entity(v: CalicoVocabulary, withPorts: boolean): fc.Arbitrary<ModelEntity> {
   const some = <T>(items: readonly T[]) => fc.uniqueArray(fc.constantFrom(...items), { minLength: 1, maxLength: 2 });
@@ -63,18 +64,18 @@ function entity(v: CalicoVocabulary, withPorts: boolean): fc.Arbitrary<ModelEnti
     some(v.accounts).map((names) => ({ names })),
     expression("level", v.levels).map((selector) => ({ selector })),
   );
-  const spaces = fc.oneof(expression("team", v.teams), fc.constantFrom("all()" as const, "global()" as const));
+  const namespaceSelectors = fc.oneof(expression("team", v.teams), fc.constantFrom("all()" as const, "global()" as const));
   const app = expression("app", v.apps);
   const ports = withPorts ? maybe(some(v.ports), 1) : fc.constant(undefined);
   return fc
     .record({
       ...{ nets: maybe(some(v.nets), 1), notNets: maybe(some(v.nets), 1), selector: maybe(app, 1), notSelector: maybe(app, 1) },
-      ...{ namespaceSelector: maybe(spaces, 1), accounts: maybe(accounts, 1), ports, notPorts: ports },
+      ...{ namespaceSelector: maybe(namespaceSelectors, 1), accounts: maybe(accounts, 1), ports, notPorts: ports },
       kept: fc.integer({ min: 0, max: 7 }),
     })
     .map(({ kept, ...fields }) => {
       // Keep at most two fields, or the rule would rarely match.
-      const entries = Object.entries(drop(fields));
+      const entries = Object.entries(omitUndefined(fields));
       return Object.fromEntries(entries.filter((_, i) => i === kept % entries.length || i === (kept >> 1) % entries.length)) as ModelEntity;
     });
 }
@@ -93,7 +94,7 @@ function rule(v: CalicoVocabulary): fc.Arbitrary<ModelRule> {
       { weight: 1, arbitrary: fc.record({ action, protocol: fc.constant("ICMP"), icmp, ...ends(false) }) },
       { weight: 1, arbitrary: fc.record({ action, protocol: fc.constant("ICMP"), notICMP: icmp, ...ends(false) }) },
     )
-    .map((r): ModelRule => drop(r));
+    .map((r): ModelRule => omitUndefined(r));
 }
 
 export function arbitraryCalicoPolicy(v: CalicoVocabulary): fc.Arbitrary<ModelPolicy> {
@@ -110,5 +111,5 @@ export function arbitraryCalicoPolicy(v: CalicoVocabulary): fc.Arbitrary<ModelPo
       ...{ ingress: rules, egress: rules },
     })
     .filter(({ ingress, egress }) => ingress !== undefined || egress !== undefined)
-    .map((p): ModelPolicy => drop(p));
+    .map((p): ModelPolicy => omitUndefined(p));
 }

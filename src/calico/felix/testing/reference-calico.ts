@@ -88,30 +88,30 @@ function inNet(ip: string, net: string): boolean {
 }
 
 function isSelected(entity: ModelEntity, end: ModelEndpoint, policyNamespace: string | undefined, world: CalicoWorld): boolean {
-  const { namespaceSelector: spaces, accounts, selector } = entity;
-  const inSpace =
-    spaces === "all()"
+  const { namespaceSelector: namespaces, accounts, selector } = entity;
+  const inNamespace =
+    namespaces === "all()"
       ? end.namespace !== undefined
-      : spaces === "global()"
+      : namespaces === "global()"
         ? end.namespace === undefined
-        : spaces
-          ? spaces.holds(world.namespaces[end.namespace ?? ""] ?? {})
+        : namespaces
+          ? namespaces.holds(world.namespaces[end.namespace ?? ""] ?? {})
           : policyNamespace === undefined || end.namespace === policyNamespace;
   const hasAccount =
     !accounts ||
     ((!accounts.names || accounts.names.includes(end.account ?? "")) &&
       (!accounts.selector || accounts.selector.holds(world.accounts[end.account ?? ""] ?? {})));
-  return inSpace && hasAccount && (!selector || selector.holds(end.labels));
+  return inNamespace && hasAccount && (!selector || selector.holds(end.labels));
 }
 
-function isPort(wanted: number | string, port: number | undefined, protocol: string, endpoints: readonly ModelEndpoint[]): boolean {
+function portMatches(wanted: number | string, port: number | undefined, protocol: string, endpoints: readonly ModelEndpoint[]): boolean {
   if (port === undefined) return false;
   const [first, last = first] = String(wanted).split(":");
   if (/^\d+$/.test(first!)) return Number(first) <= port && port <= Number(last);
   return endpoints.some((end) => end.ports?.[wanted] === `${protocol}/${port}`);
 }
 
-function isEntity(
+function entityMatches(
   entity: ModelEntity | undefined,
   ip: string,
   port: number | undefined,
@@ -131,12 +131,12 @@ function isEntity(
     !notNets?.some((net) => inNet(ip, net)) &&
     (!hasSelector || selected.length > 0) &&
     !(!hasSelector && notSelector && endpoints.some((end) => notSelector.holds(end.labels))) &&
-    (!ports || ports.some((wanted) => isPort(wanted, port, protocol, selected))) &&
-    !notPorts?.some((wanted) => isPort(wanted, port, protocol, selected))
+    (!ports || ports.some((wanted) => portMatches(wanted, port, protocol, selected))) &&
+    !notPorts?.some((wanted) => portMatches(wanted, port, protocol, selected))
   );
 }
 
-function isRule(rule: ModelRule, packet: ModelPacket, policyNamespace: string | undefined, world: CalicoWorld): boolean {
+function ruleMatches(rule: ModelRule, packet: ModelPacket, policyNamespace: string | undefined, world: CalicoWorld): boolean {
   const isIcmp = (wanted: { type: number; code?: number }) =>
     packet.icmp?.type === wanted.type && (wanted.code === undefined || packet.icmp.code === wanted.code);
   return (
@@ -144,13 +144,13 @@ function isRule(rule: ModelRule, packet: ModelPacket, policyNamespace: string | 
     rule.notProtocol !== packet.protocol &&
     (!rule.icmp || isIcmp(rule.icmp)) &&
     !(rule.notICMP && isIcmp(rule.notICMP)) &&
-    isEntity(rule.source, packet.source, packet.sourcePort, packet.protocol, policyNamespace, world) &&
-    isEntity(rule.destination, packet.destination, packet.destinationPort, packet.protocol, policyNamespace, world)
+    entityMatches(rule.source, packet.source, packet.sourcePort, packet.protocol, policyNamespace, world) &&
+    entityMatches(rule.destination, packet.destination, packet.destinationPort, packet.protocol, policyNamespace, world)
   );
 }
 
 /** Whether a policy is for an endpoint. */
-const isFor = ({ namespace, selector, accountSelector }: ModelPolicy, end: ModelEndpoint, { accounts }: CalicoWorld) =>
+const appliesTo = ({ namespace, selector, accountSelector }: ModelPolicy, end: ModelEndpoint, { accounts }: CalicoWorld) =>
   (namespace === undefined || namespace === end.namespace) &&
   selector.holds(end.labels) &&
   (!accountSelector || accountSelector.holds(accounts[end.account ?? ""] ?? {}));
@@ -158,19 +158,21 @@ const isFor = ({ namespace, selector, accountSelector }: ModelPolicy, end: Model
 const inOrder = <T extends { name: string; order?: number }>(all: readonly T[]): T[] =>
   all.toSorted((a, b) => (a.order ?? Number.MAX_VALUE) - (b.order ?? Number.MAX_VALUE) || (a.name < b.name ? -1 : 1));
 
-/** Evaluates the endpoint's policies for which `counts` is true. Returns undefined if none decides. */
+/** Evaluates the endpoint's policies for which `isIncluded` is true. Returns undefined if none decides. */
 export function decide(
   direction: "ingress" | "egress",
   end: ModelEndpoint,
   packet: ModelPacket,
   world: CalicoWorld,
-  counts: (policy: ModelPolicy) => boolean,
+  isIncluded: (policy: ModelPolicy) => boolean,
 ): "Allow" | "Deny" | undefined {
   next: for (const tier of inOrder(world.tiers)) {
-    const applicable = inOrder(world.policies.filter((p) => p.tier === tier.name && p[direction] && counts(p) && isFor(p, end, world)));
+    const applicable = inOrder(
+      world.policies.filter((p) => p.tier === tier.name && p[direction] && isIncluded(p) && appliesTo(p, end, world)),
+    );
     for (const policy of applicable)
       for (const rule of policy[direction]!) {
-        if (rule.action === "Log" || !isRule(rule, packet, policy.namespace, world)) continue;
+        if (rule.action === "Log" || !ruleMatches(rule, packet, policy.namespace, world)) continue;
         if (rule.action === "Pass") continue next;
         return rule.action;
       }
@@ -190,39 +192,42 @@ export interface ModelHost {
 /** Whether a host endpoint allows a local or forwarded packet. */
 export function hostAllows({ world, end, ...failsafe }: ModelHost, packet: ModelPacket, path: "in" | "out" | "forward"): boolean {
   const direction = path === "out" ? "egress" : "ingress";
-  const evaluate = (tiers: readonly ModelTier[], counts: (stage: ModelPolicy["stage"]) => boolean) =>
-    decide(direction, end, packet, { ...world, tiers }, ({ stage }) => counts(stage));
+  const evaluate = (tiers: readonly ModelTier[], isIncluded: (stage: ModelPolicy["stage"]) => boolean) =>
+    decide(direction, end, packet, { ...world, tiers }, ({ stage }) => isIncluded(stage));
   // Untracked and pre-DNAT policies have no default deny.
   const passing = world.tiers.map((tier): ModelTier => ({ ...tier, defaultAction: "Pass" }));
-  const isSafe = (path === "out" ? failsafe.failsafeOut : failsafe.failsafeIn).includes(`${packet.protocol}/${packet.destinationPort}`);
-  if (!isSafe) {
+  const isFailsafe = (path === "out" ? failsafe.failsafeOut : failsafe.failsafeIn).includes(`${packet.protocol}/${packet.destinationPort}`);
+  if (!isFailsafe) {
     const untracked = evaluate(passing, (stage) => stage === "doNotTrack");
     if (untracked) return untracked === "Allow";
     if (path !== "out" && evaluate(passing, (stage) => stage === "preDNAT") === "Deny") return false;
   }
   if (path === "forward") return evaluate(world.tiers, (stage) => stage === "applyOnForward") !== "Deny";
-  const last = isSafe ? "Allow" : evaluate(world.tiers, (stage) => stage === undefined || stage === "applyOnForward");
+  const last = isFailsafe ? "Allow" : evaluate(world.tiers, (stage) => stage === undefined || stage === "applyOnForward");
   return last ? last === "Allow" : end.open === true;
 }
 
 const textOf = (expression: Expression | string | undefined) => (typeof expression === "object" ? expression.text : expression);
-const without = <T extends object>(fields: T): T => Object.fromEntries(Object.entries(fields).filter(([, v]) => v !== undefined)) as T;
+const omitUndefined = <T extends object>(fields: T): T =>
+  Object.fromEntries(Object.entries(fields).filter(([, v]) => v !== undefined)) as T;
 
 const entityOf = (entity: ModelEntity | undefined) =>
   entity &&
-  without({
+  omitUndefined({
     ...{ nets: entity.nets, notNets: entity.notNets, ports: entity.ports, notPorts: entity.notPorts },
     selector: textOf(entity.selector),
     notSelector: textOf(entity.notSelector),
     namespaceSelector: textOf(entity.namespaceSelector),
-    serviceAccounts: entity.accounts && without({ names: entity.accounts.names, selector: textOf(entity.accounts.selector) }),
+    serviceAccounts: entity.accounts && omitUndefined({ names: entity.accounts.names, selector: textOf(entity.accounts.selector) }),
   });
 
 /** Converts a model policy to the resource that a user would write. */
 export function resourceOf({ name, namespace, stage, ...plan }: ModelPolicy): CalicoPolicy {
   const rules = (all: ModelRule[] | undefined) =>
-    all?.map(({ source, destination, ...rest }) => without({ ...rest, source: entityOf(source), destination: entityOf(destination) }));
-  const spec = without({
+    all?.map(({ source, destination, ...rest }) =>
+      omitUndefined({ ...rest, source: entityOf(source), destination: entityOf(destination) }),
+    );
+  const spec = omitUndefined({
     ...{ tier: plan.tier, order: plan.order, selector: plan.selector.text, serviceAccountSelector: textOf(plan.accountSelector) },
     ...(stage ? { applyOnForward: true, [stage]: true } : {}),
     types: [...(plan.ingress ? ["Ingress"] : []), ...(plan.egress ? ["Egress"] : [])],

@@ -47,7 +47,7 @@ function inCidr(ip: string, cidr: string): boolean {
   return Math.floor(number(ip) / size) === Math.floor(number(base!) / size);
 }
 
-function isPeer(peer: networkingV1.NetworkPolicyPeer, end: ModelPod | string, policyNamespace: string, world: World): boolean {
+function peerMatches(peer: networkingV1.NetworkPolicyPeer, end: ModelPod | string, policyNamespace: string, world: World): boolean {
   if (peer.ipBlock) {
     const ip = typeof end === "string" ? end : end.ip;
     return inCidr(ip, peer.ipBlock.cidr) && !peer.ipBlock.except?.some((e) => inCidr(ip, e));
@@ -59,7 +59,7 @@ function isPeer(peer: networkingV1.NetworkPolicyPeer, end: ModelPod | string, po
   return inNamespace && selects(peer.podSelector ?? {}, end.labels);
 }
 
-function isPort(port: networkingV1.NetworkPolicyPort, { to, protocol, port: actual }: Attempt): boolean {
+function portMatches(port: networkingV1.NetworkPolicyPort, { to, protocol, port: actual }: Attempt): boolean {
   if ((port.protocol ?? "TCP") !== protocol) return false;
   if (port.port === undefined) return true;
   if (typeof port.port === "string") return typeof to !== "string" && to.ports[port.port] === `${protocol}/${actual}`;
@@ -80,8 +80,8 @@ function allows(direction: "ingress" | "egress", attempt: Attempt, world: World)
       const peers = ("from" in rule ? rule.from : "to" in rule ? (rule as networkingV1.NetworkPolicyEgressRule).to : undefined) ?? [];
       const ports = rule.ports ?? [];
       return (
-        (peers.length === 0 || peers.some((p) => isPeer(p, other, metadata.namespace!, world))) &&
-        (ports.length === 0 || ports.some((p) => isPort(p, attempt)))
+        (peers.length === 0 || peers.some((p) => peerMatches(p, other, metadata.namespace!, world))) &&
+        (ports.length === 0 || ports.some((p) => portMatches(p, attempt)))
       );
     }),
   );

@@ -99,7 +99,7 @@ export class SimDisk {
   /** Simulates a power loss. */
   crash(): void {
     this.#epoch++;
-    if (!this.#failed) this.#keepSome();
+    if (!this.#failed) this.#persistRandomPrefix();
     this.#pending = [];
     this.#unsavedHardState = undefined;
     this.#syncing = this.#failed = this.#broken = false;
@@ -138,7 +138,7 @@ export class SimDisk {
     if (this.full || this.#broken) return this.#fail();
     const synced = this.#pending.splice(0, count);
     this.#syncing = false;
-    for (const frame of synced) this.#keep(frame);
+    for (const frame of synced) this.#persist(frame);
     this.#start();
     this.#events.synced(synced.at(-1)!.write);
   }
@@ -153,15 +153,15 @@ export class SimDisk {
   #fail(): void {
     this.#syncing = false;
     this.#failed = true;
-    if (this.#broken) this.#keepSome();
+    if (this.#broken) this.#persistRandomPrefix();
     this.#events.failed(this.#pending, this.#broken);
   }
 
-  #keepSome(): void {
-    for (const frame of this.#pending.slice(0, this.#random.below(this.#pending.length + 1))) this.#keep(frame);
+  #persistRandomPrefix(): void {
+    for (const frame of this.#pending.slice(0, this.#random.below(this.#pending.length + 1))) this.#persist(frame);
   }
 
-  #keep({ snapshot, hardState, entries }: Frame): void {
+  #persist({ snapshot, hardState, entries }: Frame): void {
     if (snapshot) {
       this.#snapshot = snapshot;
       this.#base = snapshot.meta;

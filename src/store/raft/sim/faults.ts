@@ -94,9 +94,9 @@ export class Faults {
   }
 
   /** A removed leader keeps running until it is dismissed. */
-  #retire(machine: Machine, known = false): void {
+  #retire(machine: Machine, isRemovalApplied = false): void {
     const { retires, schedule, random } = this.#cluster;
-    const canRetire = () => !machine.retired && !machine.leads && (machine.isRemoved ? machine.raft?.dismissed : known);
+    const canRetire = () => !machine.retired && !machine.leads && (machine.isRemoved ? machine.raft?.dismissed : isRemovalApplied);
     if (!retires || !canRetire()) return;
     schedule.after(random.pick([0, random.between(0, 300)]), () => {
       if (canRetire()) machine.retire();
