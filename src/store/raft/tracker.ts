@@ -44,12 +44,12 @@ export class Tracker {
     this.#configuration = configuration;
     const { id: self, maxInflight, maxInflightBytes } = this.#options;
     const members = new Set(membersOf(configuration));
-    const gone = [...this.#all.values()].filter((p) => !members.has(p.id));
-    for (const p of gone) this.#all.delete(p.id);
+    const removed = [...this.#all.values()].filter((p) => !members.has(p.id));
+    for (const p of removed) this.#all.delete(p.id);
     for (const id of members) {
       if (id !== self && !this.#all.has(id)) this.#all.set(id, new Progress(id, next, maxInflight, maxInflightBytes));
     }
-    return gone;
+    return removed;
   }
 
   /** Returns the value that a majority has reached, counting `own` for this member. */

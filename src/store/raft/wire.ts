@@ -15,11 +15,10 @@ export function encodeMessages(messages: readonly Message[]): Uint8Array {
 }
 
 /**
- * Decodes a kubun.store.MessageBatch. Data of entries and proposals are copies,
- * for a view would keep the whole batch in memory. Kinds that this version
- * doesn't know are left out.
+ * Decodes a kubun.store.MessageBatch. The data of entries and proposals is copied, because a view would keep the whole
+ * batch in memory. Unknown message types are skipped.
  *
- * @throws WireError on bytes that are no such message
+ * @throws WireError on invalid bytes
  */
 export function decodeMessages(bytes: Uint8Array): Message[] {
   const messages: Message[] = [];

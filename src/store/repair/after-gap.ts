@@ -6,7 +6,7 @@
 import { keyText } from "../mvcc/key.ts";
 import type { Compare, Op, TxnRequest } from "../mvcc/types.ts";
 
-const isGuard = (c: Compare): c is Compare & { value: number } =>
+const isModRevisionCompare = (c: Compare): c is Compare & { value: number } =>
   c.target === "modRevision" && c.op === "=" && c.value > 0 && !c.end?.length;
 
 const writtenKeys = (ops: readonly Op[]): string[] =>
@@ -15,8 +15,8 @@ const writtenKeys = (ops: readonly Op[]): string[] =>
 export class AfterGap {
   /** The highest revision that a client compared with. */
   highestSeen = 0;
-  /** For each key, the highest revision that it is known not to have any more. */
-  readonly #outdated = new Map<string, number>();
+  /** For each key, a revision that its mod revision is known to exceed. A comparison with this or a lower one has failed. */
+  readonly #staleRevisions = new Map<string, number>();
   readonly #absentUntil: number;
 
   /**
@@ -24,22 +24,22 @@ export class AfterGap {
    * @param absentUntil a revision at which all other keys did not exist; 0 if some are lost
    */
   constructor(versions: Iterable<{ text: string; modRevision: number }>, absentUntil: number) {
-    for (const { text, modRevision } of versions) this.#outdated.set(text, modRevision - 1);
+    for (const { text, modRevision } of versions) this.#staleRevisions.set(text, modRevision - 1);
     this.#absentUntil = absentUntil;
   }
 
-  #outdatedOf(key: string): number {
-    return this.#outdated.get(key) ?? this.#absentUntil;
+  #staleRevisionOf(key: string): number {
+    return this.#staleRevisions.get(key) ?? this.#absentUntil;
   }
 
   /** @param apply carries out a transaction, and returns whether its comparisons held */
   replay(txn: TxnRequest, apply: (txn: TxnRequest) => boolean): void {
-    const guards = txn.compare.filter(isGuard);
+    const guards = txn.compare.filter(isModRevisionCompare);
     for (const { value } of guards) this.highestSeen = Math.max(this.highestSeen, value);
-    if (guards.some(({ key, value }) => value <= this.#outdatedOf(keyText(key))))
+    if (guards.some(({ key, value }) => value <= this.#staleRevisionOf(keyText(key))))
       return void apply({ compare: [], success: txn.failure, failure: [] });
-    if (!apply({ compare: txn.compare.filter((c) => !isGuard(c)), success: txn.success, failure: txn.failure })) return;
+    if (!apply({ compare: txn.compare.filter((c) => !isModRevisionCompare(c)), success: txn.success, failure: txn.failure })) return;
     const written = writtenKeys(txn.success);
-    for (const { key, value } of guards) this.#outdated.set(keyText(key), written.includes(keyText(key)) ? value : value - 1);
+    for (const { key, value } of guards) this.#staleRevisions.set(keyText(key), written.includes(keyText(key)) ? value : value - 1);
   }
 }

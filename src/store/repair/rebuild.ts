@@ -50,12 +50,12 @@ export async function rebuild(
   state.advance(Math.max(old.index, ...namesIn(snapDir).map((name) => snapshotIdOf(name)?.index ?? 0)) + 1, old.term + 1);
   await writeStateSnapshot(dataDir, state);
   // The log's directory may be a mount point, so its files are replaced and not the directory.
-  const fresh = join(walDir, "repairing");
-  rmSync(fresh, { recursive: true, force: true });
-  writeEmptyLog(fresh, state, cluster);
+  const tempDir = join(walDir, "repairing");
+  rmSync(tempDir, { recursive: true, force: true });
+  writeEmptyLog(tempDir, state, cluster);
   for (const { path } of listSegments(walDir)) rmSync(path);
-  for (const name of readdirSync(fresh)) renameSync(join(fresh, name), join(walDir, name));
-  rmSync(fresh, { recursive: true });
+  for (const name of readdirSync(tempDir)) renameSync(join(tempDir, name), join(walDir, name));
+  rmSync(tempDir, { recursive: true });
   syncDirectory(walDir);
   syncDirectory(dirname(walDir));
   await removeOlder(snapDir, state);

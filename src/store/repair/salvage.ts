@@ -33,12 +33,12 @@ export const isIntact = ({ identity, damage, gaps }: Salvaged): boolean => ident
 
 async function load(snapshot: ScannedSnapshot): Promise<{ state: StateMachine; headLost: boolean }> {
   const codec = await chunkCodec();
-  const whole = new StateMachine();
-  const loader = new SnapshotLoader(whole, snapshot);
+  const loaded = new StateMachine();
+  const loader = new SnapshotLoader(loaded, snapshot);
   if (snapshot.damage.length === 0) {
     for (const chunk of snapshot.chunks) loader.add(codec.decode(chunk), performance.now());
     loader.finish();
-    return { state: whole, headLost: false };
+    return { state: loaded, headLost: false };
   }
   const latest = new Map<string, Version>();
   let [revision, headLost] = [0, true];
@@ -54,9 +54,9 @@ async function load(snapshot: ScannedSnapshot): Promise<{ state: StateMachine; h
     });
   }
   const live = [...latest.values()].filter(({ version }) => version !== 0);
-  const state = stateOf(live, revision, whole.lessor.all());
-  state.auth.restore(whole.auth.dump());
-  state.membership.restore(whole.membership.state());
+  const state = stateOf(live, revision, loaded.lessor.all());
+  state.auth.restore(loaded.auth.dump());
+  state.membership.restore(loaded.membership.state());
   state.advance(snapshot.index, snapshot.term);
   return { state, headLost };
 }

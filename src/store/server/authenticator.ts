@@ -68,7 +68,7 @@ export class Authenticator {
   authenticate(call: HandlerContext): AuthInfo | Promise<AuthInfo> {
     const headers = call.requestHeaders;
     const token = headers.get("token") ?? headers.get("authorization")?.replace(/^Bearer /, "");
-    if (token !== undefined) return this.#ofToken(token);
+    if (token !== undefined) return this.#authenticateToken(token);
     if (this.#certificateUsers && call.peerCertificate) {
       return { user: subjectOf(call.peerCertificate).commonName, revision: this.#member.state.auth.revision };
     }
@@ -90,29 +90,29 @@ export class Authenticator {
     return (await this.#member.propose({ type: "auth", change: { do: "authenticate", user, token: randomLetters() } })).token!;
   }
 
-  #ofToken(token: string): AuthInfo | Promise<AuthInfo> {
+  #authenticateToken(token: string): AuthInfo | Promise<AuthInfo> {
     if (this.#jwt) {
       const found = this.#jwt.find(token);
       return found instanceof Promise ? found.then(requireValid) : requireValid(found);
     }
-    const author = this.#ofSimple(token);
-    if (author) return author;
+    const authInfo = this.#lookUpSimpleToken(token);
+    if (authInfo) return authInfo;
     // Another member may have issued the token, in an entry that this one has not applied yet.
     const index = Number(/^[^.]+\.(\d+)$/.exec(token)?.[1] ?? 0);
     if (index <= this.#member.state.index) throw new Refused("invalid-auth-token");
-    return Promise.resolve(this.#member.consensus.readBarrier()).then(() => requireValid(this.#ofSimple(token)));
+    return Promise.resolve(this.#member.consensus.readBarrier()).then(() => requireValid(this.#lookUpSimpleToken(token)));
   }
 
-  #ofSimple(token: string): AuthInfo | undefined {
+  #lookUpSimpleToken(token: string): AuthInfo | undefined {
     const { auth } = this.#member.state;
     const user = auth.tokens.use(token, performance.now());
     return user === undefined ? undefined : { user, revision: auth.revision };
   }
 }
 
-function requireValid(author: AuthInfo | undefined): AuthInfo {
-  if (!author) throw new Refused("invalid-auth-token");
-  return author;
+function requireValid(authInfo: AuthInfo | undefined): AuthInfo {
+  if (!authInfo) throw new Refused("invalid-auth-token");
+  return authInfo;
 }
 
 function randomLetters(): string {

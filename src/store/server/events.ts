@@ -18,39 +18,39 @@ export class EventWriter {
   readonly #context: ServerContext;
   /** The last batch, and its encodings by format. */
   #events: readonly Event[] | undefined;
-  readonly #written: Map<bigint, readonly PreparedMessage[]>[] = [new Map(), new Map(), new Map(), new Map()];
+  readonly #encoded: Map<bigint, readonly PreparedMessage[]>[] = [new Map(), new Map(), new Map(), new Map()];
 
   constructor(context: ServerContext) {
     this.#context = context;
   }
 
   /** Returns the responses for a batch that ends at `revision`. */
-  messages(events: readonly Event[], revision: number, form: EventFormat): readonly PreparedMessage[] {
+  messages(events: readonly Event[], revision: number, format: EventFormat): readonly PreparedMessage[] {
     if (this.#events !== events) {
       // Watchers that share a batch get it consecutively, so the cache only lasts for this turn.
-      if (!this.#events) queueMicrotask(() => this.#forget());
-      this.#forget();
+      if (!this.#events) queueMicrotask(() => this.#clearCache());
+      this.#clearCache();
       this.#events = events;
     }
-    const written = this.#written[(form.prevKv ? 1 : 0) | (form.fragment ? 2 : 0)]!;
-    let messages = written.get(form.watchId);
+    const written = this.#encoded[(format.prevKv ? 1 : 0) | (format.fragment ? 2 : 0)]!;
+    let messages = written.get(format.watchId);
     if (!messages) {
-      messages = this.#write(events, revision, form);
-      written.set(form.watchId, messages);
+      messages = this.#write(events, revision, format);
+      written.set(format.watchId, messages);
     }
     return messages;
   }
 
-  #forget(): void {
+  #clearCache(): void {
     this.#events = undefined;
-    for (const written of this.#written) written.clear();
+    for (const written of this.#encoded) written.clear();
   }
 
-  #write(events: readonly Event[], revision: number, form: EventFormat): PreparedMessage[] {
+  #write(events: readonly Event[], revision: number, format: EventFormat): PreparedMessage[] {
     const header = wireHeader(this.#context);
     const maxBytes = this.#context.fragmentBytes;
     const messages: PreparedMessage[] = [];
-    const { watchId, prevKv } = form;
+    const { watchId, prevKv } = format;
     let from = 0;
     const flush = (to: number, upTo: number, fragment: boolean) => {
       messages.push(new PreparedMessage(watchEvents(header, upTo, watchId, events, from, to, { prevKv, fragment })));
@@ -62,9 +62,9 @@ export class EventWriter {
       const before = i > from ? events[i - 1]! : undefined;
       if (before && bytes + size > maxBytes) {
         // A message can always end between revisions. Splitting a revision needs `fragment`.
-        const whole = before.kv.modRevision !== e.kv.modRevision;
-        if (whole || form.fragment) {
-          flush(i, before.kv.modRevision, !whole);
+        const isRevisionBoundary = before.kv.modRevision !== e.kv.modRevision;
+        if (isRevisionBoundary || format.fragment) {
+          flush(i, before.kv.modRevision, !isRevisionBoundary);
           bytes = 0;
         }
       }

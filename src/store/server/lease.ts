@@ -11,7 +11,7 @@ export function leaseService(context: ServerContext) {
   const { lessor } = member.state;
 
   /** Checks the caller's permission for every key of these leases. */
-  const permitted = (call: HandlerContext, access: "read" | "write", leases: () => Iterable<LeaseState | undefined>) =>
+  const authorize = (call: HandlerContext, access: "read" | "write", leases: () => Iterable<LeaseState | undefined>) =>
     withRpcErrors(() =>
       authenticator.runAs(call, async (by) => {
         member.state.auth.requireUser(by);
@@ -34,14 +34,14 @@ export function leaseService(context: ServerContext) {
 
     async *leaseKeepAlive(requests, call) {
       for await (const { ID } of requests) {
-        if (authenticator.enabled) await permitted(call, "write", () => [lessor.get(ID)]);
+        if (authenticator.enabled) await authorize(call, "write", () => [lessor.get(ID)]);
         // A lease that is gone answers with a TTL of 0.
         yield await withRpcErrors(async () => ({ header: header(context), ID, TTL: BigInt(await member.keeper.renew(ID)) }));
       }
     },
 
     leaseTimeToLive: async ({ ID, keys }, call) => {
-      if (authenticator.enabled) await permitted(call, "read", () => (keys ? [lessor.get(ID)] : []));
+      if (authenticator.enabled) await authorize(call, "read", () => (keys ? [lessor.get(ID)] : []));
       return withRpcErrors(async () => {
         const found = await member.keeper.timeToLive(ID);
         const { ttl, grantedTtl } = found;
@@ -50,7 +50,7 @@ export function leaseService(context: ServerContext) {
     },
 
     leaseLeases: async (_, call) => {
-      if (authenticator.enabled) await permitted(call, "read", () => lessor.all());
+      if (authenticator.enabled) await authorize(call, "read", () => lessor.all());
       return withRpcErrors(async () => {
         const leases = await member.keeper.leases();
         return { header: header(context), leases: leases.map((ID) => ({ ID })) };

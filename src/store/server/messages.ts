@@ -26,7 +26,7 @@ export function decoded<D extends DescMessage>(desc: D, request: Uint8Array): Me
   }
 }
 
-const present = (b: Uint8Array) => (b.length > 0 ? b : undefined);
+const nonEmpty = (b: Uint8Array) => (b.length > 0 ? b : undefined);
 
 const sortTargets = {
   [RangeRequest_SortTarget.KEY]: "key",
@@ -52,7 +52,7 @@ export function rangeOf(r: RangeRequest): { type: "range" } & CoreRange {
   return {
     type: "range",
     key: r.key,
-    end: present(r.rangeEnd),
+    end: nonEmpty(r.rangeEnd),
     limit: Number(r.limit),
     revision: Number(r.revision),
     sort: sortOf(r),
@@ -72,7 +72,7 @@ export function putOf(r: PutRequest): Op {
 }
 
 export function deleteOf(r: DeleteRangeRequest): Op {
-  return { type: "delete", key: r.key, end: present(r.rangeEnd), prevKv: r.prevKv };
+  return { type: "delete", key: r.key, end: nonEmpty(r.rangeEnd), prevKv: r.prevKv };
 }
 
 export function txnOf(r: TxnRequest): CoreTxn {
@@ -113,7 +113,7 @@ const cases = {
 } as const;
 
 function compareOf(c: CompareMessage): Compare {
-  const base = { key: c.key, end: present(c.rangeEnd), op: results[c.result] };
+  const base = { key: c.key, end: nonEmpty(c.rangeEnd), op: results[c.result] };
   // As in etcd, a value that does not match the compare target counts as unset.
   const value = c.targetUnion.case === cases[c.target] ? c.targetUnion.value : undefined;
   const number = typeof value === "bigint" ? value : 0n;

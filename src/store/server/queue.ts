@@ -97,7 +97,7 @@ export class Queue {
         maxCreateRevision: upTo,
       } as Op);
       if (!kvs[0]) return;
-      await this.#deletion(kvs[0].key, revision + 1);
+      await this.#waitForDeletion(kvs[0].key, revision + 1);
     }
   }
 
@@ -169,7 +169,7 @@ export class Queue {
     return { key: this.prefix, end };
   }
 
-  async #deletion(key: Uint8Array, from: number): Promise<void> {
+  async #waitForDeletion(key: Uint8Array, from: number): Promise<void> {
     for await (const events of this.changes(key, undefined, from)) if (events.some((e) => !e.put)) return;
   }
 }

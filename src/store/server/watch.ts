@@ -47,7 +47,7 @@ class WatchStream implements RawListener {
   readonly #context: ServerContext;
   readonly #writer: EventWriter;
   readonly #call: RawCall;
-  readonly #running = new Map<bigint, ActiveWatch>();
+  readonly #watches = new Map<bigint, ActiveWatch>();
   #nextId = 0n;
   /** Responses that wait for the client to read. */
   #outbox: PreparedMessage[] = [];
@@ -73,8 +73,8 @@ class WatchStream implements RawListener {
     else this.#handle(request);
   }
 
-  #handle(request: Request, refused?: string): void {
-    if (request.case === "createRequest") this.#create(request.value, refused);
+  #handle(request: Request, authError?: string): void {
+    if (request.case === "createRequest") this.#create(request.value, authError);
     else if (request.case === "cancelRequest") this.#cancel(request.value.watchId);
     else if (request.case === "progressRequest") this.#requestProgress();
   }
@@ -106,13 +106,13 @@ class WatchStream implements RawListener {
   #removeWatchers(): void {
     this.#ended = true;
     clearInterval(this.#timer);
-    for (const { watcher } of this.#running.values()) this.#context.member.watches.remove(watcher);
-    this.#running.clear();
+    for (const { watcher } of this.#watches.values()) this.#context.member.watches.remove(watcher);
+    this.#watches.clear();
   }
 
   #respond(response: Response): void {
-    const whole = { header: header(this.#context), ...response } as Response;
-    this.#send(new PreparedMessage(toBinary(WatchResponseSchema, create(WatchResponseSchema, whole))));
+    const withHeader = { header: header(this.#context), ...response } as Response;
+    this.#send(new PreparedMessage(toBinary(WatchResponseSchema, create(WatchResponseSchema, withHeader))));
   }
 
   #send(message: PreparedMessage): void {
@@ -124,25 +124,25 @@ class WatchStream implements RawListener {
     this.#waitingBytes += message.bytes.length;
     if (this.#waitingBytes <= MAX_QUEUED_BYTES || this.#paused) return;
     this.#paused = true;
-    for (const { watcher } of this.#running.values()) this.#context.member.watches.pause(watcher);
+    for (const { watcher } of this.#watches.values()) this.#context.member.watches.pause(watcher);
   }
 
   #resumeWatchers(): void {
     if (!this.#paused || this.#ended) return;
     this.#paused = false;
-    for (const { watcher } of this.#running.values()) this.#context.member.watches.resume(watcher);
+    for (const { watcher } of this.#watches.values()) this.#context.member.watches.resume(watcher);
   }
 
   /** Handles a request after checking its permissions. Existing watches are not checked again. */
   #authorizeAndHandle(request: Request): void {
     this.#authorizing = (this.#authorizing ?? Promise.resolve()).then(async () => {
-      const refused = request.case === "createRequest" ? await this.#notPermitted(request.value) : undefined;
-      if (!this.#ended) this.#handle(request, refused);
+      const authError = request.case === "createRequest" ? await this.#authorizationError(request.value) : undefined;
+      if (!this.#ended) this.#handle(request, authError);
     });
     this.#authorizing.catch((error) => this.#end(rpcError(error)));
   }
 
-  async #notPermitted({ key, rangeEnd }: WatchCreateRequest): Promise<string | undefined> {
+  async #authorizationError({ key, rangeEnd }: WatchCreateRequest): Promise<string | undefined> {
     const { authenticator, member } = this.#context;
     try {
       await authenticator.runAs(this.#call, async (by) => {
@@ -157,19 +157,19 @@ class WatchStream implements RawListener {
     }
   }
 
-  #create(request: WatchCreateRequest, refused: string | undefined): void {
+  #create(request: WatchCreateRequest, authError: string | undefined): void {
     const { watches, state } = this.#context.member;
     const refuse = (cancelReason: string) => this.#respond({ watchId: NO_WATCH, created: true, canceled: true, cancelReason });
     const key = request.key.length > 0 ? request.key : Uint8Array.of(0);
     const end = request.rangeEnd.length > 0 ? request.rangeEnd : undefined;
-    if (refused !== undefined) return refuse(refused);
+    if (authError !== undefined) return refuse(authError);
     if (end && !(end.length === 1 && end[0] === 0) && compareBytes(key, end) >= 0) return refuse("mvcc: watcher range is empty");
-    if (request.watchId !== 0n && this.#running.has(request.watchId)) {
+    if (request.watchId !== 0n && this.#watches.has(request.watchId)) {
       return refuse("mvcc: duplicate watch ID provided on the WatchStream");
     }
     let id = request.watchId;
     if (id === 0n) {
-      while (this.#running.has(this.#nextId)) this.#nextId++;
+      while (this.#watches.has(this.#nextId)) this.#nextId++;
       id = this.#nextId++;
     }
     const startRevision = Number(request.startRevision) || state.mvcc.revision + 1;
@@ -186,7 +186,7 @@ class WatchStream implements RawListener {
       {
         events: (events, revision) => this.#events(id, events, revision),
         compacted: (compacted) => {
-          this.#running.delete(id);
+          this.#watches.delete(id);
           // As in etcd, `compactRevision` is the only reason given.
           this.#respond({ watchId: id, canceled: true, compactRevision: BigInt(compacted) });
           this.#maybeSendProgress();
@@ -197,7 +197,7 @@ class WatchStream implements RawListener {
     );
     if (this.#paused) watches.pause(watcher);
     const form = { watchId: id, prevKv: request.prevKv, fragment: request.fragment };
-    this.#running.set(id, { watcher, form, progressNotify: request.progressNotify, isIdle: true });
+    this.#watches.set(id, { watcher, form, progressNotify: request.progressNotify, isIdle: true });
     if (request.progressNotify && !this.#timer) {
       this.#timer = setInterval(() => this.#notifyIdleWatches(), this.#context.progressInterval);
       this.#timer.unref();
@@ -205,27 +205,26 @@ class WatchStream implements RawListener {
   }
 
   #cancel(id: bigint): void {
-    const running = this.#running.get(id);
-    if (!running) return;
-    this.#context.member.watches.remove(running.watcher);
-    this.#running.delete(id);
+    const active = this.#watches.get(id);
+    if (!active) return;
+    this.#context.member.watches.remove(active.watcher);
+    this.#watches.delete(id);
     this.#respond({ watchId: id, canceled: true });
     this.#maybeSendProgress();
   }
 
   #events(id: bigint, events: readonly Event[], revision: number): void {
-    const running = this.#running.get(id);
-    if (!running) return;
-    running.isIdle = false;
-    for (const message of this.#writer.messages(events, revision, running.form)) this.#send(message);
+    const active = this.#watches.get(id);
+    if (!active) return;
+    active.isIdle = false;
+    for (const message of this.#writer.messages(events, revision, active.form)) this.#send(message);
     this.#maybeSendProgress();
   }
 
   #notifyIdleWatches(): void {
-    for (const [id, running] of this.#running) {
-      if (running.isIdle && running.progressNotify && this.#context.member.watches.isCurrent(running.watcher))
-        this.#respond({ watchId: id });
-      running.isIdle = true;
+    for (const [id, active] of this.#watches) {
+      if (active.isIdle && active.progressNotify && this.#context.member.watches.isCurrent(active.watcher)) this.#respond({ watchId: id });
+      active.isIdle = true;
     }
   }
 
@@ -239,7 +238,7 @@ class WatchStream implements RawListener {
     if (!this.#progressRequested || this.#ended) return;
     const { watches } = this.#context.member;
     if (!watches.published) return void setImmediate(() => this.#maybeSendProgress());
-    for (const { watcher } of this.#running.values()) if (!watches.isCurrent(watcher)) return;
+    for (const { watcher } of this.#watches.values()) if (!watches.isCurrent(watcher)) return;
     this.#progressRequested = false;
     this.#respond({ watchId: NO_WATCH });
   }

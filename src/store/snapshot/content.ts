@@ -78,7 +78,7 @@ export class SnapshotLoader {
   readonly #id: SnapshotId;
   #head: Head["head"] | undefined;
   /** Changes of a revision that the next chunk may continue. */
-  #revision: Version[] = [];
+  #pendingChanges: Version[] = [];
   #restored = false;
 
   constructor(state: StateMachine, id: SnapshotId) {
@@ -113,14 +113,14 @@ export class SnapshotLoader {
   }
 
   #change(v: Version): void {
-    const open = this.#revision[0];
-    if (open && open.modRevision !== v.modRevision) this.#flush();
-    this.#revision.push(v);
+    const firstPending = this.#pendingChanges[0];
+    if (firstPending && firstPending.modRevision !== v.modRevision) this.#flush();
+    this.#pendingChanges.push(v);
   }
 
   #flush(): void {
-    const changes = this.#revision;
-    this.#revision = [];
+    const changes = this.#pendingChanges;
+    this.#pendingChanges = [];
     if (changes.length === 0) return;
     if (changes[0]!.modRevision === this.#head?.compactRevision) this.#restore(changes);
     else {

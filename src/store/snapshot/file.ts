@@ -53,11 +53,11 @@ export function newestSnapshot(dir: string): (SnapshotId & { path: string }) | u
 
 /** Removes the snapshots that `id` supersedes. Newer ones are waiting to be installed. */
 export async function removeOlder(dir: string, id: SnapshotId): Promise<void> {
-  const own = `${nameOf(id)}.snap`;
+  const currentName = `${nameOf(id)}.snap`;
   for (const name of readdirSync(dir)) {
     const index = NAME_OR_RECEIVED.exec(name)?.[1];
     // Removing a large file is slow, so it is asynchronous.
-    if (index !== undefined && name !== own && Number.parseInt(index, 16) <= id.index) await rm(join(dir, name), { force: true });
+    if (index !== undefined && name !== currentName && Number.parseInt(index, 16) <= id.index) await rm(join(dir, name), { force: true });
   }
 }
 
@@ -143,8 +143,8 @@ export async function readSnapshot(path: string, visit: (chunk: unknown) => Prom
         if (chunk.end !== count || at !== size) throw new CorruptFile(path, at, "the end mark is not where it should be");
         return;
       }
-      const taken = visit(chunk);
-      if (taken) await taken;
+      const pending = visit(chunk);
+      if (pending) await pending;
     }
   } finally {
     closeSync(fd);

@@ -94,7 +94,7 @@ interface Node {
   /** Unanswered operations that have taken effect, ascending. */
   unanswered: readonly number[];
   /** Whether the last operation was unanswered, in which case the next must observe its effect. */
-  unseen: boolean;
+  mustBeObserved: boolean;
   parent: Node | undefined;
   taken: Operation | undefined;
 }
@@ -121,12 +121,14 @@ class Search {
     const writers = new Map<Value, number>();
     for (const o of byCall) if (o.type === "put" || o.type === "cas") writers.set(o.value, (writers.get(o.value) ?? 0) + 1);
     for (const [value, n] of writers) if (n === 1 && value !== null) this.#readers.set(value, []);
-    for (const [i, o] of this.#answered.entries()) for (const value of found(o)) this.#readers.get(value)?.push(i);
+    for (const [i, o] of this.#answered.entries()) for (const value of observedValues(o)) this.#readers.get(value)?.push(i);
   }
 
   /** @throws Error if there are too many orders to try */
   run(): Verdict {
-    const stack: Node[] = [{ value: null, prefix: 0, beyond: [], unanswered: [], unseen: false, parent: undefined, taken: undefined }];
+    const stack: Node[] = [
+      { value: null, prefix: 0, beyond: [], unanswered: [], mustBeObserved: false, parent: undefined, taken: undefined },
+    ];
     for (let node = stack.pop(); node; node = stack.pop()) {
       // The remaining unanswered operations can be ordered last.
       if (node.prefix === this.#answered.length) return { linearizable: true };
@@ -150,7 +152,7 @@ class Search {
       if (isDetermined(o) && step(node.value, o)?.value === node.value) return [this.#take(node, i, node.value)];
     }
     // This value is never written again, so its readers must precede the next write.
-    const waiting = this.#waiting(node, node.value);
+    const waiting = this.#pendingReaders(node, node.value);
     if (waiting.length > 1) return [];
     const horizon = this.#horizon(node);
     const unlikely: Node[] = [];
@@ -160,22 +162,29 @@ class Search {
         if (o.call > horizon) break;
         // Unanswered deletes are all alike, so the first unused one stands for the rest. An outage leaves thousands.
         if (hasDelete && o.type === "delete") continue;
-        if (node.unanswered.includes(u) || (node.unseen && isBlind(o))) continue;
+        if (node.unanswered.includes(u) || (node.mustBeObserved && isBlind(o))) continue;
         hasDelete ||= o.type === "delete";
         const after = step(node.value, o);
         if (!after || after.value === node.value) continue;
-        unlikely.push({ ...node, value: after.value, unanswered: insert(node.unanswered, u), unseen: true, parent: node, taken: o });
+        unlikely.push({
+          ...node,
+          value: after.value,
+          unanswered: insert(node.unanswered, u),
+          mustBeObserved: true,
+          parent: node,
+          taken: o,
+        });
       }
     }
     const free: Node[] = [];
     const likely: Node[] = [];
     for (const i of candidates.reverse()) {
       const o = this.#answered[i]!;
-      if ((waiting.length > 0 && i !== waiting[0]) || (node.unseen && isBlind(o))) continue;
+      if ((waiting.length > 0 && i !== waiting[0]) || (node.mustBeObserved && isBlind(o))) continue;
       const after = step(node.value, o);
       if (!after) continue;
       const next = this.#take(node, i, after.value);
-      const readers = this.#waiting(next, after.value);
+      const readers = this.#pendingReaders(next, after.value);
       if (readers.length === 0) free.push(next);
       else if (readers.some((r) => this.#answered[r]!.call <= this.#horizon(next))) likely.push(next);
       else unlikely.push(next);
@@ -184,7 +193,7 @@ class Search {
   }
 
   /** Returns the readers of this value that are not ordered yet. */
-  #waiting(node: Node, value: Value): number[] {
+  #pendingReaders(node: Node, value: Value): number[] {
     return (this.#readers.get(value) ?? []).filter((i) => i >= node.prefix && !node.beyond.includes(i));
   }
 
@@ -215,11 +224,11 @@ class Search {
       n++;
     }
     if (n > 0) beyond = beyond.slice(n);
-    return { value, prefix, beyond, unanswered: node.unanswered, unseen: false, parent: node, taken: this.#answered[i] };
+    return { value, prefix, beyond, unanswered: node.unanswered, mustBeObserved: false, parent: node, taken: this.#answered[i] };
   }
 
   #isNew(n: Node): boolean {
-    const configuration = `${n.prefix}|${n.beyond}|${n.unanswered}|${n.unseen ? 1 : 0}${n.value === null ? "" : `=${n.value}`}`;
+    const configuration = `${n.prefix}|${n.beyond}|${n.unanswered}|${n.mustBeObserved ? 1 : 0}${n.value === null ? "" : `=${n.value}`}`;
     if (this.#seen.has(configuration)) return false;
     this.#seen.add(configuration);
     return true;
@@ -234,7 +243,7 @@ class Search {
 }
 
 /** The values that the response shows the key to have had. */
-function found(o: Operation): Value[] {
+function observedValues(o: Operation): Value[] {
   if (o.type === "get") return [o.value];
   if (o.type === "put") return o.previous === undefined ? [] : [o.previous];
   if (o.type === "delete") return [];

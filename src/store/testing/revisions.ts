@@ -205,16 +205,17 @@ export function checkWatch(history: readonly Change[], watch: WatchSpan): string
   const end = Math.max(last, watch.through);
   const expected = history.filter((c) => c.revision >= watch.start && c.revision <= end && watch.includes(c.key));
   const lines = (list: readonly Change[]) => list.map((c) => `${c.revision} ${formatChanges([c])}`);
-  const [missing, extra] = [lines(expected), lines(delivered)];
+  const [expectedLines, deliveredLines] = [lines(expected), lines(delivered)];
   const counts = new Map<string, number>();
-  for (const l of extra) counts.set(l, (counts.get(l) ?? 0) + 1);
-  for (const l of missing) {
+  for (const l of deliveredLines) counts.set(l, (counts.get(l) ?? 0) + 1);
+  for (const l of expectedLines) {
     const n = counts.get(l) ?? 0;
     if (n === 0) violations.push(`missed ${l}`);
     if (n > 1) violations.push(`had ${n} times ${l}`);
     counts.delete(l);
   }
   for (const l of counts.keys()) violations.push(`had ${l}, which never happened`);
-  if (violations.length === 0 && missing.join("\n") !== extra.join("\n")) violations.push("changes of one revision came out of order");
+  if (violations.length === 0 && expectedLines.join("\n") !== deliveredLines.join("\n"))
+    violations.push("changes of one revision came out of order");
   return violations;
 }

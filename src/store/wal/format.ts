@@ -105,8 +105,9 @@ export function encodeSegmentHeader(h: SegmentHeader): Uint8Array {
 const headerCrc = (bytes: Uint8Array) => crc32c(bytes, 16, SEGMENT_HEADER, crc32c(bytes, 8, 12));
 
 /** Throws an Error for a format that only a newer kubun can read. */
-export function refuseNewer(file: string, version: number, known: number): void {
-  if (version > known) throw new Error(`${file}: written by a newer version of kubun (format ${version}, this one reads up to ${known})`);
+export function refuseNewer(file: string, version: number, supportedVersion: number): void {
+  if (version > supportedVersion)
+    throw new Error(`${file}: written by a newer version of kubun (format ${version}, this one reads up to ${supportedVersion})`);
 }
 
 /** Throws CorruptFile, or an Error if a newer version wrote it. */

@@ -42,8 +42,8 @@ export function scanSegment(
   let sequence = firstFrame;
   while (at < bytes.length) {
     const header = decodeFrameHeader(bytes, at);
-    const broken = header ? checkFrame(bytes, at, header, sequence) : "frame header";
-    if (header && !broken) {
+    const damagedPart = header ? checkFrame(bytes, at, header, sequence) : "frame header";
+    if (header && !damagedPart) {
       decodeBody(file, bytes, at + FRAME_HEADER, header, visit);
       at += frameBytes(header.body);
       sequence++;
@@ -52,9 +52,13 @@ export function scanSegment(
     if (allZero(bytes, at, bytes.length)) {
       return { end: at, nextFrame: sequence, torn: false };
     }
-    const later = last ? findFrame(bytes, at, sequence) : undefined;
-    if (!last || later !== undefined || !looksTorn(bytes, at, header)) {
-      throw new CorruptFile(file, at, `checksum of the ${broken}${later === undefined ? "" : `, with a valid frame after it at ${later}`}`);
+    const nextValidFrame = last ? findFrame(bytes, at, sequence) : undefined;
+    if (!last || nextValidFrame !== undefined || !looksTorn(bytes, at, header)) {
+      throw new CorruptFile(
+        file,
+        at,
+        `checksum of the ${damagedPart}${nextValidFrame === undefined ? "" : `, with a valid frame after it at ${nextValidFrame}`}`,
+      );
     }
     return { end: at, nextFrame: sequence, torn: true };
   }

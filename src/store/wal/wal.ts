@@ -84,7 +84,7 @@ export class Wal {
   readonly #spare: SpareSegment;
   readonly #sync: (fd: number) => Promise<void>;
   readonly #synced: (milliseconds: number) => void;
-  readonly #isSynced: boolean;
+  readonly #usesFsync: boolean;
   #fd: number;
   /** The next frame's offset, and the end of the preallocated space. */
   #end: number;
@@ -97,7 +97,7 @@ export class Wal {
     this.#dir = dir;
     const disk = new DataSync();
     this.#synced = options.synced ?? (() => {});
-    this.#isSynced = !options.unsafeNoFsync;
+    this.#usesFsync = !options.unsafeNoFsync;
     this.#sync = options.sync ?? ((fd) => disk.sync(fd));
     this.#segmentBytes = options.segmentBytes ?? 16 * 1024 * 1024;
     this.#spare = new SpareSegment(dir, this.#segmentBytes);
@@ -121,7 +121,7 @@ export class Wal {
     let end = 0;
     let torn = false;
     let lastIndex = 0;
-    let ahead = false;
+    let visitedPastSnapshot = false;
     let version = FORMAT_VERSION;
     syncAndDropCache(found.at(-1)!.path);
     for (const [i, { number, path }] of found.entries()) {
@@ -153,11 +153,11 @@ export class Wal {
           lastIndex = entry.index;
           if (entry.index > options.after) {
             options.visit.entry(entry);
-            ahead = true;
-          } else if (ahead) {
+            visitedPastSnapshot = true;
+          } else if (visitedPastSnapshot) {
             // The snapshot covers this entry, but it still replaces the later ones.
             options.visit.truncate(options.after + 1);
-            ahead = false;
+            visitedPastSnapshot = false;
           }
         },
         hardState: (state) => {
@@ -178,7 +178,7 @@ export class Wal {
     this.#end = this.#reserved = end;
     // Anything after the end was never acknowledged, and must not be read as a frame later.
     ftruncateSync(this.#fd, end);
-    if (this.#isSynced) fsyncSync(this.#fd);
+    if (this.#usesFsync) fsyncSync(this.#fd);
     if (torn) {
       this.truncated = { file: current.path, offset: end };
     }
@@ -243,7 +243,7 @@ export class Wal {
     this.#ensureSpace(frameBytes(body));
     const bytes = encodeFrame(this.#nextFrame, entries, hardState);
     this.#write(bytes, this.#end);
-    if (this.#isSynced) await this.#syncData();
+    if (this.#usesFsync) await this.#syncData();
     this.#end += bytes.length;
     this.written += bytes.length;
     this.#reserved = Math.max(this.#reserved, this.#end);
@@ -251,7 +251,7 @@ export class Wal {
     if (hardState) this.#hardState = hardState;
     const last = entries.at(-1);
     if (last) this.#lastIndex = last.index;
-    if (this.#isSynced && this.#end > this.#segmentBytes / 4 && this.#segmentBytes >= MIN_SPARE_BYTES) this.#spare.prepare();
+    if (this.#usesFsync && this.#end > this.#segmentBytes / 4 && this.#segmentBytes >= MIN_SPARE_BYTES) this.#spare.prepare();
   }
 
   /** Removes the segments that hold nothing but entries up to this index. */
@@ -263,7 +263,7 @@ export class Wal {
   /** Removes the oldest segments. */
   #remove(count: number): void {
     for (const { path } of this.#segments.splice(0, count)) rmSync(path, { force: true });
-    if (count > 0 && this.#isSynced) syncDirectory(this.#dir);
+    if (count > 0 && this.#usesFsync) syncDirectory(this.#dir);
   }
 
   /** Must not be called during an append. */
@@ -310,14 +310,14 @@ export class Wal {
   #ensureSpace(bytes: number): void {
     if (this.#end + bytes > this.#segmentBytes && this.#end > 2 * SEGMENT_HEADER + 64) this.#rotate();
     if (this.#end + bytes <= this.#reserved) return;
-    let want = Math.min(Math.max(this.#end, FIRST_RESERVE), MAX_RESERVE);
-    want = Math.max(bytes, Math.min(want, this.#segmentBytes - this.#end));
+    let reserveBytes = Math.min(Math.max(this.#end, FIRST_RESERVE), MAX_RESERVE);
+    reserveBytes = Math.max(bytes, Math.min(reserveBytes, this.#segmentBytes - this.#end));
     // Reserve less if the disk is nearly full.
-    while (!reserve(this.#fd, this.#end, want)) {
-      if (want === bytes && !this.#spare.discard()) throw noSpace(this.#segments.at(-1)!.path);
-      want = Math.max(bytes, want >> 1);
+    while (!reserve(this.#fd, this.#end, reserveBytes)) {
+      if (reserveBytes === bytes && !this.#spare.discard()) throw noSpace(this.#segments.at(-1)!.path);
+      reserveBytes = Math.max(bytes, reserveBytes >> 1);
     }
-    this.#reserved = this.#end + want;
+    this.#reserved = this.#end + reserveBytes;
   }
 
   #rotate(): void {
@@ -347,9 +347,9 @@ export class Wal {
       if (!spare) reserved = this.#reserveFirst(fd, path);
       writeSync(fd, header, 0, header.length, 0);
       writeSync(fd, state, 0, state.length, header.length);
-      if (this.#isSynced) fsyncSync(fd);
+      if (this.#usesFsync) fsyncSync(fd);
       renameSync(temporary, path);
-      if (this.#isSynced) syncDirectory(this.#dir);
+      if (this.#usesFsync) syncDirectory(this.#dir);
     } catch (error) {
       if (fd >= 0) closeSync(fd);
       rmSync(temporary, { force: true });

@@ -110,8 +110,8 @@ export const mutants: readonly Mutant[] = [
     edits: [
       {
         file: "log.ts",
-        find: "const known = entries.findIndex((e) => !this.has(e));",
-        replace: "const known = entries.length > 0 && entries[0]!.index > commit ? 0 : -1;",
+        find: "const firstNew = entries.findIndex((e) => !this.has(e));",
+        replace: "const firstNew = entries.length > 0 && entries[0]!.index > commit ? 0 : -1;",
       },
     ],
   },

@@ -61,12 +61,12 @@ export class SimNetwork {
   send(packet: Packet): number | undefined {
     const { from, to } = packet.message;
     const { drop, duplicate, late } = this.conditions;
-    const repeats = packet.message.type !== "propose";
-    if (repeats && late > 0 && this.#random.chance(late)) this.#arrive(packet, this.#random.between(50, 1500));
+    const mayDuplicate = packet.message.type !== "propose";
+    if (mayDuplicate && late > 0 && this.#random.chance(late)) this.#arrive(packet, this.#random.between(50, 1500));
     if (this.isCut(from, to) || this.#random.chance(drop)) return undefined;
     const arrives = this.#transmit(this.#encodes ? this.#encoded(packet) : packet);
     // Proposals are not idempotent, and real connections do not duplicate them.
-    if (repeats && this.#random.chance(duplicate)) this.#transmit(packet);
+    if (mayDuplicate && this.#random.chance(duplicate)) this.#transmit(packet);
     return arrives;
   }
 

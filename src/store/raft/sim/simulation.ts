@@ -62,7 +62,7 @@ class Simulation {
     // Short-lived leaders produce diverging logs, especially with small messages.
     const disruptsLeaders = random.chance(0.2);
     const drift = random.pick([0.1, 0.1, 0.3]);
-    const small = disruptsLeaders || random.chance(0.5);
+    const hasSmallLimits = disruptsLeaders || random.chance(0.5);
     this.#world = {
       random,
       schedule,
@@ -74,9 +74,9 @@ class Simulation {
         maxClockDrift: drift,
         heartbeatTicks: random.pick([1, 2]),
         // Use limits that are small enough for short histories to reach.
-        maxInflight: small ? random.pick([1, 2, 4]) : 256,
-        maxMessageBytes: small ? random.pick(disruptsLeaders ? [1] : [1, 200, 1000]) : 512 * 1024,
-        maxUncommittedBytes: small ? 2000 : 1 << 28,
+        maxInflight: hasSmallLimits ? random.pick([1, 2, 4]) : 256,
+        maxMessageBytes: hasSmallLimits ? random.pick(disruptsLeaders ? [1] : [1, 200, 1000]) : 512 * 1024,
+        maxUncommittedBytes: hasSmallLimits ? 2000 : 1 << 28,
         catchUpEntries: random.pick([0, 5, 50, 5000]),
         catchUpBytes: random.pick([500, 5000, 1 << 26]),
       },
@@ -119,7 +119,7 @@ class Simulation {
     this.#faults.end(healthyNetwork);
     this.#clients.stop();
     this.#recover();
-    const best = this.#upToDate();
+    const best = this.#anyMember();
     this.#clients.check(this.#world.observer.history);
     return {
       seed: this.#seed,
@@ -162,7 +162,7 @@ class Simulation {
   /** Waits until there is a leader, and all members have caught up and respond. */
   #recover(): void {
     const deadline = this.#schedule.now + RECOVERY;
-    if (!this.#schedule.run(deadline, () => this.#settled())) throw new Violation(`progress: ${this.#stuck()}`);
+    if (!this.#schedule.run(deadline, () => this.#settled())) throw new Violation(`progress: ${this.#describeMembers()}`);
     const probed = new Set<Machine>();
     const answered = new Set<Machine>();
     // Earlier proposals may still change the membership.
@@ -174,9 +174,9 @@ class Simulation {
       }
       return this.#leader() !== undefined && this.#members().every((m) => answered.has(m));
     };
-    if (!this.#schedule.run(deadline, allAnswer)) throw new Violation(`progress: not every member answers: ${this.#stuck()}`);
-    if (!this.#schedule.run(deadline, () => this.#settled())) throw new Violation(`progress: ${this.#stuck()}`);
-    this.#compare();
+    if (!this.#schedule.run(deadline, allAnswer)) throw new Violation(`progress: not every member answers: ${this.#describeMembers()}`);
+    if (!this.#schedule.run(deadline, () => this.#settled())) throw new Violation(`progress: ${this.#describeMembers()}`);
+    this.#checkStatesMatch();
   }
 
   #members(): Machine[] {
@@ -193,20 +193,20 @@ class Simulation {
     return this.#members().every((m) => m.state.index === commit && m.raft?.status.leader === leader.id);
   }
 
-  #stuck(): string {
-    const of = (m: Machine) => {
+  #describeMembers(): string {
+    const describe = (m: Machine) => {
       const { role, term, leader } = m.raft!.status;
       return `${m.id} ${role} in term ${term} of ${leader}, commit ${m.raft!.commit} of ${m.raft!.lastIndex}, applied ${m.state.index}`;
     };
-    return this.#machines.map((m) => (m.up ? of(m) : `${m.id} down`)).join("; ");
+    return this.#machines.map((m) => (m.up ? describe(m) : `${m.id} down`)).join("; ");
   }
 
-  #upToDate(): Machine {
+  #anyMember(): Machine {
     return this.#members()[0]!;
   }
 
   /** Checks that all members have the same state. */
-  #compare(): void {
+  #checkStatesMatch(): void {
     const members = this.#members();
     const [first, ...others] = members.map((m) => dumpState(m));
     for (const [i, other] of others.entries()) {
