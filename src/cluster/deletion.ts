@@ -20,7 +20,7 @@ export interface Loss {
 /**
  * Throws UsageError for a loss that the user has not asked for.
  *
- * @param advice what to do instead. A command gives none for a loss that it prevents itself, or was told to accept
+ * @param advice the remedy to print for each kind of loss. A kind without one is not checked
  */
 export function checkDeletion({ machine, peers, volumes }: Loss, advice: Partial<Record<"peers" | "volumes", string>>): void {
   if (advice.peers && peers.length > 0)
@@ -29,7 +29,7 @@ export function checkDeletion({ machine, peers, volumes }: Loss, advice: Partial
     throw new UsageError(`${machine} holds the data of the PersistentVolumes ${volumes.join(", ")}: ${advice.volumes}`);
 }
 
-/** Throws UsageError if a start with fewer nodes would delete volumes with the others. */
+/** Throws UsageError if scaling down to `nodes` would remove a node that holds volume data. */
 export function checkFewerNodes(dir: DataDir, cluster: ClusterFile, nodes: number): void {
   for (const home of nodeHomes(dir, cluster).filter(({ index }) => index >= nodes)) {
     const path = join(home.dir, "volumes");

@@ -138,14 +138,14 @@ export async function detach({ dir, command, plan, onReady }: MainProcess, prelo
         const message = JSON.parse(line) as DetachedMessage;
         if (message.type === "step") checklist.step(message.step);
         else if (message.type !== "problem") done(message);
-        // The machines of a control plane may be started one after the other, from one script.
+        // Do not block while etcd waits for a quorum: a script may start the other machines only after this command returns.
         if (message.type === "step" && message.step.name === QUORUM_STEP && message.step.state === "waiting") done(message);
       }
     });
     void exited.then(done);
   });
   checklist.close();
-  // Otherwise the next start would mistake it for a running cluster.
+  // Wait for a failed child to exit, or the next start would mistake it for a running cluster.
   if (outcome?.type === "failed") await exited;
   child.unref();
   child.stdout!.destroy();
@@ -205,9 +205,9 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
     if (supervised) supervised.restart();
     else replaceProcess(main, progress instanceof DetachedProgress);
   });
-  const left = progress instanceof DetachedProgress ? leaveSession(stored) : Promise.resolve();
+  const leftSession = progress instanceof DetachedProgress ? leaveSession(stored) : Promise.resolve();
   // A process that is spawned earlier would stay in the login session.
-  const [, { startMachine }] = await Promise.all([left, import("./start.ts")]);
+  const [, { startMachine }] = await Promise.all([leftSession, import("./start.ts")]);
   const running = await startMachine(dir, plan, progress, interrupt.signal).catch((error: Error) => {
     if (interrupt.signal.aborted) return undefined;
     throw explainFullDisk(error, dir.path, stored.server === undefined ? "choose another --data-dir" : "");

@@ -111,9 +111,9 @@ export async function startMachine(dir: DataDir, plan: StartPlan, progress: Prog
       ? (await import("./join/worker.ts")).startWorker(dir, withSpec(before as WorkerFile, plan.spec), monitor)
       : startComponents(dir, before, plan, monitor);
   const keepsPods = hasSurvivors(before) || restartsOf(before) > 0;
-  const unit = plan.spec.runtime !== "none" ? stopAtShutdown(before, dir.path) : undefined;
+  const shutdownUnitCreated = plan.spec.runtime !== "none" ? stopAtShutdown(before, dir.path) : undefined;
   try {
-    return await startMonitored(before, progress, interrupt, (monitor) => start(monitor).finally(() => unit));
+    return await startMonitored(before, progress, interrupt, (monitor) => start(monitor).finally(() => shutdownUnitCreated));
   } catch (error) {
     if (keepsPods) throw error;
     await takeDown(dir).catch((e: unknown) => log.error(`Failed to clean up after a failed start; run ${remedy("down")}`, e));

@@ -162,11 +162,15 @@ export default componentCommand({
       for (const each of [store, ...new Set(overrides.values())]) if (!(await waitForStore(each, ended))) return 0;
       const envtest = process.env.KUBUN_ENVTEST ? (await import("./envtest/server.ts")).envtestServer(options) : undefined;
       const server = envtest?.server ?? new ApiServer(options);
-      const until = { signal: end.signal, log: logger("kube-apiserver") };
-      const [users, proxies] = [options.tls.clientCa, options.requestHeaders?.clientCa ?? ""];
-      void followCertificateFiles(o, { ...until, first: tls, use: (next) => server.useCertificate(next) });
-      void followCaBundle(o["client-ca-file"], { ...until, first: users, use: (next) => server.useClientCa(next) });
-      void followCaBundle(o["requestheader-client-ca-file"], { ...until, first: proxies, use: (next) => server.useProxyCa(next) });
+      const reloadOptions = { signal: end.signal, log: logger("kube-apiserver") };
+      const [clientCaPem, proxyCaPem] = [options.tls.clientCa, options.requestHeaders?.clientCa ?? ""];
+      void followCertificateFiles(o, { ...reloadOptions, first: tls, use: (next) => server.useCertificate(next) });
+      void followCaBundle(o["client-ca-file"], { ...reloadOptions, first: clientCaPem, use: (next) => server.useClientCa(next) });
+      void followCaBundle(o["requestheader-client-ca-file"], {
+        ...reloadOptions,
+        first: proxyCaPem,
+        use: (next) => server.useProxyCa(next),
+      });
       return await runComponent(envtest?.component ?? server);
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;

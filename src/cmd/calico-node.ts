@@ -33,11 +33,13 @@ const VNI = 4096;
 
 /** The interface that has the node's own address. */
 async function uplinkOf({ status, metadata }: coreV1.Node): Promise<string> {
-  const own = (status?.addresses ?? []).filter(({ type }) => type === "InternalIP").map(({ address }) => address);
+  const internalIps = (status?.addresses ?? []).filter(({ type }) => type === "InternalIP").map(({ address }) => address);
   const [listed] = await new IpRoute().list<ListedAddresses & { ifname: string }>("ip", ["address show"]);
-  const found = listed!.rows.find(({ addr_info }) => addr_info.some(({ local }) => own.includes(local)));
+  const found = listed!.rows.find(({ addr_info }) => addr_info.some(({ local }) => internalIps.includes(local)));
   if (found) return found.ifname;
-  throw new UsageError(`no interface has an address of node ${metadata.name} (${own.join(", ") || "none"}): choose one with --interface`);
+  throw new UsageError(
+    `no interface has an address of node ${metadata.name} (${internalIps.join(", ") || "none"}): choose one with --interface`,
+  );
 }
 
 /** Combines two components into one, which stops when either fails. */

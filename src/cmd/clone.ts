@@ -84,7 +84,7 @@ export default command({
     // The clone's process loads its code while this one copies.
     using preloaded = start && isLinux ? preloadDetached(dir, 0) : undefined;
     for (const line of await cloneInto(source, dir, { name, at })) process.stdout.write(`${line}\n`);
-    // The remaining steps belong to the user's own command.
+    // This is the re-executed process in the user namespace. Its parent starts the clone.
     if (isRootless()) return;
     if (!start) return void process.stdout.write(`Start it with ${startRemedy(dir)}. It has ${kubernetesOf(storedCluster(dir))}.\n`);
     return await up(dir, {}, { detach: true, verbosity: 0, kubeconfig: kubeconfig && resolve(kubeconfig) }, reporter, preloaded).catch(

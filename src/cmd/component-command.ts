@@ -24,11 +24,11 @@ export interface ComponentCommand<F extends FlagTable> extends Omit<Command<F>, 
 
 export function componentCommand<F extends FlagTable>({ config: kind, settings, unused, ...c }: ComponentCommand<F>): AnyCommand {
   const { run } = c as unknown as ComponentCommand<FlagTable>;
-  const own = withSettings(c.name, c.flags, settings);
+  const implementedFlags = withSettings(c.name, c.flags, settings);
   const config = kind && { ...kind, flags: { ...kind.flags, ...flagsByField(settings ?? {}) } };
   const flags: FlagTable = {
     ...unusedFlags(unused),
-    ...own,
+    ...implementedFlags,
     ...(config ? { config: configFlag(config.kind) } : {}),
     ...(config?.dropIns ? { "config-dir": configDirFlag } : {}),
     version: versionFlag,
@@ -36,27 +36,33 @@ export function componentCommand<F extends FlagTable>({ config: kind, settings, 
   return command<FlagTable>({
     ...(c as unknown as AnyCommand),
     flags,
-    async run(line, args, given) {
-      const values = { ...line };
-      const emulated = line["emulated-version"];
-      if (emulated && given.has("kubernetes-version") && emulated !== line["kubernetes-version"])
+    async run(commandLine, args, given) {
+      const values = { ...commandLine };
+      const emulated = commandLine["emulated-version"];
+      if (emulated && given.has("kubernetes-version") && emulated !== commandLine["kubernetes-version"])
         throw new UsageError("--emulated-version and --kubernetes-version differ: give only one of them");
       if (emulated) values["kubernetes-version"] = emulated;
-      if (line.version !== "false") return printKubernetesVersion(line.version as string, featuresIn(values).kubernetesVersion);
+      if (commandLine.version !== "false")
+        return printKubernetesVersion(commandLine.version as string, featuresIn(values).kubernetesVersion);
       const warnings: string[] = [];
-      if (config && (line.config || line["config-dir"])) {
-        const read = await readConfig(line.config as string | undefined, config, flags, line["config-dir"] as string | undefined);
+      if (config && (commandLine.config || commandLine["config-dir"])) {
+        const read = await readConfig(
+          commandLine.config as string | undefined,
+          config,
+          flags,
+          commandLine["config-dir"] as string | undefined,
+        );
         warnings.push(...read.warnings);
         const fromFile = [...read.values]
           .filter(([name]) => !given.has(name) || flags[name]!.mergesWithConfig)
           .map(([name, text]) => `--${name}=${text}`);
-        Object.assign(values, overlay(flags, { values: line, given }, parseFlags({ name: c.name, flags }, fromFile)).values);
+        Object.assign(values, overlay(flags, { values: commandLine, given }, parseFlags({ name: c.name, flags }, fromFile)).values);
       }
-      if ("feature-gates" in own) warnings.push(...(await gateWarnings([c.name], featuresIn(values))));
+      if ("feature-gates" in implementedFlags) warnings.push(...(await gateWarnings([c.name], featuresIn(values))));
       warnings.push(...checkUnused(unused, (name) => values[name]));
       const name = c.name === "kubelet" ? c.name : `kube-${c.name}`;
       for (const warning of warnings) logger(name).warn(warning);
-      return run(values, args, given, flagValues(own, values));
+      return run(values, args, given, flagValues(implementedFlags, values));
     },
   });
 }

@@ -84,7 +84,7 @@ export default command({
         ...settingsOf(runtimeOptions, o),
         cgroupParent: o["cgroup-parent"] || `/kubun-${clusterId}`,
         ociRuntime: o["oci-runtime"],
-        // Undo what was actually done, whatever the flags say now.
+        // Cleanup uses the stored settings of the last start, which may differ from the current flags.
         ...(o.cleanup ? stored : {}),
         clusterId,
       });

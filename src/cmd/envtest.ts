@@ -43,8 +43,8 @@ export default command({
     const version = given.has("kubernetes-version") ? flag : (environmentVersion() ?? flag);
     const scripts = Object.entries(scriptsOf(version, mode));
     // Each copy of kubun has its own directory, so that projects do not affect each other.
-    const copy = createHash("sha256").update(launcher()).digest("hex").slice(0, 8);
-    const dir = resolve(chosenDir ?? join(cacheDir(invokingHome()), "envtest", `${version}-${mode}-${copy}`));
+    const launcherHash = createHash("sha256").update(launcher()).digest("hex").slice(0, 8);
+    const dir = resolve(chosenDir ?? join(cacheDir(invokingHome()), "envtest", `${version}-${mode}-${launcherHash}`));
     const foreign = scripts.find(([name]) => readText(join(dir, name))?.startsWith(HEADER) === false);
     if (foreign) throw new UsageError(`${join(dir, foreign[0])} exists and was not written by kubun: choose another --dir`);
     makeDirectories(dir, sudoUser());

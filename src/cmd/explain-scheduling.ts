@@ -16,7 +16,7 @@ import { command, optionalText, UsageError } from "./model/flags.ts";
 import { clusterConfig, output } from "./model/shared-flags.ts";
 
 /** Returns the pod in a file, or a workload's pod template, as the API server would admit it. */
-async function fromFile(api: ApiTransport, file: string, given: string | undefined, fallback: string): Promise<coreV1.Pod> {
+async function fromFile(api: ApiTransport, file: string, objectName: string | undefined, defaultNamespace: string): Promise<coreV1.Pod> {
   const invalid = (why: string) => new UsageError(`-f ${file}: ${why}`);
   let documents: { kind?: string; metadata?: coreV1.Pod["metadata"]; spec?: { template?: coreV1.PodTemplateSpec; jobTemplate?: never } }[];
   try {
@@ -26,10 +26,10 @@ async function fromFile(api: ApiTransport, file: string, given: string | undefin
     throw invalid((error as Error).message);
   }
   const isPod = (d: (typeof documents)[number]) => d?.kind === "Pod" || d?.spec?.template !== undefined;
-  const found = documents.find((d) => isPod(d) && (given === undefined || d.metadata?.name === given));
-  if (!found) throw invalid(`it contains no pod${given === undefined ? "" : ` or workload ${given}`}`);
+  const found = documents.find((d) => isPod(d) && (objectName === undefined || d.metadata?.name === objectName));
+  if (!found) throw invalid(`it contains no pod${objectName === undefined ? "" : ` or workload ${objectName}`}`);
   const { metadata, spec } = found.kind === "Pod" ? (found as coreV1.Pod) : found.spec!.template!;
-  const { name = "pod", namespace = fallback } = found.metadata ?? {};
+  const { name = "pod", namespace = defaultNamespace } = found.metadata ?? {};
   // This is a dry run: the API server only applies defaults and admission.
   const { name: _, resourceVersion: __, uid: ___, ...rest } = metadata ?? {};
   const dryRunPod = { apiVersion: "v1", kind: "Pod", metadata: { ...rest, generateName: `${name}-`, namespace }, spec };
@@ -46,14 +46,14 @@ function formatExplanation(e: Explanation): string {
       ? `fits none of ${e.nodes.length} nodes`
       : `fits ${feasible.length} of ${e.nodes.length} nodes; the best is ${ties.slice(0, 3).join(" or ")}${ties.length > 3 ? ` or one of ${ties.length - 3} more` : ""}`;
   const plugins = Object.keys(e.weights);
-  const heads = plugins.map((name) => `${name}${e.weights[name] === 1 ? "" : ` ×${e.weights[name]}`}`);
+  const headings = plugins.map((name) => `${name}${e.weights[name] === 1 ? "" : ` ×${e.weights[name]}`}`);
   const rows = e.nodes.map((n) => [
     n.current ? `${n.name} (current)` : n.name,
     String(n.total ?? "-"),
     ...plugins.map((plugin) => String(n.scores[plugin] ?? "-")),
     n.refused.map((r) => `${r.plugin}: ${r.reason}`).join("; "),
   ]);
-  return `${e.pod}: ${summary}\n\n${columns([["NODE", "SCORE", ...heads, "REJECTED BY"], ...rows])}\n`;
+  return `${e.pod}: ${summary}\n\n${columns([["NODE", "SCORE", ...headings, "REJECTED BY"], ...rows])}\n`;
 }
 
 export default command({

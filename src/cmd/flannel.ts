@@ -76,8 +76,8 @@ type Options = FlagValues<typeof flags>;
 const variableOf = (flag: string) => `FLANNELD_${flag.toUpperCase().replaceAll("-", "_")}`;
 
 /** Returns flag values from FLANNELD_ variables, for flags that are not on the command line. Empty variables are ignored. */
-function fromEnvironment(line: Options, given: ReadonlySet<string>, env: NodeJS.ProcessEnv): Options {
-  const values: Record<string, unknown> = { ...line };
+function fromEnvironment(commandLine: Options, given: ReadonlySet<string>, env: NodeJS.ProcessEnv): Options {
+  const values: Record<string, unknown> = { ...commandLine };
   for (const [name, flag] of Object.entries({ ...flagsOf(settings), ...flags } as FlagTable)) {
     const fromEnv = env[variableOf(name)];
     if (!fromEnv || given.has(name)) continue;
@@ -134,12 +134,12 @@ export default command({
   ],
   flags,
   settings,
-  async run(line, _, given) {
-    if (line.version) {
+  async run(commandLine, _, given) {
+    if (commandLine.version) {
       process.stdout.write(`v${FLANNEL_VERSION}\n`);
       return 0;
     }
-    const o = fromEnvironment(line, given, process.env);
+    const o = fromEnvironment(commandLine, given, process.env);
     setVerbosity(o.v);
     const log = logger("flannel");
     for (const warning of checkUnused(unused, (name) => (o as Record<string, unknown>)[name])) log.warn(warning);

@@ -78,15 +78,15 @@ export async function servingCertificate(flags: CertificateFlags, name: string, 
   if (!dir) return selfSigned(name);
   const files = { cert: join(dir, `${pair}.crt`), key: join(dir, `${pair}.key`) };
   if (existsSync(files.cert) && existsSync(files.key)) return { cert: read("cert-dir", files.cert), key: read("cert-dir", files.key) };
-  const made = selfSigned(name);
+  const generated = selfSigned(name);
   try {
     mkdirSync(dir, { recursive: true });
-    writeDurable(files.key, made.key, 0o600);
-    writeDurable(files.cert, made.cert);
+    writeDurable(files.key, generated.key, 0o600);
+    writeDurable(files.cert, generated.cert);
   } catch (error) {
     throw new UsageError(`--cert-dir ${dir}: ${(error as Error).message}`);
   }
-  return made;
+  return generated;
 }
 
 function read(flag: string, file: string): string {

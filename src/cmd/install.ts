@@ -30,7 +30,7 @@ import { adoptedCluster, checkService } from "./up/service.ts";
 
 /** Default flags that put a service's data in its own directory, which is removed with the service. */
 const defaultsOf = (name: string, root: string): Record<string, string> => {
-  // The service itself is not started by sudo. Another root file system has other users.
+  // Save the sudo user as --owner, because the service has no SUDO_UID. With --root, this machine's UIDs do not apply.
   const user = root === "" ? sudoUser() : undefined;
   const owner: Record<string, string> = user ? { owner: `${user.uid}:${user.gid}` } : {};
   if (name === "up")
@@ -45,7 +45,7 @@ interface ServiceCommand {
 }
 
 /** Splits these words into the command and its flags. */
-function split(words: readonly string[]): ServiceCommand {
+function parseServiceCommand(words: readonly string[]): ServiceCommand {
   for (const length of [2, 1]) {
     const service = services.find(({ name }) => name === shortName(words.slice(0, length).join(" ")));
     // A settings file has only flags.
@@ -137,16 +137,17 @@ export default command({
   maxArguments: Number.POSITIVE_INFINITY,
   forwardsArguments: true,
   words: () => services.map(({ name }) => displayName(name)).filter((name) => !name.includes(" ")),
-  async run({ root, init: wanted, start }, words) {
+  async run({ root, init: initName, start }, words) {
     if (root === "" && process.getuid?.() !== 0) throw needsRoot("managing services needs root");
     // Other users have to reach the program, and the owner the kubeconfig.
     setDefaultUmask();
-    const init = wanted === "auto" ? runningInit() : inits[wanted];
-    const before = installed(services, root, init.file);
-    const requested = words.length > 0 ? split(words) : before.length === 0 ? split(["up"]) : undefined;
+    const init = initName === "auto" ? runningInit() : inits[initName];
+    const installedServices = installed(services, root, init.file);
+    const requested =
+      words.length > 0 ? parseServiceCommand(words) : installedServices.length === 0 ? parseServiceCommand(["up"]) : undefined;
     if (requested) checkUnit(root, init, requested.service);
     const units: Unit[] = [];
-    for (const service of services.filter((each) => before.includes(each) || each === requested?.service)) {
+    for (const service of services.filter((each) => installedServices.includes(each) || each === requested?.service)) {
       const settings = service === requested?.service ? await newSettings(root, requested) : undefined;
       const isChanged = !requested || settings !== undefined || process.execPath !== PROGRAM;
       units.push(await planUnit(root, service, settings, root === "" && start && isChanged));

@@ -15,7 +15,7 @@ import { command } from "./model/flags.ts";
 /** The value of KUBECONFIG that selects the cluster. Unlike --context, it also reaches kubectl's plugins. */
 async function kubeconfigList({ dir, cluster }: Awaited<ReturnType<typeof findCluster>>): Promise<string> {
   const { file, context } = await readableKubeconfig(dir, cluster);
-  // The link that `up` leaves for a path that KUBECONFIG can't hold.
+  // KUBECONFIG is split at colons, so for a path with one, use the symlink that `up` created in the run directory.
   const path = file.includes(":") ? join(cluster.runDir, "kubeconfig") : file;
   if ((await currentContext([file]))?.name === context) return path;
   const selector = join(cacheDir(), `context-${cluster.id}.json`);
@@ -31,9 +31,9 @@ async function kubeconfigList({ dir, cluster }: Awaited<ReturnType<typeof findCl
 
 /** Whether the arguments choose a cluster themselves, or need none. */
 function needsNoCluster(args: readonly string[]): boolean {
-  const own = args.includes("--") ? args.slice(0, args.indexOf("--")) : args;
+  const kubectlArgs = args.includes("--") ? args.slice(0, args.indexOf("--")) : args;
   const isLocal = ["help", "completion", "options", "kustomize", "plugin"].includes(args[0] ?? "help");
-  return isLocal || own.some((arg) => /^(--(kubeconfig|context|client|help)(=|$)|-h$)/.test(arg));
+  return isLocal || kubectlArgs.some((arg) => /^(--(kubeconfig|context|client|help)(=|$)|-h$)/.test(arg));
 }
 
 /** `kubectl config` works on the user's files. Only for an unnamed cluster, which is not in them, does it edit the cluster's own. */
@@ -49,9 +49,9 @@ async function select(choice: ClusterChoice, args: readonly string[]): Promise<{
   const isImplicit = (choice.name ?? choice["data-dir"]) === undefined;
   const editsContexts = isImplicit && (await isAboutUserConfig(args));
   const found = editsContexts || (isImplicit && needsNoCluster(args)) ? undefined : await findCluster(choice);
-  const follows = editsContexts || (isImplicit && found && (await isCurrentCluster(found.dir, found.cluster)));
+  const usesUserKubeconfig = editsContexts || (isImplicit && found && (await isCurrentCluster(found.dir, found.cluster)));
   // Under sudo, kubectl alone would read root's file.
-  const selection = follows
+  const selection = usesUserKubeconfig
     ? { KUBECONFIG: userKubeconfigs().join(":") || process.env.KUBECONFIG }
     : found && { KUBECONFIG: await kubeconfigList(found) };
   return { version: releaseOf(versionOf(found?.cluster)), env: { ...process.env, ...selection } };

@@ -31,10 +31,10 @@ function groupOf([first = "", ...rest]: readonly string[]): string[] {
 
 /** Lists a group's commands. Throws where anything but --help follows the group's name. */
 function overviewOf(group: readonly string[], rest: readonly string[]): number {
-  const asked = group.length > 0 && (rest[0] === "--help" || rest[0] === "-h");
-  if (rest.length > 0 && !asked) throw unknownCommand(group, rest);
+  const isHelpRequested = group.length > 0 && (rest[0] === "--help" || rest[0] === "-h");
+  if (rest.length > 0 && !isHelpRequested) throw unknownCommand(group, rest);
   process.stdout.write(fullOverview(terminalWidth(), [{ title: "Commands", rows: commandsInGroup(group) }]));
-  return asked ? 0 : 2;
+  return isHelpRequested ? 0 : 2;
 }
 
 async function printVersions(): Promise<number> {

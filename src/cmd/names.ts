@@ -19,7 +19,7 @@ const links: Record<string, string> = { ...aliases, kind: "kind", calico: "calic
 /** The names under which projects keep their own copy of kind: kind-v0.32.0, kind_0.32.0, kind-linux-amd64. */
 const KIND_DOWNLOAD = /^kind[-_@](v?\d|linux).*/;
 
-function longest(words: readonly string[]): Row | undefined {
+function longestMatch(words: readonly string[]): Row | undefined {
   for (let n = Math.min(words.length, 3); n > 0; n--) {
     const row = commands.find((c) => namesOf(c).includes(words.slice(0, n).join(" ")));
     if (row) return row;
@@ -29,7 +29,7 @@ function longest(words: readonly string[]): Row | undefined {
 
 /** The command with the longest name that the words begin with. */
 export const commandOf = (words: readonly string[]): Row | undefined =>
-  longest(words) ?? longest([aliases[words[0] ?? ""] ?? "", ...words.slice(1)]);
+  longestMatch(words) ?? longestMatch([aliases[words[0] ?? ""] ?? "", ...words.slice(1)]);
 
 /** "image --data-dir DIR list" is "image list --data-dir DIR". */
 function subcommandFirst(words: string[]): string[] {

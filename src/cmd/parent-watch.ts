@@ -48,19 +48,19 @@ function raise(signal: StopSignal): void {
  */
 export function exitWithParent(): (code: number) => void {
   const ancestors = findAncestors();
-  let ended: { by: StopSignal; at: number } | undefined;
-  const listen = (signal: StopSignal, as: StopSignal = signal) => {
+  let firstSignal: { by: StopSignal; at: number } | undefined;
+  const listen = (signal: StopSignal, treatAs: StopSignal = signal) => {
     const handler = () => {
-      if (ended && performance.now() - ended.at < DUPLICATE_SIGNAL_WINDOW) return;
-      ended ??= { by: signal, at: performance.now() };
-      const handled = process.listeners(as).some((listener) => !ours.has(listener));
+      if (firstSignal && performance.now() - firstSignal.at < DUPLICATE_SIGNAL_WINDOW) return;
+      firstSignal ??= { by: signal, at: performance.now() };
+      const handled = process.listeners(treatAs).some((listener) => !ownHandlers.has(listener));
       if (!handled) raise(signal);
-      else if (as !== signal) process.emit(as, as);
+      else if (treatAs !== signal) process.emit(treatAs, treatAs);
     };
-    ours.add(handler);
+    ownHandlers.add(handler);
     process.on(signal, handler);
   };
-  const ours = new Set<unknown>();
+  const ownHandlers = new Set<unknown>();
   if (!ignoresHangup()) listen("SIGHUP", "SIGTERM");
   if (ancestors.length > 0) {
     listen("SIGINT");
@@ -72,5 +72,5 @@ export function exitWithParent(): (code: number) => void {
     }, INTERVAL);
     timer.unref();
   }
-  return (code) => (ended && code === 0 ? raise(ended.by) : process.exit(code));
+  return (code) => (firstSignal && code === 0 ? raise(firstSignal.by) : process.exit(code));
 }

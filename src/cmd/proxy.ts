@@ -73,15 +73,15 @@ export default componentCommand({
         : {}),
     });
     const notReady = () => proxy.notReady();
-    const at = (flag: "metrics-bind-address" | "healthz-bind-address") => ({ flag, ...hostAndPort(o[flag]) });
-    const served = [
-      serveHealth({ ...at("metrics-bind-address"), notReady, answer: (request) => answerStatus(proxy, request) }),
-      serveHealth({ ...at("healthz-bind-address"), notReady, answer: (request) => answerHealth(proxy, request) }),
+    const addressOf = (flag: "metrics-bind-address" | "healthz-bind-address") => ({ flag, ...hostAndPort(o[flag]) });
+    const servers = [
+      serveHealth({ ...addressOf("metrics-bind-address"), notReady, answer: (request) => answerStatus(proxy, request) }),
+      serveHealth({ ...addressOf("healthz-bind-address"), notReady, answer: (request) => answerHealth(proxy, request) }),
     ];
     try {
       return await runComponent(proxy);
     } finally {
-      await Promise.all(served.map((s) => s.stop()));
+      await Promise.all(servers.map((s) => s.stop()));
     }
   },
 });

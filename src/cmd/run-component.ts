@@ -12,13 +12,13 @@ export function untilSignal(): Promise<void> {
   });
 }
 
-/** Runs the component until a signal ends it, or until `also` does. */
-export async function runComponent(component: Component, also: Promise<unknown> = new Promise(() => {})): Promise<number> {
+/** Runs the component until a signal ends it, or until `stopWhen` settles. */
+export async function runComponent(component: Component, stopWhen: Promise<unknown> = new Promise(() => {})): Promise<number> {
   const signal = untilSignal();
   await startFetch();
   try {
-    await Promise.race([component.start().then(() => notify("READY=1")), signal, also]);
-    await Promise.race([signal, also]);
+    await Promise.race([component.start().then(() => notify("READY=1")), signal, stopWhen]);
+    await Promise.race([signal, stopWhen]);
   } finally {
     await component.stop();
   }

@@ -41,14 +41,14 @@ By default the cluster has one simulated node, and needs neither root nor Linux.
     const [file = name, ...rest] = user ? [...becomeUser(user), program, ...args] : [name, ...args];
     const path = user ? findProgram(file) : program;
     if (typeof path === "number") return path;
-    const written = process.argv.slice(3);
-    const underSudo = ["run", ...(values["as-user"] ? [] : ["--as-user"]), ...written];
+    const rawArgs = process.argv.slice(3);
+    const underSudo = ["run", ...(values["as-user"] ? [] : ["--as-user"]), ...rawArgs];
     const artifacts = values["keep-on-failure"];
     // `given` is not used, because it has a flag file's flags in place of --config.
-    const hasTopology = values.from !== undefined || written.slice(0, -args.length - 1).some((word) => /^--config(=|$)/.test(word));
-    const request = await withRequest({ values, given }, async (asked) => {
+    const hasTopology = values.from !== undefined || rawArgs.slice(0, -args.length - 1).some((word) => /^--config(=|$)/.test(word));
+    const request = await withRequest({ values, given }, async (requested) => {
       // A file from `kubun config` has the port of a cluster that may be running.
-      const all = withRunDefaults(given.has("port") ? asked : { ...asked, port: 0 }, hasTopology);
+      const all = withRunDefaults(given.has("port") ? requested : { ...requested, port: 0 }, hasTopology);
       // Validate the spec in this process, where an error can name the line of the file.
       if (values.from === undefined)
         resolveSpec(undefined, withEnvironmentVersion(all), { path: "", state: "stopped", nodeName: nodeNameOf() });

@@ -50,13 +50,13 @@ export async function serveSecurePort(
     o["authentication-kubeconfig"] ||
     o["authorization-kubeconfig"] ||
     given.has("authorization-always-allow-paths");
-  const open = [...settings.authorizationAlwaysAllowPaths, ...(isRestricted ? [] : ["/metrics", "/metrics/slis"])];
+  const publicPaths = [...settings.authorizationAlwaysAllowPaths, ...(isRestricted ? [] : ["/metrics", "/metrics/slis"])];
   const server = new MetricsPort({
     ...served,
     name,
     hosts: [host],
     port,
-    settings: { ...settings, authorizationAlwaysAllowPaths: open },
+    settings: { ...settings, authorizationAlwaysAllowPaths: publicPaths },
     serving: { current: await servingCertificate(o, name, name), onRenewed() {} },
     clientCa: "",
     transport: await transportOf(o["authorization-kubeconfig"]),

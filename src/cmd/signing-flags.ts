@@ -47,26 +47,26 @@ function caLoader(o: Readonly<Record<Name, string>>, prefix: "" | `${Kind}-`): (
   if (!o[certFlag] || !o[keyFlag]) throw new UsageError(`--${certFlag} and --${keyFlag} must be set together`);
   const pair = () => ({ cert: read(certFlag, o[certFlag]), key: read(keyFlag, o[keyFlag]) });
   const { cert, key } = pair();
-  let fits: boolean;
+  let keyMatches: boolean;
   try {
-    fits = new X509Certificate(cert).checkPrivateKey(createPrivateKey(key));
+    keyMatches = new X509Certificate(cert).checkPrivateKey(createPrivateKey(key));
   } catch (error) {
     throw new UsageError(`--${certFlag} and --${keyFlag} must be a PEM certificate and its private key: ${(error as Error).message}`);
   }
-  if (!fits) throw new UsageError(`--${keyFlag}: ${o[keyFlag]} is not the key of ${o[certFlag]}`);
+  if (!keyMatches) throw new UsageError(`--${keyFlag}: ${o[keyFlag]} is not the key of ${o[certFlag]}`);
   return pair;
 }
 
 /** Looks up a signer's CA, rereading the files each time because they may be replaced. Undefined if no CA is set. */
 export function signerCaLookup(o: Readonly<Record<Name, string>>): ManagerSettings["signingCaOf"] {
-  const general = caLoader(o, "");
-  const own = new Map<string, () => KeyPair>();
+  const defaultLoader = caLoader(o, "");
+  const loadersBySigner = new Map<string, () => KeyPair>();
   for (const kind of kinds) {
     const pair = caLoader(o, `${kind}-`);
-    if (pair) own.set(signers[kind], pair);
+    if (pair) loadersBySigner.set(signers[kind], pair);
   }
-  if (general && own.size)
+  if (defaultLoader && loadersBySigner.size)
     throw new UsageError("--cluster-signing-cert-file applies to all signers and cannot be combined with per-signer files");
-  if (general) return general;
-  return own.size ? (signer) => own.get(signer)?.() : undefined;
+  if (defaultLoader) return defaultLoader;
+  return loadersBySigner.size ? (signer) => loadersBySigner.get(signer)?.() : undefined;
 }

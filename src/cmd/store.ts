@@ -54,20 +54,20 @@ export default command({
       throw new UsageError(`--listen-metrics-urls ${http.map((u) => u.url).join(",")}: ${(error as Error).message}`);
     }
     for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => end(undefined));
-    const waiting = setTimeout(
+    const leaderWarningTimer = setTimeout(
       () => log.warn("Waiting for the etcd cluster to elect a leader", { name: options.name }),
       LEADER_WARNING_DELAY,
     );
     if (await Promise.race([store.joined, ended.then(() => false)])) {
-      const secure = clients.some((u) => u.secure) ? {} : { insecure: true };
-      log.info("Ready to serve client requests", { name: options.name, urls: store.urls.join(","), ...secure });
+      const insecureField = clients.some((u) => u.secure) ? {} : { insecure: true };
+      log.info("Ready to serve client requests", { name: options.name, urls: store.urls.join(","), ...insecureField });
       notify("READY=1");
     }
-    clearTimeout(waiting);
-    const broken = await ended;
+    clearTimeout(leaderWarningTimer);
+    const fatalError = await ended;
     await Promise.all(servers.map((s) => s.stop()));
     await store.stop();
-    if (broken) throw broken;
+    if (fatalError) throw fatalError;
   },
 });
 

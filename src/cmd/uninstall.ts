@@ -24,22 +24,22 @@ import { services } from "./services.ts";
 
 /** Deletes a service's data. Returns what is left, and why. */
 async function removeData(root: string, name: string): Promise<string[]> {
-  const left: string[] = [];
+  const leftovers: string[] = [];
   if (hasDataDir.includes(name)) {
     const dir = new DataDir(await installedDataDir(root, name));
     const cluster = dir.read();
     if (cluster) {
       process.stdout.write(`deleting the ${cluster.worker ? "node" : "cluster"} in ${dir.path}\n`);
-      if (cluster.worker && root === "") left.push(...(await (await import("../cluster/join/leave.ts")).tryDeregister(dir)));
+      if (cluster.worker && root === "") leftovers.push(...(await (await import("../cluster/join/leave.ts")).tryDeregister(dir)));
       const backups = readBackupRecord(dir);
-      if (backups?.lastSuccess) left.push(`the scheduled backups in ${backups.to} were kept`);
-      left.push(...(await removeFromKubeconfigs(dir)));
-      left.push(...(await dir.purge()).map((file) => `${dir.file(file)} does not belong to the cluster and was kept`));
+      if (backups?.lastSuccess) leftovers.push(`the scheduled backups in ${backups.to} were kept`);
+      leftovers.push(...(await removeFromKubeconfigs(dir)));
+      leftovers.push(...(await dir.purge()).map((file) => `${dir.file(file)} does not belong to the cluster and was kept`));
     }
     removeEmpty(at(root, workingDirOf(name)));
   } else await removeTree(at(root, workingDirOf(name)));
   removeEmpty(at(root, SYSTEM_STATE_DIR));
-  return left;
+  return leftovers;
 }
 
 async function checkData(dir: DataDir): Promise<void> {
@@ -102,7 +102,7 @@ export default command({
     if (root === "" && !o["keep-data"])
       for (const name of names) if (hasDataDir.includes(name)) await checkData(new DataDir(await installedDataDir(root, name)));
     const progress = new Checklist();
-    const left: string[] = [];
+    const leftovers: string[] = [];
     for (const name of names)
       await progress.run(unitOf(name), async () => {
         if (root === "") {
@@ -112,14 +112,14 @@ export default command({
         }
         removeUnit(root, init, name);
         if (o["keep-data"]) return;
-        left.push(...(await removeData(root, name)));
+        leftovers.push(...(await removeData(root, name)));
         rmSync(at(root, settingsOf(name)), { force: true });
       });
     progress.close();
     if (root === "") init.reload();
     if (names.length === installedNames.length) removeProgram(root);
     removeEmpty(at(root, SETTINGS));
-    for (const line of left) process.stdout.write(`${line}\n`);
+    for (const line of leftovers) process.stdout.write(`${line}\n`);
     process.stdout.write(names.length > 0 ? `uninstalled: ${names.map(unitOf).join(", ")}\n` : "nothing is installed\n");
   },
 });

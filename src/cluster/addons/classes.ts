@@ -1,5 +1,5 @@
 // The default StorageClass, and the RuntimeClass of pods without an image. Each is
-// created once: what a user changes or deletes afterwards stays that way.
+// created once: it is not restored if a user edits or deletes it.
 import type { ApiTransport } from "../../client/transport.ts";
 import { PROVISIONER } from "../../provisioner/settings.ts";
 import { type AddonObject, createIfMissing, dnsSliceTarget, find, kubeSystem } from "./objects.ts";

@@ -13,15 +13,15 @@ import { type AddonObject, type Body, createIfMissing, dnsSliceTarget, find } fr
 
 const dnsLabels = { "k8s-app": DNS, "kubernetes.io/cluster-service": "true", "kubernetes.io/name": "CoreDNS" };
 
-const inSystem = { namespace: "kube-system", name: DNS };
-const serviceTarget = { group: "", version: "v1", resource: "services", ...inSystem };
+const serviceRef = { namespace: "kube-system", name: DNS };
+const serviceTarget = { group: "", version: "v1", resource: "services", ...serviceRef };
 
 const dnsService = (clusterIP: string): AddonObject => ({
   target: serviceTarget,
   object: {
     apiVersion: "v1",
     kind: "Service",
-    metadata: { ...inSystem, labels: dnsLabels },
+    metadata: { ...serviceRef, labels: dnsLabels },
     // No selector: the DNS server is a process of the node, not a pod.
     spec: { clusterIP, ports: dnsPorts(53) },
   },

@@ -22,7 +22,7 @@ export async function startGateway(context: PlaneContext, nodeIp: string, overri
     runDir: cluster.runDir,
     verbosity,
     transport: api,
-    // Only port mappings lead to isolated nodes.
+    // Isolated nodes are reachable from the host only through their port mappings.
     hostPorts: cluster.isolateNodes ? undefined : context.hostPorts,
     settings: { ...settings, advertiseAddress: nodeIp, nodeName: nodeName(cluster, 0) },
     credentials: () =>
@@ -52,8 +52,11 @@ export async function startJoinedGateway(context: PlaneContext): Promise<void> {
   await startGateway(context, (await bridgeAddress(context)) ?? firstNodeAddress(cluster), { ingressAddress, gatewayApi: false });
 }
 
-async function removeClass(api: ApiTransport, of: Collection<{ spec?: { controller?: string; controllerName?: string } }>): Promise<void> {
-  const classes = resource(api, of);
+async function removeClass(
+  api: ApiTransport,
+  collection: Collection<{ spec?: { controller?: string; controllerName?: string } }>,
+): Promise<void> {
+  const classes = resource(api, collection);
   try {
     const { spec } = await classes.get(CLASS_NAME);
     if ((spec?.controller ?? spec?.controllerName) === CONTROLLER) await classes.delete(CLASS_NAME);

@@ -32,12 +32,12 @@ export async function startImageSync(context: PlaneContext): Promise<void> {
 
 /** The port is part of the images' names, so it stays the same over restarts. */
 async function portOf({ dir, cluster, hostPorts }: PlaneContext): Promise<number> {
-  const kept = cluster.registryPort || Number(readText(dir.file("registry/port")) ?? 0);
-  const taken = new Set(listeners().map(({ port }) => port));
-  let port = kept || FIRST_PORT;
-  const isPublished = async () => (await hostPorts?.publishPort("registry", port, "127.0.0.1", ["127.0.0.1"])) ?? true;
-  while (!kept && (taken.has(port) || !(await isPublished()))) port++;
-  if (!(await isPublished())) throw new SpecError(`the registry's port ${port} is in use: choose another port with {registry.port}`);
+  const fixedPort = cluster.registryPort || Number(readText(dir.file("registry/port")) ?? 0);
+  const portsInUse = new Set(listeners().map(({ port }) => port));
+  let port = fixedPort || FIRST_PORT;
+  const tryPublish = async () => (await hostPorts?.publishPort("registry", port, "127.0.0.1", ["127.0.0.1"])) ?? true;
+  while (!fixedPort && (portsInUse.has(port) || !(await tryPublish()))) port++;
+  if (!(await tryPublish())) throw new SpecError(`the registry's port ${port} is in use: choose another port with {registry.port}`);
   mkdirSync(dir.file("registry"), { recursive: true, mode: 0o700 });
   return port;
 }

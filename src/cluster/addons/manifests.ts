@@ -24,7 +24,7 @@ const RETRY_SCANS = 3;
 const START_TIMEOUT = 10_000;
 
 /** The apply order: dependencies first. Webhooks come last, because their pods may be among the objects. */
-const ranks: Readonly<Record<string, number>> = {
+const applyOrder: Readonly<Record<string, number>> = {
   CustomResourceDefinition: -2,
   Namespace: -2,
   ServiceAccount: -1,
@@ -64,7 +64,7 @@ export class Manifests implements Component {
   /** Resolves after the first pass, also if it had errors. */
   async start(): Promise<void> {
     const first = this.sync(true);
-    void first.then(() => this.#follow());
+    void first.then(() => this.#scanLoop());
     await waitAtMost(first, START_TIMEOUT, this.#clock);
   }
 
@@ -83,7 +83,7 @@ export class Manifests implements Component {
     const due = [...this.#files.values()].flatMap(({ pending }) =>
       [...pending].filter(([, refusal]) => retries || refusal === undefined).map(([object]) => ({ object, pending })),
     );
-    for (const { object, pending } of due.sort((a, b) => (ranks[a.object.kind!] ?? 0) - (ranks[b.object.kind!] ?? 0))) {
+    for (const { object, pending } of due.sort((a, b) => (applyOrder[a.object.kind!] ?? 0) - (applyOrder[b.object.kind!] ?? 0))) {
       if (this.#stopped.signal.aborted) return;
       try {
         await applyManifests(this.#api, object, { fieldManager: FIELD_MANAGER });
@@ -97,7 +97,7 @@ export class Manifests implements Component {
     this.#logged = new Set(problems);
   }
 
-  async #follow(): Promise<void> {
+  async #scanLoop(): Promise<void> {
     const { signal } = this.#stopped;
     for (let scan = 1; ; scan++) {
       await wait(this.#clock, SCAN_INTERVAL, signal);

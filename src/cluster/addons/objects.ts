@@ -37,8 +37,8 @@ export async function createIfMissing(api: ApiTransport, { target, object }: Add
 export const kubeSystem: NamedTarget = { group: "", version: "v1", resource: "namespaces", name: "kube-system" };
 
 /**
- * Does `work` once in the life of `holder`, which gets an annotation afterwards. What a user
- * changes or deletes later stays that way. `work` must be idempotent.
+ * Runs `work` unless `holder` has the annotation, and then sets it. Objects that a user edits or
+ * deletes later are therefore not restored. `work` must be idempotent.
  */
 export async function once(api: ApiTransport, holder: NamedTarget, annotation: string, work: () => Promise<unknown>): Promise<void> {
   if ((await api.get(holder)).metadata.annotations?.[annotation] === "true") return;

@@ -57,7 +57,7 @@ export function copyOf(original: ClusterFile, name: string | undefined, note: (l
 }
 
 /** The same prefix length in a random unique local network (RFC 4193). */
-function otherV6(cidr: string): string {
+function randomUlaCidr(cidr: string): string {
   const network = parseNetwork(cidr);
   const global = BigInt(`0xfd${randomBytes(5).toString("hex")}`);
   return formatNetwork({ ...network, base: (global << 80n) | (network.base & ((1n << 80n) - 1n)) });
@@ -66,32 +66,34 @@ function otherV6(cidr: string): string {
 /** Returns the cluster's CIDRs, replacing those that are now in use on this machine. */
 function freeNetworks(
   cluster: ClusterFile,
-  given: Partial<Record<(typeof kinds)[number], string>>,
+  fromFlags: Partial<Record<(typeof kinds)[number], string>>,
   reserved: readonly Neighbour[],
 ): Networks {
   const claims = [...machineClaims(undefined), ...claimsOfNeighbours(reserved)];
   const nodePodCidrs = Array.from({ length: cluster.nodes ?? 1 }, (_, i) => podCidrOf(cluster.podCidr, i));
-  const own = { podCidr: given.podCidr ?? cluster.podCidr, serviceCidr: given.serviceCidr ?? cluster.serviceCidr };
-  let primary = own;
+  const preferred = { podCidr: fromFlags.podCidr ?? cluster.podCidr, serviceCidr: fromFlags.serviceCidr ?? cluster.serviceCidr };
+  let primary = preferred;
   try {
-    checkNetworks(own, given.podCidr ? [] : nodePodCidrs, claims);
+    checkNetworks(preferred, fromFlags.podCidr ? [] : nodePodCidrs, claims);
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
-    const isKept = (kind: (typeof kinds)[number]) => given[kind] || !claims.some(({ cidr }) => overlaps(cidr, parseNetwork(own[kind])));
+    const isKept = (kind: (typeof kinds)[number]) =>
+      fromFlags[kind] || !claims.some(({ cidr }) => overlaps(cidr, parseNetwork(preferred[kind])));
     const keptKinds = kinds.filter(isKept);
     // A CIDR that the user chose may overlap another cluster's, since that one may be stopped before this one starts.
-    const others = claims.filter(({ cidr }) => !keptKinds.some((kind) => overlaps(cidr, parseNetwork(own[kind]))));
+    const others = claims.filter(({ cidr }) => !keptKinds.some((kind) => overlaps(cidr, parseNetwork(preferred[kind]))));
     const { podCidr, serviceCidr } = chooseNetworks(
-      Object.fromEntries(keptKinds.map((kind) => [kind, own[kind]])),
+      Object.fromEntries(keptKinds.map((kind) => [kind, preferred[kind]])),
       others,
-      familyOf(own.podCidr),
+      familyOf(preferred.podCidr),
     );
     primary = { podCidr, serviceCidr };
   }
   if (!cluster.ipv6) return primary;
   const used = [...neighbours(), ...reserved].flatMap((other) => kinds.flatMap((kind) => (other.ipv6 ?? other)[kind] ?? []));
-  const free = (cidr = "") => (used.some((other) => overlaps(parseNetwork(other), parseNetwork(cidr))) ? otherV6(cidr) : cidr);
-  return { ...primary, ipv6: { podCidr: free(cluster.ipv6.podCidr), serviceCidr: free(cluster.ipv6.serviceCidr) } };
+  const replaceIfUsed = (cidr = "") =>
+    used.some((other) => overlaps(parseNetwork(other), parseNetwork(cidr))) ? randomUlaCidr(cidr) : cidr;
+  return { ...primary, ipv6: { podCidr: replaceIfUsed(cluster.ipv6.podCidr), serviceCidr: replaceIfUsed(cluster.ipv6.serviceCidr) } };
 }
 
 /**
@@ -111,10 +113,14 @@ export function networksFor(
     throw new UsageError("the backup is of a cluster with IPv4: give an IPv4 CIDR first");
   if ((pods?.ipv6 || services?.ipv6) && !cluster.ipv6)
     throw new UsageError("the backup is of a cluster without IPv6: give only IPv4 CIDRs");
-  const given = { podCidr: pods?.primary, serviceCidr: services?.primary };
+  const fromFlags = { podCidr: pods?.primary, serviceCidr: services?.primary };
   // The machine does not route the CIDRs of a cluster with isolated nodes or none, so they cannot conflict.
-  const own = { podCidr: given.podCidr ?? cluster.podCidr, serviceCidr: given.serviceCidr ?? cluster.serviceCidr, ipv6: cluster.ipv6 };
-  const networks = cluster.runtime === "none" || cluster.isolateNodes ? own : freeNetworks(cluster, given, reserved);
+  const preferred = {
+    podCidr: fromFlags.podCidr ?? cluster.podCidr,
+    serviceCidr: fromFlags.serviceCidr ?? cluster.serviceCidr,
+    ipv6: cluster.ipv6,
+  };
+  const networks = cluster.runtime === "none" || cluster.isolateNodes ? preferred : freeNetworks(cluster, fromFlags, reserved);
   checkPair(networks.podCidr, networks.serviceCidr);
   if (!networks.ipv6) return networks;
   const ipv6 = { podCidr: pods?.ipv6 ?? networks.ipv6.podCidr, serviceCidr: services?.ipv6 ?? networks.ipv6.serviceCidr };

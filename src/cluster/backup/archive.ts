@@ -37,7 +37,7 @@ function u32(n: number): Buffer {
   return bytes;
 }
 
-/** The oldest format that suffices, so that earlier versions of kubun restore what they would not misread. */
+/** The lowest format version that can hold this cluster's settings, so that older releases can restore the backup when that is safe. */
 const formatFor = (cluster: ClusterFile): number => (hasPerNodeSettings(cluster) ? 3 : needsVersionedFormat(cluster) ? 2 : 1);
 
 export async function* encodeArchive(parts: AsyncIterable<Part>): AsyncGenerator<Uint8Array> {

@@ -25,34 +25,34 @@ export const isSnapshot = (start: Uint8Array): boolean => start.length >= 20 && 
 /** Reconstructs a missing cluster.json from the cluster's objects. */
 function inferCluster(state: StateMachine): ClusterFile {
   const codec = new Codec(protobufForm, "application/json");
-  const below = <T>(prefix: string): T[] =>
+  const listByPrefix = <T>(prefix: string): T[] =>
     currentVersions(state)
       .filter(({ text }) => text.startsWith(`/registry/${prefix}`))
       .map((version) => codec.decode(version) as T);
-  const allNodes = below<core.Node>("minions/");
-  // No kubelet is newer than its cluster.
-  const newest = Math.max(0, ...new Set(allNodes.map(({ status }) => minorOf(status?.nodeInfo?.kubeletVersion ?? "") || 0)));
+  const allNodes = listByPrefix<core.Node>("minions/");
+  // By the version skew policy, the cluster's version is at least that of its newest kubelet.
+  const newestKubeletMinor = Math.max(0, ...new Set(allNodes.map(({ status }) => minorOf(status?.nodeInfo?.kubeletVersion ?? "") || 0)));
   const nodes = allNodes.filter(({ metadata }) => !metadata.annotations?.["kwok.x-k8s.io/node"]);
   const [first] = nodes.map(({ metadata }) => metadata.name!).sort((a, b) => a.length - b.length);
   const podAddress = parseAddress(nodes.find(({ metadata }) => metadata.name === first)?.spec.podCIDR?.split("/")[0] ?? "");
-  const [services] = below<networking.ServiceCIDR>("servicecidrs/kubernetes");
+  const [services] = listByPrefix<networking.ServiceCIDR>("servicecidrs/kubernetes");
   const [serviceCidr = defaultNetworks.serviceCidr, serviceCidrV6] = services?.spec.cidrs ?? [];
   if (serviceCidrV6)
     throw new UsageError("the snapshot is of a dual-stack cluster: add --files with a directory that has its cluster.json");
   const podCidr = podAddress
     ? formatNetwork(networkOf(podAddress, podAddress.family === "IPv4" ? 16 : 56))
     : (serviceCidr.includes(":") ? defaultNetworksV6 : defaultNetworks).podCidr;
-  const shape = first ? { nodeName: first, nodes: nodes.length } : { runtime: "none" as const };
+  const nodeSettings = first ? { nodeName: first, nodes: nodes.length } : { runtime: "none" as const };
   return {
     format: 1,
     id: "snapshot",
     runDir: "",
     createdAt: new Date().toISOString(),
-    kubernetesVersion: nearestVersion(`1.${newest}`),
+    kubernetesVersion: nearestVersion(`1.${newestKubeletMinor}`),
     clusterDomain: "cluster.local",
     podCidr,
     serviceCidr,
-    ...shape,
+    ...nodeSettings,
   };
 }
 

@@ -20,7 +20,7 @@ const PAGE_BYTES = 2 ** 20;
 const MAX_PAGE = 500;
 const FIRST_PAGE = 16;
 
-const stored = ({ key, value, createRevision, modRevision, version, lease }: KeyValue): StoredObject => ({
+const toStoredObject = ({ key, value, createRevision, modRevision, version, lease }: KeyValue): StoredObject => ({
   key,
   value,
   createRevision,
@@ -36,7 +36,7 @@ export async function* readPages(store: StoreReader, prefix: string): AsyncGener
   for (;;) {
     const { kvs, more, revision: now } = await store.range(key, { end, limit, revision, skipCount: true });
     revision ||= now;
-    yield { type: "objects", revision, objects: kvs.map(stored) };
+    yield { type: "objects", revision, objects: kvs.map(toStoredObject) };
     const last = kvs.at(-1);
     if (!more || !last) return;
     key = Buffer.concat([last.key, Buffer.of(0)]);
@@ -49,7 +49,7 @@ export function* objectsOf(state: StateMachine, prefix: string): Generator<Objec
   const { revision } = state.mvcc;
   let [objects, bytes]: [StoredObject[], number] = [[], 0];
   for (const version of currentVersions(state).filter(({ text }) => text.startsWith(prefix))) {
-    objects.push(stored(version));
+    objects.push(toStoredObject(version));
     bytes += version.valueLength;
     if (bytes < PAGE_BYTES) continue;
     yield { type: "objects", revision, objects };
@@ -94,8 +94,8 @@ export const isServed = (cluster: ClusterFile): Promise<boolean> =>
 /** @param note receives progress messages for the user */
 export async function* readObjects(dir: { path: string }, cluster: ClusterFile, note: (line: string) => void): AsyncGenerator<Objects> {
   const prefix = prefixOf(cluster);
-  const running = await connectWithQuorum(storeReaders(cluster.runDir), prefix).catch((error: AggregateError) => error);
-  if (!(running instanceof AggregateError)) return yield* readPages(running, prefix);
+  const readerOrError = await connectWithQuorum(storeReaders(cluster.runDir), prefix).catch((error: AggregateError) => error);
+  if (!(readerOrError instanceof AggregateError)) return yield* readPages(readerOrError, prefix);
   if (cluster.etcd) {
     const { EtcdClient } = await import("../../client/etcd-grpc.ts");
     const client = new EtcdClient({ endpoints: cluster.etcd.servers, tls: etcdTls(cluster.etcd) });
@@ -108,7 +108,8 @@ export async function* readObjects(dir: { path: string }, cluster: ClusterFile, 
   const state = await readFiles(dir, note).catch((error: unknown) => {
     if (!(error instanceof DirectoryLocked)) throw error;
     const why =
-      running.errors.find((failure) => failure instanceof StoreError)?.message ?? "it is starting, or an earlier version of kubun runs it";
+      readerOrError.errors.find((failure) => failure instanceof StoreError)?.message ??
+      "it is starting, or an earlier version of kubun runs it";
     throw new Error(
       `the cluster's etcd is running but can't be read (${why}): try again, or stop the cluster with ${remedy("down", dir)} first`,
     );

@@ -10,7 +10,7 @@ const SEEK_DATA = 3;
 const SEEK_HOLE = 4;
 const CHUNK_SIZE = 2 ** 20;
 
-const below = (dir: Uint8Array | string, name: Uint8Array): Buffer => Buffer.concat([Buffer.from(dir), Buffer.from("/"), name]);
+const joinPath = (dir: Uint8Array | string, name: Uint8Array): Buffer => Buffer.concat([Buffer.from(dir), Buffer.from("/"), name]);
 
 /** Whether the error means that the file was deleted or replaced after its directory was listed. */
 const isGone = ({ code = "", syscall }: NodeJS.ErrnoException): boolean =>
@@ -62,7 +62,7 @@ export interface Shortcuts {
 
 export class TreeReader {
   /** The first path of each file that has several hard links. */
-  readonly #linked = new Map<string, Uint8Array>();
+  readonly #firstPathByInode = new Map<string, Uint8Array>();
   readonly #includes: (path: string) => boolean;
   readonly #shortcuts: Shortcuts | undefined;
 
@@ -81,22 +81,22 @@ export class TreeReader {
     let fd: number | undefined;
     try {
       // Symbolic links above a volume were made by the administrator, for example to a larger disk, and are followed.
-      const follows = !isInVolumeOrLayer(path.toString("latin1"));
-      let stats = (follows ? statSync : lstatSync)(hostPath, { bigint: true });
+      const followSymlinks = !isInVolumeOrLayer(path.toString("latin1"));
+      let stats = (followSymlinks ? statSync : lstatSync)(hostPath, { bigint: true });
       if (stats.isFile() || stats.isDirectory()) {
-        fd = openSync(hostPath, O_RDONLY | O_NONBLOCK | O_NOCTTY | (follows ? 0 : O_NOFOLLOW));
+        fd = openSync(hostPath, O_RDONLY | O_NONBLOCK | O_NOCTTY | (followSymlinks ? 0 : O_NOFOLLOW));
         stats = fstatSync(fd, { bigint: true });
       }
       const content = this.#contentOf(hostPath, stats);
       if (!content) return;
       const owner = { mode: Number(stats.mode & 0o7777n), uid: Number(stats.uid), gid: Number(stats.gid) };
       yield { type: "entry", path, ...content, ...owner, modified: stats.mtimeNs, xattrs: xattrsOf(hostPath) };
-      if (content.kind === "file" && stats.nlink > 1n) this.#linked.set(`${stats.dev}:${stats.ino}`, path);
+      if (content.kind === "file" && stats.nlink > 1n) this.#firstPathByInode.set(`${stats.dev}:${stats.ino}`, path);
       if (content.kind === "file" && !this.#shortcuts?.reflink(fd!)) yield* readData(fd!, content.size);
       if (content.kind !== "directory") return;
       const dir = pathOfOpen(fd!, hostPath);
       for (const name of readdirSync(dir, "buffer").sort(Buffer.compare)) {
-        const [from, to] = [below(dir, name), below(path, name)];
+        const [from, to] = [joinPath(dir, name), joinPath(path, name)];
         if (this.#includes(to.toString("latin1")) && !this.#shortcuts?.link(from, to)) yield* this.read(from, to);
       }
     } catch (error) {
@@ -109,7 +109,7 @@ export class TreeReader {
   #contentOf(hostPath: Buffer, stats: BigIntStats): EntryContent | undefined {
     if (stats.isDirectory()) return { kind: "directory" };
     if (!stats.isFile()) return specialContent(hostPath, stats);
-    const target = stats.nlink > 1n ? this.#linked.get(`${stats.dev}:${stats.ino}`) : undefined;
+    const target = stats.nlink > 1n ? this.#firstPathByInode.get(`${stats.dev}:${stats.ino}`) : undefined;
     return target ? { kind: "hardlink", target } : { kind: "file", size: Number(stats.size) };
   }
 }

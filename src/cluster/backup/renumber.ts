@@ -63,7 +63,7 @@ export function jsonOf(name: string, value: Uint8Array): string {
   const bytes = Buffer.from(value);
   const start = bytes.toString("latin1", 0, 8);
   if (start === "k8s:enc:") throw new CannotRenumber(`${name} is encrypted`);
-  // The API server reads JSON whichever form it writes.
+  // The result can be stored as JSON: the API server decodes it regardless of --storage-media-type.
   return start.startsWith("k8s\0") ? JSON.stringify(protobufForm.decode(value)) : bytes.toString();
 }
 
@@ -109,18 +109,18 @@ export function swapPodCidrs(
   objects: readonly StoredObject[],
   prefix: string,
   nodeName: string,
-  wanted: readonly string[],
+  newCidrs: readonly string[],
 ): StoredObject[] {
   const nodes = new Map<StoredObject, core.Node>();
   for (const object of objects) {
     const name = Buffer.from(object.key).toString().slice(prefix.length);
     if (name.startsWith("minions/")) nodes.set(object, JSON.parse(jsonOf(name, object.value)) as core.Node);
   }
-  const own = [...nodes.values()].find(({ metadata }) => metadata.name === nodeName)?.spec.podCIDRs;
+  const previousCidrs = [...nodes.values()].find(({ metadata }) => metadata.name === nodeName)?.spec.podCIDRs;
   return objects.map((object) => {
     const node = nodes.get(object);
-    if (!node || (node.metadata.name !== nodeName && node.spec.podCIDR !== wanted[0])) return object;
-    const podCIDRs = node.metadata.name === nodeName ? wanted : own;
+    if (!node || (node.metadata.name !== nodeName && node.spec.podCIDR !== newCidrs[0])) return object;
+    const podCIDRs = node.metadata.name === nodeName ? newCidrs : previousCidrs;
     return { ...object, value: Buffer.from(JSON.stringify({ ...node, spec: { ...node.spec, podCIDR: podCIDRs?.[0], podCIDRs } })) };
   });
 }

@@ -34,7 +34,7 @@ function clusterAt(path: string): DataDir | undefined {
 }
 
 /** Refuses to repair one of several members. A member that loses its acknowledged entries or its vote could make the others lose writes. */
-function checkAlone({ state, headLost }: Salvaged, dir: DataDir | undefined, path: string): void {
+function checkSingleMember({ state, headLost }: Salvaged, dir: DataDir | undefined, path: string): void {
   const { size } = state.membership;
   const mayHavePeers = headLost && (dir === undefined || existsSync(dir.file("membership.json")));
   if (size <= 1 && !mayHavePeers) return;
@@ -56,7 +56,7 @@ async function repairMember(
   const salvaged = await salvage(path, walDir);
   if (isIntact(salvaged)) return undefined;
   if (salvaged.state.index === 0) throw new Error(`${path} has no readable etcd data, and was not changed: restore a backup`);
-  if (!forceNewCluster) checkAlone(salvaged, dir, path);
+  if (!forceNewCluster) checkSingleMember(salvaged, dir, path);
   const [losses, copy] = [describeLosses(salvaged), keepOriginal(path, walDir)];
   return { ...(await rebuild(path, salvaged, walDir)), losses, copies: [copy] };
 }
@@ -94,7 +94,7 @@ export async function repairStore(path: string, options: RepairOptions): Promise
   if (etcd) throw new UsageError(`${clusterTitle(dir)} keeps its objects in the etcd at ${etcd.servers.join(",")}: repair that one`);
   const paths = dir ? memberDirs(dir) : [path].filter(() => ["wal", "snap"].some((name) => existsSync(join(path, name))));
   if (paths.length === 0) throw new UsageError(`${path} has no etcd data of kubun's: restore a backup`);
-  // A cluster that was restored or is about to grow still has one store.
+  // After a restore, or before the first start with more control planes, there is still only one etcd member directory.
   if (!dir || paths[0] === dir.file("etcd")) return repairMember(paths[0]!, dir, options);
   const replicas = Array.from({ length: dir.read()?.controlPlanes ?? 1 }, (_, i) => dir.file(planeDir(i), "etcd"));
   for (const replica of replicas) mkdirSync(replica, { recursive: true, mode: 0o700 });

@@ -58,7 +58,7 @@ function otherControlPlanes(objects: readonly StoredObject[], prefix: string): s
 
 function noteChanges(paths: readonly string[], planes: readonly string[], note: Note): void {
   const { storage, nodes } = Object.groupBy(paths, (path) => (refersToStorage(path) ? "storage" : "nodes"));
-  const names = (some: readonly string[]): string => some.map((path) => path.split("/").at(-1)).join(", ");
+  const names = (objectPaths: readonly string[]): string => objectPaths.map((path) => path.split("/").at(-1)).join(", ");
   if (storage)
     note(`These volumes and snapshots now have the policy Retain, since the original may still use their data: ${names(storage)}.`);
   if (planes.length > 0)
@@ -76,16 +76,17 @@ export async function restoredObjects(
   note: Note,
 ): Promise<StoredObject[]> {
   const prefix = prefixOf(cluster);
-  const separate = (objects: readonly StoredObject[]) =>
+  const detachFromOriginal = (objects: readonly StoredObject[]) =>
     disconnectMachines(retainSharedData(objects, prefix), prefix, nodeName(cluster, 0));
   const kept = all.filter((object) => !isControlPlaneKey(pathOf(object, prefix)));
   const isAffected = (path: string): boolean => refersToStorage(path) || path.startsWith("minions/");
   const encrypted = kept.filter((object) => isAffected(pathOf(object, prefix)) && isEncrypted(object));
   // A KMS that is down must not prevent a restore.
-  const sealed = await editEncrypted(encrypted, cluster, dir.path, (object) => separate([object])[0]!).catch((error: Error) =>
-    note(`Encrypted PersistentVolumes keep their reclaim policy, so this cluster can delete the original's data: ${error.message}.`),
+  const reencrypted = await editEncrypted(encrypted, cluster, dir.path, (object) => detachFromOriginal([object])[0]!).catch(
+    (error: Error) =>
+      note(`Encrypted PersistentVolumes keep their reclaim policy, so this cluster can delete the original's data: ${error.message}.`),
   );
-  const objects = separate(kept).map((object) => sealed?.get(object) ?? object);
+  const objects = detachFromOriginal(kept).map((object) => reencrypted?.get(object) ?? object);
   const changed = objects.filter((object, i) => object !== kept[i]).map((object) => pathOf(object, prefix));
   noteChanges(changed, otherControlPlanes(all, prefix), note);
   return objects;

@@ -35,7 +35,7 @@ export class BackupSchedule implements Component {
   readonly #stopped = new AbortController();
   #record: BackupRecord;
   #timer: Timer | undefined;
-  #taking: Promise<void> | undefined;
+  #runningBackup: Promise<void> | undefined;
 
   constructor(plan: BackupPlan, clock: Clock = realClock) {
     this.#plan = plan;
@@ -59,7 +59,7 @@ export class BackupSchedule implements Component {
   async stop(): Promise<void> {
     this.#stopped.abort();
     this.#timer?.cancel();
-    await this.#taking;
+    await this.#runningBackup;
   }
 
   /** Checks the wall clock every minute, because timers do not advance while the machine is suspended. */
@@ -71,7 +71,7 @@ export class BackupSchedule implements Component {
     const { since, error } = this.#record;
     const due = Math.min(this.#plan.schedule.next(since) ?? Number.POSITIVE_INFINITY, error ? since + RETRY : Number.POSITIVE_INFINITY);
     if (due > now) this.#timer = this.#clock.after(Math.min(due - now, MINUTE), () => this.#tick());
-    else this.#taking = this.#take().then(() => this.#tick());
+    else this.#runningBackup = this.#take().then(() => this.#tick());
   }
 
   async #take(): Promise<void> {
@@ -115,12 +115,12 @@ export function backupScheduleOf(dir: DataDir, cluster: ClusterFile): BackupSche
     ...(backupS3Config ? [`--s3-config=${backupS3Config}`] : []),
     to,
   ];
-  const before = readBackupRecord(dir);
+  const savedRecord = readBackupRecord(dir);
   // A location that the user chose is tried at once, so that a mistake is reported now rather than hours later.
-  const fresh = { to, since: backupTo ? 0 : Date.now() };
+  const newRecord = { to, since: backupTo ? 0 : Date.now() };
   return new BackupSchedule({
     schedule: parseSchedule(backupSchedule),
-    record: before?.to !== to ? fresh : before.error ? { ...before, since: 0 } : before,
+    record: savedRecord?.to !== to ? newRecord : savedRecord.error ? { ...savedRecord, since: 0 } : savedRecord,
     take: (signal) => runBackup(args, signal),
     save: (record) => writeAtomic(dir.file(BACKUP_RECORD), JSON.stringify(record)),
   });

@@ -47,9 +47,12 @@ export class Summary {
   }
 
   backupNotes(isRunning: boolean): string[] {
-    const left = `The data of ${plural(this.#local.size, "volume")} is not in the backup; --volumes includes it.`;
-    const live = "Volumes were copied file by file while pods ran; for a consistent copy of a database, stop its pods first.";
-    return [...(this.#local.size === 0 ? [] : !this.#hasVolumes ? [left] : isRunning ? [live] : []), ...this.#externalVolumes()];
+    const omittedNote = `The data of ${plural(this.#local.size, "volume")} is not in the backup; --volumes includes it.`;
+    const consistencyNote = "Volumes were copied file by file while pods ran; for a consistent copy of a database, stop its pods first.";
+    return [
+      ...(this.#local.size === 0 ? [] : !this.#hasVolumes ? [omittedNote] : isRunning ? [consistencyNote] : []),
+      ...this.#externalVolumes(),
+    ];
   }
 
   restoreNotes(): string[] {

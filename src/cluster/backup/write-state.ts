@@ -42,14 +42,14 @@ export interface WriteOptions {
  * Exists while a cluster is being created in the directory. If cluster.json is missing, the other files are left from a
  * failed attempt.
  */
-const UNFINISHED = ".kubun-restoring";
+const RESTORE_MARKER = ".kubun-restoring";
 
 function checkEmpty(dir: DataDir): void {
   if (existsSync(dir.file("cluster.json")))
     throw new UsageError(
       `${dir.path} already holds a cluster: choose another name or directory, or delete that one first with ${remedy("down --purge", dir)}`,
     );
-  const others = existsSync(dir.file(UNFINISHED)) ? dir.contents().filter((name) => !isClusterFile(name)) : dir.contents();
+  const others = existsSync(dir.file(RESTORE_MARKER)) ? dir.contents().filter((name) => !isClusterFile(name)) : dir.contents();
   if (others.length > 0) throw new UsageError(`${dir.path} is not empty (${others.slice(0, 3).join(", ")}): choose another directory`);
 }
 
@@ -108,10 +108,10 @@ async function complete(dir: DataDir, draft: Draft): Promise<ClusterFile> {
 }
 
 async function removeUnfinished(dir: DataDir): Promise<void> {
-  if (!existsSync(dir.file(UNFINISHED))) return;
+  if (!existsSync(dir.file(RESTORE_MARKER))) return;
   if (existsSync(dir.file(RUNTIME_FS))) unmountRuntimeFs(dir);
-  const leftovers = dir.contents().filter((name) => name !== UNFINISHED && isClusterFile(name));
-  for (const name of [...leftovers, UNFINISHED]) await removeTree(dir.file(name));
+  const leftovers = dir.contents().filter((name) => name !== RESTORE_MARKER && isClusterFile(name));
+  for (const name of [...leftovers, RESTORE_MARKER]) await removeTree(dir.file(name));
 }
 
 /**
@@ -128,12 +128,12 @@ export async function createCluster(dir: DataDir, prepare: () => Promise<Draft>)
   if (!lock) throw new UsageError(`another 'kubun restore' or 'kubun clone' is writing to ${dir.path}`);
   checkEmpty(dir);
   await removeUnfinished(dir);
-  mkdirSync(dir.file(UNFINISHED));
+  mkdirSync(dir.file(RESTORE_MARKER));
   try {
     const draft = await prepare();
     if (draft.hasUnsyncedFiles) check(libc().syncfs(lock.fd), `syncfs ${dir.path}`);
     const cluster = await complete(dir, draft);
-    rmdirSync(dir.file(UNFINISHED));
+    rmdirSync(dir.file(RESTORE_MARKER));
     return cluster;
   } catch (error) {
     await removeUnfinished(dir);

@@ -21,13 +21,13 @@ async function withProcess(cluster: ClusterFile): Promise<ClusterFile> {
 
 /** Whether keys, objects or volumes are left in what remains of a data directory. */
 export function hasData(dir: DataDir): boolean {
-  const places = readableNames(dir.path).flatMap((name) => ["volumes", "etcd/wal", "wal", "ca.key"].map((part) => dir.file(name, part)));
-  return places.some((path) => (path.endsWith(".key") ? existsSync(path) : readableNames(path).length > 0));
+  const dataPaths = readableNames(dir.path).flatMap((name) => ["volumes", "etcd/wal", "wal", "ca.key"].map((part) => dir.file(name, part)));
+  return dataPaths.some((path) => (path.endsWith(".key") ? existsSync(path) : readableNames(path).length > 0));
 }
 
 /**
  * Recreates what `takeDown` reads of a data directory. Processes and mounts are found by the directory's
- * path, so it is recreated there, unless another cluster has moved in.
+ * path, so it is recreated there. If that path now holds another cluster, a temporary directory is used instead.
  *
  * Disposing of the result removes the parent directories that had to be created, if they are empty.
  */

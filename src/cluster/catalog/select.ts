@@ -30,8 +30,8 @@ export function byContext(known: readonly KnownCluster[], context: CurrentContex
   if (!context) return undefined;
   const named = known.filter((c) => contextOf(c) === context.cluster);
   // A kubeconfig copied from another machine may have the same name.
-  const here = named.find((c) => c.cluster?.server === undefined || c.cluster.server === context.server);
-  return here ?? known.find((c) => c.state === "running" && c.cluster?.server === context.server);
+  const sameServer = named.find((c) => c.cluster?.server === undefined || c.cluster.server === context.server);
+  return sameServer ?? known.find((c) => c.state === "running" && c.cluster?.server === context.server);
 }
 
 /**
@@ -47,7 +47,7 @@ export function infer(known: readonly KnownCluster[], context: CurrentContext | 
   throw new UsageError(`${running.length} clusters are running; choose one with ${running.map(flagFor).join(" or ")}`);
 }
 
-/** As `infer`, for a command that stops the cluster. An unnamed cluster belongs to its project's directory, even if no other runs. */
+/** As `infer`, for a command that stops the cluster. An unnamed project cluster is not chosen for being the only one running. */
 export function inferToStop(
   known: readonly KnownCluster[],
   context: CurrentContext | undefined,

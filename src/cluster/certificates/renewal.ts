@@ -78,7 +78,7 @@ export class Certificate {
   }
 }
 
-/** The certificates of one process. Each file has one process that issues it; others follow it. */
+/** The certificates of one process. Exactly one process issues each certificate; the others reload it from disk. */
 export class Renewal {
   readonly certificates: Certificate[] = [];
   /** The specs of the certificates that this process issues, by file. */

@@ -1,4 +1,4 @@
-// Makes a stopped cluster that has another's objects, images and volumes, and shares nothing with it that can change.
+// Creates a stopped cluster with a copy of another's objects, images and volumes. The two share no mutable state.
 
 import { cpSync, existsSync } from "node:fs";
 import { join } from "node:path";

@@ -22,7 +22,7 @@ function copyTree(from: string, to: string, includes: (path: string) => boolean)
   using writer = new TreeWriter(to, includes);
   const reader = new TreeReader(includes, {
     reflink: (fd) => writer.reflink(fd),
-    link: (place, path) => immutable.test(path.toString("latin1")) && writer.link(place, path),
+    link: (hostPath, path) => immutable.test(path.toString("latin1")) && writer.link(hostPath, path),
   });
   for (const name of readdirSync(from))
     for (const part of reader.read(Buffer.from(join(from, name)), Buffer.from(name)))
@@ -55,16 +55,17 @@ async function shareStore(from: string, to: string, store: string): Promise<stri
     return top === "blobs" || (top === "layers" && (layer === undefined || layers.has(layer)) && file !== "unsynced");
   };
   copyTree(from, to, includes);
-  for (const [layer, before] of layers) {
+  for (const [layer, inodeBeforeCopy] of layers) {
     const unsyncedBootId = readText(join(from, store, "layers", layer, "unsynced"));
     // Skip a layer that the source deleted meanwhile, or that was not synced to disk before a reboot.
-    if (before === undefined || inode(sizeFile(layer)) !== before || (unsyncedBootId ?? bootId()) !== bootId()) layers.delete(layer);
+    if (inodeBeforeCopy === undefined || inode(sizeFile(layer)) !== inodeBeforeCopy || (unsyncedBootId ?? bootId()) !== bootId())
+      layers.delete(layer);
     if (layers.has(layer)) writeFileSync(join(to, store, "layers", layer, "unsynced"), bootId());
     else await removeTree(join(to, store, "layers", layer));
   }
-  const isWhole = ({ id, layers: own }: ImageRecord) =>
-    existsSync(join(to, store, "blobs/sha256", hex(id))) && own.every((layer) => layers.has(hex(layer)));
-  const images = table.images.filter(isWhole);
+  const isComplete = ({ id, layers: imageLayers }: ImageRecord) =>
+    existsSync(join(to, store, "blobs/sha256", hex(id))) && imageLayers.every((layer) => layers.has(hex(layer)));
+  const images = table.images.filter(isComplete);
   writeDurable(join(to, store, "images.json"), JSON.stringify({ ...table, images }));
   return images.filter(({ pinned }) => !pinned).map(({ id }) => id);
 }

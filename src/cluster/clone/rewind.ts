@@ -22,12 +22,12 @@ export interface Snapshot {
 const iso = (time: number): string => new Date(time).toISOString();
 
 /**
- * @param blocks the newest first, up to the snapshot's last change at least
+ * @param blocks history blocks, newest first; they must include the snapshot's last change
  * @throws UsageError if they do not reach back to that time without a gap
  */
 export async function undoSince(time: number, snapshot: Snapshot, blocks: AsyncIterable<Block>): Promise<StoredObject[]> {
   const { prefix, revision } = snapshot;
-  const undone = new Map<string, Uint8Array>();
+  const previousValues = new Map<string, Uint8Array>();
   let firstUndone = Number.POSITIVE_INFINITY;
   let oldest: Block | undefined;
   for await (const block of blocks) {
@@ -39,16 +39,18 @@ export async function undoSince(time: number, snapshot: Snapshot, blocks: AsyncI
       const change = block.changes[i]!;
       if (change.revision > revision) continue;
       const { before } = block.values(i);
-      if (!isErased(before)) undone.set(change.path, Buffer.from(before));
+      if (!isErased(before)) previousValues.set(change.path, Buffer.from(before));
       firstUndone = change.revision;
     }
   }
   if (!oldest || oldest.since > time)
     throw new UsageError(`the history does not cover ${iso(time)}${oldest ? `: it is complete only since ${iso(oldest.since)}` : ""}`);
   // Events and Leases have no history, so those that came later are left out.
-  const kept = snapshot.objects.filter((o) => !undone.has(pathOf(o, prefix)) && o.createRevision < firstUndone);
-  const earlier = { createRevision: revision, modRevision: revision, version: 1, isLeased: false };
-  const restored = [...undone].flatMap(([path, value]) => (value.length > 0 ? { key: Buffer.from(prefix + path), value, ...earlier } : []));
+  const kept = snapshot.objects.filter((o) => !previousValues.has(pathOf(o, prefix)) && o.createRevision < firstUndone);
+  const restoredMetadata = { createRevision: revision, modRevision: revision, version: 1, isLeased: false };
+  const restored = [...previousValues].flatMap(([path, value]) =>
+    value.length > 0 ? { key: Buffer.from(prefix + path), value, ...restoredMetadata } : [],
+  );
   return [...kept, ...restored];
 }
 
@@ -61,24 +63,27 @@ export async function rewind(snapshot: Snapshot, time: number, dirs: readonly st
   if (dirs.length === 0)
     throw new SpecError("the cluster has no history: it is recorded from the next start on, unless {apiServer.historySize} is 0");
   // A delete leaves no object behind, but it writes the key that records its author at the same revision.
-  const last = snapshot.objects.reduce((max, o) => (hasHistory(pathOf(o, snapshot.prefix)) ? Math.max(max, o.modRevision) : max), 0);
-  let refusal: unknown;
+  const lastRevision = snapshot.objects.reduce(
+    (max, o) => (hasHistory(pathOf(o, snapshot.prefix)) ? Math.max(max, o.modRevision) : max),
+    0,
+  );
+  let lastError: unknown;
   const waiting = new Set(dirs);
   const tryCaughtUp = async () => {
     for (const dir of waiting) {
-      if (((await newestBlock(dir))?.through ?? 0) < last) continue;
+      if (((await newestBlock(dir))?.through ?? 0) < lastRevision) continue;
       waiting.delete(dir);
       try {
         return await undoSince(time, snapshot, readBlocks(dir));
       } catch (error) {
-        refusal = error;
+        lastError = error;
       }
     }
-    // null ends the polling: every history has refused.
+    // null ends the polling: `undoSince` has failed for every history.
     return waiting.size === 0 ? null : undefined;
   };
   const rewound = await pollUntil(tryCaughtUp, { interval: POLL_INTERVAL, timeout: isRunning ? CATCH_UP_TIMEOUT : 0 });
   if (rewound) return rewound;
   const advice = isRunning ? `${remedy("logs")} shows why` : "start the cluster, which records them, and try again";
-  throw refusal ?? new UsageError(`the history lacks the cluster's last changes: ${advice}`);
+  throw lastError ?? new UsageError(`the history lacks the cluster's last changes: ${advice}`);
 }

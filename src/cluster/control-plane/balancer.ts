@@ -160,7 +160,7 @@ export class Balancer implements Component {
   async #watch(backend: Target): Promise<void> {
     const { signal } = this.#stop;
     const { probeTimeout = PROBE_TIMEOUT } = this.#options;
-    for (let seen = false; !signal.aborted; ) {
+    for (let wasEverReady = false; !signal.aborted; ) {
       const began = performance.now();
       backend.hasSentData = false;
       try {
@@ -168,12 +168,12 @@ export class Balancer implements Component {
         if (!backend.ready) log.info("An API server is ready", { name: backend.name });
         backend.ready = true;
         backend.failures = 0;
-        seen = true;
+        wasEverReady = true;
       } catch (error) {
         if (signal.aborted) return;
         this.#failed(backend, error as NodeJS.ErrnoException, performance.now() - began > probeTimeout * OVERRUN_FACTOR);
       }
-      const probeSoon = seen ? backend.failures > 0 && backend.failures < FAILURE_THRESHOLD : backend.failures <= MAX_FAST_PROBES;
+      const probeSoon = wasEverReady ? backend.failures > 0 && backend.failures < FAILURE_THRESHOLD : backend.failures <= MAX_FAST_PROBES;
       await delay(probeSoon ? FAST_PROBE_INTERVAL : PROBE_INTERVAL);
     }
   }
@@ -183,18 +183,19 @@ export class Balancer implements Component {
     return backend.hasSentData && error.name === "TimeoutError" ? BUSY_WEIGHT : 1;
   }
 
-  #failed(backend: Target, error: NodeJS.ErrnoException, late: boolean): void {
+  #failed(backend: Target, error: NodeJS.ErrnoException, overranTimeout: boolean): void {
     const refused = error.code === "ECONNREFUSED" || error.code === "ConnectionRefused";
     if (refused) backend.failures += FAILURE_THRESHOLD;
-    else if (!late) backend.failures += this.#failureWeight(backend, error);
+    else if (!overranTimeout) backend.failures += this.#failureWeight(backend, error);
     if (backend.ready)
       log.warn("An API server is not ready; sending new connections to the others", { name: backend.name, err: error.message });
     backend.ready = false;
     // During a partition, the backend's clients would hang forever. Disconnecting them helps only if another server is ready.
-    const others = this.#backends.some((b) => b.ready);
-    // When all servers fail, they share a cause, so the first to recover must not get the others disconnected.
-    if (!others && !refused && backend.connections.size > 0) backend.failures = 0;
-    if (backend.failures < FAILURE_THRESHOLD || backend.connections.size === 0 || !others) return;
+    const hasReadyBackend = this.#backends.some((b) => b.ready);
+    // If all backends are failing, the cause is shared. Reset the count, or the first to recover would cause the connections to
+    // the others to be closed.
+    if (!hasReadyBackend && !refused && backend.connections.size > 0) backend.failures = 0;
+    if (backend.failures < FAILURE_THRESHOLD || backend.connections.size === 0 || !hasReadyBackend) return;
     log.warn("Closing the connections to an unresponsive API server", { name: backend.name, connections: backend.connections.size });
     this.#closeConnections(backend);
   }

@@ -76,8 +76,8 @@ export async function controlPlane(spec: ClusterSpec, pki: PlanePki, store: Stor
     ({ address }) => `${address}  ${hosts}`,
   );
   // An API server with its own flags may use authorization modes that grant the controllers nothing.
-  const always = [...(placement.apiServer ? ["system:masters"] : []), "system:authenticated"];
-  const transport = (name: string, ...groups: string[]) => api.transport({ name, groups: [...groups, ...always] });
+  const commonGroups = [...(placement.apiServer ? ["system:masters"] : []), "system:authenticated"];
+  const transport = (name: string, ...groups: string[]) => api.transport({ name, groups: [...groups, ...commonGroups] });
   const [controllers, scheduler] = await Promise.all([
     controllersOf(spec, pki, transport, placement),
     placement.controllerOptions?.controllers ? undefined : schedulerOf(spec, transport, placement),
@@ -138,8 +138,10 @@ export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: S
     now: clock && (() => clock.now()),
   };
   const hasArguments = spec.apiServerArgs?.length || spec.encryptionKey;
-  const own = hasArguments ? await (await configuration()).apiServerOptionsOf(spec, base, placement, warnAs("kube-apiserver")) : {};
-  const api = new ApiServer({ ...base, ...own });
+  const fromArguments = hasArguments
+    ? await (await configuration()).apiServerOptionsOf(spec, base, placement, warnAs("kube-apiserver"))
+    : {};
+  const api = new ApiServer({ ...base, ...fromArguments });
   serving?.onRenewed((pair) => api.useCertificate(pair));
   kubeletClient?.onRenewed((pair) => api.useClientCertificate("kubelet", pair));
   frontProxy?.client.onRenewed((pair) => api.useClientCertificate("proxy", pair));
@@ -154,7 +156,7 @@ async function controllersOf(
   transport: Transports,
   placement: Placement,
 ): Promise<() => MetricsProvider> {
-  const own = spec.controllerManagerArgs?.length
+  const fromArguments = spec.controllerManagerArgs?.length
     ? await (await configuration()).controllerOptionsOf(spec, warnAs("kube-controller-manager"))
     : undefined;
   const asAccount = (account: string) => transport(`system:serviceaccount:kube-system:${account}`, "system:serviceaccounts");
@@ -173,8 +175,8 @@ async function controllersOf(
       components: monitoredComponents(spec, placement),
       ...featuresOf(spec),
       clock: placement.clock,
-      transportAs: (own?.usesAccounts ?? placement.usesAccounts) ? asAccount : undefined,
-      ...own,
+      transportAs: (fromArguments?.usesAccounts ?? placement.usesAccounts) ? asAccount : undefined,
+      ...fromArguments,
       ...placement.controllerOptions,
     });
 }

@@ -45,7 +45,7 @@ class ControlPlanes implements Component {
   readonly name = "control planes";
   readonly #balancer: BalancerProcess;
   readonly #group: ProcessGroup;
-  readonly #hosts: () => Promise<Wiring>;
+  readonly #createHosts: () => Promise<Wiring>;
   #unwatch: (() => Promise<void>) | undefined;
   readonly #indexes: readonly number[];
 
@@ -53,13 +53,13 @@ class ControlPlanes implements Component {
     this.#balancer = balancer;
     this.#group = group;
     this.#indexes = indexes;
-    this.#hosts = hosts;
+    this.#createHosts = hosts;
   }
 
   /** Creates the namespaces, and adopts processes that outlived a killed main process. */
   async start(): Promise<void> {
     await this.#balancer.find();
-    const [wiring] = await Promise.all([this.#hosts(), ...this.#indexes.map((index) => this.#group.adopt(index))]);
+    const [wiring] = await Promise.all([this.#createHosts(), ...this.#indexes.map((index) => this.#group.adopt(index))]);
     this.#unwatch = keepWiring(() => wiring);
   }
 
@@ -77,7 +77,13 @@ class ControlPlanes implements Component {
   }
 }
 
-async function certificates(renewal: Renewal, dir: DataDir, cluster: ClusterFile, addresses: readonly string[], hosts: readonly string[]) {
+async function issueCertificates(
+  renewal: Renewal,
+  dir: DataDir,
+  cluster: ClusterFile,
+  addresses: readonly string[],
+  hosts: readonly string[],
+) {
   const [pki, etcd] = [Pki.open(dir.file("pki")), Pki.open(dir.file("pki/etcd"))];
   await pki.prepare(adminSpec);
   const admin = renewal.issue(pki, adminSpec);
@@ -146,7 +152,7 @@ export async function startControlPlanes(
       ),
     );
     const [{ pki, admin }] = await Promise.all([
-      progress.run("certificates", () => certificates(renewal, dir, cluster, ips, hosts)),
+      progress.run("certificates", () => issueCertificates(renewal, dir, cluster, ips, hosts)),
       start(planes),
     ]);
     await Promise.all([

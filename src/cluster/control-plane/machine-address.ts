@@ -39,7 +39,7 @@ export function followAddress(
 ): () => Promise<void> {
   const family = familyOf(cluster.podCidr);
   const isFixed = (boundAddress(cluster) ?? cluster.nodeIp) !== undefined;
-  let certified = ips().join();
+  let certificateIps = ips().join();
   const restartIfMoved = async (): Promise<void> => {
     // The first machine starts with `nodeAddress`, so it restarts only when it loses that address.
     if (!joinedAddress(cluster) && (isFixed || !nodeAddress(family) || (await uplinkWith(address)))) return;
@@ -48,14 +48,14 @@ export function followAddress(
   };
   return watchAddresses(async () => {
     if (readMembership(dir) || cluster.loadBalancerAddress === "node") return restartIfMoved();
-    const [current, wanted] = [nodeAddress(family), ips()];
-    if (current === undefined || wanted.join() === certified) return;
+    const [current, currentIps] = [nodeAddress(family), ips()];
+    if (current === undefined || currentIps.join() === certificateIps) return;
     const { pki, machine, transport } = await plane;
     if (!isFixed) address = current;
     machine?.useAddress(address);
     await syncListeners();
-    await renewal.reissue(pki, servingSpec(cluster, wanted));
+    await renewal.reissue(pki, servingSpec(cluster, currentIps));
     await publishApiNames(transport("system:kubun", ADMIN), pki.stored("apiserver").cert);
-    certified = wanted.join();
+    certificateIps = currentIps.join();
   });
 }

@@ -36,7 +36,8 @@ export interface MetricsPortOptions {
   listenFailed?(error: unknown): void;
 }
 
-const field = (fields: readonly string[], name: string): string | undefined => fields.find((_, i) => i % 2 === 1 && fields[i - 1] === name);
+const headerValue = (fields: readonly string[], name: string): string | undefined =>
+  fields.find((_, i) => i % 2 === 1 && fields[i - 1] === name);
 
 function matchesPath(pattern: string, path: string): boolean {
   const absolute = pattern.replace(/^\/?/, "/");
@@ -73,7 +74,7 @@ export class MetricsPort implements Component {
         );
       } catch (error) {
         if (listenFailed) return listenFailed(error);
-        // Of several clusters on a machine, the first one has the port on loopback.
+        // A conflict on loopback is expected when several clusters share a machine, so it is logged only at -v=2.
         logger(name).info("Failed to listen for metrics", { address: `${host}:${port}`, err: error }, host === "127.0.0.1" ? 2 : 0);
       }
     }
@@ -100,7 +101,7 @@ export class MetricsPort implements Component {
       if (isGone) return;
       const type = response.headers.get("content-type") ?? "text/plain; charset=utf-8";
       const warning = response.headers.has("warning") ? ["warning", response.headers.get("warning")!] : [];
-      const isHead = field(fields, ":method") === "HEAD";
+      const isHead = headerValue(fields, ":method") === "HEAD";
       exchange.sendHeaders(
         [":status", String(response.status), "content-type", type, "content-length", String(body.length), ...warning],
         isHead,
@@ -117,15 +118,16 @@ export class MetricsPort implements Component {
   }
 
   async #answer(fields: readonly string[], peer: Peer): Promise<Response> {
-    const path = field(fields, ":path")?.split("?")[0] ?? "/";
-    const isOpen = this.#settings.authorizationAlwaysAllowPaths.some((pattern) => matchesPath(pattern, path));
-    const refusal = !isOpen && (await this.#auth.refusal(path, field(fields, "authorization"), peer));
+    const path = headerValue(fields, ":path")?.split("?")[0] ?? "/";
+    const isAlwaysAllowed = this.#settings.authorizationAlwaysAllowPaths.some((pattern) => matchesPath(pattern, path));
+    const refusal = !isAlwaysAllowed && (await this.#auth.refusal(path, headerValue(fields, "authorization"), peer));
     if (refusal) return refusal;
     const { metrics, nativeHistograms } = this.#options.component;
-    if (path === "/metrics" && metrics) return scrapeResponse({ text: metrics, native: nativeHistograms?.() }, field(fields, "accept"));
+    if (path === "/metrics" && metrics)
+      return scrapeResponse({ text: metrics, native: nativeHistograms?.() }, headerValue(fields, "accept"));
     const described = this.#options.described?.();
     return described && zPaths(described.gates).includes(path)
-      ? zResponse(described, path, field(fields, "accept"))
+      ? zResponse(described, path, headerValue(fields, "accept"))
       : this.#endpoints(path);
   }
 }

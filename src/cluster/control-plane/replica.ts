@@ -51,33 +51,33 @@ async function openMember(
   const host = plane.hosts[plane.index]!;
   const certificate = renewal.follow(pki, name);
   const tls = () => ({ ...certificate.current, clientCa: pki.trusted, requireClientCert: true });
-  const local = (port: number) => [
+  const listenAddresses = (port: number) => [
     { host, port },
     { host: "127.0.0.1", port },
   ];
   const dataDir = dir.file(planeDir(plane.index), "etcd");
   const growing = isGrowing(dir);
-  const joins = growing && plane.index > 0 && !existsSync(join(dataDir, "wal"));
+  const isJoining = growing && plane.index > 0 && !existsSync(join(dataDir, "wal"));
   // Members join in order, so a new member's initial cluster ends with itself.
-  const hosts = joins ? plane.hosts.slice(0, plane.index + 1) : plane.hosts;
+  const hosts = isJoining ? plane.hosts.slice(0, plane.index + 1) : plane.hosts;
   const make = () =>
     new Store({
       name,
       dataDir,
       unattended: true,
-      listen: local(CLIENT_PORT),
+      listen: listenAddresses(CLIENT_PORT),
       tls: tls(),
       advertiseClientUrls: [`https://${host}:${CLIENT_PORT}`],
       peerUrls: [memberUrl(host)],
       initialCluster: hosts.map((h, i) => `${planeName(i)}=${memberUrl(h)}`).join(","),
       initialClusterToken: cluster.id,
-      ...(joins ? { initialClusterState: "existing" as const } : {}),
+      ...(isJoining ? { initialClusterState: "existing" as const } : {}),
       peer: { listen: [{ host, port: PEER_PORT }], tls: tls(), clientTls: { ...certificate.current, ca: pki.trusted } },
     });
   const end = new AbortController();
   void ended.then(() => end.abort());
-  const store = joins ? await joinStore(make, end.signal) : make();
-  if (!joins) await store.start();
+  const store = isJoining ? await joinStore(make, end.signal) : make();
+  if (!isJoining) await store.start();
   certificate.onRenewed((pair) => store.useCertificate(pair));
   return growing && plane.index === 0 ? { store, grown: growStore(store, plane.hosts.map(memberUrl), dir, end.signal) } : { store };
 }

@@ -15,20 +15,21 @@ const RETRY_INTERVAL = 100;
 const MEMBER_TIMEOUT = 120_000;
 
 /** This file exists while members remain to be added. */
-const marker = (dir: DataDir) => dir.file("growing");
+const markerFile = (dir: DataDir) => dir.file("growing");
 
 /** Call this before saving the new member count, so that scaling resumes after a crash. Does nothing for a cluster that never ran. */
-export function markGrowing(dir: DataDir, first: string): void {
-  if ([dir.file("etcd"), dir.file(first, "etcd")].some((store) => existsSync(join(store, "wal")))) writeDurable(marker(dir), "");
+export function markGrowing(dir: DataDir, firstReplicaDir: string): void {
+  if ([dir.file("etcd"), dir.file(firstReplicaDir, "etcd")].some((store) => existsSync(join(store, "wal"))))
+    writeDurable(markerFile(dir), "");
 }
-export const isGrowing = (dir: DataDir): boolean => existsSync(marker(dir));
+export const isGrowing = (dir: DataDir): boolean => existsSync(markerFile(dir));
 
 /** Moves the data of a single control plane to the first replica's directory. Idempotent. */
-export function takeOver(dir: DataDir, first: string): void {
-  const [from, to] = [dir.file("etcd"), dir.file(first, "etcd")];
+export function takeOver(dir: DataDir, firstReplicaDir: string): void {
+  const [from, to] = [dir.file("etcd"), dir.file(firstReplicaDir, "etcd")];
   if (!existsSync(from) || existsSync(to)) return;
   mkdirSync(dirname(to), { recursive: true, mode: 0o700 });
-  if (existsSync(dir.file(HISTORY_DIR))) renameSync(dir.file(HISTORY_DIR), dir.file(first, HISTORY_DIR));
+  if (existsSync(dir.file(HISTORY_DIR))) renameSync(dir.file(HISTORY_DIR), dir.file(firstReplicaDir, HISTORY_DIR));
   renameSync(from, to);
   syncDirectory(dirname(to));
   syncDirectory(dir.path);
@@ -39,21 +40,21 @@ export async function growStore(store: Store, urls: readonly string[], dir: Data
   const { member } = store;
   const { membership } = member.state;
   const localId = member.identity.memberId;
-  const at = (url: string) => membership.members.find((m) => m.peerUrls.includes(url));
+  const memberWithUrl = (url: string) => membership.members.find((m) => m.peerUrls.includes(url));
   await eventually("to update its peer URL", signal, async () => {
-    if (at(urls[0]!)?.id !== localId) await member.propose({ type: "memberUpdate", id: localId, peerUrls: [urls[0]!] });
+    if (memberWithUrl(urls[0]!)?.id !== localId) await member.propose({ type: "memberUpdate", id: localId, peerUrls: [urls[0]!] });
   });
   for (const url of urls.slice(1)) {
     await eventually(`to add ${url}`, signal, async () => {
-      if (!at(url)) await member.changeMembership({ kind: "addLearner", id: 0n, peerUrls: [url] });
+      if (!memberWithUrl(url)) await member.changeMembership({ kind: "addLearner", id: 0n, peerUrls: [url] });
     });
     await eventually(`to promote ${url}`, signal, async () => {
-      const { id } = at(url)!;
+      const { id } = memberWithUrl(url)!;
       if (membership.isLearner(id)) await member.changeMembership({ kind: "promote", id, peerUrls: [] });
     });
     log.info("Added an etcd member", { url });
   }
-  rmSync(marker(dir), { force: true });
+  rmSync(markerFile(dir), { force: true });
 }
 
 /** Retries starting a new member until the cluster has added it, or the signal aborts. */

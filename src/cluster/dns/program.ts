@@ -17,7 +17,7 @@ export interface DnsProgramSettings {
   portFile: string;
 }
 
-class DnsOnKeptPort extends DnsServer {
+class StablePortDnsServer extends DnsServer {
   readonly #portFile: string;
   readonly #ip: string;
   #metrics: HttpServer | undefined;
@@ -57,4 +57,4 @@ class DnsOnKeptPort extends DnsServer {
   }
 }
 
-export default (settings: DnsProgramSettings): Component => new DnsOnKeptPort(settings);
+export default (settings: DnsProgramSettings): Component => new StablePortDnsServer(settings);

@@ -112,9 +112,9 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
       const text = `${formatFreeSpace(free)} free for the data directory`;
       const advice = "free some space, or choose a --data-dir on another disk";
       // An existing cluster has to start, so that its user can delete what fills the disk.
-      const full = clusterExists ? warning : missing;
-      if (free < 100 * MIB) return full(`${text}: ${advice}`);
-      if (files !== undefined && files < MIN_INODES) return full(`${text}, but only ${files} inodes: ${advice}`);
+      const reportFull = clusterExists ? warning : missing;
+      if (free < 100 * MIB) return reportFull(`${text}: ${advice}`);
+      if (files !== undefined && files < MIN_INODES) return reportFull(`${text}, but only ${files} inodes: ${advice}`);
       return free < 2 * GIB ? warning(`${text}: images may not fit`) : ok(text);
     },
   },

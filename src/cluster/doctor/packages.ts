@@ -140,7 +140,7 @@ export function installPackages(packages: readonly SystemPackage[]): void {
 
   const names = namesFor(manager, missing);
   process.stderr.write(`kubun: installing ${names.join(", ")} with ${manager.name} ...\n`);
-  // A unit that exists already is the user's.
+  // Only units that this installation adds are disabled. Existing ones belong to the user.
   const newServices = [...new Set(missing.flatMap(({ services = [] }) => services))].filter(
     (unit) => failureOf("systemctl", ["cat", unit]) !== undefined,
   );

@@ -86,7 +86,7 @@ function checkTables(families: readonly Family[], baseOf: (family: Family) => Nf
 }
 
 export async function probeServiceRules(families: readonly Family[]): Promise<string | undefined> {
-  // If nft does not run, the check says why.
+  // A failure to run nft is ignored here, because `checkTables` reports it.
   const chainPerService = await new Nft().version().then(needsChainPerService, () => false);
   return checkTables(families, (family) =>
     proxyBase({ family, podCidrs: [sampleCidr[family]], localhostNodePorts: true, chainPerService }),

@@ -13,10 +13,10 @@ export function inKeptOrder(
   scheme: Scheme,
   candidates: readonly number[],
 ): number[] {
-  const asked = scheme === "http" ? cluster.ingressHttpPort : cluster.ingressHttpsPort;
-  const kept = readIngressPorts(dir.path)[scheme];
-  const others = reservedBy(cluster.name).flatMap(({ dataDir }) => (dataDir ? (readIngressPorts(dataDir)[scheme] ?? []) : []));
-  const rank = (port: number) => (port === asked ? 0 : port === kept ? 1 : others.includes(port) ? 3 : 2);
+  const requestedPort = scheme === "http" ? cluster.ingressHttpPort : cluster.ingressHttpsPort;
+  const previousPort = readIngressPorts(dir.path)[scheme];
+  const otherClustersPorts = reservedBy(cluster.name).flatMap(({ dataDir }) => (dataDir ? (readIngressPorts(dataDir)[scheme] ?? []) : []));
+  const rank = (port: number) => (port === requestedPort ? 0 : port === previousPort ? 1 : otherClustersPorts.includes(port) ? 3 : 2);
   return candidates.toSorted((a, b) => rank(a) - rank(b));
 }
 

@@ -88,13 +88,14 @@ export class OnDemandGateway implements Component {
   async #choosePorts(): Promise<void> {
     const { transport, settings, dir, runDir, hostPorts } = this.#options;
     const { http, https } = this.#claims;
-    const before = readSettings<GatewayProgramSettings>(addonSettingsFile(runDir, this.name));
+    const previousSettings = readSettings<GatewayProgramSettings>(addonSettingsFile(runDir, this.name));
     // The ports of a running gateway would appear to be in use, so keep them without probing.
-    if (before && this.#isRunning) return void [http.take(before.ingressHttpPort), https.take(before.ingressHttpsPort)];
+    if (previousSettings && this.#isRunning)
+      return void [http.take(previousSettings.ingressHttpPort), https.take(previousSettings.ingressHttpsPort)];
     const { items } = await resource(transport, pods).list({ fieldSelector: `spec.nodeName=${settings.nodeName}`, resourceVersion: "0" });
     const addresses = await usableAddresses(settings.ingressAddress);
     if (addresses.length === 0) return;
-    // The namespace has ::1 also on a machine without IPv6.
+    // ::1 is not published: a rootless network namespace has it even if the host has no IPv6.
     const [first = "", ...others] = addresses;
     const hosts = [first, ...others.filter((address) => address !== "::1")];
     const publish = (scheme: string) =>
@@ -113,13 +114,13 @@ export class OnDemandGateway implements Component {
   }
 
   #startProcess(): Promise<void> {
-    const { settings: given, credentials } = this.#options;
+    const { settings: configured, credentials } = this.#options;
     const { http, https } = this.#claims;
     const settings: GatewayProgramSettings = {
-      ...given,
+      ...configured,
       api: credentials(),
-      ingressHttpPort: http.port || given.ingressHttpPort,
-      ingressHttpsPort: https.port || given.ingressHttpsPort,
+      ingressHttpPort: http.port || configured.ingressHttpPort,
+      ingressHttpsPort: https.port || configured.ingressHttpsPort,
     };
     this.#process = new AddonProcess({ ...this.#options, name: this.name, settings });
     return this.#process.start();

@@ -28,16 +28,16 @@ const hostRanges = ["100.64.0.0/10", "198.18.0.0/15"].map(parseNetwork);
  * RangeError if all are taken.
  */
 export function chooseHostNetwork(clusterId: string, stored: string | undefined, taken: readonly Claim[]): string {
-  const free = (net: Network) => !taken.some((t) => overlaps(t.cidr, net));
-  if (stored !== undefined && free(parseNetwork(stored))) return stored;
-  const wanted = Number.parseInt(clusterId, 16);
+  const isFree = (net: Network) => !taken.some((t) => overlaps(t.cidr, net));
+  if (stored !== undefined && isFree(parseNetwork(stored))) return stored;
+  const startIndex = Number.parseInt(clusterId, 16);
   // Prefer unused ranges: a VPN that uses part of a range may route or filter all of it.
   const ranges = hostRanges.filter((range) => !taken.some((t) => t.cluster === undefined && overlaps(t.cidr, range)));
   for (const range of [...ranges, ...hostRanges]) {
     const count = 2 ** (24 - range.prefix);
     for (let i = 0; i < count; i++) {
-      const net = nthSubnet(range, 24, (wanted + i) % count);
-      if (free(net)) return formatNetwork(net);
+      const net = nthSubnet(range, 24, (startIndex + i) % count);
+      if (isFree(net)) return formatNetwork(net);
     }
   }
   throw new RangeError("no network is left for the hosts of worker nodes: remove routes to 100.64.0.0/10 or 198.18.0.0/15");

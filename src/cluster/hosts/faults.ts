@@ -51,24 +51,24 @@ export function forget({ cuts, shaped }: Faults, host: number): Faults {
 export function faultChains({ cuts, shaped }: Faults, linkOf: (host: number) => string): NftBase {
   const from = (host: number) => (host === 0 ? "" : `iifname "${linkOf(host)}" `);
   const to = (host: number) => (host === 0 ? "" : `oifname "${linkOf(host)}" `);
-  const dropped = (wanted: (a: number, b: number) => boolean) =>
-    cuts.filter(([a, b]) => wanted(a, b)).map(([a, b]) => `${from(a)}${to(b)}drop`);
+  const partitionRules = (matches: (a: number, b: number) => boolean) =>
+    cuts.filter(([a, b]) => matches(a, b)).map(([a, b]) => `${from(a)}${to(b)}drop`);
   const lossy = Object.entries(shaped).flatMap(([host, { loss = 0 }]) => (loss > 0 ? [{ host: Number(host), loss }] : []));
   // numgen compares integers below the modulus, so 100% needs an unconditional rule.
-  const odds = (loss: number) =>
+  const randomMatch = (loss: number) =>
     loss >= 100 ? "" : `numgen random mod 100000 < ${Math.min(99_999, Math.max(1, Math.round(loss * 1000)))} `;
-  const lost = (wanted: (host: number) => boolean) =>
-    lossy.filter(({ host }) => wanted(host)).map(({ host, loss }) => `${from(host)}${odds(loss)}drop`);
+  const lossRules = (matches: (host: number) => boolean) =>
+    lossy.filter(({ host }) => matches(host)).map(({ host, loss }) => `${from(host)}${randomMatch(loss)}drop`);
   return {
     chains: [
       // Matches all traffic from the namespaces.
-      { name: "from-hosts", hook: "filter hook prerouting priority filter", rules: lost((host) => host !== 0) },
-      { name: "between-hosts", hook: "filter hook forward priority filter", rules: dropped((a, b) => a !== 0 && b !== 0) },
-      { name: "to-machine", hook: "filter hook input priority filter", rules: dropped((_, b) => b === 0) },
+      { name: "from-hosts", hook: "filter hook prerouting priority filter", rules: lossRules((host) => host !== 0) },
+      { name: "between-hosts", hook: "filter hook forward priority filter", rules: partitionRules((a, b) => a !== 0 && b !== 0) },
+      { name: "to-machine", hook: "filter hook input priority filter", rules: partitionRules((_, b) => b === 0) },
       {
         name: "from-machine",
         hook: "filter hook output priority filter",
-        rules: [...dropped((a) => a === 0), ...lost((host) => host === 0)],
+        rules: [...partitionRules((a) => a === 0), ...lossRules((host) => host === 0)],
       },
     ],
   };

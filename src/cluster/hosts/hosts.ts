@@ -45,10 +45,10 @@ export function findHost(name: string, hosts: readonly ClusterHost[]): ClusterHo
 
 /** Checks in a temporary network namespace that the kernel supports this shaping. */
 async function checkShaping(shaping: Shaping): Promise<void> {
-  const [tried] = await new IpRoute(["unshare", "--net", "--"]).apply("tc", qdiscCommands("lo", shaping));
-  if (tried?.failed === undefined) return;
+  const [result] = await new IpRoute(["unshare", "--net", "--"]).apply("tc", qdiscCommands("lo", shaping));
+  if (result?.failed === undefined) return;
   const [flag, kind] = shaping.delay ? ["--delay", "netem"] : ["--rate", "tbf"];
-  throw new UsageError(`${flag}: the kernel can't do this (${tried.failed}): it needs the module sch_${kind}, try 'modprobe sch_${kind}'`);
+  throw new UsageError(`${flag}: the kernel can't do this (${result.failed}): it needs the module sch_${kind}, try 'modprobe sch_${kind}'`);
 }
 
 /** Applies a change of faults. Throws without changing anything if the kernel lacks support. */

@@ -69,7 +69,7 @@ export async function makeHosts(
     return network?.routes(withPods).map(({ to, via }) => ({ dst: to, via })) ?? [];
   };
   const routes = routesTo(hosts).map((route) => ({ ...route, dev: bridge }));
-  const fresh = hosts.filter(({ index }) => !existingLinks.has(outsideLink(clusterId, index)));
+  const newHosts = hosts.filter(({ index }) => !existingLinks.has(outsideLink(clusterId, index)));
   for (const { index } of hosts) {
     const ns = hostNamespace(clusterId, index);
     if (!namespaceExists(ns)) await mustRun(["ip", "netns", "add", ns]);
@@ -80,7 +80,7 @@ export async function makeHosts(
     `link set ${bridge} mtu ${linkMtu}`,
     ...nets.map(({ gateway }) => addressCommand(gateway, bridge)),
     `link set ${bridge} up`,
-    ...fresh.flatMap(({ index }) => {
+    ...newHosts.flatMap(({ index }) => {
       const link = outsideLink(clusterId, index);
       return [
         `link add ${link} type veth peer name eth0 address ${macAddress(clusterId, index)} netns ${hostNamespace(clusterId, index)}`,
@@ -120,7 +120,7 @@ export async function removeHost(clusterId: string, index: number, net: HostNetw
   const gateways = [net?.address(index), net?.v6?.address(index)].filter((address) => address !== undefined);
   const others = namespaces(clusterId).filter((ns) => ns !== own);
   for (const ip of [new IpRoute(), ...others.map((ns) => new IpRoute(inside(ns)))]) {
-    // In a batch, `route flush` knows only IPv4.
+    // Routes are deleted one by one, because `route flush` in `ip -batch` handles only IPv4.
     const [routes] = await ip.list<{ dst: string; gateway?: string }>("ip", ["route show table all"]);
     const routesViaHost = routes!.rows.filter(({ gateway = "" }) => gateways.includes(gateway));
     await ip.apply(

@@ -62,8 +62,8 @@ export async function listNodeImages(targets: ReadonlyMap<string, NodeImages>): 
   for (const [node, target] of targets) {
     for (const image of await target.list()) {
       const key = JSON.stringify([image.id, [...image.names].sort()]);
-      const placed = found.get(key);
-      if (placed) placed.nodes.push(node);
+      const existing = found.get(key);
+      if (existing) existing.nodes.push(node);
       else found.set(key, { ...image, nodes: [node] });
     }
   }

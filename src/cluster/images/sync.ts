@@ -22,7 +22,7 @@ export class ImageSync implements Component {
   readonly #dataDir: string;
   readonly #firstNode: string;
   #running: Promise<void> | undefined;
-  #isDue = false;
+  #needsSync = false;
   readonly #stop = new AbortController();
   #retry: ReturnType<typeof setTimeout> | undefined;
   readonly #backoff = new Backoff(retryBackoff);
@@ -35,10 +35,10 @@ export class ImageSync implements Component {
 
   /** Where nodes have been added to the cluster since this process started, resolves once they have the images. */
   async start(): Promise<void> {
-    const seen = (node: core.Node, wasReady: boolean) => {
-      if (node.metadata.name !== this.#firstNode && isReady(node) && !wasReady) this.#request();
+    const onNodeChange = (node: core.Node, wasReady: boolean) => {
+      if (node.metadata.name !== this.#firstNode && isReady(node) && !wasReady) this.#requestSync();
     };
-    this.#nodes.on({ add: (node) => seen(node, false), update: (before, node) => seen(node, isReady(before)) });
+    this.#nodes.on({ add: (node) => onNodeChange(node, false), update: (before, node) => onNodeChange(node, isReady(before)) });
     this.#nodes.start();
     await this.#nodes.synced;
     // Timestamps have whole seconds.
@@ -51,8 +51,8 @@ export class ImageSync implements Component {
     return undefined;
   }
 
-  #request(): void {
-    this.#isDue = true;
+  #requestSync(): void {
+    this.#needsSync = true;
     this.#running ??= this.#work().finally(() => {
       this.#running = undefined;
     });
@@ -62,8 +62,8 @@ export class ImageSync implements Component {
     // Yield once, so that one sync covers all nodes of the informer's initial list.
     await Promise.resolve();
     const { signal } = this.#stop;
-    while (this.#isDue && !signal.aborted) {
-      this.#isDue = false;
+    while (this.#needsSync && !signal.aborted) {
+      this.#needsSync = false;
       clearTimeout(this.#retry);
       try {
         // This runs in a separate process, because it packs and reads whole images.
@@ -73,7 +73,7 @@ export class ImageSync implements Component {
       } catch (error) {
         if (signal.aborted) return;
         log.warn("Failed to copy imported images to a node; will retry", { err: error });
-        this.#retry = setTimeout(() => this.#request(), this.#backoff.next());
+        this.#retry = setTimeout(() => this.#requestSync(), this.#backoff.next());
       }
     }
   }

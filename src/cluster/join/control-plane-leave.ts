@@ -67,7 +67,7 @@ export async function leaveControlPlane(
 
 /**
  * Removes from the cluster what a stopped join has added.
- * @returns false if its etcd member votes, or may: the data directory then has to stay
+ * @returns false if its etcd member is or may be a voter, in which case the data directory must be kept
  */
 export async function abandonJoin(dir: DataDir, cluster: ClusterFile): Promise<boolean> {
   const { joining, ports } = readMembership(dir) ?? {};
@@ -77,9 +77,9 @@ export async function abandonJoin(dir: DataDir, cluster: ClusterFile): Promise<b
     const etcd = new EtcdMembers(joining.endpoints, etcdClientTls(dir));
     const members = await etcd.list().catch(() => undefined);
     const peer = `${joinedAddress(cluster)}:${ports.peer}`;
-    const own = members?.find(({ peerURLs }) => peerURLs.some((url) => new URL(url).host === peer));
-    if (existsSync(dir.file("etcd/wal")) && (!members || own?.isLearner === false)) return false;
-    if (own?.isLearner) await etcd.remove(own.ID);
+    const ownMember = members?.find(({ peerURLs }) => peerURLs.some((url) => new URL(url).host === peer));
+    if (existsSync(dir.file("etcd/wal")) && (!members || ownMember?.isLearner === false)) return false;
+    if (ownMember?.isLearner) await etcd.remove(ownMember.ID);
   }
   using api = adminApi(dir, cluster, [joining.server]);
   await removeNode(api, name);

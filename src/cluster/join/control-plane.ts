@@ -72,18 +72,18 @@ export interface Invitation {
 /**
  * Changes nothing. Returns the cluster's files, and the part of this machine's record that comes with them.
  *
- * @param own this machine's record in an earlier generation
+ * @param previous this machine's record in an earlier generation
  */
-async function prepare(dir: DataDir, { server, token, found }: Invitation, choices: WorkerChoices, own?: ClusterFile) {
+async function prepare(dir: DataDir, { server, token, found }: Invitation, choices: WorkerChoices, previous?: ClusterFile) {
   if (token.key === undefined) throw new UsageError(WORKER_TOKEN);
   // A machine that moves to a newer generation already has routes to these CIDRs.
-  const problem = machinesProblem(found.settings) ?? networkProblem(found.settings, own ? [] : machineClaims(undefined));
+  const problem = machinesProblem(found.settings) ?? networkProblem(found.settings, previous ? [] : machineClaims(undefined));
   if (problem) throw new UsageError(problem);
   const name = choices.nodeName ?? found.nodeName ?? nodeNameOf();
   if (name !== (found.nodeName ?? name)) throw new SpecError(`{nodes.name} ${name}: the token is only for the node ${found.nodeName}`);
   const bundle = await downloadBundle(found.transport, token.id, token.key);
   const { spec, port } = bundle;
-  if (port !== own?.port)
+  if (port !== previous?.port)
     await freePort("0.0.0.0", port).catch(() => {
       throw new UsageError(`TCP port ${port} is in use on this machine, and all API servers of a cluster need the same port`);
     });
@@ -96,7 +96,7 @@ async function prepare(dir: DataDir, { server, token, found }: Invitation, choic
 }
 
 /** Builds the membership record without changing anything. Throws a UsageError if the node's name is taken. */
-async function membershipIn(api: ApiTransport, server: string, name: string, mayReplaceNode: boolean): Promise<Membership> {
+async function buildMembership(api: ApiTransport, server: string, name: string, mayReplaceNode: boolean): Promise<Membership> {
   const records = await readRecords(api);
   if (records.has(name) || (!mayReplaceNode && (await resource(api, nodes).get(name).catch(ignoreMissing)))) {
     throw new SpecError(
@@ -122,7 +122,7 @@ export async function enrollControlPlane(dir: DataDir, invitation: Invitation, c
     unpack(dir, bundle);
     Pki.open(dir.file("pki")).leaf(adminSpec);
     using api = adminApi(dir, cluster, [server]);
-    const membership = await membershipIn(api, server, name, found.nodeName === name);
+    const membership = await buildMembership(api, server, name, found.nodeName === name);
     if (!settings.etcd) await checkEtcd(dir, membership.joining!.endpoints, name);
     await readmitNode(api, name);
     // The record is written last. Without it, the directory counts as the remains of an interrupted join.
@@ -139,18 +139,18 @@ export async function enrollControlPlane(dir: DataDir, invitation: Invitation, c
  */
 export async function moveControlPlane(
   dir: DataDir,
-  own: ClusterFile,
+  previous: ClusterFile,
   invitation: Invitation,
   stop: () => Promise<unknown>,
 ): Promise<void> {
   const { server } = invitation;
-  const { runtime, runtimeEndpoint, nodeIp, nodes: count = 1 } = own;
+  const { runtime, runtimeEndpoint, nodeIp, nodes: count = 1 } = previous;
   if (runtime === "none" || count > 1)
     throw new UsageError(`a machine that joins has exactly one node: run ${remedy("leave --force --keep-volumes")} first`);
-  const name = nodeName(own, 0);
-  const { bundle, settings } = await prepare(dir, invitation, { nodeIp, nodeName: name }, own);
-  using api = adminApi(dir, { ...own, generation: settings.generation }, [server]);
-  const membership = await membershipIn(api, server, name, true);
+  const name = nodeName(previous, 0);
+  const { bundle, settings } = await prepare(dir, invitation, { nodeIp, nodeName: name }, previous);
+  using api = adminApi(dir, { ...previous, generation: settings.generation }, [server]);
+  const membership = await buildMembership(api, server, name, true);
   await readmitNode(api, name);
   await stop();
   writeMembership(dir, { ...readMembership(dir)!, supersededBy: server });
@@ -164,7 +164,7 @@ export async function moveControlPlane(
   dir.write(
     withSpec(
       { ...dir.read()!, server: undefined },
-      { ...pickSpec(own, ({ scope }) => scope === "machine"), ...settings, runtime, runtimeEndpoint },
+      { ...pickSpec(previous, ({ scope }) => scope === "machine"), ...settings, runtime, runtimeEndpoint },
     ),
   );
   writeMembership(dir, membership);

@@ -111,11 +111,11 @@ export async function discover(server: string, token: JoinToken): Promise<Discov
 }
 
 /** Returns the server's generation. Throws a UsageError unless it has this CA, and at least the generation that this machine is in. */
-export async function checkServer(server: string, ca: string, own: number): Promise<number> {
+export async function checkServer(server: string, ca: string, ownGeneration: number): Promise<number> {
   const generation = await fetchGeneration(server, ca, TIMEOUT).catch((error: Error) => {
     throw new UsageError(`no API server of this node's cluster answers at ${server} (${error.message}); the node was not changed`);
   });
-  if (generation < own)
+  if (generation < ownGeneration)
     throw new UsageError(
       `${server} is left from before the cluster was restored or recovered, and a node does not go back: stop that machine, or run ${remedy("leave --force --keep-volumes")} first`,
     );

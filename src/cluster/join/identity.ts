@@ -75,9 +75,9 @@ class RequestedCertificate extends CertificateStore implements RenewedCertificat
     this.#consumers.push(use);
   }
 
-  async renew(as: ApiTransport, signal: AbortSignal): Promise<void> {
+  async renew(transport: ApiTransport, signal: AbortSignal): Promise<void> {
     const timeout = AbortSignal.timeout(ISSUE_TIMEOUT);
-    const pair = await requestCertificate(as, this.#request, AbortSignal.any([signal, timeout])).catch((error: unknown) => {
+    const pair = await requestCertificate(transport, this.#request, AbortSignal.any([signal, timeout])).catch((error: unknown) => {
       if (error instanceof CertificateRefused) throw new UsageError(error.reason);
       if (timeout.aborted) throw new Error("the control plane issued no certificate within a minute: check 'kubun status' there");
       throw error;
@@ -116,7 +116,7 @@ export class NodeIdentity implements NodeCredentials, Component {
   readonly agentCertificate: RequestedCertificate;
   readonly #bootstrap: HttpTransport | undefined;
   readonly #clock: Clock;
-  readonly #end = new AbortController();
+  readonly #abort = new AbortController();
   #renewing: Promise<void> | undefined;
   #failure: string | undefined;
 
@@ -158,8 +158,8 @@ export class NodeIdentity implements NodeCredentials, Component {
   async bootstrap(): Promise<void> {
     // The agent's certificate is about to be revoked. If this process is killed, the next start requests another.
     rmSync(this.agentCertificate.path, { force: true });
-    await this.kubeletCertificate.renew(this.#withToken(), this.#end.signal);
-    await this.agentCertificate.renew(this.kubelet, this.#end.signal);
+    await this.kubeletCertificate.renew(this.#bootstrapTransport(), this.#abort.signal);
+    await this.agentCertificate.renew(this.kubelet, this.#abort.signal);
   }
 
   renewAll(): Promise<void> {
@@ -171,19 +171,22 @@ export class NodeIdentity implements NodeCredentials, Component {
   }
 
   async stop(): Promise<void> {
-    this.#end.abort();
+    this.#abort.abort();
     await this.#renewing;
     for (const transport of [this.kubelet, this.agent, this.#bootstrap]) transport?.close();
   }
 
-  async #renew(isWanted: (certificate: RequestedCertificate) => boolean): Promise<void> {
-    const { signal } = this.#end;
-    const own = this.kubeletCertificate;
-    if (isWanted(own)) await own.renew(own.isValid(this.#clock.now()) ? this.kubelet : this.#withToken(), signal);
-    await Promise.all([this.agentCertificate, this.serving].filter(isWanted).map((certificate) => certificate.renew(this.kubelet, signal)));
+  async #renew(needsRenewal: (certificate: RequestedCertificate) => boolean): Promise<void> {
+    const { signal } = this.#abort;
+    const kubeletCert = this.kubeletCertificate;
+    if (needsRenewal(kubeletCert))
+      await kubeletCert.renew(kubeletCert.isValid(this.#clock.now()) ? this.kubelet : this.#bootstrapTransport(), signal);
+    await Promise.all(
+      [this.agentCertificate, this.serving].filter(needsRenewal).map((certificate) => certificate.renew(this.kubelet, signal)),
+    );
   }
 
-  #withToken(): ApiTransport {
+  #bootstrapTransport(): ApiTransport {
     if (this.#bootstrap) return this.#bootstrap;
     throw new SpecError(
       `node ${this.nodeName} has no certificate that is valid now: check this machine's clock, or join again with a token from 'kubun token create {nodes.name} ${this.nodeName}'`,
@@ -191,7 +194,7 @@ export class NodeIdentity implements NodeCredentials, Component {
   }
 
   #keepRenewing(): Promise<void> {
-    const { signal } = this.#end;
+    const { signal } = this.#abort;
     const backoff = new Backoff(retries);
     const renew = async () => {
       await this.#renew((certificate) => certificate.isDue(this.#clock.now()));

@@ -24,9 +24,9 @@ export async function isConnected(dir: DataDir, cluster: WorkerFile): Promise<bo
 export async function deregister(dir: DataDir, cluster: WorkerFile): Promise<void> {
   await using session = openSession(dir, cluster);
   const { kubelet, nodeName } = session.identity;
-  const all = resource(kubelet, nodes);
-  await all.patch(nodeName, "merge", { metadata: { annotations: { [LEAVING]: "true" } } }).catch(ignoreMissing);
-  const isDeleted = async () => !(await all.get(nodeName).catch(ignoreMissing));
+  const nodesApi = resource(kubelet, nodes);
+  await nodesApi.patch(nodeName, "merge", { metadata: { annotations: { [LEAVING]: "true" } } }).catch(ignoreMissing);
+  const isDeleted = async () => !(await nodesApi.get(nodeName).catch(ignoreMissing));
   if (await pollUntil(isDeleted, { interval: POLL, timeout: REMOVAL_TIMEOUT })) return;
   throw new Error(`the control plane has not deleted node ${nodeName}: check 'kubun status' there`);
 }

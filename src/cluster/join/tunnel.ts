@@ -15,8 +15,8 @@ import { API_SERVER_NAME } from "./connection.ts";
 const log = logger("api-tunnel");
 
 /** The number of idle connections to each server. */
-const IDLE = 3;
-/** Milliseconds. The server waits a little longer for the answer about its target. */
+const IDLE_CONNECTIONS = 3;
+/** Connect timeouts in milliseconds, to the API server and to a target. The latter is shorter than the server's wait for the result. */
 const DIAL_TIMEOUT = 10_000;
 const TARGET_TIMEOUT = 4000;
 const retries = { initial: 100, max: 3000, factor: 2, jitter: 0.5 } as const;
@@ -56,8 +56,8 @@ export class ApiTunnel implements Component {
   }
 
   async start(): Promise<void> {
-    this.#unsubscribe = this.#options.pool.onChange(() => this.#follow(this.#options.pool.servers));
-    this.#follow(this.#options.pool.servers);
+    this.#unsubscribe = this.#options.pool.onChange(() => this.#syncServers(this.#options.pool.servers));
+    this.#syncServers(this.#options.pool.servers);
   }
 
   /** One unreachable server does not make this node unhealthy. */
@@ -68,10 +68,10 @@ export class ApiTunnel implements Component {
 
   async stop(): Promise<void> {
     this.#unsubscribe?.();
-    this.#follow([]);
+    this.#syncServers([]);
   }
 
-  #follow(servers: readonly string[]): void {
+  #syncServers(servers: readonly string[]): void {
     for (const [server, { end }] of this.#servers) {
       if (servers.includes(server)) continue;
       end.abort();
@@ -80,11 +80,11 @@ export class ApiTunnel implements Component {
     for (const server of servers.filter((server) => !this.#servers.has(server))) {
       const state = { end: new AbortController(), failure: undefined };
       this.#servers.set(server, state);
-      for (let i = 0; i < IDLE; i++) void this.#keepOne(server, state);
+      for (let i = 0; i < IDLE_CONNECTIONS; i++) void this.#maintainIdleConnection(server, state);
     }
   }
 
-  async #keepOne(server: string, state: { end: AbortController; failure: string | undefined }): Promise<void> {
+  async #maintainIdleConnection(server: string, state: { end: AbortController; failure: string | undefined }): Promise<void> {
     const { signal } = state.end;
     const backoff = new Backoff(retries);
     while (!signal.aborted) {

@@ -86,7 +86,7 @@ const followAddress = (cluster: WorkerFile): (() => Promise<void>) =>
     if (address && address !== before) requestRestart(`the machine's address has changed from ${before} to ${address}`);
   });
 
-async function examine({ nodeName, kubelet }: NodeIdentity): Promise<Pick<ClusterStatus, "nodes" | "problems">> {
+async function fetchNodeStatus({ nodeName, kubelet }: NodeIdentity): Promise<Pick<ClusterStatus, "nodes" | "problems">> {
   const [node, { items }] = await Promise.all([
     kubelet.get<core.Node>({ ...nodes, name: nodeName }),
     kubelet.list<core.Pod>(pods, { fieldSelector: `spec.nodeName=${nodeName}` }),
@@ -101,10 +101,10 @@ async function statusOf(
   members: readonly Component[],
   isDown: boolean,
 ): Promise<ClusterStatus> {
-  // `join NEW-URL` waits for this answer, and must not take the node for hung.
+  // Fail fast while the API server is down, or `join NEW-URL`, which waits for this status, would consider the node hung.
   const answer = isDown
     ? Promise.reject(new Error("connections to it fail"))
-    : withTimeout(examine(identity), STATUS_TIMEOUT, () => new Error("timed out"));
+    : withTimeout(fetchNodeStatus(identity), STATUS_TIMEOUT, () => new Error("timed out"));
   const { nodes, problems = [] } = await answer.catch((error: Error) => ({
     nodes: [],
     problems: [

@@ -42,13 +42,13 @@ async function runStep(command: readonly string[], usesSudo: boolean, env: NodeJ
  * The lock is an abstract socket, because there is no directory yet that both the user and root can write.
  */
 export async function reserveName(name: string): Promise<Disposable> {
-  const exists = new UsageError(`node(s) already exist for a cluster with the name "${name}"`);
+  const existsError = new UsageError(`node(s) already exist for a cluster with the name "${name}"`);
   const scope = createHash("sha256").update(`${process.env.KUBUN_HOME}/${name}`).digest("hex");
   const lock = createServer().listen(`\0kubun-kind-${scope}`);
-  await once(lock, "listening").catch((error: NodeJS.ErrnoException) => Promise.reject(error.code === "EADDRINUSE" ? exists : error));
+  await once(lock, "listening").catch((error: NodeJS.ErrnoException) => Promise.reject(error.code === "EADDRINUSE" ? existsError : error));
   if (!byName(knownClusters(), name)) return { [Symbol.dispose]: () => void lock.close() };
   lock.close();
-  throw findKindCluster(name) ? exists : new UsageError(`'kubun list' shows another cluster named ${name}: choose another --name`);
+  throw findKindCluster(name) ? existsError : new UsageError(`'kubun list' shows another cluster named ${name}: choose another --name`);
 }
 
 /** Translates the configuration, and chooses between this user and sudo. Changes nothing. */
@@ -57,11 +57,11 @@ export async function planCreation(config: KindConfig, name: string, image: stri
     const options = { name, image, substitute: environmentVersion(), cwd: process.cwd(), logDir: join(dataDir, "log") };
     return { ...(await translate(config, options)), name, dataDir, usesSudo };
   };
-  const own = await planIn(namedDir(name), false);
-  const reason = whyNotRootless(own.values);
-  if (!reason) return own;
+  const userPlan = await planIn(namedDir(name), false);
+  const reason = whyNotRootless(userPlan.values);
+  if (!reason) return userPlan;
   await checkSudo(reason);
-  return planIn(process.env.KUBUN_HOME ? own.dataDir : namedDir(name, SYSTEM_STATE_DIR), true);
+  return planIn(process.env.KUBUN_HOME ? userPlan.dataDir : namedDir(name, SYSTEM_STATE_DIR), true);
 }
 
 /** Resolves with the output of `up` once the cluster is ready. */

@@ -61,7 +61,7 @@ export class Entries {
   /** Replaces earlier certificates of this user and of the CA, and nothing else. Returns whether the file has any. */
   renew(access: Credentials): boolean {
     const users = this.#usersOf(access);
-    for (const user of users) this.#credentials(user, access);
+    for (const user of users) this.#setCredentials(user, access);
     const clusters = access.formerCas ? this.#clustersOf(access) : [];
     for (const cluster of clusters) cluster.setIn(["cluster", "certificate-authority-data"], base64(access.caPem));
     return users.length + clusters.length > 0;
@@ -79,17 +79,17 @@ export class Entries {
       ?.getIn(["cluster", "server"]);
   }
 
-  /** Adds the cluster under its name, unless a context of the user's own leads to it, and makes it the current one. */
+  /** Adds or updates the cluster, user and context, and sets current-context. A context that the user has renamed is reused. */
   add(access: ClusterAccess): void {
     const { name } = access;
-    const cluster = this.#entry("cluster", name);
+    const cluster = this.#ensureEntry("cluster", name);
     cluster.setIn(["cluster", "server"], access.server);
     cluster.setIn(["cluster", "certificate-authority-data"], base64(access.caPem));
     if (access.copyId) cluster.setIn(["cluster", "extensions"], this.#document.createNode([copyExtension(access.copyId)]));
     else if (this.#copyIdOf(cluster)) cluster.deleteIn(["cluster", "extensions"]);
-    this.#credentials(this.#entry("user", name), access);
+    this.#setCredentials(this.#ensureEntry("user", name), access);
     const matching = this.#contextsOf(name);
-    const context = matching.find((c) => c.get("name") === name) ?? matching[0] ?? this.#entry("context", name);
+    const context = matching.find((c) => c.get("name") === name) ?? matching[0] ?? this.#ensureEntry("context", name);
     context.setIn(["context", "cluster"], name);
     context.setIn(["context", "user"], name);
     this.#document.set("current-context", context.get("name"));
@@ -120,7 +120,7 @@ export class Entries {
     return this.#yaml.isSeq(list) ? list.items.filter((item): item is YAMLMap => this.#yaml.isMap(item)) : [];
   }
 
-  #entry(kind: Kind, name: string): YAMLMap {
+  #ensureEntry(kind: Kind, name: string): YAMLMap {
     const found = this.#list(kind).find((entry) => entry.get("name") === name);
     if (found) return found;
     const created = this.#document.createNode({ name, [kind]: {} }) as YAMLMap;
@@ -164,7 +164,7 @@ export class Entries {
     });
   }
 
-  #credentials(user: YAMLMap, { certPem, keyPem }: Credentials): void {
+  #setCredentials(user: YAMLMap, { certPem, keyPem }: Credentials): void {
     user.setIn(["user", "client-certificate-data"], base64(certPem));
     user.setIn(["user", "client-key-data"], base64(keyPem));
   }

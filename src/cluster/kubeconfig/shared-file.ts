@@ -71,8 +71,8 @@ export async function changeShared(
 /** As `changeShared`, for a file that exists. Most calls change nothing, and those take no lock. */
 export async function editShared(path: string, change: (before: string) => Promise<string>): Promise<void> {
   if (!existsSync(path)) return;
-  const seen = readTextFile(path);
-  if ((await change(seen)) !== seen) await changeShared(path, async (before) => before && change(before));
+  const currentText = readTextFile(path);
+  if ((await change(currentText)) !== currentText) await changeShared(path, async (before) => before && change(before));
 }
 
 /** Locks by exclusive file creation, as kubectl and kind do. */

@@ -30,14 +30,14 @@ import { isSupervised } from "../processes/supervisor.ts";
  */
 function portHolder(
   own: string | undefined,
-  everywhere: boolean,
+  onAllAddresses: boolean,
   isRequested: boolean,
   reserved: readonly Neighbour[],
 ): (port: number) => string | undefined {
   const all = listeners();
   const clusters = [...neighbours(), ...reserved].filter((c) => c.id !== own);
   return (port) => {
-    const holder = holderOf(port, all, everywhere);
+    const holder = holderOf(port, all, onAllAddresses);
     const cluster = clusters.find((c) => c.port === port);
     const isTaken = isLinux ? holder !== undefined : !canListen(port);
     if (!isTaken && (isRequested || !cluster)) return undefined;
@@ -64,10 +64,10 @@ function allocateNetworks(
     return chooseNetworks(fixed, [...claims, ...avoided], familyOf(podCidr));
   }
   const nodePodCidrs = Array.from({ length: spec.nodes }, (_, i) => podCidrOf(podCidr, i));
-  // Routes to other machines' pods stay as long as the bridge, and cannot be distinguished from foreign routes.
-  const isInPlace = existsSync(`/proc/sys/net/ipv4/conf/${bridgeName(stored.id)}`);
+  // While the bridge exists, so do the routes to other machines' pods, which would be mistaken for conflicting routes.
+  const bridgeExists = existsSync(`/proc/sys/net/ipv4/conf/${bridgeName(stored.id)}`);
   // A cluster without a node does not route its CIDRs, so they cannot conflict.
-  return { podCidr, serviceCidr, notes: runtime === "none" ? [] : checkNetworks(spec, isInPlace ? [] : nodePodCidrs, claims) };
+  return { podCidr, serviceCidr, notes: runtime === "none" ? [] : checkNetworks(spec, bridgeExists ? [] : nodePodCidrs, claims) };
 }
 
 function allocatePort(
@@ -117,13 +117,13 @@ export function allocate(
 export function reserve(
   dir: DataDir,
   stored: ClusterFile | undefined,
-  wanted: ResolvedSpec,
+  desired: ResolvedSpec,
   request: SpecValues,
   newOwner?: Owner,
 ): ResolvedSpec {
   using _ = lockChoices();
   if (!stored && dir.read()) throw alreadyStarting(dir);
-  const { spec, notes } = allocate(dir, stored, wanted, request);
+  const { spec, notes } = allocate(dir, stored, desired, request);
   const owner = newOwner?.uid === 0 ? undefined : (newOwner ?? stored?.owner);
   const cluster = stored ?? dir.create({ ...pickSpec(spec, ({ change }) => change !== "restart"), owner });
   if (!isDeepStrictEqual(owner, cluster.owner)) dir.write({ ...dir.read()!, owner });

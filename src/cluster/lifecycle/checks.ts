@@ -71,11 +71,11 @@ async function checkGates(spec: ResolvedSpec, request: SpecValues): Promise<stri
   return [];
 }
 
-function checkAddress(key: SettingKey, ip: string | undefined, otherwise: string): void {
+function checkAddress(key: SettingKey, ip: string | undefined, alternative: string): void {
   if (ip === undefined || ip.startsWith("127.") || isInClusterNamespaces()) return;
   const own = Object.values(networkInterfaces()).flatMap((addresses = []) => addresses.map(({ address }) => address));
   if (!own.includes(ip))
-    throw new SpecError(`${fieldOf(key)} ${ip}: this machine has no such address: choose one of ${own.join(", ")}, or ${otherwise}`);
+    throw new SpecError(`${fieldOf(key)} ${ip}: this machine has no such address: choose one of ${own.join(", ")}, or ${alternative}`);
 }
 
 function checkPaths(dir: DataDir, stored: ClusterFile | undefined, spec: ResolvedSpec): void {
@@ -115,18 +115,18 @@ export async function checkNode(dir: DataDir, spec: ClusterSpec): Promise<boolea
   return Boolean(overlay);
 }
 
-function refuse(found: Problem | undefined, state = ""): void {
+function throwIfProblem(found: Problem | undefined, state = ""): void {
   if (found) throw new UsageError(`${found.message} (${found.code}): ${found.remedy}${state}`);
 }
 
 /** An etcd member that joins would wait forever for space to store what the leader sends. */
-export const checkDiskSpace = (dir: DataDir): void => refuse(diskProblems(dir).find(isError));
+export const checkDiskSpace = (dir: DataDir): void => throwIfProblem(diskProblems(dir).find(isError));
 
 /** Checks the clock, the keys and etcd. Returns notes; throws a UsageError. */
 export async function checkData(dir: DataDir, stored: ClusterFile | undefined, { etcd }: ResolvedSpec): Promise<string[]> {
   const wrongClock = clockProblem(Date.now(), validitiesOf(dir.file("pki")));
   if (wrongClock) throw new UsageError(wrongClock);
-  refuse(stored && stateProblems(dir, stored, false, Date.now()).find(preventsStart));
+  throwIfProblem(stored && stateProblems(dir, stored, false, Date.now()).find(preventsStart));
   if (stored && readMembership(dir)?.joining) checkDiskSpace(dir);
   if (etcd) await (await import("../control-plane/external-etcd.ts")).probeEtcd(etcd);
   const faults =
@@ -139,9 +139,9 @@ export async function checkData(dir: DataDir, stored: ClusterFile | undefined, {
 /** Throws a UsageError if a running cluster would not come back after it was stopped. */
 export async function checkRestartable(dir: DataDir, stored: ClusterFile, spec: ResolvedSpec): Promise<void> {
   const state = `\nThe cluster ${nameOrPlace(dir)} is still running, and was not changed.`;
-  refuse(diskProblems(dir).find(isError), state);
+  throwIfProblem(diskProblems(dir).find(isError), state);
   const status = await fetchStatus(stored.runDir).catch(() => undefined);
-  refuse(
+  throwIfProblem(
     status?.problems?.find(({ code }) => code === "QuorumLost"),
     state,
   );

@@ -44,20 +44,22 @@ async function checkListed(dir: DataDir, stored: ClusterFile, server: string): P
  * Acts on the URL and the token of a machine that has joined before. They repeat that join, as after a reboot,
  * or move it to a newer generation of its cluster. Throws a UsageError for any others.
  */
-async function followArguments({ dir, server, token, choices }: Join, stored: ClusterFile): Promise<void> {
+async function handleRejoin({ dir, server, token, choices }: Join, stored: ClusterFile): Promise<void> {
   const ca = readFileSync(dir.file("pki/ca.crt"), "utf8");
   if (token && !isOwnCa(token.caHash, ca, stored.formerCas))
     throw new UsageError(`this machine is a control plane of a cluster with another CA: run ${remedy("leave")} first`);
   if (!server) return;
-  const own = stored.generation ?? 0;
+  const ownGeneration = stored.generation ?? 0;
   // Earlier releases did not record the URL. A service repeats it at every boot, also while that machine is down.
   const { joinedBy = server, supersededBy } = readMembership(dir) ?? {};
-  const generation = await (server === joinedBy ? fetchGeneration(server, ca).catch(() => undefined) : checkServer(server, ca, own));
-  if (generation === undefined || generation < own)
+  const generation = await (server === joinedBy
+    ? fetchGeneration(server, ca).catch(() => undefined)
+    : checkServer(server, ca, ownGeneration));
+  if (generation === undefined || generation < ownGeneration)
     return void process.stderr.write(
       `warning: ${server} does not serve this cluster now; using the control plane machines that this one knows\n`,
     );
-  if (generation === own && !supersededBy) return checkListed(dir, stored, server);
+  if (generation === ownGeneration && !supersededBy) return checkListed(dir, stored, server);
   if (!token)
     throw new UsageError(
       `the cluster was restored or recovered at ${server}: add a --token from 'kubun token create --control-plane' there`,
@@ -85,7 +87,7 @@ export async function joinControlPlane(join: Join, report: Reporter): Promise<nu
   if (stored?.worker) throw new UsageError(`this machine is a worker node: run ${remedy("leave")} first`);
   if (stored && roleOf(stored) === "first" && !readMembership(dir)) throw holdsOwnCluster(dir);
   if (stored && (readMembership(dir) || isRunning(stored))) {
-    await followArguments(join, stored);
+    await handleRejoin(join, stored);
     if (roleOf(dir.read()) === "first") throw holdsOwnCluster(dir);
     return up(dir, choices, join, report);
   }

@@ -37,7 +37,7 @@ export interface Join extends LaunchOptions {
 /** Undoes a failed first start, on the machine and in the cluster. */
 async function undoJoin(dir: DataDir, isNewNode: boolean): Promise<void> {
   await takeDown(dir, { gracePeriod: 0 });
-  // A Node that this machine was to replace stays as it is.
+  // Delete the Node only if this join created it.
   if (isNewNode) for (const line of await tryDeregister(dir)) process.stderr.write(`${line}\n`);
   await dir.purge({ keepsVolumes: true });
 }
@@ -89,30 +89,30 @@ async function restart(join: Join, stored: WorkerFile, onReady: () => Promise<vo
   const { dir, server = stored.server, token, choices } = join;
   if (token) checkSameCluster(stored, token);
   await checkNodeArguments(choices, stored.worker.settings);
-  const runs = await keepsRunning(stored);
-  // Naming the address that the node already has is no change.
+  const isUp = await keepsRunning(stored);
+  // A --node-ip that equals the node's current address does not count as a changed setting.
   const spec = resolveOnMachine(
     dir,
     choices.nodeIp === stored.worker.address ? { ...stored, nodeIp: choices.nodeIp } : stored,
     choices,
-    runs,
+    isUp,
   );
-  const moves = server !== stored.server || (join.server !== undefined && (await hasNewerGeneration(dir, stored)));
-  if (runs && !moves) {
+  const changesServer = server !== stored.server || (join.server !== undefined && (await hasNewerGeneration(dir, stored)));
+  if (isUp && !changesServer) {
     if (token) await enrollAgain(dir, stored, token);
     process.stdout.write(`already running (process ${stored.pid})\n`);
     await onReady();
     return 0;
   }
-  if (runs && !isSupervised(stored))
+  if (isUp && !isSupervised(stored))
     throw new UsageError(
       `the node runs in the foreground or as a service, with the server ${stored.server}: for a service, pass the URL to 'kubun install join'; otherwise run 'kill ${stored.pid}' first, which leaves pods running`,
     );
   await checkNode(dir, spec);
   if (choices.nodeIp) await addressOf(server, choices.nodeIp, familyOf(spec.podCidr));
-  if (moves) await moveTo(server, dir, stored);
+  if (changesServer) await moveTo(server, dir, stored);
   if (token) await enrollAgain(dir, { ...stored, server }, token);
-  return launch(mainProcess(join, spec, onReady), stored, join.detach || runs);
+  return launch(mainProcess(join, spec, onReady), stored, join.detach || isUp);
 }
 
 /** Resolves with the exit code. */

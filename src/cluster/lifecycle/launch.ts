@@ -20,12 +20,12 @@ import { checkEncryption } from "../spec/encryption.ts";
 import { resolveSpec } from "../spec/resolve.ts";
 import type { StartPlan } from "../steps/start.ts";
 
-export function resolveOnMachine(dir: DataDir, stored: ClusterFile | undefined, request: SpecValues, isKept = false): ResolvedSpec {
+export function resolveOnMachine(dir: DataDir, stored: ClusterFile | undefined, request: SpecValues, staysRunning = false): ResolvedSpec {
   return resolveSpec(stored, request, {
     path: dir.path,
-    state: isKept ? "running" : stored?.pid === undefined ? "stopped" : "containers",
+    state: staysRunning ? "running" : stored?.pid === undefined ? "stopped" : "containers",
     nodeName: nodeNameOf(),
-    lostRuntime: !isKept && stored?.runtime === "external" && !existsSync(stored.runtimeEndpoint ?? ""),
+    lostRuntime: !staysRunning && stored?.runtime === "external" && !existsSync(stored.runtimeEndpoint ?? ""),
   });
 }
 
@@ -40,11 +40,11 @@ function savedPlan(dir: DataDir, verbosity: number): StartPlan {
   return { spec: resolveOnMachine(dir, stored, {}), kubeconfig: lastKubeconfig(dir, stored), verbosity };
 }
 
-const silently = async (): Promise<void> => {};
+const noop = async (): Promise<void> => {};
 
 /** Starts a detached main process with the saved spec. */
 export const startSaved = (command: MainProcess["command"], dir: DataDir, verbosity = 0): Promise<number> =>
-  detach({ dir, command, plan: savedPlan(dir, verbosity), onReady: silently });
+  detach({ dir, command, plan: savedPlan(dir, verbosity), onReady: noop });
 
 /** The detached process. Without a plan from its parent, as after a crash, it starts the saved spec. */
 export async function runDetached(
@@ -69,7 +69,7 @@ export async function runDetached(
   const dir = new DataDir(dataDir);
   setSubject(dir);
   if (isPreloaded) redirectErrorsToLog(dir);
-  return runAsDetachedChild({ dir, command, plan: plan ?? savedPlan(dir, verbosity), onReady: silently });
+  return runAsDetachedChild({ dir, command, plan: plan ?? savedPlan(dir, verbosity), onReady: noop });
 }
 
 /** Appends a line to the error's message. */
@@ -113,8 +113,8 @@ export async function launch(
         process.stdout.write("the start failed; going back to the earlier settings\n");
         await startSaved(main.command, dir, plan.verbosity);
       }
-    } catch (second) {
-      process.stderr.write(`kubun: failed to start with the earlier settings: ${(second as Error).message}\n`);
+    } catch (rollbackError) {
+      process.stderr.write(`kubun: failed to start with the earlier settings: ${(rollbackError as Error).message}\n`);
     }
     const now = dir.read();
     throw now ? appendToError(error, describeState(dir, stored, now)) : error;

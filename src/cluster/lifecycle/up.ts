@@ -64,34 +64,35 @@ export async function up(
   checkMayChange(dir.read());
   const stored = await readAfterStart(dir);
   if (stored && readMembership(dir)) await (await import("../control-plane/machines/fence.ts")).checkNotSuperseded(dir, stored);
-  // Whether a cluster with namespaces of its own runs shows only in them, where this function is called again.
-  const isOutside = !isInClusterNamespaces() && namespacesOf(stored).cgroup !== undefined;
+  // The main process of a rootless or isolated cluster can be checked only from inside its namespaces, where `up` runs again.
+  const isOutsideNamespaces = !isInClusterNamespaces() && namespacesOf(stored).cgroup !== undefined;
   const upgrade = stored && (await upgradeOf(dir, stored, request.kubernetesVersion));
-  const isKept = stored !== undefined && !upgrade && !isOutside && (await keepsRunning(stored));
+  const staysRunning = stored !== undefined && !upgrade && !isOutsideNamespaces && (await keepsRunning(stored));
   const changes = { ...(await withStoredPaths(request, dir)), ...(upgrade && { kubernetesVersion: upgrade }) };
-  const wanted = resolveOnMachine(dir, stored, changes, isKept);
+  const desired = resolveOnMachine(dir, stored, changes, staysRunning);
 
-  checkPlatform(wanted, options.owner);
+  checkPlatform(desired, options.owner);
   if (options.kubeconfig) await checkKubeconfig(options.kubeconfig);
-  if (isKept) return useRunning(dir, dir.read() as ClusterFile & RunState, options, report);
-  const warnings = await checkSpec(dir, stored, wanted, changes);
-  if (isOutside || (!isRoot() && wanted.runtime !== "none") || (wanted.isolateNodes && !isInClusterNamespaces()))
-    return (await import("./rootless.ts")).upInNamespaces(dir, wanted, request, options);
+  if (staysRunning) return useRunning(dir, dir.read() as ClusterFile & RunState, options, report);
+  const warnings = await checkSpec(dir, stored, desired, changes);
+  if (isOutsideNamespaces || (!isRoot() && desired.runtime !== "none") || (desired.isolateNodes && !isInClusterNamespaces()))
+    return (await import("./rootless.ts")).upInNamespaces(dir, desired, request, options);
   warnings.forEach(report.warn);
-  const replaces = upgrade !== undefined && isRunning(stored);
-  const detaches = options.detach || replaces;
-  // Replicas load the control plane themselves, and without a node the checks take no time.
-  const preloads = detaches && wanted.runtime !== "none" && !wanted.etcd;
-  using preloaded = wanted.controlPlanes > 1 ? undefined : (spawned ?? (preloads ? preloadDetached(dir, options.verbosity) : undefined));
-  if (replaces && options.kubeconfig) checkWritable(options.kubeconfig);
-  if (replaces) await checkRestartable(dir, stored, wanted);
-  const needsRuntimeFs = await checkNode(dir, wanted);
-  for (const note of await checkData(dir, stored, wanted)) process.stdout.write(`${note}\n`);
+  const restartsForUpgrade = upgrade !== undefined && isRunning(stored);
+  const detaches = options.detach || restartsForUpgrade;
+  // Preloading overlaps module loading with the node's preflight checks. It gains nothing without a node, or with replicas,
+  // which load the control plane in their own processes.
+  const preloads = detaches && desired.runtime !== "none" && !desired.etcd;
+  using preloaded = desired.controlPlanes > 1 ? undefined : (spawned ?? (preloads ? preloadDetached(dir, options.verbosity) : undefined));
+  if (restartsForUpgrade && options.kubeconfig) checkWritable(options.kubeconfig);
+  if (restartsForUpgrade) await checkRestartable(dir, stored, desired);
+  const needsRuntimeFs = await checkNode(dir, desired);
+  for (const note of await checkData(dir, stored, desired)) process.stdout.write(`${note}\n`);
 
-  const spec = reserve(dir, stored, wanted, changes, options.owner ?? sudoUser());
+  const spec = reserve(dir, stored, desired, changes, options.owner ?? sudoUser());
   if (needsRuntimeFs) enableRuntimeFs(dir);
   if (upgrade) process.stdout.write(`upgrading from Kubernetes ${versionOf(stored)} to ${upgrade}\n`);
-  const takenPort = stored?.server && spec.port !== 0 && spec.port !== wanted.port ? wanted.port : undefined;
+  const takenPort = stored?.server && spec.port !== 0 && spec.port !== desired.port ? desired.port : undefined;
   const plan = { spec, kubeconfig: options.kubeconfig ?? lastKubeconfig(dir, stored), verbosity: options.verbosity, takenPort };
   return await launch({ dir, command: "up", plan, onReady: () => report.ready(dir, plan.kubeconfig) }, stored, detaches, preloaded);
 }

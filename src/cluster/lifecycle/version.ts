@@ -39,11 +39,11 @@ export async function upgradeOf(
   stored: ClusterFile,
   requested: KubernetesVersion | undefined,
 ): Promise<KubernetesVersion | undefined> {
-  const own = versionOf(stored);
-  if (requested === own) return undefined;
+  const currentVersion = versionOf(stored);
+  if (requested === currentVersion) return undefined;
   if (!requested)
-    return !readMembership(dir) || (await keepsRunning(stored)) ? undefined : versionToFollow(own, await peersOf(dir, stored));
-  checkUpgrade(own, requested, await peersOf(dir, stored));
+    return !readMembership(dir) || (await keepsRunning(stored)) ? undefined : versionToFollow(currentVersion, await peersOf(dir, stored));
+  checkUpgrade(currentVersion, requested, await peersOf(dir, stored));
   if (!isSupervised(stored) && (await keepsRunning(stored)))
     throw new SpecError(
       `{kubernetesVersion} ${requested}: the cluster runs in the foreground or as a service: for a service, pass the flag to 'kubun install'; otherwise run 'kill ${stored.pid}' first, which leaves pods running`,

@@ -38,13 +38,13 @@ export function delegateCgroupRoot(): void {
   const init = join(ROOT, "init");
   for (let attempt = 1; ; attempt++) {
     try {
-      // An OCI runtime that ran here before has made the group a threaded one, whose children take no process.
+      // An earlier OCI runtime may have left the group in "domain threaded" mode, in which processes cannot be moved to a new child.
       if (words("cgroup.type").includes("threaded")) setControllers("-", words("cgroup.subtree_control"));
       mkdirSync(init, { recursive: true });
       moveProcesses(init);
       // From now on no process can join the root group, and `docker exec` joins the group of PID 1.
-      const wanted = words("cgroup.controllers").filter((name) => ["cpu", "memory", "pids"].includes(name));
-      setControllers("+", wanted);
+      const controllers = words("cgroup.controllers").filter((name) => ["cpu", "memory", "pids"].includes(name));
+      setControllers("+", controllers);
       return;
     } catch (error) {
       if (codeOf(error) === "EBUSY" && attempt < MAX_ATTEMPTS) continue;

@@ -90,12 +90,12 @@ function describeOverlap(cidr: Network, { cidr: other, by }: Claim): string {
 
 /** The default CIDR or a free alternative, if any. */
 function freeNetwork({ defaultCidr, first, ranges }: CidrPool, claims: readonly Claim[]): string | undefined {
-  const wanted = parseCidr(defaultCidr);
-  if (!clashOf(wanted, claims)) return defaultCidr;
+  const defaultNetwork = parseCidr(defaultCidr);
+  if (!clashOf(defaultNetwork, claims)) return defaultCidr;
   // A corporate network may use more of a range than this machine's routes show. Other clusters' claims are complete.
-  const foreign = claims.filter((c) => c.cluster === undefined && overlaps(c.cidr, wanted));
-  const untouched = ranges.filter(({ within }) => !foreign.some((c) => overlaps(c.cidr, within)));
-  for (const { within, bits } of [...untouched, ...ranges]) {
+  const foreign = claims.filter((c) => c.cluster === undefined && overlaps(c.cidr, defaultNetwork));
+  const unusedRanges = ranges.filter(({ within }) => !foreign.some((c) => overlaps(c.cidr, within)));
+  for (const { within, bits } of [...unusedRanges, ...ranges]) {
     const count = 2 ** (bits - within.prefix);
     for (let i = 0; i < count; i++) {
       const net = nthSubnet(within, bits, (first + i) % count);
@@ -167,11 +167,11 @@ export function checkNetworks(own: Networks, nodePodCidrs: readonly string[], cl
     const cidr = parseCidr(text);
     const clash = clashOf(cidr, claims);
     if (!clash) return [];
-    const words = describeOverlap(cidr, clash);
+    const overlap = describeOverlap(cidr, clash);
     if (clash.cidr.prefix >= cidr.prefix)
       throw new UsageError(
-        `${text}, where this cluster's pods are, ${words}: disconnect that first, or make another cluster with another --data-dir`,
+        `${text}, where this cluster's pods are, ${overlap}: disconnect that first, or make another cluster with another --data-dir`,
       );
-    return [`${text}, where this cluster's pods are, ${words}: what else is there can't be reached while the cluster is up`];
+    return [`${text}, where this cluster's pods are, ${overlap}: what else is there can't be reached while the cluster is up`];
   });
 }

@@ -9,8 +9,8 @@ export function choosePort(
   isRequested: boolean,
   holder: (port: number) => string | undefined,
 ): { port: number; notes: string[] } {
-  const by = wanted === 0 ? undefined : holder(wanted);
-  if (by === undefined) return { port: wanted, notes: [] };
+  const heldBy = wanted === 0 ? undefined : holder(wanted);
+  if (heldBy === undefined) return { port: wanted, notes: [] };
   const last = Math.min(wanted + SEARCH_RANGE, 65535);
   let port = wanted + 1;
   while (port <= last && holder(port) !== undefined) port++;
@@ -18,7 +18,7 @@ export function choosePort(
   if (port > last) port = 0;
   if (isRequested)
     throw new SpecError(
-      `{apiServer.port} ${wanted} is in use by another process (${by}): choose another port${port ? `, such as ${port}` : ""}, or 0 for a free one`,
+      `{apiServer.port} ${wanted} is in use by another process (${heldBy}): choose another port${port ? `, such as ${port}` : ""}, or 0 for a free one`,
     );
-  return { port, notes: [`the apiserver gets ${port ? `port ${port}` : "any free port"}, because ${by} has ${wanted}`] };
+  return { port, notes: [`the apiserver gets ${port ? `port ${port}` : "any free port"}, because ${heldBy} has ${wanted}`] };
 }

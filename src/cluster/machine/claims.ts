@@ -111,17 +111,17 @@ export const outermost = (cidrs: readonly Network[]): Network[] =>
 export function claimsWithin(cidr: string, cluster: string): () => readonly string[] {
   const all = parseNetwork(cidr);
   const files = ["/proc/net/fib_trie", ...resolvConfs];
-  let seen: string | undefined;
+  let cacheKey: string | undefined;
   let found: string[] = [];
   return () => {
-    const now = files.map((f) => (existsSync(f) ? readFileSync(f, "latin1") : "")).join("\0");
-    if (now === seen) return found;
-    // Another cluster's proxy decides about its own networks.
+    const currentKey = files.map((f) => (existsSync(f) ? readFileSync(f, "latin1") : "")).join("\0");
+    if (currentKey === cacheKey) return found;
+    // Other clusters' CIDRs are skipped, because their own kube-proxy handles them.
     const claims = machineClaims(cluster).filter((c) => c.cluster === undefined && overlaps(c.cidr, all));
     found = outermost(claims.map((c) => c.cidr))
       .map(formatNetwork)
       .sort();
-    seen = now;
+    cacheKey = currentKey;
     return found;
   };
 }

@@ -49,7 +49,7 @@ export function chooseMtu({ mtu, ipv6, network, wireguard, podCidr = "" }: Parti
 export async function prepareLinkMtu(dir: DataDir, cluster: ClusterFile): Promise<number | undefined> {
   if (cluster.runtime === "none") return cluster.linkMtu;
   const linkMtu = chooseMtu(cluster, await uplinkMtu());
-  // A network's daemon writes its configuration only after the kubelet has started, and pods must not start with the old one.
+  // Flannel and Calico write their CNI configuration after the kubelet has started. Remove the old one, so that no pod gets the old MTU.
   if (linkMtu !== (cluster.linkMtu ?? DEFAULT_MTU)) for (const home of nodeHomes(dir, cluster)) removeCniConfig(cniConfDirOf(home));
   return linkMtu;
 }

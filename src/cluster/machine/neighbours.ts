@@ -58,8 +58,8 @@ export function neighbours(): Neighbour[] {
   return readdirSync(SHARED_DIR, { withFileTypes: true })
     .filter((e) => e.isDirectory())
     .map(({ name: id }) => {
-      const note = networksFile(join(SHARED_DIR, id));
-      if (existsSync(note)) return JSON.parse(readFileSync(note, "utf8")) as Neighbour;
+      const recordFile = networksFile(join(SHARED_DIR, id));
+      if (existsSync(recordFile)) return JSON.parse(readFileSync(recordFile, "utf8")) as Neighbour;
       return { id, ...networksOfTable(readTable(id)) };
     })
     .filter(stillExists);

@@ -23,7 +23,7 @@ import { RUNTIME_FS } from "../model/node-layout.ts";
 
 const LOOP_CONTROL = "/dev/loop-control";
 const LOOP_CTL_GET_FREE = 0x4c82n;
-/** Bytes of the disk image at most. The file is sparse, and the file system's metadata grows with its size. */
+/** The maximum size of the disk image in bytes. The file is sparse, and the file system's metadata grows with its size. */
 const MAX_SIZE = 64 * 2 ** 30;
 
 const imageOf = (dir: DataDir): string => dir.file(`${RUNTIME_FS}.img`);

@@ -18,9 +18,9 @@ export const forwarding: Sysctls = { "net/ipv4/ip_forward": "1" };
 export function forwardingV6(): Sysctls {
   const dir = procFile("net/ipv6/conf");
   if (!existsSync(dir)) throw new Error("this cluster needs IPv6, which the kernel does not have: boot without ipv6.disable=1");
-  const listening = readdirSync(dir).filter((link) => readFileSync(join(dir, link, "accept_ra"), "utf8").trim() === "1");
+  const linksAcceptingRa = readdirSync(dir).filter((link) => readFileSync(join(dir, link, "accept_ra"), "utf8").trim() === "1");
   return {
-    ...Object.fromEntries(listening.map((link) => [`net/ipv6/conf/${link}/accept_ra`, "2"])),
+    ...Object.fromEntries(linksAcceptingRa.map((link) => [`net/ipv6/conf/${link}/accept_ra`, "2"])),
     "net/ipv6/conf/all/forwarding": "1",
     "net/bridge/bridge-nf-call-ip6tables": "1",
   };
@@ -51,8 +51,8 @@ export function setSysctl(key: string, value: string): boolean {
 }
 
 /** Resets the sysctls that another program changed, and returns their keys. Skips those of deleted links. */
-export function repairSysctls(wanted: Sysctls, set: (key: string, value: string) => unknown): string[] {
-  const changed = Object.entries(wanted).filter(([key, value]) => (readText(procFile(key))?.trim() ?? value) !== value);
+export function repairSysctls(desired: Sysctls, set: (key: string, value: string) => unknown): string[] {
+  const changed = Object.entries(desired).filter(([key, value]) => (readText(procFile(key))?.trim() ?? value) !== value);
   for (const [key, value] of changed) set(key, value);
   return changed.map(([key]) => key);
 }

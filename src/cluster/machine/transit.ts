@@ -15,9 +15,9 @@ import { valueBeforeKubun } from "./sysctls.ts";
 const TABLE = "kubun-transit";
 
 /** The guarded interfaces by table family, separated by spaces. The first cluster chooses them. */
-const guarded = originalValues("transit.json");
+const guardedLinks = originalValues("transit.json");
 
-const switches = { ip: "net/ipv4/ip_forward", ip6: "net/ipv6/conf/all/forwarding" } as const;
+const forwardingSysctls = { ip: "net/ipv4/ip_forward", ip6: "net/ipv6/conf/all/forwarding" } as const;
 
 /** The links of any cluster. Calico names a pod's link "c" and the cluster's ID in hex. */
 const clusterLinks: readonly string[] = [
@@ -34,7 +34,7 @@ const clusterLinks: readonly string[] = [
 ];
 
 /**
- * The networks that the machine is in now. A program that needs forwarding later, such as Docker,
+ * The non-bridge interfaces that have an address now. A program that needs forwarding later, such as Docker,
  * libvirt or a hotspot, receives its packets on a bridge or on an interface that is not connected yet.
  */
 function connectedLinks(): string[] {
@@ -64,15 +64,15 @@ const transitBase = (links: readonly string[]): NftBase => ({
 export function transitTables(hasIPv6: boolean): StaticTables {
   const used = hasIPv6 ? (["ip", "ip6"] as const) : (["ip"] as const);
   // Control planes without a node can run without nft.
-  const families = which("nft") ? used.filter((family) => valueBeforeKubun(switches[family]) === "0") : [];
-  guarded.add(Object.fromEntries(families.map((family) => [family, connectedLinks().join(" ")])));
-  const links = guarded.read();
+  const families = which("nft") ? used.filter((family) => valueBeforeKubun(forwardingSysctls[family]) === "0") : [];
+  guardedLinks.add(Object.fromEntries(families.map((family) => [family, connectedLinks().join(" ")])));
+  const links = guardedLinks.read();
   const tables = families.map((family) => ({ id: { family, name: TABLE }, base: transitBase(links[family]!.split(" ").filter(Boolean)) }));
   return new StaticTables(new Nft(), nftablesGeneration, tables);
 }
 
 export function removeTransitTables(): void {
   // Ignore the exit code: nft fails if the table is already gone.
-  for (const family of Object.keys(guarded.read())) runSync(["nft", "delete", "table", family, TABLE]);
-  guarded.forget();
+  for (const family of Object.keys(guardedLinks.read())) runSync(["nft", "delete", "table", family, TABLE]);
+  guardedLinks.forget();
 }

@@ -45,15 +45,16 @@ export const hostOf = (url: string): string => new URL(url).hostname.replace(/^\
  * route. The address of `before` stays while the machine has it, unless another interface is in the server's subnet.
  */
 export async function chooseAddress(server: string | undefined, family: Family, before?: string): Promise<string | undefined> {
-  const kept = before === undefined ? undefined : await uplinkWith(before);
+  const previousUplink = before === undefined ? undefined : await uplinkWith(before);
   const host = server && hostOf(server);
   // Skip the DNS lookup, which can take seconds, while the machine still has its address.
-  const ip = !host || isIP(host) ? host : !kept && (await lookup(host, family === "IPv4" ? 4 : 6).catch(() => undefined))?.address;
+  const ip =
+    !host || isIP(host) ? host : !previousUplink && (await lookup(host, family === "IPv4" ? 4 : 6).catch(() => undefined))?.address;
   const { prefsrc, gateway } = ip && familyOf(ip) === family ? await routeTo(ip) : {};
-  const routed = prefsrc === undefined ? undefined : await uplinkWith(prefsrc);
-  if (kept) return routed && !gateway && routed.link !== kept.link ? routed.address : before;
+  const routedUplink = prefsrc === undefined ? undefined : await uplinkWith(prefsrc);
+  if (previousUplink) return routedUplink && !gateway && routedUplink.link !== previousUplink.link ? routedUplink.address : before;
   // Between two DHCP leases, the only address may be that of Docker's bridge.
-  return routed?.address ?? (before === undefined || defaultRouteLink(family) ? nodeAddress(family) : undefined);
+  return routedUplink?.address ?? (before === undefined || defaultRouteLink(family) ? nodeAddress(family) : undefined);
 }
 
 /** As `uplinkWith`, for the node's own address. */

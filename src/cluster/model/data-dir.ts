@@ -50,10 +50,10 @@ export const runCopyOf = (runDir: string): string => join(runDir, "cluster.json"
 export const startFileOf = (runDir: string): string => join(runDir, "starting.json");
 
 /** Rewrites the paths that point into the data directory's previous location. */
-function afterMove(cluster: ClusterFile, now: string): ClusterFile {
+function rebasePaths(cluster: ClusterFile, newPath: string): ClusterFile {
   const { path: before, kubeconfig, kubeconfigs } = cluster;
-  if (before === undefined || before === now) return cluster;
-  const moved = (file: string) => (file.startsWith(`${before}/`) ? now + file.slice(before.length) : file);
+  if (before === undefined || before === newPath) return cluster;
+  const moved = (file: string) => (file.startsWith(`${before}/`) ? newPath + file.slice(before.length) : file);
   return { ...cluster, kubeconfig: kubeconfig && moved(kubeconfig), kubeconfigs: kubeconfigs?.map(moved) };
 }
 
@@ -97,7 +97,7 @@ export class DataDir {
     }
     checkSupported(parsed, this.path);
     this.#checkCopy(parsed);
-    return afterMove(parsed, this.path);
+    return rebasePaths(parsed, this.path);
   }
 
   /** As `read`, but with the spec that its processes were started with, which is not saved until that start succeeds. */
@@ -180,11 +180,11 @@ export class DataDir {
    */
   shareWith({ owner, runDir }: ClusterFile): void {
     if (owner === undefined || !isRoot()) return;
-    using place = openWithoutLinks(this.path);
-    const { uid, mode } = statSync(place.path);
+    using handle = openWithoutLinks(this.path);
+    const { uid, mode } = statSync(handle.path);
     // An existing directory that all users can enter keeps its permissions.
     if (uid === 0 && (mode & 0o001) === 0) {
-      chmodSync(place.path, 0o1700);
+      chmodSync(handle.path, 0o1700);
       share(this.path, owner, Access.all);
     }
     if (existsSync(runDir)) share(realPath(runDir), owner, Access.search);
@@ -245,7 +245,7 @@ export function runDirOf(id: string): string {
   return join(chooseSocketDir([process.env.XDG_RUNTIME_DIR ?? "", tmpdir(), "/tmp"]), `kubun-${id}`);
 }
 
-/** Bytes that "/kubun-ID/kubun.sock" leaves of a socket's path. */
+/** The limit on a Unix socket's path, minus the length of "/kubun-ID/kubun.sock". */
 const maxSocketDirBytes = (isLinux ? 107 : 103) - 27;
 
 /** The first directory that is writable and short enough for sockets. */

@@ -63,8 +63,8 @@ export function checkNodesV6({ podCidr }: NetworksV6, nodes: number): void {
 
 /** The n-th node's subnet of the IPv6 pod CIDR, and its own address in it. */
 export function nodeV6(podCidr: string, index: number): { podCidr: string; address: string } {
-  const share = formatNetwork(nthSubnet(parseNetwork(podCidr), 64, index));
-  return { podCidr: share, address: addressIn(share, 1) };
+  const subnet = formatNetwork(nthSubnet(parseNetwork(podCidr), 64, index));
+  return { podCidr: subnet, address: addressIn(subnet, 1) };
 }
 
 /** The hosts' IPv6 network, which is the last subnet of the pod CIDR. Undefined if that has only one subnet. */

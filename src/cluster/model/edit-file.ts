@@ -29,7 +29,7 @@ function writeAt(fd: number, bytes: Uint8Array, position: number): void {
 }
 
 /**
- * Pads with line ends, so that the file is valid after each step. It grows first,
+ * Overwrites in place, padding with newlines so that the file is valid after each step. The file grows first,
  * so that a full disk fails the edit before the old text is touched.
  */
 function overwrite(fd: number, size: number, text: string): void {
@@ -43,7 +43,7 @@ function overwrite(fd: number, size: number, text: string): void {
 }
 
 /**
- * Gives an existing YAML or JSON file a new text: atomically where that keeps all else, and otherwise in place, as kubectl does.
+ * Rewrites a YAML or JSON file: atomically if its links and metadata can be preserved, and otherwise in place, as kubectl does.
  * Throws the system's error, such as EACCES for a file that is read-only.
  */
 export function editFile(path: string, text: string): void {

@@ -1,7 +1,7 @@
 import { UsageError } from "../../api/options/usage-error.ts";
 
 /** Turns ENOSPC into an error that names the path and a remedy. Returns other errors unchanged. */
-export function explainFullDisk(error: unknown, path: string, otherwise = ""): unknown {
+export function explainFullDisk(error: unknown, path: string, alternative = ""): unknown {
   if (!(error instanceof Error) || !/\b(ENOSPC|EDQUOT|no space left on device|database space exceeded)\b/.test(error.message)) return error;
-  return new UsageError(`the disk of ${path} is full: free some space${otherwise && `, or ${otherwise}`} (${error.message})`);
+  return new UsageError(`the disk of ${path} is full: free some space${alternative && `, or ${alternative}`} (${error.message})`);
 }

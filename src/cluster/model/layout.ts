@@ -50,11 +50,11 @@ export const isNodeDir = (name: string): boolean => exactly(NODE_DIR).test(name)
 export const isPlaneDir = (name: string): boolean => exactly(PLANE_DIR).test(name);
 
 /** Whether a backup or a clone has this path below the data directory, or something in it. */
-export function isCarried(by: keyof Entry, path: string): boolean {
+export function isCarried(operation: keyof Entry, path: string): boolean {
   const names = path.split("/");
-  const related = rows.filter(({ parts }) => parts.every((part, i) => i >= names.length || part.test(names[i]!)));
+  const matchingRows = rows.filter(({ parts }) => parts.every((part, i) => i >= names.length || part.test(names[i]!)));
   return (
-    Boolean(related.findLast(({ parts }) => parts.length <= names.length)?.[by]) ||
-    related.some((row) => row.parts.length > names.length && row[by])
+    Boolean(matchingRows.findLast(({ parts }) => parts.length <= names.length)?.[operation]) ||
+    matchingRows.some((row) => row.parts.length > names.length && row[operation])
   );
 }

@@ -20,14 +20,14 @@ export async function podNetwork({ network = bridge, wireguard }: Pick<ClusterSp
 
 /** Throws a UsageError where this machine's kernel can't do what the network needs. */
 export async function checkNetwork({ network = bridge, wireguard }: Pick<ClusterSpec, "network" | "wireguard">): Promise<void> {
-  const failed = wireguard ? await tryDevice("wireguard") : undefined;
-  if (failed !== undefined)
+  const wireguardError = wireguard ? await tryDevice("wireguard") : undefined;
+  if (wireguardError !== undefined)
     throw new SpecError(
-      `{networking.wireguard}: this machine's kernel has no WireGuard (${failed}): try 'modprobe wireguard', or use Linux 5.6 or later`,
+      `{networking.wireguard}: this machine's kernel has no WireGuard (${wireguardError}): try 'modprobe wireguard', or use Linux 5.6 or later`,
     );
-  const lacking = await (await podNetwork({ network, wireguard })).checkKernel();
-  if (lacking)
+  const kernelProblem = await (await podNetwork({ network, wireguard })).checkKernel();
+  if (kernelProblem)
     throw new SpecError(
-      `{networking.network} ${network.name}${network.name === "flannel" ? ` {networking.flannelBackend} ${network.backend}` : ""}: ${lacking}, or choose another`,
+      `{networking.network} ${network.name}${network.name === "flannel" ? ` {networking.flannelBackend} ${network.backend}` : ""}: ${kernelProblem}, or choose another`,
     );
 }

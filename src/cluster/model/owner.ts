@@ -30,10 +30,10 @@ export const Access = { search: 1, read: 4, list: 5, connect: 6, all: 7 } as con
  */
 export function share(path: string, owner: Owner | undefined, access: number): void {
   if (owner === undefined || !isRoot()) return;
-  using place = openWithoutLinks(path);
-  const stats = statSync(place.path);
+  using handle = openWithoutLinks(path);
+  const stats = statSync(handle.path);
   if (!stats.isDirectory() && stats.nlink > 1) throw new Error(`${path} has another hard link, so its permissions are not changed`);
-  allowUser(place.path, owner.uid, access);
+  allowUser(handle.path, owner.uid, access);
 }
 
 /** As `share`, for a file that this process has just created. */
@@ -49,12 +49,12 @@ export function makeDirectories(path: string, user?: Owner): void {
   if (existsSync(path)) return;
   makeDirectories(dirname(path), user);
   using parent = openWithoutLinks(realPath(dirname(path)));
-  const above = statSync(parent.path);
-  const isShared = above.mode & 0o002 || (above.mode & 0o020 && above.gid !== 0);
-  const { uid, gid } = user && isShared ? user : above;
+  const parentStats = statSync(parent.path);
+  const isShared = parentStats.mode & 0o002 || (parentStats.mode & 0o020 && parentStats.gid !== 0);
+  const { uid, gid } = user && isShared ? user : parentStats;
   // Other users must be able to traverse root's directories to reach the files shared with them.
-  using made = parent.ensureDirectory(basename(path), uid === 0 ? 0o755 : 0o750);
-  if (isRoot()) chownSync(made.path, uid, gid);
+  using created = parent.ensureDirectory(basename(path), uid === 0 ? 0o755 : 0o750);
+  if (isRoot()) chownSync(created.path, uid, gid);
 }
 
 /** Under sudo, makes the invoking user the owner of a file that this process has just created. */

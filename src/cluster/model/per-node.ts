@@ -62,7 +62,7 @@ function objectList<T>(
   fields: { [K in keyof T]-?: Field<NonNullable<T[K]>> },
 ): Omit<Setting<readonly T[]>, "field" | "scope" | "change"> {
   const rows = Object.entries(fields) as [string, Field<unknown>][];
-  const byName = <V>(of: (shape: Shape) => V) => Object.fromEntries(rows.map(([name, { shape }]) => [name, of(shape)]));
+  const mapShapes = <V>(convert: (shape: Shape) => V) => Object.fromEntries(rows.map(([name, { shape }]) => [name, convert(shape)]));
   const required = rows.flatMap(([name, { isRequired }]) => (isRequired ? name : []));
   const checkItem = (item: Record<string, unknown>, index: number): T => {
     for (const [name, { isRequired, check }] of rows) {
@@ -80,8 +80,8 @@ function objectList<T>(
     help,
     hidden: true,
     fallback: [],
-    schema: { type: "array", items: { type: "object", additionalProperties: false, required, properties: byName(schemaOf) } },
-    parse: (text) => conform<Record<string, unknown>[]>(JSON.parse(text), [byName((shape) => shape)], "reject").map(checkItem),
+    schema: { type: "array", items: { type: "object", additionalProperties: false, required, properties: mapShapes(schemaOf) } },
+    parse: (text) => conform<Record<string, unknown>[]>(JSON.parse(text), [mapShapes((shape) => shape)], "reject").map(checkItem),
   };
 }
 

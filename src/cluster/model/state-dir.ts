@@ -71,7 +71,7 @@ export function readIndex(): IndexEntry[] {
     return readableNames(dir).flatMap((name) => (name.endsWith(".json") ? join(dir, name) : []));
   });
   // One damaged entry must not break every command.
-  const isWhole = (entry: Partial<IndexEntry> | undefined): entry is IndexEntry =>
+  const isValidEntry = (entry: Partial<IndexEntry> | undefined): entry is IndexEntry =>
     [entry?.id, entry?.path, entry?.runDir].every((field) => typeof field === "string");
-  return files.map((file) => readableJson<Partial<IndexEntry>>(file)).filter(isWhole);
+  return files.map((file) => readableJson<Partial<IndexEntry>>(file)).filter(isValidEntry);
 }

@@ -16,7 +16,7 @@ function explicitWords(): readonly string[] {
 
 export const sudoCommand = (): string => commandLine(explicitWords(), true);
 
-/** Whether root refuses to start this cluster, whose files are a user's. */
+/** Whether an unprivileged user created this named or rootless cluster. Root refuses to start such a cluster. */
 export const isUsersCluster = (cluster: ClusterFile | undefined): boolean =>
   cluster !== undefined && !runsAsRoot(cluster) && Boolean(cluster.name ?? cluster.rootless);
 

@@ -83,7 +83,7 @@ export function namespaceHost(dir: DataDir, cluster: ClusterFile, index: number,
     address,
     uplink: { link: uplinkOf(cluster.id, index) },
     hostNetworks: [],
-    // This is the namespace of the main process, which has just started this one and may exit before it.
+    // The parent is the main process, which is in the machine's network namespace. Open that now, because the parent may exit first.
     machineNetns: `/proc/self/fd/${openSync(`/proc/${process.ppid}/ns/net`, "r")}`,
     setSysctl: (key, value) => writeFileSync(procFile(key), value),
     async prepare({ name }) {

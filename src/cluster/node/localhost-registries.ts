@@ -65,7 +65,7 @@ async function splice(client: net.Socket, port: number, dial: Dial): Promise<voi
   } catch (error) {
     const message = `no registry answers for localhost:${port}: ${(error as Error).message}`;
     log.warn("Failed to connect to a local registry", { port, err: error });
-    // A reset would leave the pod's event without the reason.
+    // Respond with a registry error instead of a TCP reset, so that the pod's Event shows the reason.
     const body = JSON.stringify({ errors: [{ code: "UNAVAILABLE", message }] });
     const head = ["HTTP/1.1 421 Misdirected Request", "Connection: close", "Content-Type: application/json"];
     client.resume().end(`${head.join("\r\n")}\r\nContent-Length: ${Buffer.byteLength(body)}\r\n\r\n${body}`);
@@ -101,7 +101,7 @@ export class LocalhostRegistries {
     this.#route = route;
   }
 
-  /** Runs a pull while its port leads to the registry. */
+  /** Forwards localhost:port to the registry for the duration of the pull. */
   async during<T>(port: number, pull: () => Promise<T>): Promise<T> {
     const entry = this.#open.get(port) ?? { pulls: 0, close: forward(port, this.#route) };
     this.#open.set(port, entry);

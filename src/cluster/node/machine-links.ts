@@ -1,5 +1,5 @@
 // Connects the node of a machine with those of the cluster's other machines: follows its uplink, and keeps
-// routes and firewall in step with theirs. It does nothing on a first machine that is alone.
+// routes and firewall in step with theirs. It does nothing in a single-machine cluster.
 
 import { join } from "node:path";
 import { deepEqual } from "../../api/equal.ts";
@@ -50,7 +50,7 @@ export interface MachineLinksOptions {
   between: BetweenMachines;
   network: NodeNetwork;
   kubeletPort(): number;
-  /** Whether policies may drop the probe, which comes from the host, and let pods through. */
+  /** Whether host endpoint policies may drop the probe, which the host sends, even though pod traffic works. */
   mayBlockProbes(): boolean;
   /** Called when `facts` may have changed. */
   synced(): void;
@@ -65,20 +65,20 @@ export class MachineLinks implements Component {
   readonly #firewall: Firewall;
   readonly #probe: NetworkProbe;
   readonly #end = new AbortController();
-  readonly #known = Promise.withResolvers<void>();
+  readonly #initialSync = Promise.withResolvers<void>();
   #peers: readonly Peer[] = [];
   #cluster: ClusterSettings;
   #uplink: Uplink;
   #onUplink: (uplink: Uplink) => void = () => {};
-  #opened: { rules: readonly string[]; generation: number | undefined } | undefined;
+  #appliedFirewall: { rules: readonly string[]; generation: number | undefined } | undefined;
   #resync: Resync | undefined;
   #unwatch: (() => Promise<void>) | undefined;
-  #connected: readonly Peer[] | undefined;
-  #isKnown = false;
+  #lastSyncedPeers: readonly Peer[] | undefined;
+  #hasChosenUplink = false;
   #isKernelChanged = false;
   #problem: string | undefined;
   /** The part of `#problem` that cuts pods off. */
-  #disconnection: string | undefined;
+  #connectError: string | undefined;
   #outageSince: number | undefined;
 
   constructor(options: MachineLinksOptions) {
@@ -105,14 +105,14 @@ export class MachineLinks implements Component {
 
   /** What the Node should report about the machine. Undefined until the other machines are known. Callers poll it every second. */
   get facts(): MachineFacts | undefined {
-    if (!this.#isKnown) return undefined;
+    if (!this.#hasChosenUplink) return undefined;
     const { address, addressV6 } = this.#uplink;
     return { addresses: address && (addressV6 ? `${address},${addressV6}` : address), outage: this.#outage() };
   }
 
   /** Resolves with the interface that leads to the other nodes. The first machine's changes when another joins. */
   async followUplink(onChange: (uplink: Uplink) => void): Promise<Uplink> {
-    await this.#known.promise;
+    await this.#initialSync.promise;
     this.#onUplink = onChange;
     return this.#uplink;
   }
@@ -121,7 +121,7 @@ export class MachineLinks implements Component {
   async check(): Promise<string | undefined> {
     const { transport, nodeName, cluster } = this.#options;
     const { signal } = this.#end;
-    await this.#known.promise;
+    await this.#initialSync.promise;
     const first = await resource(transport, nodes)
       .get(cluster.firstNode)
       .catch(() => undefined);
@@ -143,8 +143,8 @@ export class MachineLinks implements Component {
       if (this.#resync && deepEqual(peers, this.#peers)) return;
       this.#peers = peers;
       if (this.#resync) this.#resync.now();
-      // A first machine that is alone starts no loop, unless it had peers at its last start.
-      else if (peers.length === 0 && !this.#ownNode && this.#uplink.address === undefined) this.#known.resolve();
+      // A single-machine cluster needs no sync loop, unless its Node still has the machine label from when it had peers.
+      else if (peers.length === 0 && !this.#ownNode && this.#uplink.address === undefined) this.#initialSync.resolve();
       else this.#startSyncing();
     };
     this.#informer.on({ add: onChange, update: onChange, delete: onChange });
@@ -167,7 +167,7 @@ export class MachineLinks implements Component {
   /** Stops syncing. Routes and firewall rules stay in place, because pods keep running. */
   async stop(): Promise<void> {
     this.#end.abort();
-    this.#known.resolve();
+    this.#initialSync.resolve();
     this.#probe.stop();
     await Promise.all([this.#informer.stop(), this.#settings?.stop(), this.#resync?.ended, this.#unwatch?.()]);
   }
@@ -177,12 +177,12 @@ export class MachineLinks implements Component {
   }
 
   #outage(): MachineFacts["outage"] {
-    const message = this.#disconnection ?? this.#probe.problem;
+    const message = this.#connectError ?? this.#probe.problem;
     this.#outageSince = message === undefined ? undefined : (this.#outageSince ?? realClock.elapsed());
     const age = realClock.elapsed() - (this.#outageSince ?? 0);
     if (message === undefined || age < outageDelays.reported) return undefined;
-    const isLost = this.#probe.problem !== undefined && this.#probe.hasEverWorked && !this.#options.mayBlockProbes();
-    return { message, isCertain: isLost && age >= outageDelays.certain };
+    const hasRegressed = this.#probe.problem !== undefined && this.#probe.hasEverWorked && !this.#options.mayBlockProbes();
+    return { message, isCertain: hasRegressed && age >= outageDelays.certain };
   }
 
   #startSyncing(): void {
@@ -190,7 +190,7 @@ export class MachineLinks implements Component {
       this.#isKernelChanged = true;
       this.#resync?.now();
     });
-    const changed = (): boolean => this.#firewall.generation() !== this.#opened?.generation && this.#problem === undefined;
+    const changed = (): boolean => this.#firewall.generation() !== this.#appliedFirewall?.generation && this.#problem === undefined;
     const options = { clock: realClock, changed, failed: () => this.#problem !== undefined, period: PERIOD };
     this.#resync = new Resync(options, () => this.#sync(), this.#end.signal);
   }
@@ -207,13 +207,13 @@ export class MachineLinks implements Component {
         () => undefined,
         ({ message }: Error) => message,
       );
-    if (this.#isKernelChanged || this.#disconnection || peers !== this.#connected) {
+    if (this.#isKernelChanged || this.#connectError || peers !== this.#lastSyncedPeers) {
       this.#isKernelChanged = false;
-      this.#connected = peers;
-      this.#disconnection = await failureOf(this.#connect(peers));
+      this.#lastSyncedPeers = peers;
+      this.#connectError = await failureOf(this.#connect(peers));
     }
-    const failures = [this.#disconnection, await failureOf(this.#openFirewall(peers))].filter((failure) => failure !== undefined);
-    this.#known.resolve();
+    const failures = [this.#connectError, await failureOf(this.#openFirewall(peers))].filter((failure) => failure !== undefined);
+    this.#initialSync.resolve();
     this.#options.synced();
     if (peers.some(({ probe }) => probe)) this.#probe.start();
     const problem = failures.join("; ") || undefined;
@@ -223,16 +223,16 @@ export class MachineLinks implements Component {
 
   async #connect(peers: readonly Peer[]): Promise<void> {
     await this.#chooseUplink(peers);
-    this.#isKnown = true;
+    this.#hasChosenUplink = true;
     await this.#options.network.connect?.(this.#uplink, peers);
     this.#checkPodCidr();
   }
 
   async #chooseUplink([peer]: readonly Peer[]): Promise<void> {
     const { host } = this.#options;
-    const toward = peer?.address ?? host.uplink.address;
-    const uplink = toward === undefined ? host.uplink : await host.uplinkTo!(toward);
-    if (!uplink) throw new Error(`this machine has no route to ${toward}, the address of node ${peer?.name}`);
+    const destination = peer?.address ?? host.uplink.address;
+    const uplink = destination === undefined ? host.uplink : await host.uplinkTo!(destination);
+    if (!uplink) throw new Error(`this machine has no route to ${destination}, the address of node ${peer?.name}`);
     if (deepEqual(uplink, this.#uplink)) return;
     log.info("Changed the interface that leads to the other nodes", { link: uplink.link, address: uplink.address });
     this.#uplink = uplink;
@@ -250,9 +250,9 @@ export class MachineLinks implements Component {
       podAddress,
     });
     const generation = this.#firewall.generation();
-    if (generation !== undefined && deepEqual(this.#opened, { rules, generation })) return;
+    if (generation !== undefined && deepEqual(this.#appliedFirewall, { rules, generation })) return;
     await this.#firewall.openOnly(rules);
-    this.#opened = { rules, generation };
+    this.#appliedFirewall = { rules, generation };
   }
 
   /** Detects a pod CIDR that two nodes share, as when the first node starts after others have joined a control plane without it. */
@@ -261,7 +261,7 @@ export class MachineLinks implements Component {
     const other = this.#informer.lister.list().find((node) => node.metadata.name !== nodeName && podCidrsOf(node).includes(podCidrs[0]!));
     if (!other) return;
     // Both nodes pick the same loser, which registers again with another pod CIDR. It is never the first node.
-    const moves = [nodeName, other.metadata.name].filter((name) => name !== this.#cluster.firstNode).sort()[0];
-    throw new Error(`node ${other.metadata.name} has this node's pod CIDR ${podCidrs[0]} too: run 'kubectl delete node ${moves}'`);
+    const nodeToDelete = [nodeName, other.metadata.name].filter((name) => name !== this.#cluster.firstNode).sort()[0];
+    throw new Error(`node ${other.metadata.name} has this node's pod CIDR ${podCidrs[0]} too: run 'kubectl delete node ${nodeToDelete}'`);
   }
 }

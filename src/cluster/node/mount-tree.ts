@@ -9,7 +9,7 @@ export interface Bind {
   /** The path in the tree. */
   path: string;
   readOnly?: boolean | undefined;
-  /** What becomes of the mounts below the source, now and later: they appear in the tree, also the other way, or not at all. */
+  /** Mount propagation: "receive" is rslave, "share" propagates both ways, and "omit" is a private, non-recursive bind mount. */
   submounts?: "receive" | "share" | "omit";
 }
 

@@ -1,4 +1,4 @@
-// Runs the daemon of a pod network, and replaces it when another interface leads to the other nodes.
+// Runs the daemon of a pod network, and restarts it when the inter-node interface (the uplink) changes.
 // Pods are not affected: their links and addresses do not depend on the daemon.
 
 import type { Uplink } from "../../network/pod-network.ts";
@@ -26,28 +26,28 @@ export class NetworkDaemon implements Component {
   readonly #options: NetworkDaemonOptions;
   readonly #end = new AbortController();
   #daemon: Component;
-  #wanted: Uplink;
-  #changes: Promise<unknown> = Promise.resolve();
+  #desiredUplink: Uplink;
+  #restartQueue: Promise<unknown> = Promise.resolve();
   #problem: string | undefined;
 
   constructor(options: NetworkDaemonOptions) {
     this.#options = options;
-    this.#wanted = options.uplink;
+    this.#desiredUplink = options.uplink;
     this.#daemon = options.make(options.uplink);
     this.name = this.#daemon.name;
   }
 
   async start(): Promise<void> {
-    const { follow, make, uplink: own, started } = this.#options;
-    const first = (async () => {
-      const uplink = (await follow?.((next) => this.#change(next))) ?? own;
+    const { follow, make, uplink: hostUplink, started } = this.#options;
+    const firstStart = (async () => {
+      const uplink = (await follow?.((next) => this.#change(next))) ?? hostUplink;
       this.#end.signal.throwIfAborted();
-      if (uplink !== own) this.#daemon = make(uplink);
+      if (uplink !== hostUplink) this.#daemon = make(uplink);
       await this.#daemon.start();
       started();
     })();
-    this.#changes = Promise.allSettled([first]);
-    await first;
+    this.#restartQueue = Promise.allSettled([firstStart]);
+    await firstStart;
   }
 
   notReady(): string | undefined {
@@ -60,13 +60,13 @@ export class NetworkDaemon implements Component {
   }
 
   #change(uplink: Uplink): void {
-    this.#wanted = uplink;
-    this.#changes = this.#changes.then(() => this.#replace(uplink));
+    this.#desiredUplink = uplink;
+    this.#restartQueue = this.#restartQueue.then(() => this.#replace(uplink));
   }
 
   async #replace(uplink: Uplink): Promise<void> {
     const { signal } = this.#end;
-    while (uplink === this.#wanted && !signal.aborted) {
+    while (uplink === this.#desiredUplink && !signal.aborted) {
       try {
         await this.#daemon.stop();
         signal.throwIfAborted();

@@ -1,4 +1,4 @@
-// Finds out whether the pod network leads to another machine. A blocked overlay has no other symptom on
+// Probes whether another machine is reachable over the pod network. A blocked overlay has no other symptom on
 // the node: it is Ready, and its pods run without DNS.
 
 import { existsSync } from "node:fs";
@@ -17,13 +17,13 @@ export class NetworkProbe {
   readonly #requirement: string;
   readonly #isUp: (peer: Peer) => Promise<boolean>;
   readonly #end = new AbortController();
-  #first: PromiseWithResolvers<void> | undefined;
+  #firstResult: PromiseWithResolvers<void> | undefined;
   #problem: string | undefined;
   readonly #marker: string;
 
   /**
    * @param requirement what the pod network needs between machines, in words
-   * @param isUp whether the peer responds outside the pod network, which is not at fault otherwise
+   * @param isUp whether the peer responds outside the pod network. If it does not, a failed probe is not counted
    * @param marker a file that is created at the first success
    */
   constructor(peer: () => Peer | undefined, requirement: string, isUp: (peer: Peer) => Promise<boolean>, marker: string) {
@@ -44,14 +44,14 @@ export class NetworkProbe {
 
   /** Starts probing. Idempotent. */
   start(): void {
-    if (this.#first) return;
-    this.#first = Promise.withResolvers();
-    void this.#run().finally(this.#first.resolve);
+    if (this.#firstResult) return;
+    this.#firstResult = Promise.withResolvers();
+    void this.#run().finally(this.#firstResult.resolve);
   }
 
   /** Resolves with the problem, if any, after the first success or the grace period. */
   async outcome(): Promise<string | undefined> {
-    await this.#first?.promise;
+    await this.#firstResult?.promise;
     return this.#problem;
   }
 
@@ -71,7 +71,7 @@ export class NetworkProbe {
       failingSince = works ? undefined : (failingSince ?? started);
       const isBroken = realClock.elapsed() - (failingSince ?? Number.POSITIVE_INFINITY) >= GRACE;
       this.#problem = isBroken ? `pods here cannot reach node ${peer!.name} at ${peer!.address}: ${this.#requirement}` : undefined;
-      if (works || isBroken) this.#first!.resolve();
+      if (works || isBroken) this.#firstResult!.resolve();
       await wait(realClock, works ? intervals.working : isBroken ? intervals.broken : intervals.failing, signal);
     }
   }

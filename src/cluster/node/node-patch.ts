@@ -21,10 +21,10 @@ const NETWORK_SETTINGS =
 const pick = (entries: Entries | undefined, keep: (key: string) => boolean): Entries =>
   Object.fromEntries(Object.entries(entries ?? {}).filter(([key]) => keep(key)));
 
-/** @param flagged the labels of --node-label, which a new Node gets only while the flag has them */
-export const userMetadataOf = ({ metadata }: core.Node, flagged: Entries = {}): UserMetadata => ({
+/** @param flagLabels the labels from --node-label. They are not saved, so that one removed from the flag is not restored */
+export const userMetadataOf = ({ metadata }: core.Node, flagLabels: Entries = {}): UserMetadata => ({
   uid: metadata.uid,
-  labels: pick(metadata.labels, (key) => !RESERVED_LABEL_PREFIX.test(key) && !Object.hasOwn(flagged, key)),
+  labels: pick(metadata.labels, (key) => !RESERVED_LABEL_PREFIX.test(key) && !Object.hasOwn(flagLabels, key)),
   annotations: pick(metadata.annotations, (key) => NETWORK_SETTINGS.test(key)),
 });
 
@@ -36,24 +36,24 @@ export interface MachineFacts {
 }
 
 /** Returns the changes as a merge patch, or undefined if there are none. */
-function changes(has: Entries | undefined, wanted: Entries): object | undefined {
-  const changed = Object.entries(wanted).filter(([key, value]) => has?.[key] !== value);
+function changes(current: Entries | undefined, desired: Entries): object | undefined {
+  const changed = Object.entries(desired).filter(([key, value]) => current?.[key] !== value);
   return changed.length > 0 ? Object.fromEntries(changed.map(([key, value]) => [key, value ?? null])) : undefined;
 }
 
 function networkCondition(node: core.Node, { outage }: MachineFacts, now: number): object | undefined {
   const before = condition(node, "NetworkUnavailable");
   if (!outage && before?.reason !== POD_NETWORK_BROKEN) return undefined;
-  const wanted = outage
+  const desired = outage
     ? { status: outage.isCertain ? "True" : "Unknown", reason: POD_NETWORK_BROKEN, message: outage.message }
     : { status: "False", reason: "PodNetworkIsUp", message: "The pod network leads to the other machines" };
-  const stays = before?.status === wanted.status;
-  if (stays && before.message === wanted.message) return undefined;
+  const isSameStatus = before?.status === desired.status;
+  if (isSameStatus && before.message === desired.message) return undefined;
   return {
     type: "NetworkUnavailable",
-    ...wanted,
+    ...desired,
     lastHeartbeatTime: timestamp(now),
-    ...(!stays && { lastTransitionTime: timestamp(now) }),
+    ...(!isSameStatus && { lastTransitionTime: timestamp(now) }),
   };
 }
 
@@ -64,13 +64,17 @@ export function nodePatch(
   machine: MachineFacts | undefined,
   now: number,
 ): object | undefined {
-  const { uid, labels: hasLabels, annotations: hasAnnotations } = node.metadata;
-  const lost = saved?.uid === uid ? undefined : saved;
-  const labels = changes(hasLabels, { ...lost?.labels, ...hasLabels, ...(machine && { [MACHINE_LABEL]: machine.addresses && "true" }) });
-  const annotations = changes(hasAnnotations, {
+  const { uid, labels: currentLabels, annotations: currentAnnotations } = node.metadata;
+  const toRestore = saved?.uid === uid ? undefined : saved;
+  const labels = changes(currentLabels, {
+    ...toRestore?.labels,
+    ...currentLabels,
+    ...(machine && { [MACHINE_LABEL]: machine.addresses && "true" }),
+  });
+  const annotations = changes(currentAnnotations, {
     [ATTACH_DETACH]: "true",
-    ...lost?.annotations,
-    ...hasAnnotations,
+    ...toRestore?.annotations,
+    ...currentAnnotations,
     ...(machine && { [MACHINE_ADDRESS]: machine.addresses }),
   });
   const network = machine && networkCondition(node, machine, now);

@@ -88,16 +88,16 @@ function identityOf(cluster: ClusterFile, name: string, address: string): Record
 /** Mounts the cluster's own files at the paths that they have on the machine, and the user's mounts. */
 function mountMachineFiles(tree: MountTree, dir: DataDir, cluster: ClusterFile, home: NodeHome): void {
   const paths = pathsOf(home);
-  const users = (cluster.nodeMounts ?? [])
+  const userBinds = (cluster.nodeMounts ?? [])
     .filter(({ node }) => node === undefined || node === nodeName(cluster, home.index))
     .map(({ hostPath, nodePath, readOnly }): Bind => ({ source: machinePath(hostPath), path: paths.actual(nodePath), readOnly }));
-  const own = new Set([home.dir, home.runtimeDir, home.runDir]);
+  const nodeDirs = new Set([home.dir, home.runtimeDir, home.runDir]);
   const binds: Bind[] = [
     ...[...programPaths(), ...environmentPaths()].map((path) => ({ source: path, path, readOnly: true })),
-    ...users,
-    ...[dir.path, cluster.runDir].filter((path) => !own.has(path)).map((path): Bind => ({ source: path, path, submounts: "omit" })),
+    ...userBinds,
+    ...[dir.path, cluster.runDir].filter((path) => !nodeDirs.has(path)).map((path): Bind => ({ source: path, path, submounts: "omit" })),
     // `down` stops the pods from outside of the node, and needs their mounts.
-    ...[...own].map((path): Bind => ({ source: path, path, submounts: "share" })),
+    ...[...nodeDirs].map((path): Bind => ({ source: path, path, submounts: "share" })),
     ...["/var/lib", "/var/log", "/etc"]
       .flatMap((parent) => paths.below(parent))
       .map(({ usual, actual }): Bind => ({ source: actual, path: usual, submounts: "omit" })),
@@ -106,7 +106,7 @@ function mountMachineFiles(tree: MountTree, dir: DataDir, cluster: ClusterFile, 
     try {
       tree.bind(bind);
     } catch (error) {
-      if (!users.includes(bind)) throw error;
+      if (!userBinds.includes(bind)) throw error;
       throw new SpecError(`{nodes.mounts}: failed to mount ${bind.source} at ${bind.path}: ${(error as Error).message}`);
     }
   }
@@ -115,7 +115,7 @@ function mountMachineFiles(tree: MountTree, dir: DataDir, cluster: ClusterFile, 
 /** Mounts the node's root directory, unless an earlier start has. Its network namespace must exist. */
 export async function mountNodeRoot(dir: DataDir, cluster: ClusterFile, index: number, address: string): Promise<void> {
   const [base, home, name] = [baseOf(index), nodeHome(dir, cluster, index), nodeName(cluster, index)];
-  // This is pinned last.
+  // The UTS namespace is pinned last, so its mount means that the root is complete.
   if (mountsUnder(join(base, "uts")).length > 0) return;
   unmountNodeRoot(home);
   for (const path of [home.dir, home.runtimeDir]) makePrivateDirectory(path);
@@ -138,12 +138,12 @@ export async function mountNodeRoot(dir: DataDir, cluster: ClusterFile, index: n
   createNamespaces({ ipc: join(base, "ipc"), uts: join(base, "uts") }, () => setHostname(name));
 }
 
-/** Shows the node a kubun that has been replaced, or is installed elsewhere, since its root was mounted. */
+/** Bind-mounts kubun's files into the node again if they were replaced or moved since its root was mounted. */
 export function refreshProgram(index: number): void {
   const tree = new MountTree(join(baseOf(index), "root"));
   for (const path of programPaths().filter((path) => existsSync(path))) {
-    const [current, shown] = [statSync(path), statSync(tree.resolve(path), { throwIfNoEntry: false })];
-    if (shown?.dev === current.dev && shown.ino === current.ino) continue;
+    const [current, mounted] = [statSync(path), statSync(tree.resolve(path), { throwIfNoEntry: false })];
+    if (mounted?.dev === current.dev && mounted.ino === current.ino) continue;
     detachMount(tree.resolve(path));
     tree.bind({ source: path, path, readOnly: true });
   }

@@ -40,15 +40,15 @@ export function peersOf(
     const [address, addressV6] = isIPv6Only(cluster) ? [IPv6] : [IPv4, IPv6];
     const name = node.metadata.name!;
     if (name === self.name || address === undefined) return [];
-    const own = podCidrsOf(node).map(parseNetwork).filter(isFree);
-    taken.push(...own);
-    const podCidrs = own.map(formatNetwork);
+    const validCidrs = podCidrsOf(node).map(parseNetwork).filter(isFree);
+    taken.push(...validCidrs);
+    const podCidrs = validCidrs.map(formatNetwork);
     const { addresses = [], daemonEndpoints } = node.status ?? {};
     const [host, port] = [podCidrs[0] && addressIn(podCidrs[0], 1), daemonEndpoints?.kubeletEndpoint?.Port];
-    const listens = host && port && isReady(node) && addresses.some((a) => a.address === host);
-    // More specific routes lead to all other machines.
+    const listensInPodNetwork = host && port && isReady(node) && addresses.some((a) => a.address === host);
+    // Nodes in network namespaces are reached by routing the whole pod CIDR to the first machine. Other machines have more specific routes.
     const behind = name === cluster.firstNode && cluster.hasNamespaces && cluster.hostCidr ? [cluster.hostCidr, ...ranges] : [];
-    return [{ name, address, addressV6, podCidrs, behind, probe: listens ? { host, port } : undefined }];
+    return [{ name, address, addressV6, podCidrs, behind, probe: listensInPodNetwork ? { host, port } : undefined }];
   });
 }
 

@@ -57,7 +57,7 @@ export class NodeProcesses implements Component {
       runDir: (index) => processDir(dir, cluster, index),
       logFile: nodeLogFile,
       verbosity: options.verbosity,
-      settings: (index) => ({ file: nodeFile(cluster, index), content: this.#file(index) }),
+      settings: (index) => ({ file: nodeFile(cluster, index), content: this.#processFile(index) }),
       prepare: (index) => {
         mkdirSync(nodeHome(dir, cluster, index).dir, { recursive: true, mode: 0o700 });
         this.#roots?.refreshProgram(index);
@@ -76,7 +76,7 @@ export class NodeProcesses implements Component {
     else if (this.#cluster.perNode?.[0]?.labels) await this.#register(0);
     if (this.#cluster.isolateNodes) this.#roots = await import("./node-root.ts");
     const startOne = async (index: number): Promise<void> => {
-      await this.#roots?.mountNodeRoot(this.#dir, this.#cluster, index, this.#file(index).ip);
+      await this.#roots?.mountNodeRoot(this.#dir, this.#cluster, index, this.#processFile(index).ip);
       await this.#group.adopt(index);
       await this.#group.start(index, progress);
     };
@@ -99,13 +99,13 @@ export class NodeProcesses implements Component {
   #register(index: number): Promise<readonly string[]> {
     const { api, settings } = this.#options;
     const cluster = this.#cluster;
-    const own = cluster.perNode?.[index];
-    const { labels, taints } = withOverrides(settings, own);
+    const overrides = cluster.perNode?.[index];
+    const { labels, taints } = withOverrides(settings, overrides);
     const podCidrs = index === 0 ? firstPodCidrs(cluster) : storedPodCidrs(nodeHome(this.#dir, cluster, index));
-    return registerNode(api, api, { name: nodeName(cluster, index), labels: { ...labels, ...own?.labels }, taints, podCidrs });
+    return registerNode(api, api, { name: nodeName(cluster, index), labels: { ...labels, ...overrides?.labels }, taints, podCidrs });
   }
 
-  /** The routes between the hosts need the pod CIDRs. Nodes are registered in order, so that those ascend with the names. */
+  /** The routes between the hosts need the pod CIDRs. Nodes are registered in order, so that CIDRs are assigned in node order. */
   async #makeHosts(workers: readonly number[]): Promise<void> {
     const { settings } = this.#options;
     const cluster = this.#cluster;
@@ -138,7 +138,7 @@ export class NodeProcesses implements Component {
     }
   }
 
-  #file(index: number): NodeProcessFile {
+  #processFile(index: number): NodeProcessFile {
     const { server } = this.#options;
     const settings = withOverrides(this.#options.settings, this.#cluster.perNode?.[index]);
     const { hostCidr } = settings.cluster;

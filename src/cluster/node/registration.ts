@@ -53,12 +53,15 @@ export const canChangePodCidr = (host: Host, { cluster }: NodeSettings): boolean
  * @param reader may list all Nodes
  */
 export async function registerNode(api: ApiTransport, reader: ApiTransport, registration: Registration): Promise<readonly string[]> {
-  const { name, podCidrs: before } = registration;
+  const { name, podCidrs: previousCidrs } = registration;
   const node = await resource(api, nodes)
     .get(name)
     .catch(async (error: unknown) => {
       if (!isNotFound(error)) throw error;
-      return createNode(api, { ...registration, podCidrs: before && (await isPodCidrFree(reader, before)) ? before : undefined });
+      return createNode(api, {
+        ...registration,
+        podCidrs: previousCidrs && (await isPodCidrFree(reader, previousCidrs)) ? previousCidrs : undefined,
+      });
     })
     .catch((error: unknown) => {
       if (!isAlreadyExists(error)) throw error;
@@ -89,13 +92,13 @@ export async function obtainPodCidrs(
   settings: NodeSettings,
 ): Promise<readonly string[]> {
   const { labels, taints } = settings;
-  const before = storedPodCidrs(host);
-  const podCidrs = await orStored(registerNode(kubelet, agent, { name, labels, taints, podCidrs: before }), before);
-  if (podCidrs.join() === before?.join()) return podCidrs;
-  if (before && canChangePodCidr(host, settings)) await disconnectPods(host.id);
-  else if (before && existsSync(procFile(`net/ipv4/conf/${bridgeName(host.id)}`)))
+  const previousCidrs = storedPodCidrs(host);
+  const podCidrs = await orStored(registerNode(kubelet, agent, { name, labels, taints, podCidrs: previousCidrs }), previousCidrs);
+  if (podCidrs.join() === previousCidrs?.join()) return podCidrs;
+  if (previousCidrs && canChangePodCidr(host, settings)) await disconnectPods(host.id);
+  else if (previousCidrs && existsSync(procFile(`net/ipv4/conf/${bridgeName(host.id)}`)))
     throw new Error(
-      `node ${name} now has the pod CIDR ${podCidrs}, and its pods use ${before}: run ${remedy("down")}, then start it again`,
+      `node ${name} now has the pod CIDR ${podCidrs}, and its pods use ${previousCidrs}: run ${remedy("down")}, then start it again`,
     );
   writeDurable(fileOf(host), JSON.stringify(podCidrs));
   return podCidrs;

@@ -50,9 +50,9 @@ async function stopNodePods(home: NodeHome, cluster: ClusterFile, options: PodSt
 export async function stopPods(homes: readonly NodeHome[], cluster: ClusterFile, options: PodStopOptions = {}): Promise<void> {
   if (options.gracePeriod === 0) return;
   const results = await Promise.allSettled(homes.map((home) => stopNodePods(home, cluster, options)));
-  for (const [i, end] of results.entries())
-    if (end.status === "rejected")
-      log.warn("Failed to stop a node's pods gracefully; killing them", { node: homes[i]!.dir, err: end.reason });
+  for (const [i, result] of results.entries())
+    if (result.status === "rejected")
+      log.warn("Failed to stop a node's pods gracefully; killing them", { node: homes[i]!.dir, err: result.reason });
 }
 
 /** Options for interactive commands: prints progress, and lets Ctrl-C end the wait. */

@@ -60,7 +60,7 @@ export async function mountSystem(tree: MountTree, layersDir: string, dataDir: s
   for (const dir of systemDirs.filter((path) => existsSync(path))) {
     if (dir === "/etc" && isRootless()) await copyEtc(tree);
     else if (isDirectory(dir)) {
-      // An overlay shows only one file system.
+      // overlayfs does not cross mount points, so each submount gets its own overlay or bind mount.
       for (const path of new Set([dir, ...mountsUnder(dir).sort()])) {
         if (!existsSync(path) || isWithin(path, dataDir) || identityFiles.some((file) => file === path)) continue;
         if (statSync(path).isDirectory()) mountCopyOnWrite(tree, path, layersDir);
@@ -74,9 +74,11 @@ export async function mountSystem(tree: MountTree, layersDir: string, dataDir: s
 export function programPaths(): string[] {
   if (isStandalone) return [process.execPath];
   // An installed package has its dependencies beside it.
-  const top = join(launcher(), "../..").replace(/(?<=\/node_modules)\/.*/, "");
-  const linked = [join(top, "node_modules"), process.execPath, bunProgram().path].filter((path) => existsSync(path)).map(realPath);
-  return [top, ...new Set(linked.filter((path) => !isWithin(path, top)))];
+  const packageRoot = join(launcher(), "../..").replace(/(?<=\/node_modules)\/.*/, "");
+  const dependencies = [join(packageRoot, "node_modules"), process.execPath, bunProgram().path]
+    .filter((path) => existsSync(path))
+    .map(realPath);
+  return [packageRoot, ...new Set(dependencies.filter((path) => !isWithin(path, packageRoot)))];
 }
 
 /** The programs and CAs that the environment names outside of the system's directories. */
@@ -87,5 +89,5 @@ export function environmentPaths(): string[] {
   );
   return [...programs, SSL_CERT_FILE, NODE_EXTRA_CA_CERTS, ...SSL_CERT_DIR.split(":")]
     .filter((path): path is string => path !== undefined && isAbsolute(path) && existsSync(path))
-    .filter((path) => ![path, realPath(path)].every((place) => systemDirs.some((dir) => isWithin(place, dir))));
+    .filter((path) => ![path, realPath(path)].every((variant) => systemDirs.some((dir) => isWithin(variant, dir))));
 }

@@ -91,7 +91,7 @@ export class ProcessGroup {
   readonly #exits = new Map<number, Exits>();
   readonly #lastRows = new Map<number, ComponentStatus[]>();
   /** Readiness promises that carry over to a retried start. */
-  readonly #awaited = new Map<number, PromiseWithResolvers<void>>();
+  readonly #pendingReadiness = new Map<number, PromiseWithResolvers<void>>();
   readonly #restarts = new Map<number, ReturnType<typeof setTimeout>>();
   #stopping = false;
 
@@ -112,7 +112,7 @@ export class ProcessGroup {
     return this.#lastRows.get(index) ?? [];
   }
 
-  #found(index: number): ProcessId[] {
+  #findProcesses(index: number): ProcessId[] {
     const { dir, command, runDir } = this.#options;
     if (!existsSync(runDir(index))) return [];
     return processesOf(dir, command).flatMap((p) => (p.index === index ? [p.process] : []));
@@ -128,12 +128,13 @@ export class ProcessGroup {
   /** Adopts a process left by an earlier main process if it responds and its code and settings are current. Otherwise terminates it. */
   async adopt(index: number): Promise<boolean> {
     if (this.#children.has(index)) return false;
-    const found = this.#found(index);
+    const found = this.#findProcesses(index);
     const [first] = found;
     if (!first) return false;
     const { file, text } = this.#settings(index);
-    const same = existsSync(file) && readFileSync(file, "utf8") === text;
-    const rows = same && found.length === 1 ? await reconnectComponents(this.#options.runDir(index), ADOPT_TIMEOUT).catch(() => []) : [];
+    const hasSameSettings = existsSync(file) && readFileSync(file, "utf8") === text;
+    const rows =
+      hasSameSettings && found.length === 1 ? await reconnectComponents(this.#options.runDir(index), ADOPT_TIMEOUT).catch(() => []) : [];
     if (!rows.some((row) => row.pid === first.pid)) {
       await terminateProcesses(found, GRACE_PERIOD);
       return false;
@@ -142,14 +143,14 @@ export class ProcessGroup {
     child.serving.resolve();
     this.#children.set(index, child);
     this.#lastRows.set(index, rows);
-    void this.#follow(index, child, first);
+    void this.#watchAdopted(index, child, first);
     return true;
   }
 
   /** Waits for an adopted process to exit. It polls, because the kernel reports only the exit of a child. */
-  async #follow(index: number, child: Child, process: ProcessId): Promise<void> {
+  async #watchAdopted(index: number, child: Child, process: ProcessId): Promise<void> {
     while (isRunning(process)) await delay(POLL_INTERVAL);
-    this.#ended(index, child, "ended");
+    this.#onExit(index, child, "ended");
   }
 
   notReady(): string | undefined {
@@ -159,9 +160,9 @@ export class ProcessGroup {
   }
 
   /** The component statuses of each process, marked unhealthy if it does not respond. */
-  async components(of = this.#options.indexes): Promise<ComponentStatus[]> {
+  async components(indexes = this.#options.indexes): Promise<ComponentStatus[]> {
     const rows = await Promise.all(
-      of.map(async (index) => {
+      indexes.map(async (index) => {
         const node = this.#options.name(index);
         const [first, ...rest] = (await this.#rows(index)).map((row) => ({ ...row, node }));
         const crashLoop = this.#crashLoop(index);
@@ -199,7 +200,7 @@ export class ProcessGroup {
   async stop(): Promise<void> {
     this.#stopping = true;
     for (const timer of this.#restarts.values()) clearTimeout(timer);
-    for (const { reject } of this.#awaited.values()) reject(new Error("stopped before it was ready"));
+    for (const { reject } of this.#pendingReadiness.values()) reject(new Error("stopped before it was ready"));
     const processes = [...this.#children.values()].flatMap((c) => c.process ?? []);
     await terminateProcesses(processes, GRACE_PERIOD);
   }
@@ -215,17 +216,18 @@ export class ProcessGroup {
     const child: Child = {
       process: process.pid === undefined ? undefined : identify(process.pid),
       since: performance.now(),
-      serving: this.#awaited.get(index) ?? Promise.withResolvers(),
+      serving: this.#pendingReadiness.get(index) ?? Promise.withResolvers(),
     };
-    this.#awaited.delete(index);
+    this.#pendingReadiness.delete(index);
     // `start` reports the failure to its caller. A failed restart has no caller and is logged below.
     child.serving.promise.catch(() => {});
     this.#children.set(index, child);
     const ended = (why: string) => {
       const { again, usage } = child.failure ?? {};
-      if (again && !this.#stopping && (this.#exits.get(index)?.count ?? 0) < MAX_START_RETRIES) this.#awaited.set(index, child.serving);
+      if (again && !this.#stopping && (this.#exits.get(index)?.count ?? 0) < MAX_START_RETRIES)
+        this.#pendingReadiness.set(index, child.serving);
       else child.serving.reject(new (usage ? UsageError : Error)(`${this.#title(index)} could not start: ${why} (log: ${file})`));
-      this.#ended(index, child, why);
+      this.#onExit(index, child, why);
     };
     // A process that failed to spawn has no stdout.
     process.on("error", (error) => ended(error.message));
@@ -250,7 +252,7 @@ export class ProcessGroup {
     }
   }
 
-  #ended(index: number, child: Child, why: string): void {
+  #onExit(index: number, child: Child, why: string): void {
     if (this.#children.get(index) !== child) return;
     this.#children.delete(index);
     this.#scheduleRestart(index, child.since, why);
@@ -311,13 +313,13 @@ function readMessages(output: Readable, onMessage: (message: DetachedMessage) =>
   return new Promise((resolve) => output.once("close", resolve));
 }
 
-interface Found {
+interface ClusterProcess {
   process: ProcessId;
   command: string;
   index: number;
 }
 
-function allProcessesOf(dir: DataDir): Found[] {
+function allProcessesOf(dir: DataDir): ClusterProcess[] {
   return findProcesses((args) => {
     const at = args.findIndex((arg) => arg.startsWith(DATA_DIR));
     const index = /^--index=(\d+)$/.exec(args[at + 1] ?? "")?.[1];
@@ -326,15 +328,18 @@ function allProcessesOf(dir: DataDir): Found[] {
   });
 }
 
-const isOf = (found: Found, command: GroupCommand): boolean => found.command === command || found.command.startsWith(`${command} `);
+const matchesCommand = (found: ClusterProcess, command: GroupCommand): boolean =>
+  found.command === command || found.command.startsWith(`${command} `);
 
 /** A cluster's processes, including orphans. The command "addon" matches every add-on. */
-export const processesOf = (dir: DataDir, command: GroupCommand): Found[] => allProcessesOf(dir).filter((found) => isOf(found, command));
+export const processesOf = (dir: DataDir, command: GroupCommand): ClusterProcess[] =>
+  allProcessesOf(dir).filter((found) => matchesCommand(found, command));
 
 /** Ends the nodes and add-ons that an earlier main process left, and that this one does not run. */
 export function terminateLeftovers(dir: DataDir): Promise<void> {
-  const isLeft = (found: Found) => (isOf(found, "node") || isOf(found, "addon")) && !supervised.has(keyOf(dir, found.command, found.index));
-  const processes = allProcessesOf(dir).flatMap((found) => (isLeft(found) ? [found.process] : []));
+  const isLeftover = (found: ClusterProcess) =>
+    (matchesCommand(found, "node") || matchesCommand(found, "addon")) && !supervised.has(keyOf(dir, found.command, found.index));
+  const processes = allProcessesOf(dir).flatMap((found) => (isLeftover(found) ? [found.process] : []));
   return terminateProcesses(processes, GRACE_PERIOD);
 }
 

@@ -1,5 +1,5 @@
-// A process whose listeners and certificates no longer fit the machine starts again, as after a crash. Containers keep
-// running, and there is no second code path that moves each component.
+// When the machine's address or keys change, the process restarts as after a crash, while containers keep running.
+// This avoids a second code path that reconfigures each component's listeners and certificates.
 import { logger } from "../../platform/log.ts";
 
 const requested = Promise.withResolvers<string>();

@@ -57,7 +57,7 @@ export function componentRows(components: readonly Component[], node: string): C
   const [memory, proportionalMemory] = [process.memoryUsage.rss(), proportionalSetSize()];
   return components.map((c) => {
     const why = c.notReady();
-    const here = c.externalVersion === undefined;
+    const isInProcess = c.externalVersion === undefined;
     return {
       name: c.name,
       node,
@@ -65,9 +65,9 @@ export function componentRows(components: readonly Component[], node: string): C
       message: why ?? "",
       version: c.externalVersion ?? VERSION,
       address: c.address ?? "",
-      pid: here ? process.pid : 0,
-      memory: here ? memory : 0,
-      proportionalMemory: here ? proportionalMemory : 0,
+      pid: isInProcess ? process.pid : 0,
+      memory: isInProcess ? memory : 0,
+      proportionalMemory: isInProcess ? proportionalMemory : 0,
     };
   });
 }

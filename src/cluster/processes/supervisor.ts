@@ -80,7 +80,7 @@ export function supervise(options: SuperviseOptions): Supervised {
   let shell: ChildProcess | undefined;
   let retry: ReturnType<typeof setTimeout> | undefined;
   const start = (failures: number): void => {
-    const again = (error?: unknown) => {
+    const scheduleRetry = (error?: unknown) => {
       retry = setTimeout(() => {
         // Wait first, because `down` stops the supervisor a moment before this process.
         log.warn("The supervisor is not running; restarting it", { err: error });
@@ -92,30 +92,30 @@ export function supervise(options: SuperviseOptions): Supervised {
       using _ = { [Symbol.dispose]: () => closeSync(output) };
       const args = ["-c", script, NAME, runDir, dir.file("cluster.json"), ...command];
       shell = spawn("/bin/sh", args, { cwd: "/", detached: true, stdio: ["pipe", "ignore", output] });
-      shell.once("error", again).once("exit", () => again());
+      shell.once("error", scheduleRetry).once("exit", () => scheduleRetry());
     } catch (error) {
-      again(error);
+      scheduleRetry(error);
     }
   };
   const restarts = restartsOf(options);
   // The supervisor that started this process is its parent, and still waits for it.
-  const earlier = restarts > 0 ? supervisorsOf(options) : [];
+  const oldSupervisors = restarts > 0 ? supervisorsOf(options) : [];
   start(0);
-  for (const supervisor of earlier) signal(supervisor, "SIGKILL");
+  for (const supervisor of oldSupervisors) signal(supervisor, "SIGKILL");
   if (restarts > 0) log.warn("The main process was restarted by its supervisor", { restarts });
-  const forget = () => rmSync(restartsFile(options), { force: true });
-  const settled = setTimeout(forget, STABLE_AFTER).unref();
+  const resetRestartCount = () => rmSync(restartsFile(options), { force: true });
+  const stableTimer = setTimeout(resetRestartCount, STABLE_AFTER).unref();
   armWatchdog();
   return {
     restart() {
-      forget();
+      resetRestartCount();
       process.exit(0);
     },
     [Symbol.dispose]() {
       clearTimeout(retry);
-      clearTimeout(settled);
+      clearTimeout(stableTimer);
       shell?.removeAllListeners("exit").kill("SIGKILL");
-      forget();
+      resetRestartCount();
     },
   };
 }

@@ -13,7 +13,7 @@ interface Row extends StepEvent {
 export class Checklist extends Progress {
   readonly #out: NodeJS.WriteStream;
   readonly #rows = new Map<string, Row>();
-  #drawn = 0;
+  #drawnLines = 0;
   #timer: ReturnType<typeof setInterval> | undefined;
 
   constructor(out: NodeJS.WriteStream = process.stdout) {
@@ -24,9 +24,9 @@ export class Checklist extends Progress {
   step(event: StepEvent): void {
     if (event.state === "waiting" && this.#out.isTTY) {
       // Notes are printed above the list, whose lines are cut to the terminal's width.
-      if (this.#drawn > 0) this.#out.write(withControls(`\x1b[${this.#drawn}A\x1b[J`));
+      if (this.#drawnLines > 0) this.#out.write(withControls(`\x1b[${this.#drawnLines}A\x1b[J`));
       this.#out.write(`${event.name}: ${event.note}\n`);
-      this.#drawn = 0;
+      this.#drawnLines = 0;
       return this.#draw();
     }
     const row = { ...event, since: this.#rows.get(event.name)?.since ?? performance.now() };
@@ -47,11 +47,11 @@ export class Checklist extends Progress {
   }
 
   #draw(): void {
-    const up = this.#drawn > 0 ? `\x1b[${this.#drawn}A` : "";
+    const cursorUp = this.#drawnLines > 0 ? `\x1b[${this.#drawnLines}A` : "";
     const width = this.#out.columns || 80;
     const lines = [...this.#rows.values()].map((r) => `\x1b[2K${singleLine(line(r).split("\n")[0]!).slice(0, width - 1)}\n`);
-    this.#drawn = lines.length;
-    this.#out.write(withControls(up + lines.join("")));
+    this.#drawnLines = lines.length;
+    this.#out.write(withControls(cursorUp + lines.join("")));
   }
 }
 

@@ -61,7 +61,7 @@ export const execLine = (argv: readonly string[]): string => `exec ${argv.map(sh
 /** Starts the first process of a cluster. */
 export function launchFirst(clusterId: string, argv: readonly string[]): Launch {
   const properties = ["Delegate=yes", "TasksMax=infinity", `TimeoutStopSec=${STOP_TIMEOUT}`, `Description=kubun cluster ${clusterId}`];
-  // systemd may not have forgotten the scope of the last start yet.
+  // The PID makes the name unique, because systemd may not have garbage-collected the previous scope yet.
   const scope = [`--unit=${nameOf(clusterId)}-${process.pid}`, ...properties.map((property) => `--property=${property}`)];
   return launchScript(execLine(argv), chosenParent() ? undefined : scope);
 }
@@ -83,7 +83,7 @@ export function groupOf(clusterId: string, pid: number): string {
   return group;
 }
 
-/** Does for root's cluster what systemd or an administrator does for a user's. */
+/** Creates the cgroup of a cluster that root runs, and enables its controllers. A rootless cluster gets a delegated one. */
 export function delegateGroup(group: string): void {
   delegateCgroupRoot();
   createCgroup(group);

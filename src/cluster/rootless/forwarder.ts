@@ -29,8 +29,8 @@ export class Forwarder {
   readonly #runDir: string;
   /** The open listeners, by holder and then by `keyOf`. */
   readonly #open = new Map<string, Map<string, OpenPort>>();
-  readonly #control = createServer({ allowHalfOpen: true }, (socket) => void this.#answer(socket));
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #control = createServer({ allowHalfOpen: true }, (socket) => void this.#handleRequest(socket));
+  #applyQueue: Promise<unknown> = Promise.resolve();
 
   constructor(runDir: string) {
     this.#runDir = runDir;
@@ -48,12 +48,12 @@ export class Forwarder {
     for (const open of this.#open.values()) for (const { server } of open.values()) server.close();
   }
 
-  async #answer(socket: Socket): Promise<void> {
+  async #handleRequest(socket: Socket): Promise<void> {
     try {
       const request = await readLine<ForwardRequest | LoopbackRequest>(socket);
       if ("loopbackPort" in request) return await connectToLoopback(socket, request.loopbackPort);
-      const applied = this.#last.then(() => this.#apply(request));
-      this.#last = applied.catch(() => undefined);
+      const applied = this.#applyQueue.then(() => this.#apply(request));
+      this.#applyQueue = applied.catch(() => undefined);
       socket.resume().end(line(await applied));
     } catch {
       // The client reports a request without a response.
@@ -63,14 +63,14 @@ export class Forwarder {
 
   async #apply({ holder, forwards }: ForwardRequest): Promise<Refusals> {
     const open = this.#open.getOrInsert(holder, new Map());
-    const wanted = new Map(forwards.map((forward) => [keyOf(forward), forward]));
+    const desired = new Map(forwards.map((forward) => [keyOf(forward), forward]));
     for (const [key, { server }] of open) {
-      if (wanted.has(key)) continue;
+      if (desired.has(key)) continue;
       server.close();
       open.delete(key);
     }
     const refusals: Refusals = {};
-    for (const [key, forward] of wanted) {
+    for (const [key, forward] of desired) {
       try {
         if (!open.has(key)) open.set(key, await this.#listen(forward));
       } catch (error) {
@@ -85,9 +85,9 @@ export class Forwarder {
   async #listen(forward: Forward): Promise<OpenPort> {
     const from = { ...forward.from, port: forward.openPort ?? forward.from.port };
     const dial = (): Socket => {
-      const inside = connect({ path: dialerSocket(this.#runDir), allowHalfOpen: true });
-      inside.write(line(forward.to));
-      return inside;
+      const dialer = connect({ path: dialerSocket(this.#runDir), allowHalfOpen: true });
+      dialer.write(line(forward.to));
+      return dialer;
     };
     const server = await (from.protocol === "UDP" ? listenForDatagrams : listenForConnections)(from, dial);
     return { forward: { ...forward, openPort: (server.address() as AddressInfo).port }, server };

@@ -27,7 +27,7 @@ export class HostPorts implements Component {
   readonly #informers: Pick<Informer<never>, "stop">[] = [];
   #retry: ReturnType<typeof setTimeout> | undefined;
   #syncing: Promise<void> = Promise.resolve();
-  #synced: string | undefined;
+  #syncedPorts: string | undefined;
   #problem: string | undefined;
 
   constructor(runDir: string, address: string) {
@@ -75,8 +75,8 @@ export class HostPorts implements Component {
       const ports = [
         ...new Set([...serviceInformer.lister.list().flatMap(nodePortsOf), ...podInformer.lister.list().flatMap(hostPortsOf)]),
       ].sort();
-      if (ports.join() === this.#synced && this.#problem === undefined) return;
-      this.#synced = ports.join();
+      if (ports.join() === this.#syncedPorts && this.#problem === undefined) return;
+      this.#syncedPorts = ports.join();
       const forwards = ports.map((port) => ({ from: { host: this.address, port }, to: { host: nodeIp, port } }));
       this.#problem = await this.publish("workloads", forwards).then(describeRefusals, (error: Error) => error.message);
       clearTimeout(this.#retry);

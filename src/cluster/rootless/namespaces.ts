@@ -49,7 +49,7 @@ const keptInRun = (own: readonly string[]): string[] =>
 
 const MACHINE_RUN = "/run/machine";
 
-/** Where a cluster with isolated nodes finds a path of the machine, whose /run is covered there. */
+/** Translates a host path for use inside the cluster's mount namespace, where the host's /run is at /run/machine. */
 export const machinePath = (path: string): string => realPath(path).replace(/^\/run(?=\/|$)/, MACHINE_RUN);
 
 const CGROUP_ROOT = "/sys/fs/cgroup";
@@ -66,23 +66,23 @@ function cgroupMounts(): string[] {
 
 /** The script of the first process in the new namespaces. It keeps running, to hold them open. */
 function holderScript(dir: DataDir, { runDir, isolateNodes }: ClusterFile): string {
-  // The new /run is put together in a directory that is covered afterwards.
+  // The new /run is staged at the cgroup mount point, which is mounted over afterwards anyway.
   const stage = CGROUP_ROOT;
   const resolvConf = existsSync("/etc/resolv.conf") ? realpathSync("/etc/resolv.conf") : "/run/resolv.conf";
-  const ownFile = shellWord(resolvConf.startsWith("/run/") ? resolvConf : "/run/resolv.conf");
-  const keep = (path: string, at = path): string => {
+  const ownResolvConf = shellWord(resolvConf.startsWith("/run/") ? resolvConf : "/run/resolv.conf");
+  const bindCommand = (path: string, at = path): string => {
     const staged = shellWord(stage + at.slice("/run".length));
     return `mkdir -p ${staged}; mount -n --rbind ${shellWord(path)} ${staged}`;
   };
   return [
     "umask 022",
     `mount -n -t tmpfs -o mode=755 tmpfs ${stage}`,
-    ...keptInRun([runDir, dir.path]).map((path) => keep(path)),
-    ...(isolateNodes ? [keep("/run", MACHINE_RUN)] : []),
+    ...keptInRun([runDir, dir.path]).map((path) => bindCommand(path)),
+    ...(isolateNodes ? [bindCommand("/run", MACHINE_RUN)] : []),
     `mount -n --move ${stage} /run`,
-    `mkdir -p "$(dirname ${ownFile})"`,
-    `printf %s ${shellWord(resolvConfOf(readText("/etc/resolv.conf") ?? ""))} >${ownFile}`,
-    ...(resolvConf.startsWith("/run/") ? [] : [`mount --bind ${ownFile} /etc/resolv.conf`]),
+    `mkdir -p "$(dirname ${ownResolvConf})"`,
+    `printf %s ${shellWord(resolvConfOf(readText("/etc/resolv.conf") ?? ""))} >${ownResolvConf}`,
+    ...(resolvConf.startsWith("/run/") ? [] : [`mount --bind ${ownResolvConf} /etc/resolv.conf`]),
     "mount -t sysfs sysfs /sys",
     ...cgroupMounts(),
     "mount --make-rshared /",
@@ -108,13 +108,13 @@ export function hasNamespaces(cluster: ClusterFile): boolean {
 export const canUseNamespaces = (cluster: ClusterFile): boolean =>
   hasNamespaces(cluster) && (isRunning(cluster) || existsSync(rootOfNamespaces(cluster) + realPath(forwarderSocket(cluster.runDir))));
 
-const recorded = (namespaces: ClusterNamespaces): Partial<ClusterFile> => (isRoot() ? { namespaces } : { rootless: namespaces });
+const namespaceFields = (namespaces: ClusterNamespaces): Partial<ClusterFile> => (isRoot() ? { namespaces } : { rootless: namespaces });
 
 /** Starts the two programs that connect the namespaces to the machine. Each is started again if it exits. */
 async function connect(dir: DataDir, { runDir }: ClusterFile, cgroup: string, pid: number): Promise<void> {
   const helper = findUplinkHelper()!;
-  const keep = (argv: readonly string[]) => `while kill -0 ${pid}; do ${argv.map(shellWord).join(" ")} || true; sleep 1; done &`;
-  const script = [keep(uplinkCommand(helper, pid)), keep(selfCommand("forward-ports", `--run-dir=${runDir}`))].join("\n");
+  const restartLoop = (argv: readonly string[]) => `while kill -0 ${pid}; do ${argv.map(shellWord).join(" ")} || true; sleep 1; done &`;
+  const script = [restartLoop(uplinkCommand(helper, pid)), restartLoop(selfCommand("forward-ports", `--run-dir=${runDir}`))].join("\n");
   const { argv, env } = launchIn(cgroup, HOST_GROUP, script);
   const log = dir.openLog(LOG);
   spawn(argv[0]!, argv.slice(1), { cwd: "/", env: { ...process.env, ...env }, detached: true, stdio: ["ignore", log, log] }).unref();
@@ -130,7 +130,7 @@ export async function createNamespaces(dir: DataDir): Promise<void> {
   const cluster = dir.read()!;
   mkdirSync(cluster.runDir, { recursive: true, mode: 0o700 });
   // This runs after the IDs are mapped, so that the files of /proc/net and /sys belong to the namespace's root.
-  const others = [
+  const unshareCommand = [
     "unshare",
     "--mount",
     "--net",
@@ -142,11 +142,11 @@ export async function createNamespaces(dir: DataDir): Promise<void> {
     "-ec",
     holderScript(dir, cluster),
   ];
-  const holder = new MappedProcess(others, (argv) => launchFirst(cluster.id, argv));
+  const holder = new MappedProcess(unshareCommand, (argv) => launchFirst(cluster.id, argv));
   try {
     await holder.nextLine();
     const cgroup = groupOf(cluster.id, holder.pid);
-    dir.write({ ...cluster, ...recorded({ cgroup, holder: identify(holder.pid) }) });
+    dir.write({ ...cluster, ...namespaceFields({ cgroup, holder: identify(holder.pid) }) });
     if (isRoot()) delegateGroup(cgroup);
     moveToChildCgroup(cgroup, NODE_GROUP, holder.pid);
     await holder.release();
@@ -181,7 +181,7 @@ function inNamespaces(cluster: ClusterFile, command: readonly string[], cwd = "/
   return { argv, env: { ...env, [cluster.rootless ? ROOTLESS_VARIABLE : ISOLATED_VARIABLE]: "1" } };
 }
 
-/** Runs a command there on this terminal, and resolves with its exit code. */
+/** Runs a command in the namespaces on this terminal, and resolves with its exit code. */
 export function runInNamespaces(cluster: ClusterFile, command: readonly string[]): Promise<number> {
   const { argv, env } = inNamespaces(cluster, command, process.cwd());
   return runForwardingSignals(argv[0]!, argv[0]!, argv.slice(1), { ...process.env, ...env });
@@ -197,7 +197,7 @@ export async function removeNamespaces(dir: DataDir, cluster: ClusterFile): Prom
     restoreMachine();
   } else if (cgroup !== undefined && existsSync(cluster.runDir)) await removeAsMappedRoot([cluster.runDir]);
   const { pid: _, startTime: __, ...stopped } = dir.read() ?? cluster;
-  dir.write({ ...stopped, ...recorded({}) });
+  dir.write({ ...stopped, ...namespaceFields({}) });
 }
 
 /** Stops the pods as `down` does, and then the namespaces. */

@@ -1,4 +1,4 @@
-// How a rootless cluster reaches the outside: a program on the machine turns its packets into ordinary sockets.
+// Outbound connectivity of a rootless cluster, through a user-mode network stack on the host: slirp4netns or pasta.
 import { which } from "../../platform/runtime/which.ts";
 
 /**

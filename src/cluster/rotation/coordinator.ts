@@ -95,11 +95,11 @@ export class Rotation {
     const newCa = caHashOf(this.#keys.ca.cert);
     await this.#write({ [ROTATION_BEGUN_KEY]: new Date().toISOString() });
     await this.#call(revokeJoinTokens);
-    let announced = "";
+    let previousStage = "";
     for (let step = nextStep(machines, newCa); step; step = nextStep(machines, newCa)) {
       const { stage } = step;
-      if (stage === "retire" && announced !== stage) await this.#migrateObjects();
-      announced = stage;
+      if (stage === "retire" && previousStage !== stage) await this.#migrateObjects();
+      previousStage = stage;
       this.#options.print(`${actions[stage]} on ${step.machines.map(({ name }) => name).join(", ")}`);
       await this.#write(this.#request(Object.fromEntries(step.machines.map((machine) => [machine.name, this.#order(stage, machine)]))));
       machines = await this.#awaitReports(step.machines, RESTART_TIMEOUT);
@@ -133,20 +133,20 @@ export class Rotation {
 
   /** Waits for a report of every machine, and from a new process of those in `restarting`. */
   async #awaitReports(restarting: readonly Machine[], timeout: number): Promise<Machine[]> {
-    let silent: string[] = [];
+    let unresponsive: string[] = [];
     const collect = async (): Promise<Machine[] | false> => {
       const reports = await this.#call((api) => this.#readReports(api));
       const failed = reports.values().find((report) => report?.failure);
       if (failed) throw new Error(`machine ${failed.name} cannot replace its keys: ${failed.failure}`);
       const isCurrent = (report?: Machine) => report && !restarting.some(({ publicKey }) => publicKey === report.publicKey);
-      silent = [...reports.keys()].filter((name) => !isCurrent(reports.get(name)));
-      return silent.length === 0 && ([...reports.values()] as Machine[]);
+      unresponsive = [...reports.keys()].filter((name) => !isCurrent(reports.get(name)));
+      return unresponsive.length === 0 && ([...reports.values()] as Machine[]);
     };
     const machines = await pollUntil(collect, { interval: INTERVAL, timeout });
     if (machines) return machines;
-    const other = silent.find((name) => name !== nodeName(this.#cluster, 0));
+    const other = unresponsive.find((name) => name !== nodeName(this.#cluster, 0));
     const removal = other ? `, or run ${remedy(`machines remove ${other}`)} if it is gone` : "";
-    throw new Error(`no response from ${silent.join(", ")}: start this version of kubun there${removal}`);
+    throw new Error(`no response from ${unresponsive.join(", ")}: start this version of kubun there${removal}`);
   }
 
   /** Returns the reports by machine, with undefined for one that has not answered this run. */
@@ -157,9 +157,9 @@ export class Rotation {
       reports.set(name, report?.id === this.#id && report.name === name ? { ...report, isControlPlane } : undefined);
     for (const name of new Set([nodeName(this.#cluster, 0), ...records.keys(), ...this.#options.members]))
       add(name, verifyMessage(data[reportKey(name)], this.#signers), true);
-    const hosted = new Set([...reports].flatMap(([name, report]) => [name, ...(report?.nodes ?? [])]));
+    const knownNodes = new Set([...reports].flatMap(([name, report]) => [name, ...(report?.nodes ?? [])]));
     for (const { metadata } of all)
-      if (!hosted.has(metadata.name!)) add(metadata.name!, parseMessage(metadata.annotations?.[REPORT_ANNOTATION]), false);
+      if (!knownNodes.has(metadata.name!)) add(metadata.name!, parseMessage(metadata.annotations?.[REPORT_ANNOTATION]), false);
     return reports;
   }
 

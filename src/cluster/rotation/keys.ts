@@ -8,7 +8,7 @@ import { addEncryptionKey, type EncryptionKey, newEncryptionKey } from "../spec/
 import { caHashesOf } from "../tokens/text.ts";
 import { type Stage, trustedAfter } from "./plan.ts";
 
-/** Rotations through which a client can keep the CA that it has loaded. Each adds a certificate to every handshake. */
+/** A client's old CA keeps working for this many rotations. Each adds a cross-signed certificate to every TLS handshake. */
 const MAX_CROSS_SIGNED = 4;
 
 /** The files of the trusted keys and of the signing keys. The cluster's CA comes last, because a machine's state is read from it. */

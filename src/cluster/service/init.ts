@@ -35,12 +35,12 @@ function call(program: string, ...args: string[]): string {
 }
 
 /** kubun's last error in a log, without the line about the cluster's state, which a rollback changes. */
-function exitMessage(unit: string, log: string, more: string): string {
+function exitMessage(unit: string, log: string, logCommand: string): string {
   const lines = log.trimEnd().split("\n").slice(-LOG_LINES);
   const error = lines
     .slice(lines.findLastIndex((line) => line.startsWith("kubun: ")))
     .filter((line) => !/^The (cluster|node) in /.test(line));
-  return `${unit} exited: ${error.join("\n").replace(/^kubun: /, "") || "no output"} (for details, run '${more}')`;
+  return `${unit} exited: ${error.join("\n").replace(/^kubun: /, "") || "no output"} (for details, run '${logCommand}')`;
 }
 
 const LOG_LINES = 12;

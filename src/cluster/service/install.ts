@@ -170,7 +170,7 @@ export async function install(installation: Installation, progress: Progress): P
       await progress.run(unitOf(unit.name), () => restart(init, unit));
     }
   } catch (error) {
-    const failed = (second: Error) => `The previous installation did not start either: ${second.message}`;
+    const failed = (rollbackError: Error) => `The previous installation did not start either: ${rollbackError.message}`;
     throw appendToError(error, await rollBack(installation, started, undo).catch(failed));
   }
   rmSync(at(root, `${PROGRAM}.previous`), { force: true });

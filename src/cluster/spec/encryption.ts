@@ -10,7 +10,7 @@ import { type ClusterSpec, ENCRYPTION_ARGUMENT, ENCRYPTION_FILE, ownEncryptionCo
 import { SpecError } from "../model/spec-error.ts";
 
 /** Exists while Secrets may still be stored the way they were before the last change. */
-const PENDING = "pki/encryption.pending";
+const REWRITE_MARKER = "pki/encryption.pending";
 
 export interface EncryptionKey {
   name: string;
@@ -40,10 +40,10 @@ export const newEncryptionKey = (): EncryptionKey => ({
 });
 
 /** Adds a key to the EncryptionConfiguration. Idempotent. Does nothing in a cluster that has never encrypted Secrets. */
-export function addEncryptionKey(dir: DataDir, key: EncryptionKey, writes: boolean): void {
+export function addEncryptionKey(dir: DataDir, key: EncryptionKey, isWriteKey: boolean): void {
   const { keys, encrypts } = readConfiguration(dir);
   const others = keys.filter(({ name }) => name !== key.name);
-  if (keys.length > 0) writeConfiguration(dir, writes ? [key, ...others] : [...others, key], encrypts);
+  if (keys.length > 0) writeConfiguration(dir, isWriteKey ? [key, ...others] : [...others, key], encrypts);
 }
 
 function hasKey(dir: DataDir, name: string): boolean {
@@ -80,7 +80,7 @@ export function prepareEncryption({ secretsEncryption = false, encryptionKey }: 
   const [key = newEncryptionKey(), ...others] = current.keys;
   if (current.keys.length > 0 && current.encrypts === secretsEncryption) return key.name;
   mkdirSync(dir.file("pki"), { recursive: true, mode: 0o700 });
-  writeDurable(dir.file(PENDING), "");
+  writeDurable(dir.file(REWRITE_MARKER), "");
   writeConfiguration(dir, [key, ...others], secretsEncryption);
   return key.name;
 }
@@ -88,7 +88,7 @@ export function prepareEncryption({ secretsEncryption = false, encryptionKey }: 
 /** Like `prepareEncryption`, for a store that is about to be written, so that nothing has to be rewritten. */
 export function encryptFromTheStart(spec: ClusterSpec, dir: DataDir): string | undefined {
   const key = prepareEncryption(spec, dir);
-  rmSync(dir.file(PENDING), { force: true });
+  rmSync(dir.file(REWRITE_MARKER), { force: true });
   return key;
 }
 
@@ -97,9 +97,9 @@ const BATCH = 64;
 
 /** After encryption was switched on or off, stores every Secret the new way. */
 export async function rewriteSecrets(api: ApiTransport, dir: DataDir): Promise<void> {
-  if (!existsSync(dir.file(PENDING))) return;
+  if (!existsSync(dir.file(REWRITE_MARKER))) return;
   await updateSecrets(api);
-  rmSync(dir.file(PENDING));
+  rmSync(dir.file(REWRITE_MARKER));
 }
 
 /** Re-encrypts all Secrets: an update without a change stores a Secret with the current key. */

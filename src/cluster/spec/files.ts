@@ -50,8 +50,8 @@ export async function copyInputs(spec: ClusterSpec, dataDir: string): Promise<vo
   if (inputs.length === 0) return rmSync(dir, { recursive: true, force: true });
   mkdirSync(dir, { recursive: true, mode: 0o700 });
   for (const path of inputs) copy(resolve(dataDir, path), join(dataDir, copyOf(path)));
-  const wanted = new Set(inputs.map((path) => basename(copyOf(path))));
-  for (const name of readdirSync(dir)) if (!wanted.has(name)) rmSync(join(dir, name), { recursive: true });
+  const neededCopies = new Set(inputs.map((path) => basename(copyOf(path))));
+  for (const name of readdirSync(dir)) if (!neededCopies.has(name)) rmSync(join(dir, name), { recursive: true });
 }
 
 function copy(from: string, to: string): void {

@@ -27,7 +27,7 @@ export interface ResolveFacts {
 
 type Draft = { -readonly [K in SettingKey]?: SpecValues[K] };
 
-/** The request with what its values imply for other rows, and without the values that mean "whatever the cluster has". */
+/** Adds the settings that the request implies, and drops values such as `auto` or port 0 that mean "keep the stored value". */
 function normalize(request: SpecValues, stored: ClusterSpec | undefined, { lostRuntime }: ResolveFacts): SpecValues {
   const draft: Draft = { ...request };
   if (request.nodes || request.runtime || request.containerRuntimeEndpoint) draft.controlPlaneOnly ??= false;
@@ -52,7 +52,7 @@ function initialValues(request: SpecValues): SpecValues {
   return { ...(ipv6 && defaultNetworksV6), ...(request.name && { bindAddress: LOCAL, kubernetesVersion: LATEST_VERSION }) };
 }
 
-const shown = (value: unknown): string =>
+const formatValue = (value: unknown): string =>
   value === undefined || value === "" ? "the default" : typeof value === "object" ? JSON.stringify(value) : String(value);
 
 /** Throws a SpecError for a value that its row's change rule forbids. */
@@ -60,16 +60,17 @@ function checkChanges(current: SpecValues, request: SpecValues, { path, state }:
   for (const key of Object.keys(request) as SettingKey[]) {
     if (isSameValue(key, current[key], request[key])) continue;
     const { change, fallback } = specSettings[key];
-    const [has, wanted] = [shown(current[key] ?? fallback), shown(request[key])];
-    const subject = request[key] && typeof request[key] !== "object" && request[key] !== true ? `${fieldOf(key)} ${wanted}` : fieldOf(key);
+    const [currentText, requestedText] = [formatValue(current[key] ?? fallback), formatValue(request[key])];
+    const subject =
+      request[key] && typeof request[key] !== "object" && request[key] !== true ? `${fieldOf(key)} ${requestedText}` : fieldOf(key);
     const place = current.name ? `the data directory of ${current.name}` : path;
     if (change === "never")
-      throw new SpecError(`${subject}: ${place} holds a cluster made with ${has}, which can't change: ${recreateRemedy()}`);
-    if (change === "increase" && wanted.localeCompare(has, "en", { numeric: true }) < 0)
-      throw new SpecError(`${subject}: ${place} holds a cluster of ${has}, which can grow and not shrink: ${recreateRemedy()}`);
+      throw new SpecError(`${subject}: ${place} holds a cluster made with ${currentText}, which can't change: ${recreateRemedy()}`);
+    if (change === "increase" && requestedText.localeCompare(currentText, "en", { numeric: true }) < 0)
+      throw new SpecError(`${subject}: ${place} holds a cluster of ${currentText}, which can grow and not shrink: ${recreateRemedy()}`);
     if (state !== "running") continue;
     const nodeless = current.controlPlaneOnly && ["controlPlaneOnly", "nodes", "runtime"].includes(key);
-    const how = nodeless ? "without a node" : key === "controlPlaneOnly" ? "with a node" : `with ${has}`;
+    const how = nodeless ? "without a node" : key === "controlPlaneOnly" ? "with a node" : `with ${currentText}`;
     throw new SpecError(`${subject}: the cluster ${current.name ?? `in ${path}`} runs ${how}: run ${remedy("down")} first`);
   }
 }

@@ -16,23 +16,23 @@ import type { Start } from "./start.ts";
 
 export async function startPlane(start: Start, { nodeIp, hosts, firewall }: Machine): Promise<ControlPlane> {
   const { cluster } = start;
-  const several = cluster.controlPlanes > 1;
-  // Replicas are hosts that have to reach each other.
-  if (several) await firewall;
+  const hasReplicas = cluster.controlPlanes > 1;
+  // Replicas run in separate network namespaces, so the firewall must be open before they can reach each other.
+  if (hasReplicas) await firewall;
   // The first address is the one that pods are given, and never changes.
   const family = familyOf(cluster.podCidr);
   const ips = () => [nodeIp, cluster.nodeIp, boundAddress(cluster), nodeAddress(family), hosts?.gateway].filter((ip) => ip !== undefined);
-  const links = [nodeIp, hosts?.gateway].filter((ip) => ip !== undefined);
+  const linkAddresses = [nodeIp, hosts?.gateway].filter((ip) => ip !== undefined);
   // With isolated nodes, the port forwarder listens on the machine's address.
-  const bound = cluster.isolateNodes ? { bindAddress: LOCAL } : cluster;
-  const listen = listenHosts(bound, cluster.runtime !== "none", links);
-  const address = joinedAddress(cluster) ?? boundAddress(bound) ?? cluster.nodeIp ?? nodeAddress(family) ?? "127.0.0.1";
+  const bindSpec = cluster.isolateNodes ? { bindAddress: LOCAL } : cluster;
+  const listen = listenHosts(bindSpec, cluster.runtime !== "none", linkAddresses);
+  const address = joinedAddress(cluster) ?? boundAddress(bindSpec) ?? cluster.nodeIp ?? nodeAddress(family) ?? "127.0.0.1";
   const addresses = { ips: ips(), listen, address };
-  const starting = several && hosts ? startControlPlanes(start, hosts, addresses) : startControlPlane(start, addresses);
+  const starting = hasReplicas && hosts ? startControlPlanes(start, hosts, addresses) : startControlPlane(start, addresses);
   let listener: JoinListener | undefined;
-  const followed = { address, ips, plane: starting, syncListeners: () => listener?.sync() };
-  // Without a node, the system need not be Linux, nor have iproute2.
-  if (nodeIp && !several) start.group.adopt(running("address watcher", followAddress(start, followed)));
+  const watchOptions = { address, ips, plane: starting, syncListeners: () => listener?.sync() };
+  // Watching addresses needs Linux and iproute2, which only a cluster with a node is sure to have.
+  if (nodeIp && !hasReplicas) start.group.adopt(running("address watcher", followAddress(start, watchOptions)));
   const plane = await starting;
   start.group.adopt(...plane.components);
   start.shown.push(...plane.components);
@@ -46,7 +46,7 @@ export async function startPlane(start: Start, { nodeIp, hosts, firewall }: Mach
   return plane;
 }
 
-/** This step comes last: a joining control plane machine gets its vote only when everything else on it works. */
+/** This step comes last: a joining machine's etcd learner is promoted only when everything else on it works. */
 export async function admitPeers({ cluster, group, progress }: Start, { machine }: ControlPlane): Promise<void> {
   if (!machine) return;
   // Added to the group again, so that its DNS server is withdrawn before anything else stops.

@@ -42,10 +42,10 @@ export async function prepareMachine(start: Start): Promise<Machine> {
   // On a joined machine, the node creates the bridge once the cluster has assigned its pod CIDR.
   if (roleOf(cluster) === "control-plane") return { network, nodeIp: joinedAddress(cluster), hosts: undefined, firewall: undefined };
   const nodeIp = network && firstNodeIp(cluster.podCidr);
-  // A network's daemon needs the link to other nodes before there are any.
-  const linked = network !== undefined && cluster.network !== undefined;
+  // Flannel, Calico and user-installed CNI plugins need the inter-node interface at startup, even with one node.
+  const needsNodeNetwork = network !== undefined && cluster.network !== undefined;
   const hosts =
-    linked || (network && cluster.nodes > 1) || cluster.controlPlanes > 1
+    needsNodeNetwork || (network && cluster.nodes > 1) || cluster.controlPlanes > 1
       ? hostNetwork(hostCidrOf(cluster), hostsV6(cluster.ipv6))
       : undefined;
   if (nodeIp) await makeBridge(cluster, firstNode(cluster));

@@ -14,11 +14,12 @@ const log = logger("kubun");
 /** Milliseconds between attempts. */
 const RETRY_INTERVAL = 2000;
 
-const isDropped = (error: unknown): boolean => /^(ECONN|EPIPE|Connection|HTTP2)/.test(String((error as NodeJS.ErrnoException).code));
+const isConnectionError = (error: unknown): boolean =>
+  /^(ECONN|EPIPE|Connection|HTTP2)/.test(String((error as NodeJS.ErrnoException).code));
 
 /** Repeats idempotent requests whose connection was lost, as when a replica behind the load balancer restarts. */
 export const retryDropped = <T>(work: () => Promise<T>): Promise<T> =>
-  retry(work, { interval: 200, timeout: 60_000, isRetriable: isDropped });
+  retry(work, { interval: 200, timeout: 60_000, isRetriable: isConnectionError });
 
 export class SetupStep implements Component {
   readonly name: string;

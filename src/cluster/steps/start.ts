@@ -39,16 +39,16 @@ export interface Start extends PlaneStart, Pick<StartPlan, "takenPort"> {
 }
 
 export async function beginStart(dir: DataDir, previous: ClusterFile, { spec, ...plan }: StartPlan, progress: Progress): Promise<Start> {
-  const wanted = withSpec(previous, spec);
+  const desired = withSpec(previous, spec);
   // The command has printed the warnings already.
   const nodeArguments = hasNodeArguments(spec)
     ? await (await import("../components/node.ts")).expandNodeArguments(spec, dir.path, () => {})
     : {};
-  const cluster = beginRun(dir, wanted, {
+  const cluster = beginRun(dir, desired, {
     encryptionKey: prepareEncryption(spec, dir),
     kubeconfigs: recordKubeconfig(previous, plan.kubeconfig).kubeconfigs,
-    linkMtu: await prepareLinkMtu(dir, wanted),
-    joinedControlPlane: await currentAddress(dir, wanted),
+    linkMtu: await prepareLinkMtu(dir, desired),
+    joinedControlPlane: await currentAddress(dir, desired),
   });
   return {
     ...plan,

@@ -74,16 +74,16 @@ export class SystemPodPublisher implements Component {
     const { transport, nodeName, templates, health } = this.#options;
     try {
       await this.#informer.synced;
-      const wanted = instancesOf(templates, await health(), nodeName);
+      const desired = instancesOf(templates, await health(), nodeName);
       const isOwn = (pod: core.Pod): boolean =>
         isComponentPod(pod) && templates.some(({ prefix }) => pod.metadata.name!.startsWith(`${prefix}-`));
       const current = new Map<string | undefined, core.Pod>();
       for (const pod of this.#informer.lister.list().filter(isOwn)) {
         const { name, deletionTimestamp } = pod.metadata;
-        if (deletionTimestamp || !wanted.some((instance) => instance.name === name)) await deletePod(transport, pod);
+        if (deletionTimestamp || !desired.some((instance) => instance.name === name)) await deletePod(transport, pod);
         else current.set(name, pod);
       }
-      await Promise.all(wanted.map((instance) => this.#publish(instance, current.get(instance.name))));
+      await Promise.all(desired.map((instance) => this.#publish(instance, current.get(instance.name))));
       this.#failure = undefined;
     } catch (error) {
       // The cache was stale, or the Node is not registered yet.

@@ -22,13 +22,15 @@ const TIMEOUT = 60_000;
 const MAX_LOG_BYTES = 16 * 1024 * 1024;
 
 /** Records a failed step, so that the others still run. */
-type Note = (what: string) => (error: unknown) => void;
+type ErrorRecorder = (what: string) => (error: unknown) => void;
 
-async function listable(api: ApiTransport, note: Note): Promise<Target[]> {
+async function listableResources(api: ApiTransport, recordError: ErrorRecorder): Promise<Target[]> {
   const { groups } = (await api.raw("/apis")) as metaV1.APIGroupList;
   const found: Target[] = [];
   for (const name of ["v1", ...groups.flatMap(({ preferredVersion }) => preferredVersion?.groupVersion ?? [])]) {
-    const list = (await api.raw(name === "v1" ? "/api/v1" : `/apis/${name}`).catch(note(name))) as metaV1.APIResourceList | undefined;
+    const list = (await api.raw(name === "v1" ? "/api/v1" : `/apis/${name}`).catch(recordError(name))) as
+      | metaV1.APIResourceList
+      | undefined;
     for (const { name: resource, verbs } of list?.resources ?? [])
       if (verbs.includes("watch") && resource !== "events") found.push({ ...parseApiVersion(name), resource });
   }
@@ -41,11 +43,11 @@ function redacted({ group, resource }: Target, { metadata: { managedFields: _, .
   return group === "" && resource === "secrets" ? redactSecret(whole as coreV1.Secret, () => "REDACTED") : whole;
 }
 
-async function saveObjects(api: ApiTransport, dir: string, note: Note): Promise<void> {
+async function saveObjects(api: ApiTransport, dir: string, recordError: ErrorRecorder): Promise<void> {
   mkdirSync(dir, { recursive: true });
-  for (const target of await listable(api, note)) {
+  for (const target of await listableResources(api, recordError)) {
     const name = target.group ? `${target.resource}.${target.group}` : target.resource;
-    const list = await api.list(target).catch(note(name));
+    const list = await api.list(target).catch(recordError(name));
     if (!list?.items.length) continue;
     const type = { apiVersion: list.apiVersion, kind: list.kind?.replace(/List$/, "") };
     writeFileSync(join(dir, `${name}.yaml`), list.items.map((item) => encodeYaml({ ...type, ...redacted(target, item) })).join("---\n"));
@@ -64,14 +66,14 @@ async function saveEvents(api: ApiTransport, file: string): Promise<void> {
   writeFileSync(file, `${columns([["TIME", "NAMESPACE", "TYPE", "REASON", "OBJECT", "MESSAGE"], ...sorted])}\n`);
 }
 
-async function savePodLogs(api: ApiTransport, dir: string, note: Note): Promise<void> {
+async function savePodLogs(api: ApiTransport, dir: string, recordError: ErrorRecorder): Promise<void> {
   for (const { metadata, status } of (await api.list<coreV1.Pod>(pods)).items) {
     for (const { name, state, lastState } of [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])]) {
       const runs = [...(state?.waiting ? [] : [false]), ...(lastState?.terminated ? [true] : [])];
       for (const previous of runs) {
         const file = `${metadata.namespace}_${metadata.name}_${name}${previous ? ".previous" : ""}.log`;
         const path = `/api/v1/namespaces/${metadata.namespace}/pods/${metadata.name}/log`;
-        const log = await api.raw(`${path}?container=${name}&previous=${previous}&limitBytes=${MAX_LOG_BYTES}`).catch(note(file));
+        const log = await api.raw(`${path}?container=${name}&previous=${previous}&limitBytes=${MAX_LOG_BYTES}`).catch(recordError(file));
         if (typeof log !== "string") continue;
         mkdirSync(dir, { recursive: true });
         writeFileSync(join(dir, file), log);
@@ -80,24 +82,25 @@ async function savePodLogs(api: ApiTransport, dir: string, note: Note): Promise<
   }
 }
 
-async function saveState({ dataDir, kubeconfig }: Started, dir: string, note: Note): Promise<void> {
+async function saveState({ dataDir, kubeconfig }: Started, dir: string, recordError: ErrorRecorder): Promise<void> {
   // The failed test's injected faults would hit these requests too. A cluster without fault injection rejects this call.
   using services = await connectServices({ kubeconfig });
   await services.faults.clear({}).catch(() => undefined);
   const api = new HttpTransport(await defaultConfig(kubeconfig));
-  await saveEvents(api, join(dir, "events.txt")).catch(note("events"));
-  await saveObjects(api, join(dir, "objects"), note).catch(note("objects"));
-  if (existsSync(join(dataDir, "node"))) await savePodLogs(api, join(dir, "pods"), note).catch(note("pod logs"));
+  await saveEvents(api, join(dir, "events.txt")).catch(recordError("events"));
+  await saveObjects(api, join(dir, "objects"), recordError).catch(recordError("objects"));
+  if (existsSync(join(dataDir, "node"))) await savePodLogs(api, join(dir, "pods"), recordError).catch(recordError("pod logs"));
 }
 
 /** Writes into an existing directory. What cannot be read from the cluster is listed in errors.txt. */
 export async function writeArtifacts(cluster: Started, dir: string, isRunning: boolean): Promise<void> {
   const problems: string[] = [];
-  const note: Note = (what) => (error) => void problems.push(`${what}: ${error instanceof Error ? error.message : String(error)}\n`);
+  const recordError: ErrorRecorder = (what) => (error) =>
+    void problems.push(`${what}: ${error instanceof Error ? error.message : String(error)}\n`);
   const timedOut = () => new Error(`no result after ${TIMEOUT / 1000} s`);
-  if (isRunning) await withTimeout(saveState(cluster, dir, note), TIMEOUT, timedOut).catch(note("API server"));
+  if (isRunning) await withTimeout(saveState(cluster, dir, recordError), TIMEOUT, timedOut).catch(recordError("API server"));
   const logs = join(cluster.dataDir, "log");
-  for (const name of readdirSync(logs)) await cp(join(logs, name), join(dir, "logs", name), { recursive: true }).catch(note(name));
+  for (const name of readdirSync(logs)) await cp(join(logs, name), join(dir, "logs", name), { recursive: true }).catch(recordError(name));
   if (problems.length > 0) writeFileSync(join(dir, "errors.txt"), problems.join(""));
 }
 

@@ -33,7 +33,7 @@ function readInput(): { order: Promise<ClusterRequest | undefined>; outcome: Pro
       else outcome.resolve(message.outcome);
     })
     .once("close", abandon);
-  // A CI system signals every process of a job that it cancels. The command still has its cluster while it ends.
+  // A CI system signals every process of a job that it cancels. Ignore that, so that the cluster stays up until the command exits.
   for (const name of ["SIGINT", "SIGTERM"] as const) process.on(name, () => {});
   return { order: order.promise, outcome: outcome.promise };
 }
@@ -57,7 +57,7 @@ export async function keep(): Promise<number> {
   const input = readInput();
   const order = await input.order;
   if (!order) return 0;
-  const swept = Promise.all(Scratch.abandoned().map((each) => each.remove())).catch(warn);
+  const abandonedRemoved = Promise.all(Scratch.abandoned().map((each) => each.remove())).catch(warn);
   const scratch = Scratch.create();
   try {
     const starting = start(order, scratch);
@@ -74,6 +74,6 @@ export async function keep(): Promise<number> {
       await (await import("./artifacts.ts")).saveArtifacts(started, order.artifacts, code === 0).catch(warn);
     return code;
   } finally {
-    await Promise.all([scratch.remove(), swept]);
+    await Promise.all([scratch.remove(), abandonedRemoved]);
   }
 }

@@ -27,11 +27,11 @@ const RBAC = "rbac.authorization.k8s.io";
 /** Creates or patches an object. It skips the write if nothing differs, because this runs at every start. */
 async function apply(
   api: ApiTransport,
-  of: Collection<KubeObject>,
+  collection: Collection<KubeObject>,
   metadata: { namespace: string; name: string },
   fields: object,
 ): Promise<void> {
-  const objects = resource(api, of, metadata.namespace);
+  const objects = resource(api, collection, metadata.namespace);
   const live = await objects.get(metadata.name).catch(ignoreMissing);
   if (!live) await objects.create({ metadata, ...fields });
   else if (!deepEqual(live, { ...live, ...fields })) await objects.patch(metadata.name, "merge", fields);

@@ -31,10 +31,10 @@ export interface TokenOptions {
   isLocal?: boolean;
 }
 
-const inSystem = (api: ApiTransport) => resource(api, secrets, "kube-system");
+const systemSecrets = (api: ApiTransport) => resource(api, secrets, "kube-system");
 const randomText = (length: number): string => Array.from({ length }, () => randomInt(36).toString(36)).join("");
 
-function read(secret: core.Secret): StoredToken {
+function tokenFromSecret(secret: core.Secret): StoredToken {
   const groups = bootstrapField(secret, "auth-extra-groups").split(",");
   const end = bootstrapTokenExpiration(secret);
   return {
@@ -52,7 +52,7 @@ export async function createToken(
   { ttl, description, nodeName, groups = [], isLocal }: TokenOptions,
 ): Promise<StoredToken> {
   const id = randomText(6);
-  const created = await inSystem(api).create({
+  const created = await systemSecrets(api).create({
     metadata: { name: BOOTSTRAP_PREFIX + id, ...(isLocal ? { labels: { [LOCAL_LABEL]: "true" } } : {}) },
     type: BOOTSTRAP_TOKEN,
     stringData: {
@@ -64,20 +64,20 @@ export async function createToken(
       ...(description ? { description } : {}),
     },
   });
-  return read(created);
+  return tokenFromSecret(created);
 }
 
 /** Lists the tokens that users created or, with `isLocal`, those of `up`. */
 export async function listTokens(api: ApiTransport, isLocal = false): Promise<StoredToken[]> {
-  const { items } = await inSystem(api).list({
+  const { items } = await systemSecrets(api).list({
     fieldSelector: `type=${BOOTSTRAP_TOKEN}`,
     labelSelector: `${isLocal ? "" : "!"}${LOCAL_LABEL}`,
   });
-  return items.map(read).filter(({ groups }) => groups.includes(JOIN_GROUP));
+  return items.map(tokenFromSecret).filter(({ groups }) => groups.includes(JOIN_GROUP));
 }
 
 /** Deletes a token. Returns false if there is no such token. Nodes that joined with it are not affected. */
 export const revokeToken = async (api: ApiTransport, id: string): Promise<boolean> =>
-  (await inSystem(api)
+  (await systemSecrets(api)
     .delete(BOOTSTRAP_PREFIX + id)
     .catch(ignoreMissing)) !== undefined;

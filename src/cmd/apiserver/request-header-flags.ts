@@ -22,11 +22,11 @@ export const requestHeaderFlags = {
   ),
 };
 
-type Given = { readonly [F in Exclude<keyof typeof requestHeaderFlags, "requestheader-client-ca-file">]: readonly string[] };
+type HeaderFlagValues = { readonly [F in Exclude<keyof typeof requestHeaderFlags, "requestheader-client-ca-file">]: readonly string[] };
 
-export function requestHeadersOf(given: Given, clientCa: string | undefined): ApiServerOptions["requestHeaders"] {
+export function requestHeadersOf(given: HeaderFlagValues, clientCa: string | undefined): ApiServerOptions["requestHeaders"] {
   if (!clientCa) return undefined;
-  const lists = Object.keys(requestHeaderFlags).filter((flag) => !flag.endsWith("-file")) as (keyof Given)[];
+  const lists = Object.keys(requestHeaderFlags).filter((flag) => !flag.endsWith("-file")) as (keyof HeaderFlagValues)[];
   // An empty prefix would match every header.
   for (const flag of lists) if (given[flag].some((value) => value.trim() === "")) throw new UsageError(`empty value in "${flag}"`);
   return {

@@ -11,10 +11,10 @@ export default command({
   async run(o) {
     const resources = await readResources(o.filename);
     const api = await openCluster(o);
-    for (const named of resources)
-      await createResource(api, named, o.namespace).catch((error: unknown) => {
+    for (const resource of resources)
+      await createResource(api, resource, o.namespace).catch((error: unknown) => {
         if (!isAlreadyExists(error)) throw error;
-        return replaceResource(api, named, o.namespace);
+        return replaceResource(api, resource, o.namespace);
       });
     process.stdout.write(
       success(

@@ -13,17 +13,18 @@ export default command({
   usage: "[KIND NAME...]",
   maxArguments: 100,
   flags: { ...clusterFlags, filename },
-  async run(o, [word, ...names]) {
-    if ((word === undefined) === (o.filename === "")) throw new UsageError("calicoctl delete needs a kind and names, or --filename FILE");
-    if (word !== undefined && names.length === 0) throw new UsageError(`calicoctl delete ${word} needs a name`);
+  async run(o, [kindName, ...names]) {
+    if ((kindName === undefined) === (o.filename === ""))
+      throw new UsageError("calicoctl delete needs a kind and names, or --filename FILE");
+    if (kindName !== undefined && names.length === 0) throw new UsageError(`calicoctl delete ${kindName} needs a name`);
     const found =
-      word === undefined
+      kindName === undefined
         ? (await readResources(o.filename)).map(({ kind, object: { metadata } }) => ({
             kind,
             name: metadata.name!,
             namespace: metadata.namespace,
           }))
-        : names.map((name) => ({ kind: kindNamed(word), name, namespace: undefined }));
+        : names.map((name) => ({ kind: kindNamed(kindName), name, namespace: undefined }));
     const api = await openCluster(o);
     for (const { kind, name, namespace } of found) await api.delete(targetOf(kind, name, namespace ?? o.namespace));
     process.stdout.write(

@@ -20,9 +20,9 @@ export default command({
     "all-namespaces": { ...bool(false, "list resources in all namespaces"), short: "A" },
     output: { ...choice(["ps", "wide", "yaml", "json"], "ps", "output format"), short: "o" },
   },
-  async run(o, [word, ...names]) {
-    if (word === undefined) throw new UsageError("calicoctl get needs a kind: calicoctl get ippools");
-    const kind = kindNamed(word);
+  async run(o, [kindName, ...names]) {
+    if (kindName === undefined) throw new UsageError("calicoctl get needs a kind: calicoctl get ippools");
+    const kind = kindNamed(kindName);
     const api = await openCluster(o);
     const all = !kind.of.namespaced || o["all-namespaces"];
     const found: readonly KubeObject[] =

@@ -24,10 +24,10 @@ export const create = command({
     const resources = await readResources(o.filename);
     const api = await openCluster(o);
     const created = [];
-    for (const named of resources)
+    for (const resource of resources)
       try {
-        await createResource(api, named, o.namespace);
-        created.push(named.kind);
+        await createResource(api, resource, o.namespace);
+        created.push(resource.kind);
       } catch (error) {
         if (!o["skip-exists"] || !isAlreadyExists(error)) throw error;
       }
@@ -44,7 +44,7 @@ export const replace = command({
   async run(o) {
     const resources = await readResources(o.filename);
     const api = await openCluster(o);
-    for (const named of resources) await replaceResource(api, named, o.namespace);
+    for (const resource of resources) await replaceResource(api, resource, o.namespace);
     const kinds = resources.map(({ kind }) => kind);
     process.stdout.write(success("replaced", kinds));
     return 0;
@@ -65,8 +65,8 @@ export const patch = command({
       short: "t",
     },
   },
-  async run(o, [word, name]) {
-    if (word === undefined || name === undefined || o.patch === "")
+  async run(o, [kindName, name]) {
+    if (kindName === undefined || name === undefined || o.patch === "")
       throw new UsageError("calicoctl patch needs a kind, a name and --patch");
     let body: unknown;
     try {
@@ -74,7 +74,7 @@ export const patch = command({
     } catch (error) {
       throw new UsageError(`--patch is not JSON: ${(error as Error).message}`);
     }
-    const kind = kindNamed(word);
+    const kind = kindNamed(kindName);
     await (await openCluster(o)).patch(targetOf(kind, name, o.namespace), o.type === "json" ? "json" : "merge", body, strict);
     process.stdout.write(`Successfully patched 1 '${kind.of.kind}' resource\n`);
     return 0;
@@ -92,20 +92,20 @@ export const label = command({
     overwrite: bool(false, "replace the value of an existing label"),
     remove: bool(false, "remove the label KEY"),
   },
-  async run(o, [word, name, assignment]) {
+  async run(o, [kindName, name, assignment]) {
     const [key, value] = assignment?.split(/=(.*)/) ?? [];
-    if (word === undefined || name === undefined || !key || o.remove !== (value === undefined))
+    if (kindName === undefined || name === undefined || !key || o.remove !== (value === undefined))
       throw new UsageError("calicoctl label needs a kind, a name, and KEY=VALUE or KEY --remove");
-    const kind = kindNamed(word);
+    const kind = kindNamed(kindName);
     const api = await openCluster(o);
-    const place = targetOf(kind, name, o.namespace);
-    const object = await api.get<KubeObject>(place);
+    const target = targetOf(kind, name, o.namespace);
+    const object = await api.get<KubeObject>(target);
     const { [key]: before, ...labels } = object.metadata.labels ?? {};
     if (o.remove && before === undefined) throw new Error(`${kind.of.kind} ${name} has no label ${key}`);
     if (!o.remove && before !== undefined && !o.overwrite)
       throw new Error(`${kind.of.kind} ${name} already has the label ${key}: use --overwrite`);
-    await api.update(place, { ...object, metadata: { ...object.metadata, labels: o.remove ? labels : { ...labels, [key]: value } } });
-    process.stdout.write(`Successfully ${o.remove ? `removed label ${key} from` : `set label ${key} on`} ${word} ${name}\n`);
+    await api.update(target, { ...object, metadata: { ...object.metadata, labels: o.remove ? labels : { ...labels, [key]: value } } });
+    process.stdout.write(`Successfully ${o.remove ? `removed label ${key} from` : `set label ${key} on`} ${kindName} ${name}\n`);
     return 0;
   },
 });

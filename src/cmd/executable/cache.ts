@@ -43,7 +43,7 @@ const LOCK_POLL = 20;
 const LOCK_NOTICE = 2000;
 const LOCK_TIMEOUT = 180_000;
 
-const stateOf = (path: string): Stats | undefined => lstatSync(path, { throwIfNoEntry: false });
+const statsOf = (path: string): Stats | undefined => lstatSync(path, { throwIfNoEntry: false });
 
 export class ExecutableCache {
   /** The path of the executable. */
@@ -97,7 +97,7 @@ export class ExecutableCache {
   async #compile(hash: string): Promise<void> {
     process.stderr.write("kubun: compiling the executable, once for this version ...\n");
     const next = `${this.file}.next`;
-    // Only root can have created this file for another user.
+    // If root has just created dist/, give it to the package's owner.
     if (mkdirSync(this.#dist, { recursive: true }) && process.getuid!() === 0) chownSync(this.#dist, this.#owner.uid, this.#owner.gid);
     for (const file of [this.#stamp, this.#failure]) rmSync(file, { force: true });
     chmodSync(this.#dist, 0o755);
@@ -156,14 +156,14 @@ export class ExecutableCache {
 
   /** Mirrors `is_trusted` in bin/kubun, which makes the final decision. */
   #isTrusted(): boolean {
-    const isProtected = (state?: Stats): boolean =>
-      state !== undefined && !state.isSymbolicLink() && (state.mode & 0o022) === 0 && [0, this.#owner.uid].includes(state.uid);
-    return [this.#dist, this.file, this.#stamp].map(stateOf).every(isProtected) && (statSync(this.file).mode & 0o100) !== 0;
+    const isProtected = (stats?: Stats): boolean =>
+      stats !== undefined && !stats.isSymbolicLink() && (stats.mode & 0o022) === 0 && [0, this.#owner.uid].includes(stats.uid);
+    return [this.#dist, this.file, this.#stamp].map(statsOf).every(isProtected) && (statSync(this.file).mode & 0o100) !== 0;
   }
 
-  /** Only the owner compiles, since what another user wrote would not be run. */
+  /** Only the package's owner compiles, because bin/kubun does not trust an executable that another user wrote. */
   #canWrite(): boolean {
-    const dist = stateOf(this.#dist);
+    const dist = statsOf(this.#dist);
     if (process.getuid!() !== this.#owner.uid || (dist && !(dist.isDirectory() && dist.uid === this.#owner.uid))) return false;
     try {
       for (const dir of dist ? [this.#root, this.#dist] : [this.#root]) accessSync(dir, constants.W_OK);

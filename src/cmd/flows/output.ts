@@ -22,12 +22,12 @@ export function rowOf(flow: Flow): string[] {
 
 /** Formats a flow as one line of JSON. */
 export function jsonOf(flow: Flow): string {
-  const end = (of: FlowEnd) => ({ ...of, kind: FlowEnd_Kind[of.kind] });
+  const formatEndpoint = (endpoint: FlowEnd) => ({ ...endpoint, kind: FlowEnd_Kind[endpoint.kind] });
   const time = (ms: bigint) => new Date(Number(ms)).toISOString();
   const plain = {
     ...flow,
-    source: end(flow.source!),
-    destination: end(flow.destination!),
+    source: formatEndpoint(flow.source!),
+    destination: formatEndpoint(flow.destination!),
     connections: Number(flow.connections),
     firstSeen: time(flow.firstSeen),
     lastSeen: time(flow.lastSeen),

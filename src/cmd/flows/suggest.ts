@@ -39,10 +39,10 @@ function portsOf({ protocol, port, destination }: Flow): Port[] | undefined {
 }
 
 /** The allowed ports of each peer. Both are keyed by their JSON. */
-type Allowed = Map<string, Map<string, Port>>;
+type PortsByPeer = Map<string, Map<string, Port>>;
 
 /** One rule for all peers that have the same ports. */
-function rulesOf(allowed: Allowed): { peers: Peer[]; ports: Port[] }[] {
+function rulesOf(allowed: PortsByPeer): { peers: Peer[]; ports: Port[] }[] {
   const rows = sorted(allowed).map(([peer, ports]) => ({ peer: JSON.parse(peer) as Peer, ports: sorted(ports).map(([, port]) => port) }));
   const groups = Map.groupBy(rows, ({ ports }) => JSON.stringify(ports));
   return sorted(groups).map(([, group]) => ({ peers: group.map(({ peer }) => peer), ports: group[0]!.ports }));
@@ -57,7 +57,7 @@ export interface Suggestion {
 
 /** Builds policies that allow the recorded flows that were allowed. Denied flows stay denied. */
 export function suggestPolicies(flows: readonly Flow[], namespace: string): Suggestion {
-  const workloads = new Map<string, { name: string; ingress: Allowed; egress: Allowed }>();
+  const workloads = new Map<string, { name: string; ingress: PortsByPeer; egress: PortsByPeer }>();
   const warnings = new Set<string>();
   for (const flow of flows) {
     const [source, destination] = [flow.source!, flow.destination!];
@@ -85,19 +85,19 @@ export function suggestPolicies(flows: readonly Flow[], namespace: string): Sugg
     }
   }
   const names = new Set<string>();
-  const policy = (wanted: string, spec: Omit<networkingV1.NetworkPolicySpec, "policyTypes">): networkingV1.NetworkPolicy => {
-    let name = wanted;
-    for (let n = 2; names.has(name); n++) name = `${wanted}-${n}`;
+  const policy = (baseName: string, spec: Omit<networkingV1.NetworkPolicySpec, "policyTypes">): networkingV1.NetworkPolicy => {
+    let name = baseName;
+    for (let n = 2; names.has(name); n++) name = `${baseName}-${n}`;
     names.add(name);
     const metadata = { name, namespace };
     return { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec: { ...spec, policyTypes: ["Ingress", "Egress"] } };
   };
-  const allowing = sorted(workloads).map(([labels, { name, ingress, egress }]) =>
+  const allowPolicies = sorted(workloads).map(([labels, { name, ingress, egress }]) =>
     policy(`allow-${name.slice(0, MAX_NAME).replace(/[.-]+$/, "")}`, {
       podSelector: selectorOf(JSON.parse(labels) as Labels),
       ...(ingress.size > 0 && { ingress: rulesOf(ingress).map(({ peers, ports }) => ({ from: peers, ports })) }),
       ...(egress.size > 0 && { egress: rulesOf(egress).map(({ peers, ports }) => ({ to: peers, ports })) }),
     }),
   );
-  return { policies: [policy("default-deny", { podSelector: {} }), ...allowing], warnings: [...warnings] };
+  return { policies: [policy("default-deny", { podSelector: {} }), ...allowPolicies], warnings: [...warnings] };
 }

@@ -93,8 +93,8 @@ async function buildBuiltIn({ values, context, dockerfile, buildArgs, sources, d
 }
 
 /** The flags for Docker, Podman or Buildah. */
-function passedOn(values: Values): BuildFlag[] {
-  // A value from the environment stays there: every user can read a command line.
+function externalBuilderFlags(values: Values): BuildFlag[] {
+  // A --build-arg without a value is passed by name only, so that its value does not appear in the process list.
   const passed = [...values["build-arg"].map((given): BuildFlag => ["build-arg", given]), ...givenBuilderFlags(values)];
   if (values["no-cache"]) passed.push(["no-cache"]);
   passed.push(values.quiet || values.progress === "quiet" ? ["quiet"] : ["progress", values.progress]);
@@ -170,6 +170,8 @@ Without a Dockerfile, DIR becomes the image's root file system.`,
       if (builder === "builtin" || dockerfile === undefined) throw refusal;
     }
     if (dockerfile === undefined) throw new UsageError(`--builder ${builder} needs a Dockerfile, and ${context.dir} has none`);
-    await build.deliver(await buildWith(builder, { ...build, dockerfile: readBuildFile(dockerfile), flags: passedOn(values), scratch }));
+    await build.deliver(
+      await buildWith(builder, { ...build, dockerfile: readBuildFile(dockerfile), flags: externalBuilderFlags(values), scratch }),
+    );
   },
 });

@@ -14,21 +14,26 @@ import { openTarget } from "./targets.ts";
 const IMAGE_ID = /^(sha256:)?[0-9a-f]+$/;
 
 /** The names that an image gets on the nodes. */
-function namesFor(asked: string, { id, tags, program }: EngineImage): string[] {
-  const isId = IMAGE_ID.test(asked) && hex(id).startsWith(asked.replace(/^sha256:/, ""));
+function namesFor(requestedName: string, { id, tags, program }: EngineImage): string[] {
+  const isId = IMAGE_ID.test(requestedName) && hex(id).startsWith(requestedName.replace(/^sha256:/, ""));
   // Use the requested name: Podman stores app:1 as localhost/app:1, which pod specs would not match.
-  if (!isId || tags.includes(`${asked}:latest`)) return [withDefaultTag(asked)];
+  if (!isId || tags.includes(`${requestedName}:latest`)) return [withDefaultTag(requestedName)];
   if (tags.length > 0) return tags;
-  throw new Error(`the image ${asked} has no name; give it one with '${program.name} tag ${asked} NAME'`);
+  throw new Error(`the image ${requestedName} has no name; give it one with '${program.name} tag ${requestedName} NAME'`);
 }
 
-export async function loadImages(names: readonly string[], wanted: readonly Engine[], { open, imported }: Destination): Promise<void> {
+export async function loadImages(
+  names: readonly string[],
+  sourceEngines: readonly Engine[],
+  { open, imported }: Destination,
+): Promise<void> {
   if (names.length === 0) throw new UsageError("expected the names of the images to load");
   for (const name of names.filter((name) => !IMAGE_ID.test(name)))
     if (checkedName(name, "NAME").includes("@"))
       throw new UsageError(`a saved image loses its digest, so pods would not find ${name}: load it by a tag, or use 'kubun image pull'`);
-  const programs = enginePrograms(wanted);
-  if (programs.length === 0) throw new UsageError(`${wanted.join(" or ")} must be installed; to load an archive, use 'kubun image import'`);
+  const programs = enginePrograms(sourceEngines);
+  if (programs.length === 0)
+    throw new UsageError(`${sourceEngines.join(" or ")} must be installed; to load an archive, use 'kubun image import'`);
   await using target = await open();
   using scratch = scratchDirectory();
   const archive = join(scratch.path, "image.tar");

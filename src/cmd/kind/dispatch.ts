@@ -24,12 +24,12 @@ export function splitLine(line: readonly string[]): { words: string[]; rest: str
   return { words, rest };
 }
 
-function listCommands(words: readonly string[], isAsked: boolean): void {
+function listCommands(words: readonly string[], isHelpRequested: boolean): void {
   if (words[0] === "build") throw new UsageError("kubun's nodes do not run from an image, so it builds none");
   const rows = rowsAfter(words);
   if (rows.length === 0) throw new UsageError(`unknown command "${words.join(" ")}"; 'kind --help' lists those that kubun has`);
   printLines(["Commands:", ...rows.map(({ name, summary }) => `  kind ${name}: ${summary}`)]);
-  if (!isAsked) throw new UsageError("Subcommand is required");
+  if (!isHelpRequested) throw new UsageError("Subcommand is required");
 }
 
 async function run(line: readonly string[]): Promise<void> {

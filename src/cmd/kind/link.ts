@@ -17,8 +17,8 @@ export const link = subcommand({
   flags: {},
   async run(_, [chosenDir]) {
     // Each copy of kubun has its own directory, so that projects do not affect each other.
-    const copy = createHash("sha256").update(launcher()).digest("hex").slice(0, 8);
-    const dir = resolve(chosenDir ?? join(cacheDir(invokingHome()), "kind", copy));
+    const launcherHash = createHash("sha256").update(launcher()).digest("hex").slice(0, 8);
+    const dir = resolve(chosenDir ?? join(cacheDir(invokingHome()), "kind", launcherHash));
     const path = join(dir, "kind");
     makeDirectories(dir, sudoUser());
     try {

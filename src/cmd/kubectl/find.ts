@@ -82,7 +82,7 @@ async function download(url: string, file: string): Promise<void> {
 
 const cachedKubectl = (version: string): string => join(cacheDir(), `kubectl-${version}`);
 
-const fits = (kubectl: string, cluster: string): boolean => Math.abs(minorOf(kubectl) - minorOf(cluster)) <= 1;
+const isWithinSkew = (kubectl: string, cluster: string): boolean => Math.abs(minorOf(kubectl) - minorOf(cluster)) <= 1;
 
 /** The best kubectl that needs no download. Its version may be too far from the cluster's. */
 export async function installedKubectl(version: string): Promise<{ path: string; version: string } | undefined> {
@@ -92,7 +92,7 @@ export async function installedKubectl(version: string): Promise<{ path: string;
   let fallback: { path: string; version: string } | undefined;
   for (const path of new Set(dirs.map((dir) => join(dir, "kubectl")).filter(isProgram))) {
     const found = await versionOf(path);
-    if (found && fits(found, version)) return { path, version: found };
+    if (found && isWithinSkew(found, version)) return { path, version: found };
     if (found) fallback ??= { path, version: found };
   }
   return fallback;
@@ -106,7 +106,7 @@ export async function installedKubectl(version: string): Promise<{ path: string;
  */
 export async function findKubectl(version: string, note: (line: string) => void): Promise<string> {
   const fallback = await installedKubectl(version);
-  if (fallback && fits(fallback.version, version)) return fallback.path;
+  if (fallback && isWithinSkew(fallback.version, version)) return fallback.path;
   const cached = cachedKubectl(version);
   const mirror = (process.env.KUBUN_KUBECTL_MIRROR || RELEASES).replace(/\/+$/, "");
   note(`Downloading kubectl ${version} from ${withoutPassword(mirror)}`);

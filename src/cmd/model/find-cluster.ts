@@ -15,7 +15,7 @@ import { dataDir } from "./shared-flags.ts";
 
 export const clusterName = (help: string): Flag<string | undefined> => ({ ...optionalText("NAME", help), parse: parseClusterName });
 
-/** The context of a cluster without a name is made from its directory's, so it can have more characters than a name. */
+/** An unnamed cluster's context name is derived from its directory, so it may have characters that a cluster name may not. */
 const CONTEXT_NAME = /^kubun-[\p{L}\p{N}._-]+$/u;
 
 /** Lists cluster names for shell completion. A cluster without a name is listed by its ID. */
@@ -86,7 +86,7 @@ function resolveChoice({ name, "data-dir": path }: ClusterChoice): Located {
 }
 
 /** Records the cluster as the one that printed commands name. */
-function selected(located: Located, isImplicit: boolean): Located {
+function recordAsSubject(located: Located, isImplicit: boolean): Located {
   setSubject({ path: located.dir.path, name: located.orphan?.id ?? (storedCluster(located.dir) ? undefined : located.name), isImplicit });
   return located;
 }
@@ -94,7 +94,7 @@ function selected(located: Located, isImplicit: boolean): Located {
 /** The cluster that the user chose, or ./.kubun: never a guess. */
 export function chosenCluster(choice: ClusterChoice): Located {
   const effective = withEnvironment(choice);
-  return selected(resolveChoice(effective), effective !== choice);
+  return recordAsSubject(resolveChoice(effective), effective !== choice);
 }
 
 /**
@@ -111,11 +111,11 @@ export async function locateCluster(choice: ClusterChoice, { stops = false, dele
   const known = knownClusters();
   if (name !== undefined) {
     const contextCluster = deletes ? undefined : byContextName(known, name);
-    return contextCluster ? selected(locatedAt(contextCluster), name !== choice.name) : chosen;
+    return contextCluster ? recordAsSubject(locatedAt(contextCluster), name !== choice.name) : chosen;
   }
   if (known.length === 0) return chosen;
   const found = (stops ? inferToStop : infer)(known, await currentContext(), realPath(INSTALLED_CLUSTER));
-  return found ? selected({ ...locatedAt(found), inferred: flagFor(found) }, true) : chosen;
+  return found ? recordAsSubject({ ...locatedAt(found), inferred: flagFor(found) }, true) : chosen;
 }
 
 /** Explains why the located directory has no usable cluster, and what to do. */

@@ -46,8 +46,8 @@ export async function withFile(c: AnyCommand, parsed: Parsed): Promise<Parsed> {
   } catch (error) {
     throw new UsageError(`--config ${path}: ${(error as Error).message}`);
   }
-  const isOwn = c.flags.config !== configFlag;
-  if (isOwn && (await hasKind(text))) return parsed;
+  const hasOwnConfigFlag = c.flags.config !== configFlag;
+  if (hasOwnConfigFlag && (await hasKind(text))) return parsed;
   if (text.trim() === "") process.stderr.write(`kubun: warning: --config ${path} is empty\n`);
   const file = await readFlags(c, path, text);
   // The flag file may set `config` to a component configuration file.
@@ -67,29 +67,31 @@ export async function readFlags(c: AnyCommand, path: string, text: string): Prom
   // Scalars stay strings, for each flag to parse.
   const { document, error, lineAt } = parseTree(text, "strings");
   if (error) throw new UsageError(`${path}:${error.line}: ${error.message}`);
-  const fault = (node: unknown, why: string) => new UsageError(`${path}:${lineAt((node as { range?: number[] }).range?.[0] ?? 0)}: ${why}`);
+  const errorAt = (node: unknown, why: string) =>
+    new UsageError(`${path}:${lineAt((node as { range?: number[] }).range?.[0] ?? 0)}: ${why}`);
   const { contents } = document;
   const result = { values: {} as Record<string, unknown>, given: new Set<string>() };
   if (contents === null) return result;
-  if (!isMap(contents)) throw fault(contents, 'each line must be a flag and its value, such as "v: 2"');
+  if (!isMap(contents)) throw errorAt(contents, 'each line must be a flag and its value, such as "v: 2"');
   let entries: [string, unknown][];
   try {
     entries = Object.entries(document.toJS());
   } catch (cause) {
-    throw fault(contents, (cause as Error).message);
+    throw errorAt(contents, (cause as Error).message);
   }
-  // A file of another tool, such as k3s' config.yaml, gets all its equivalents at once.
+  // For another tool's file, such as k3s' config.yaml, report all keys that have a kubun equivalent in one error.
   const foreign = contents.items.filter(({ key }) => !c.flags[String(key)] && c.suggestions?.[`--${key}`]);
-  if (foreign.length > 0) throw new UsageError(foreign.map(({ key }) => fault(key, unknown(c, String(key))).message).join("\n"));
+  if (foreign.length > 0)
+    throw new UsageError(foreign.map(({ key }) => errorAt(key, unknownFlagMessage(c, String(key))).message).join("\n"));
   for (const [key, value] of entries) {
     const at = contents.items.find((item) => String(item.key) === key)?.key ?? contents;
     const name = key.replace(/^--/, "").replaceAll("_", "-");
     const flag = c.flags[name];
-    if (!flag || flag === configFlag) throw fault(at, unknown(c, name));
+    if (!flag || flag === configFlag) throw errorAt(at, unknownFlagMessage(c, name));
     try {
       result.values[name] = parseValue(name, flag, value);
     } catch (cause) {
-      throw fault(at, `invalid value ${JSON.stringify(texts(value).join(","))} for ${name}: ${(cause as Error).message}`);
+      throw errorAt(at, `invalid value ${JSON.stringify(toFlagTexts(value).join(","))} for ${name}: ${(cause as Error).message}`);
     }
     result.given.add(name);
   }
@@ -98,20 +100,20 @@ export async function readFlags(c: AnyCommand, path: string, text: string): Prom
 
 /** @param value of a file whose scalars are strings */
 export function parseValue(name: string, flag: Flag<unknown>, value: unknown): unknown {
-  const all = takesBooleans(name, flag) ? texts(value).map(spellBoolean) : texts(value);
+  const all = takesBooleans(name, flag) ? toFlagTexts(value).map(spellBoolean) : toFlagTexts(value);
   const [first, ...more] = (flag.merge ? all : [all.join(",")]).map((text) => flag.parse(text));
   return more.reduce((before, next) => flag.merge!(before, next), first ?? flag.fallback);
 }
 
-function unknown(c: AnyCommand, name: string): string {
+function unknownFlagMessage(c: AnyCommand, name: string): string {
   const known = Object.keys(c.flags).filter((other) => c.flags[other] !== configFlag && !c.flags[other]!.hidden);
   const suggestion = c.suggestions?.[`--${name}`]?.replace(/^--/, "") ?? nearest(dashed(name), known);
   return `unknown flag ${JSON.stringify(name)}; ${suggestion ? `did you mean ${JSON.stringify(suggestion)}?` : `'kubun ${c.name} --help' lists them`}`;
 }
 
 /** Converts a YAML value to command-line flag values. */
-function texts(value: unknown): string[] {
-  if (Array.isArray(value)) return value.flatMap(texts);
+function toFlagTexts(value: unknown): string[] {
+  if (Array.isArray(value)) return value.flatMap(toFlagTexts);
   if (typeof value === "object" && value !== null) return Object.entries(value).map(([key, inner]) => `${key}=${String(inner)}`);
   return [String(value ?? "")];
 }

@@ -15,13 +15,13 @@ const help: Readonly<Record<string, string>> = {
   testing: "serve 'kubun fault' and 'kubun clock' (default: true with a single control plane)",
 };
 
-const passedOn: FlagTable = Object.fromEntries(
+const inheritedFlags: FlagTable = Object.fromEntries(
   Object.entries(allFlags as FlagTable)
     .filter(([name]) => !RESERVED_FLAGS.test(name))
     .map(([name, flag]) => [name, help[name] ? { ...flag, help: help[name], show: () => "" } : flag]),
 );
 
-const own = {
+const runOnlyFlags = {
   from: optionalText("SOURCE", "name or data directory of a cluster to start a copy of, with its nodes and settings"),
   "keep-on-failure": optionalText("DIR", "if the command fails, save the logs, events and objects in a new directory below this one"),
   "as-user": bool(false, "under sudo, run the command as the user who ran sudo, with their environment"),
@@ -29,7 +29,9 @@ const own = {
   keeper: { ...bool(false, ""), hidden: true },
 };
 
-export const runFlags = { ...passedOn, ...own } as typeof own & Pick<typeof flags, "v" | "owner"> & Pick<typeof specSettings, "port">;
+export const runFlags = { ...inheritedFlags, ...runOnlyFlags } as typeof runOnlyFlags &
+  Pick<typeof flags, "v" | "owner"> &
+  Pick<typeof specSettings, "port">;
 
 /** @param hasTopology whether a file or a source cluster says which nodes there are */
 export function withRunDefaults(request: SpecValues, hasTopology: boolean): SpecValues {

@@ -4,7 +4,7 @@ import { BootstrapError } from "../../store/membership/bootstrap.ts";
 import { bool, command, integer, list, optionalText, text, UsageError } from "../model/flags.ts";
 import { explainFile, onlyFile } from "./arguments.ts";
 
-const LOCAL = "http://localhost:2380";
+const DEFAULT_PEER_URL = "http://localhost:2380";
 
 const flags = {
   "data-dir": optionalText("DIR", "data directory to create (default: NAME.etcd)"),
@@ -38,9 +38,9 @@ export default command({
       const restored = await restoreSnapshot(path, {
         dataDir,
         name,
-        initialCluster: values["initial-cluster"] ?? `${name}=${LOCAL}`,
+        initialCluster: values["initial-cluster"] ?? `${name}=${DEFAULT_PEER_URL}`,
         initialClusterToken: values["initial-cluster-token"],
-        initialAdvertisePeerUrls: urls.length > 0 ? urls : [LOCAL],
+        initialAdvertisePeerUrls: urls.length > 0 ? urls : [DEFAULT_PEER_URL],
         bumpRevision: values["bump-revision"],
         skipHashCheck: values["skip-hash-check"],
       });

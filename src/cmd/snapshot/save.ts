@@ -49,18 +49,18 @@ async function write(path: string, pieces: AsyncIterable<Uint8Array>): Promise<v
   if (statSync(target, { throwIfNoEntry: false })?.isFile() === false) throw new UsageError(`${path} is not a regular file`);
   await writeDurableStream(target, 0o600, async (file) => {
     const hash = createHash("sha256");
-    let held: Uint8Array = new Uint8Array(0);
+    let tail: Uint8Array = new Uint8Array(0);
     let size = 0;
     for await (const piece of pieces) {
       await file.writeFile(piece);
       size += piece.length;
-      const bytes = Buffer.concat([held, piece]);
+      const bytes = Buffer.concat([tail, piece]);
       const cut = Math.max(0, bytes.length - HASH_BYTES);
       hash.update(bytes.subarray(0, cut));
-      held = bytes.subarray(cut);
+      tail = bytes.subarray(cut);
     }
     if (size % 512 !== HASH_BYTES) throw new Error(`sha256 checksum not found [bytes: ${size}]`);
-    if (!hash.digest().equals(held)) throw new Error("the snapshot does not match the checksum that the server sent");
+    if (!hash.digest().equals(tail)) throw new Error("the snapshot does not match the checksum that the server sent");
     chownToSudoUser(file.fd);
   });
   process.stdout.write(`Snapshot saved at ${path}\n`);

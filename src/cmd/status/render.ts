@@ -8,7 +8,7 @@ import { columns } from "../../platform/text-table.ts";
 import { consoleLine } from "../model/console-line.ts";
 
 /** More problems of one code, or instances of one component, are counted instead of listed. */
-const MAX_ALIKE = 3;
+const MAX_UNGROUPED = 3;
 const MAX_NODE_ROWS = 5;
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);
@@ -21,7 +21,7 @@ export function renderProblems(problems: readonly Problem[]): string {
   const kindOf = ({ code, message }: Problem) => (code === "ComponentUnhealthy" ? message.split(/ on | is /)[0] : code);
   return [...Map.groupBy(sorted, kindOf).values()]
     .map((alike) =>
-      alike.length > MAX_ALIKE
+      alike.length > MAX_UNGROUPED
         ? `${render(alike[0]!)}  and ${alike.length - 1} more like it; -o json lists them\n`
         : alike.map(render).join(""),
     )
@@ -37,17 +37,21 @@ function memoryByRow(components: readonly ComponentStatus[]): Map<ComponentStatu
   return new Map(processes.values().map(([first]) => [first!, Math.round((first!.proportionalMemory ?? first!.memory) / 2 ** 20)]));
 }
 
-/** @param own kubun's version, which is not that of the component that a row stands for */
-function componentTable(components: readonly ComponentStatus[], memory: Map<ComponentStatus, number>, own: string | undefined): string {
+/** @param kubunVersion omitted from the rows, so that only external components show a version */
+function componentTable(
+  components: readonly ComponentStatus[],
+  memory: Map<ComponentStatus, number>,
+  kubunVersion: string | undefined,
+): string {
   const kindOf = ({ name, healthy }: ComponentStatus) => `${name} ${healthy}`;
   const alike = Map.groupBy(components, kindOf);
   const rows = components.flatMap((c) => {
     const group = alike.get(kindOf(c))!;
-    const isMerged = group.length > MAX_ALIKE;
+    const isMerged = group.length > MAX_UNGROUPED;
     if (isMerged && c !== group[0]) return [];
     const sizes = (isMerged ? group : [c]).flatMap((each) => memory.get(each) ?? []);
     const [node, address, pid] = isMerged ? [`${group.length} nodes`] : [c.node, c.address, c.pid ? String(c.pid) : ""];
-    const title = [rowTitle(c.name), c.version === own ? "" : c.version].join(" ").trim();
+    const title = [rowTitle(c.name), c.version === kubunVersion ? "" : c.version].join(" ").trim();
     return [[title, node || "-", c.healthy ? "ok" : c.message, address || "-", pid || "-", sizes.length > 0 ? `${sum(sizes)} MiB` : ""]];
   });
   return columns([["COMPONENT", "NODE", "HEALTH", "ADDRESS", "PID", "MEMORY"], ...rows]);
@@ -77,19 +81,19 @@ function nodeTable(nodes: readonly NodeStatus[]): string {
 
 export function renderStatus(s: ClusterStatus, cluster: ClusterFile): string {
   const memory = memoryByRow(s.components);
-  const own = s.components.find(({ pid }) => pid > 0)?.version;
+  const kubunVersion = s.components.find(({ pid }) => pid > 0)?.version;
   const title = `cluster ${cluster.name ? `${cluster.name} (${s.id})` : s.id}${s.server ? ` at ${s.server}` : ""}`;
   const state = s.starting ? "starting" : s.ready ? "ready" : "not ready";
   const usage = `${sum([...memory.values()])} MiB in ${memory.size} process${memory.size === 1 ? "" : "es"}`;
   const tables = [
-    componentTable(s.components, memory, own),
+    componentTable(s.components, memory, kubunVersion),
     ...(s.members ? [memberTable(s.members)] : []),
     ...(s.nodes.length > 0 ? [nodeTable(s.nodes)] : []),
   ];
   return [
     `${title}: ${state}\n`,
     renderProblems(s.problems ?? []),
-    `${kubernetesOf(cluster)}${own ? ` on kubun ${own}` : ""}, ${usage}\n`,
+    `${kubernetesOf(cluster)}${kubunVersion ? ` on kubun ${kubunVersion}` : ""}, ${usage}\n`,
     consoleLine(cluster, s.server),
     ...tables.map((table) => `\n${table}\n`),
   ].join("");

@@ -34,7 +34,7 @@ const retention: Flag<string> = {
 
 export const DEFAULT_CLIENT_URL = "http://localhost:2379";
 
-const used = {
+const implementedFlags = {
   "data-dir": optionalText("DIR", "data directory (default: NAME.etcd)"),
   "wal-dir": optionalText("DIR", "directory of the write-ahead log (default: inside --data-dir)"),
   "config-file": optionalText("FILE", "YAML file with these flags as keys; if set, other flags and ETCD_* variables are ignored"),
@@ -118,17 +118,17 @@ export const renamedFlags = {
 const settings = flagsOf(storeOptions);
 
 const renamed = Object.fromEntries(
-  Object.entries(renamedFlags).map(([old, now]) => [old, { ...settings[now]!, hidden: true }]),
+  Object.entries(renamedFlags).map(([old, current]) => [old, { ...settings[current]!, hidden: true }]),
 ) satisfies FlagTable;
 
 /** A flag that became a feature gate. */
 const hidden = {
   "experimental-initial-corrupt-check": { ...bool(false, "compare data with the other members before serving"), hidden: true },
-  "experimental-peer-skip-client-san-verification": { ...used["peer-skip-client-san-verification"], hidden: true },
+  "experimental-peer-skip-client-san-verification": { ...implementedFlags["peer-skip-client-san-verification"], hidden: true },
   debug: { ...bool(false, "as --log-level=debug"), hidden: true },
 };
 
-const flags = { ...used, ...hidden };
+const flags = { ...implementedFlags, ...hidden };
 /** All flags of the command. */
 export const table: FlagTable = { ...unusedFlags(unused), ...renamed, ...settings, ...flags };
 export type Values = FlagValues<typeof flags>;

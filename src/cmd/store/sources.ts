@@ -38,8 +38,8 @@ export async function readSettings(line: Record<string, unknown>, given: Readonl
 }
 
 function toSettings(given: Map<string, unknown>, warnings: string[]): Settings {
-  for (const [old, now] of Object.entries(renamedFlags)) {
-    if (given.has(old)) given.set(now, given.get(old));
+  for (const [old, current] of Object.entries(renamedFlags)) {
+    if (given.has(old)) given.set(current, given.get(old));
   }
   warnings.push(...checkUnused(unused, (name) => given.get(name)));
   const fallbacks = Object.entries(table as FlagTable).map(([name, flag]) => [name, flag.fallback] as const);
@@ -86,7 +86,7 @@ async function readConfigFile(path: string, warnings: string[]): Promise<Map<str
   if (document === undefined) return new Map();
   if (!isObject(document)) throw new UsageError(`--config-file ${path}: not a map`);
   const found = new Map<string, unknown>();
-  for (const [key, value] of Object.entries(document).flatMap(([key, value]) => flat(path, key, value))) {
+  for (const [key, value] of Object.entries(document).flatMap(([key, value]) => flattenSection(path, key, value))) {
     const text = textOf(key, value);
     if (text === undefined) continue;
     if (table[key] && !noVariable.has(key)) found.set(key, parse(key, text, `${key} in ${path}`));
@@ -95,11 +95,11 @@ async function readConfigFile(path: string, warnings: string[]): Promise<Map<str
   return found;
 }
 
-function flat(path: string, key: string, value: unknown): [string, unknown][] {
-  const named = sections[key];
-  if (!named || value === null) return [[key, value]];
+function flattenSection(path: string, key: string, value: unknown): [string, unknown][] {
+  const toFlagName = sections[key];
+  if (!toFlagName || value === null) return [[key, value]];
   if (!isObject(value)) throw new UsageError(`--config-file ${path}: invalid ${key}`);
-  return Object.entries(value).map(([inner, v]) => [named(inner), v]);
+  return Object.entries(value).map(([inner, v]) => [toFlagName(inner), v]);
 }
 
 /** Converts a value to flag syntax. Undefined if it is empty. */

@@ -28,7 +28,7 @@ function readPem(flag: string, path: string): string {
   return pem;
 }
 
-function pair(v: Values, certFlag: keyof Values & string, keyFlag: keyof Values & string): { cert: string; key: string } | undefined {
+function readPair(v: Values, certFlag: keyof Values & string, keyFlag: keyof Values & string): { cert: string; key: string } | undefined {
   const [cert, key] = [v[certFlag], v[keyFlag]] as (string | undefined)[];
   if (!cert !== !key) throw new UsageError(`--${certFlag} and --${keyFlag} must be set together`);
   return cert && key ? { cert: readPem(certFlag, cert), key: readPem(keyFlag, key) } : undefined;
@@ -37,16 +37,16 @@ function pair(v: Values, certFlag: keyof Values & string, keyFlag: keyof Values 
 /** Reads and validates the TLS files. Throws UsageError. */
 export function readTls(v: Values, prefix: "" | "peer-"): Tls {
   const limits = tlsLimits(v);
-  const served = pair(v, `${prefix}cert-file`, `${prefix}key-file`);
-  const shown = prefix === "peer-" ? pair(v, "peer-client-cert-file", "peer-client-key-file") : undefined;
+  const serverPair = readPair(v, `${prefix}cert-file`, `${prefix}key-file`);
+  const clientPair = prefix === "peer-" ? readPair(v, "peer-client-cert-file", "peer-client-key-file") : undefined;
   const caFile = v[`${prefix}trusted-ca-file`];
   // As in etcd, a CA alone makes client certificates mandatory.
   const requireClientCert = Boolean(caFile);
   if (v[`${prefix}client-cert-auth`] && !caFile) throw new UsageError(`--${prefix}client-cert-auth needs --${prefix}trusted-ca-file`);
   const ca = caFile ? readPem(`${prefix}trusted-ca-file`, caFile) : undefined;
   return {
-    server: served && { ...served, clientCa: ca, requireClientCert, ...limits },
-    client: served || ca ? { ...(shown ?? served), ca } : undefined,
+    server: serverPair && { ...serverPair, clientCa: ca, requireClientCert, ...limits },
+    client: serverPair || ca ? { ...(clientPair ?? serverPair), ca } : undefined,
   };
 }
 
@@ -74,7 +74,7 @@ export function selfSigned(dir: string, urls: readonly ListenUrl[], years: numbe
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
   }
   const now = Date.now();
-  const made = issue({
+  const generated = issue({
     commonName: "etcd",
     notBefore: new Date(now),
     notAfter: new Date(now + years * 365 * DAY),
@@ -82,9 +82,9 @@ export function selfSigned(dir: string, urls: readonly ListenUrl[], years: numbe
     hosts: [...new Set(urls.flatMap(({ address, url }) => ("host" in address ? [address.host, new URL(url).hostname] : [])))],
   });
   mkdirSync(dir, { recursive: true, mode: 0o700 });
-  writeFileSync(keyFile, made.key, { mode: 0o600 });
-  writeFileSync(certFile, made.cert);
-  return made;
+  writeFileSync(keyFile, generated.key, { mode: 0o600 });
+  writeFileSync(certFile, generated.cert);
+  return generated;
 }
 
 /** Returns the server's TLS settings for these URLs. Throws UsageError if the URLs and the certificates do not match. */
@@ -100,6 +100,6 @@ export async function serverTls(
   if (!secure) return { client: tls.client };
   if (tls.server) return tls;
   if (!v[`${prefix}auto-tls`]) throw new UsageError(`--${flag} ${secure.url}: https needs --${prefix}cert-file and --${prefix}key-file`);
-  const made = selfSigned(join(dir, "fixtures", prefix ? "peer" : "client"), urls, v["self-signed-cert-validity"]);
-  return { server: { ...made, ...tlsLimits(v) }, client: { insecureSkipVerify: true } };
+  const generated = selfSigned(join(dir, "fixtures", prefix ? "peer" : "client"), urls, v["self-signed-cert-validity"]);
+  return { server: { ...generated, ...tlsLimits(v) }, client: { insecureSkipVerify: true } };
 }

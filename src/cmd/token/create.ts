@@ -52,14 +52,14 @@ function ownServer(cluster: ClusterFile, { server }: RestConfig, preferred: read
   return `https://${joinHostPort(address, new URL(server).port)}`;
 }
 
-const answers = (config: RestConfig, server: string): Promise<boolean> =>
+const isReachable = (config: RestConfig, server: string): Promise<boolean> =>
   new HttpTransport({ ...config, server, tlsServerName: API_SERVER_NAME }, { timeout: LISTEN_TIMEOUT }).raw("/version").then(
     () => true,
     () => false,
   );
 
-async function untilAnswering(config: RestConfig, server: string): Promise<void> {
-  if (await pollUntil(() => answers(config, server), { interval: POLL, timeout: LISTEN_TIMEOUT })) return;
+async function waitUntilReachable(config: RestConfig, server: string): Promise<void> {
+  if (await pollUntil(() => isReachable(config, server), { interval: POLL, timeout: LISTEN_TIMEOUT })) return;
   throw new Error(`the API server does not answer at ${server}: see ${remedy("logs")}, or start the cluster with --bind-address 0.0.0.0`);
 }
 
@@ -95,7 +95,7 @@ export default command({
     if (ttl !== 0 && ttl < 1000) throw new UsageError("--ttl must be at least 1s, or 0 for no expiry");
     if (nodeName !== undefined && nodeNameOf(nodeName) !== nodeName)
       throw new UsageError(`--node-name ${nodeName}: must be a DNS name in lower case, of at most 63 characters`);
-    const shown = values.server === undefined ? undefined : parseServer(values.server);
+    const serverOverride = values.server === undefined ? undefined : parseServer(values.server);
     const { dir, cluster, config, api } = await openAdmin(values);
     if (cluster.isolateNodes)
       throw new UsageError("other machines cannot join a cluster with isolated nodes: create one without --isolate-nodes");
@@ -110,14 +110,14 @@ export default command({
     if (problem) throw new UsageError(problem);
     const published = await resource(api, configMaps, clusterInfo.namespace).get(clusterInfo.name).then(readClusterInfo, ignoreMissing);
     const isFixed = isControlPlane || (boundAddress(cluster) ?? cluster.nodeIp) !== undefined;
-    const server = ownServer(cluster, config, [shown, isFixed ? undefined : published?.server]);
+    const server = ownServer(cluster, config, [serverOverride, isFixed ? undefined : published?.server]);
     if (isControlPlane && server !== ownServer(cluster, config))
       note(
         `etcd uses ${hostOf(ownServer(cluster, config))}. If the new machine cannot reach that, run ${remedy("down")} and ${remedy(`up --detach --node-ip ${hostOf(server)}`)} first.`,
       );
-    const wasListening = await answers(config, server);
+    const wasListening = await isReachable(config, server);
     await publishClusterInfo(api, server, config.ca!);
-    await untilAnswering(config, server);
+    await waitUntilReachable(config, server);
     if (!wasListening) note(`The API server now also listens on ${server}.`);
     await noteFirewall(server);
     if (cluster.runtime === "none")
@@ -128,6 +128,6 @@ export default command({
     const key = isControlPlane ? newBundleKey() : undefined;
     if (key) await uploadBundle(api, token.id, bundleOf(dir, cluster, Number(new URL(config.server).port)), key);
     const text = formatToken({ ...token, caHash: caHashOf(config.ca!), key });
-    process.stdout.write(`kubun join ${shown ?? server}${isControlPlane ? " --control-plane" : ""} --token ${text}\n`);
+    process.stdout.write(`kubun join ${serverOverride ?? server}${isControlPlane ? " --control-plane" : ""} --token ${text}\n`);
   },
 });

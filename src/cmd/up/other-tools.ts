@@ -1,4 +1,4 @@
-// The configuration files of kind and k3d, as `--config` meets them.
+// Handles a kind or k3d configuration file that is passed to `--config`.
 import { isObject } from "../../api/equal.ts";
 import { DEFAULT_NAME } from "../../cluster/kind/clusters.ts";
 import { at } from "../../cluster/kind/config/field-error.ts";

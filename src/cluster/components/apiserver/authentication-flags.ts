@@ -74,16 +74,19 @@ export async function openAuthentication(
   if (path && issuer) throw new UsageError("authentication-config file and oidc-* flags are mutually exclusive");
   if (!path && !issuer && !webhook) return undefined;
   const { Authentication } = await import("../../../apiserver/auth/tokens/mod.ts");
-  const named = (flag: string) => (error: Error) => {
+  const rethrowForFlag = (flag: string) => (error: Error) => {
     throw new UsageError(`--${flag}: ${error.message}`);
   };
   const { "authentication-token-webhook-version": version, "authentication-token-webhook-cache-ttl": cacheTtl } = o;
-  const client = webhook ? await ReviewClient.open(webhook).catch(named("authentication-token-webhook-config-file")) : undefined;
+  const client = webhook ? await ReviewClient.open(webhook).catch(rethrowForFlag("authentication-token-webhook-config-file")) : undefined;
   const webhookOptions = client && { webhook: new TokenWebhook({ client, version, cacheTtl }) };
-  const opened = await Authentication.open({ ...(path ? { path } : {}), jwt: issuer ? [issuer] : [], ...webhookOptions, own }).catch(
-    named(path ? "authentication-config" : "oidc-issuer-url"),
-  );
-  if (hasAnonymousFlag && opened.allowsAnonymous("/") !== undefined)
+  const authentication = await Authentication.open({
+    ...(path ? { path } : {}),
+    jwt: issuer ? [issuer] : [],
+    ...webhookOptions,
+    own,
+  }).catch(rethrowForFlag(path ? "authentication-config" : "oidc-issuer-url"));
+  if (hasAnonymousFlag && authentication.allowsAnonymous("/") !== undefined)
     throw new UsageError("--anonymous-auth flag cannot be set when anonymous field is configured in authentication configuration file");
-  return opened;
+  return authentication;
 }

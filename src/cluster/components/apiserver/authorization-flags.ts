@@ -44,13 +44,13 @@ export async function openAuthorization(
   else if (webhook && !hasWebhookMode) throw new UsageError("cannot specify --authorization-webhook-config-file without mode Webhook");
   else if (!webhook) return undefined;
   const { Authorization } = await import("../../../apiserver/auth/webhooks/mod.ts");
-  const named = (flag: string) => (error: Error) => {
+  const rethrowForFlag = (flag: string) => (error: Error) => {
     throw new UsageError(`--${flag}: ${error.message}`);
   };
-  if (path) return Authorization.open(path).catch(named("authorization-config"));
+  if (path) return Authorization.open(path).catch(rethrowForFlag("authorization-config"));
   const authorizer = new AuthorizationWebhook({
     name: "default",
-    client: await ReviewClient.open(webhook!).catch(named("authorization-webhook-config-file")),
+    client: await ReviewClient.open(webhook!).catch(rethrowForFlag("authorization-webhook-config-file")),
     version: o["authorization-webhook-version"],
     authorizedTtl: o["authorization-webhook-cache-authorized-ttl"],
     unauthorizedTtl: o["authorization-webhook-cache-unauthorized-ttl"],

@@ -74,7 +74,7 @@ function formatItem(value: ListItem): string {
 /** The fields of a file. Throws a UsageError for one that is of another kind. */
 export async function parseConfig(
   file: string,
-  of: Pick<ConfigKind, "kind" | "apiVersion">,
+  configKind: Pick<ConfigKind, "kind" | "apiVersion">,
   flag = "config",
 ): Promise<Record<string, unknown>> {
   const invalid = (why: string) => new UsageError(`--${flag} ${file}: ${why}`);
@@ -85,7 +85,8 @@ export async function parseConfig(
     throw invalid((error as Error).message);
   }
   const { kind, apiVersion, ...rest } = config ?? {};
-  if (kind !== of.kind || apiVersion !== of.apiVersion) throw invalid(`must be a ${of.kind} of ${of.apiVersion}`);
+  if (kind !== configKind.kind || apiVersion !== configKind.apiVersion)
+    throw invalid(`must be a ${configKind.kind} of ${configKind.apiVersion}`);
   return rest;
 }
 
@@ -102,18 +103,18 @@ function dropInsOf(dir: string): string[] {
  * @param dir holds drop-in files, each applied as a JSON merge patch
  * @throws UsageError for a file of another kind, or an invalid value
  */
-export async function readConfig(file: string | undefined, of: ConfigKind, flags: Options, dir?: string): Promise<ConfigFlags> {
-  let rest = file ? await parseConfig(file, of) : {};
+export async function readConfig(file: string | undefined, configKind: ConfigKind, flags: Options, dir?: string): Promise<ConfigFlags> {
+  let rest = file ? await parseConfig(file, configKind) : {};
   for (const dropIn of dir ? dropInsOf(dir) : []) {
-    rest = applyMergePatch(rest, await parseConfig(dropIn, of, "config-dir")) as typeof rest;
+    rest = applyMergePatch(rest, await parseConfig(dropIn, configKind, "config-dir")) as typeof rest;
   }
-  return flagsOfConfig(rest, of, flags, [file, dir].filter(Boolean).join(" or "));
+  return flagsOfConfig(rest, configKind, flags, [file, dir].filter(Boolean).join(" or "));
 }
 
 /** @param source names the configuration in messages */
-export function flagsOfConfig(config: object, of: ConfigKind, flags: Options, source: string): ConfigFlags {
-  const rest = Object.fromEntries(Object.entries(config).filter(([name]) => !of.own?.includes(name)));
-  const flagOf = (path: string) => of.flags[path] ?? dashed(path.replaceAll(".", "-"));
+export function flagsOfConfig(config: object, configKind: ConfigKind, flags: Options, source: string): ConfigFlags {
+  const rest = Object.fromEntries(Object.entries(config).filter(([name]) => !configKind.own?.includes(name)));
+  const flagOf = (path: string) => configKind.flags[path] ?? dashed(path.replaceAll(".", "-"));
   const values = new Map<string, string>();
   const warnings: string[] = [];
   for (const [path, value] of fields(rest, (p) => flagOf(p) in flags)) {

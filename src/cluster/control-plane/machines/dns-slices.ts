@@ -32,11 +32,11 @@ export function dnsSliceChanges(records: MachineRecords, slices: readonly Slice[
   const existing = new Map(slices.filter(isDnsSlice).map((slice) => [slice.metadata.name, slice]));
   for (const { dns, endpoint } of records.values()) {
     if (!dns) continue;
-    const wanted = dnsSlice(dns.slice, dns, alive?.has(endpoint) ?? true);
+    const desired = dnsSlice(dns.slice, dns, alive?.has(endpoint) ?? true);
     const current = existing.get(dns.slice);
     existing.delete(dns.slice);
-    if (!current) changes.create.push(wanted);
-    else if (summary(current) !== summary(wanted)) changes.update.push({ ...current, endpoints: wanted.endpoints, ports: wanted.ports });
+    if (!current) changes.create.push(desired);
+    else if (summary(current) !== summary(desired)) changes.update.push({ ...current, endpoints: desired.endpoints, ports: desired.ports });
   }
   for (const slice of existing.values()) {
     // The first machine's slice has annotations that outlive that machine.

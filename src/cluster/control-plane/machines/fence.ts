@@ -1,5 +1,5 @@
 // Stops a control plane machine once a newer generation of its cluster has taken the place of one of its peers.
-// Otherwise the survivors of a restore or a recovery would go on as a second cluster, with the same CA and nodes.
+// This prevents split brain: after a restore or a recovery, the old machines would keep running with the same CA and nodes.
 
 import { UsageError } from "../../../api/options/usage-error.ts";
 import { generationOf } from "../../../api/rules/generation.ts";
@@ -72,7 +72,7 @@ export class Fence implements Component {
   readonly name = "fence";
   readonly #dir: DataDir;
   readonly #cluster: ClusterFile;
-  readonly #end = new AbortController();
+  readonly #abort = new AbortController();
   #watching: Promise<void> | undefined;
 
   constructor(dir: DataDir, cluster: ClusterFile) {
@@ -94,11 +94,11 @@ export class Fence implements Component {
   }
 
   async stop(): Promise<void> {
-    this.#end.abort();
+    this.#abort.abort();
   }
 
   async #watch(): Promise<void> {
-    const successor = await pollUntil(() => recordSuccessor(this.#dir, this.#cluster), { interval: INTERVAL, signal: this.#end.signal });
+    const successor = await pollUntil(() => recordSuccessor(this.#dir, this.#cluster), { interval: INTERVAL, signal: this.#abort.signal });
     if (!successor) return;
     log.warn("A newer generation of the cluster has replaced this one; stopping", { server: successor });
     // SIGTERM stops the process as for an upgrade: it is not restarted, and containers keep running.

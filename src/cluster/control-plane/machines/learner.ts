@@ -6,7 +6,7 @@ import type { EtcdMember, EtcdMembers } from "./etcd-members.ts";
 
 const log = logger("etcd");
 
-/** Milliseconds for which another machine's learner has to be silent before its join counts as abandoned. */
+/** Milliseconds for which another machine's learner has to be unresponsive before its join counts as abandoned. */
 const ABANDONED_AFTER = 20_000;
 /** Milliseconds to wait for another machine's join, as etcd allows one learner at a time. */
 const MAX_WAIT = 300_000;
@@ -46,11 +46,11 @@ export async function checkVoters(api: MembersApi, members: readonly EtcdMember[
  */
 export async function addLearner(api: MembersApi, joiner: Joiner, signal: AbortSignal, clock: Clock = realClock): Promise<EtcdMember[]> {
   const deadline = clock.elapsed() + MAX_WAIT;
-  let silent: { id: bigint; since: number } | undefined;
+  let unresponsive: { id: bigint; since: number } | undefined;
   const isAbandoned = async (learner: EtcdMember): Promise<boolean> => {
-    if ((await api.problemOf(learner)) === undefined) silent = undefined;
-    else if (silent?.id !== learner.ID) silent = { id: learner.ID, since: clock.elapsed() };
-    return silent !== undefined && clock.elapsed() - silent.since >= ABANDONED_AFTER;
+    if ((await api.problemOf(learner)) === undefined) unresponsive = undefined;
+    else if (unresponsive?.id !== learner.ID) unresponsive = { id: learner.ID, since: clock.elapsed() };
+    return unresponsive !== undefined && clock.elapsed() - unresponsive.since >= ABANDONED_AFTER;
   };
   for (let failures = 0; ; ) {
     signal.throwIfAborted();
@@ -68,7 +68,7 @@ export async function addLearner(api: MembersApi, joiner: Joiner, signal: AbortS
       } else if (clock.elapsed() < deadline) await wait(clock, RETRY_INTERVAL, signal);
       else throw new UsageError(`${nameOfMember(learner)} is still joining the control plane; wait for it, or stop it, and try again`);
     } catch (error) {
-      // Another joiner may have come first, or the leader changed.
+      // Retry: another machine may have added its learner concurrently, or the leader may have changed.
       if (error instanceof UsageError || ++failures === MAX_FAILURES) throw error;
       await wait(clock, RETRY_INTERVAL, signal);
     }

@@ -74,24 +74,24 @@ export class ControlPlaneMachine implements Component {
     this.#options = { ...this.#options, address };
   }
 
-  /** Offers this machine's DNS server to the cluster. After a restart it has another port, so this does not wait for `start`. */
+  /** Publishes this machine's DNS endpoint. Its port changes with each restart, so the record is updated without waiting for `start`. */
   async serveDns(endpoint: DnsEndpoint): Promise<void> {
     this.#dns = endpoint;
     const membership = readMembership(this.#options.dir);
     if (membership && !membership.joining && !this.#options.store.standalone) await this.#admitPeers(membership);
   }
 
-  /** The last step of a start. Only now does a joining machine get its vote, so that no earlier failure costs the quorum. */
+  /** The last step of a start. A joining etcd learner is promoted only here, so that an earlier failure cannot break the quorum. */
   async start(): Promise<void> {
     const { dir, api } = this.#options;
-    const found = readMembership(dir);
-    if (!found) {
-      void forgetMachines(api)
+    const stored = readMembership(dir);
+    if (!stored) {
+      void deleteStaleRecords(api)
         .catch((error: unknown) => log.warn("Failed to check for records of former control plane machines", { err: error }))
         .then(() => this.#pollForMembership());
       return;
     }
-    const { joining, ...membership } = found;
+    const { joining, ...membership } = stored;
     if (joining) {
       await this.#member?.promote();
       writeMembership(dir, membership);
@@ -204,8 +204,8 @@ export class ControlPlaneMachine implements Component {
   }
 }
 
-/** A cluster that was restored from a backup still lists the machines that it had. */
-async function forgetMachines(api: ApiTransport): Promise<void> {
+/** Deletes the stale machine records and DNS EndpointSlices that a cluster has after a restore. */
+async function deleteStaleRecords(api: ApiTransport): Promise<void> {
   const records = await readRecords(api);
   if (records.size === 0) return;
   const { items } = await api.list<discovery.EndpointSlice>(endpointSlices, { labelSelector: SLICE_SELECTOR });

@@ -10,21 +10,21 @@ const names = (members: readonly { name: string }[]): string => members.map(({ n
 /** @param hasQuorum whether a linearizable read has just succeeded on this machine */
 export function memberProblems(members: readonly MemberStatus[], hasQuorum: boolean): Problem[] {
   const learners = members.filter(({ etcd }) => etcd === "learner");
-  const full = members.filter(({ etcd }) => etcd !== "learner");
-  const down = full.filter(({ healthy }) => !healthy);
+  const voters = members.filter(({ etcd }) => etcd !== "learner");
+  const down = voters.filter(({ healthy }) => !healthy);
   const problems = learners.map(({ name }) => problem("JoinIncomplete", name));
   if (members.some(({ etcd }) => etcd === "external")) {
     return down.map(({ name, message }) => problem("ControlPlaneDown", name, message));
   }
-  const quorum = Math.floor(full.length / 2) + 1;
-  const reachable = full.length - down.length;
+  const quorum = Math.floor(voters.length / 2) + 1;
+  const reachable = voters.length - down.length;
   if (!hasQuorum) {
     const missing = down.length > 0 ? `; no response from ${names(down)}` : "";
-    return [problem("QuorumLost", `${reachable} of ${full.length}`, `${quorum} are needed${missing}`), ...problems];
+    return [problem("QuorumLost", `${reachable} of ${voters.length}`, `${quorum} are needed${missing}`), ...problems];
   }
   const margin = reachable <= quorum ? "; one more failure loses the quorum" : "";
   problems.push(...down.map(({ name, message }) => problem("ControlPlaneDown", name, message + margin)));
-  if (full.length === 2) problems.push(problem("TwoEtcdMembers", names(full)));
+  if (voters.length === 2) problems.push(problem("TwoEtcdMembers", names(voters)));
   return problems;
 }
 

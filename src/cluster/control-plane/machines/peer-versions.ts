@@ -35,11 +35,11 @@ export async function askPeers(servers: readonly string[], access: PeerAccess): 
     }
     return versions.has(server);
   };
-  const silent = servers.map(async (server) => {
+  const unresponsive = servers.map(async (server) => {
     const [answered, isListening] = await Promise.all([fetchVersion(server, TIMEOUT), access.isListening(server)]);
     return answered || !isListening || (await fetchVersion(server, SLOW_TIMEOUT)) ? [] : [server];
   });
-  return { silent: (await Promise.all(silent)).flat(), versions };
+  return { silent: (await Promise.all(unresponsive)).flat(), versions };
 }
 
 export async function peerVersions(dir: DataDir, cluster: ClusterFile): Promise<Peers> {

@@ -20,9 +20,9 @@ const REVISION_BUMP = 1_000_000_000;
 
 export const BEFORE_RECOVERY = "etcd.before-recovery";
 
-async function buildStore(from: string, work: string, to: string): Promise<void> {
-  const [copy, snapshot] = [join(work, "copy"), join(work, "snapshot.db")];
-  rmSync(work, { recursive: true, force: true });
+async function buildStore(from: string, workDir: string, to: string): Promise<void> {
+  const [copy, snapshot] = [join(workDir, "copy"), join(workDir, "snapshot.db")];
+  rmSync(workDir, { recursive: true, force: true });
   cpSync(from, copy, { recursive: true });
   const member = new Member({ dataDir: copy, forceNewCluster: true });
   await member.open();
@@ -53,15 +53,15 @@ function startGeneration(dir: DataDir): void {
  * @throws DirectoryLocked while the member runs
  */
 export async function recoverStore(dir: DataDir): Promise<void> {
-  const [store, work, before] = [dir.file("etcd"), dir.file("etcd.recovering"), dir.file(BEFORE_RECOVERY)];
-  const rebuilt = join(work, "etcd");
+  const [store, workDir, previousStore] = [dir.file("etcd"), dir.file("etcd.recovering"), dir.file(BEFORE_RECOVERY)];
+  const rebuilt = join(workDir, "etcd");
   if (existsSync(store) || !existsSync(rebuilt)) {
     if (!existsSync(join(store, "wal"))) throw new Error(`${store} has no data to recover from; use another machine, or 'kubun restore'`);
     const lock = lockDirectory(store);
     try {
-      await buildStore(store, work, rebuilt);
-      rmSync(before, { recursive: true, force: true });
-      renameSync(store, before);
+      await buildStore(store, workDir, rebuilt);
+      rmSync(previousStore, { recursive: true, force: true });
+      renameSync(store, previousStore);
     } finally {
       lock.release();
     }
@@ -70,5 +70,5 @@ export async function recoverStore(dir: DataDir): Promise<void> {
   startGeneration(dir);
   renameSync(rebuilt, store);
   syncDirectory(dir.path);
-  rmSync(work, { recursive: true, force: true });
+  rmSync(workDir, { recursive: true, force: true });
 }

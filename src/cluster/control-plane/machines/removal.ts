@@ -19,11 +19,12 @@ export async function removeMember(api: MembersApi, name: string): Promise<boole
   const member = members.find((m) => m.name === name || m.ID.toString(16) === name);
   if (!member) return false;
   if (!member.isLearner) {
-    const rest = members.filter((m) => m !== member && !m.isLearner);
-    if (rest.length === 0) throw new UsageError(`${name} is the only control plane machine; ${remedy("down --purge")} deletes the cluster`);
-    const problems = await Promise.all(rest.map((m) => api.problemOf(m)));
-    const down = rest.filter((_, i) => problems[i] !== undefined).map(nameOfMember);
-    if (down.length * 2 >= rest.length) {
+    const remainingVoters = members.filter((m) => m !== member && !m.isLearner);
+    if (remainingVoters.length === 0)
+      throw new UsageError(`${name} is the only control plane machine; ${remedy("down --purge")} deletes the cluster`);
+    const problems = await Promise.all(remainingVoters.map((m) => api.problemOf(m)));
+    const down = remainingVoters.filter((_, i) => problems[i] !== undefined).map(nameOfMember);
+    if (down.length * 2 >= remainingVoters.length) {
       throw new UsageError(
         `without ${name}, etcd would have no quorum, because there is no response from ${down.join(", ")}; start that first, or run ${remedy(`machines remove ${down[0]}`)}`,
       );
@@ -37,7 +38,7 @@ export async function removeMember(api: MembersApi, name: string): Promise<boole
 const LEASE_TIMEOUT = 45_000;
 
 /**
- * Waits for the lease of a dead API server to expire. Until then the `kubernetes` Service leads pods
+ * Waits for the lease of a dead API server to expire. Until then the `kubernetes` Service routes traffic
  * to its address, and no worker can join with that address. Throws after a timeout.
  */
 export async function untilEndpointGone(api: ApiTransport, address: string): Promise<void> {

@@ -11,7 +11,7 @@ const log = logger("failover");
 
 export const SERVERS_FILE = "servers.json";
 
-interface Stored {
+interface ServersFile {
   /** The last known API servers of the control plane machines. */
   members: string[];
   /** The URL that the machine joined by, such as a DNS name. Dropped once it turns out to be that of a member, which may leave. */
@@ -26,31 +26,32 @@ interface Stored {
  */
 type Origin = { seed: string; local?: undefined } | { seed?: undefined; local: string; generation: number };
 
-const serversOf = ({ seed, members }: Stored): string[] => (seed === undefined ? members : [seed, ...members]);
+const serversOf = ({ seed, members }: ServersFile): string[] => (seed === undefined ? members : [seed, ...members]);
 
 /** The API servers of the control plane machines, as last seen. */
-export const storedServers = (file: string): string[] => readJson<Stored>(file)?.members ?? [];
+export const storedServers = (file: string): string[] => readJson<ServersFile>(file)?.members ?? [];
 
-export const storedGeneration = (file: string): number => readJson<Stored>(file)?.generation ?? 0;
+export const storedGeneration = (file: string): number => readJson<ServersFile>(file)?.generation ?? 0;
 
-const store = (file: string, stored: Stored): void => writeDurable(file, `${JSON.stringify(stored)}\n`);
+const writeServersFile = (file: string, stored: ServersFile): void => writeDurable(file, `${JSON.stringify(stored)}\n`);
 
 /** Replaces a stopped worker's list of servers with this one. */
-export const resetServers = (file: string, seed: string, generation: number): void => store(file, { members: [], seed, generation });
+export const resetServers = (file: string, seed: string, generation: number): void =>
+  writeServersFile(file, { members: [], seed, generation });
 
 export class ServerList {
   readonly name = "API server list";
   readonly pool: ServerPool;
   readonly #file: string;
   readonly #local: string[];
-  #stored: Stored;
+  #stored: ServersFile;
   #informer: Informer<core.ConfigMap> | undefined;
 
   constructor(file: string, origin: Origin) {
     const { seed, local } = origin;
     this.#file = file;
     this.#local = local === undefined ? [] : [local];
-    this.#stored = readJson<Stored>(file) ?? { members: [], seed };
+    this.#stored = readJson<ServersFile>(file) ?? { members: [], seed };
     this.pool = new ServerPool({
       servers: [...this.#local, ...serversOf(this.#stored)],
       accepts: (generation, server) =>
@@ -58,11 +59,11 @@ export class ServerList {
     });
   }
 
-  /** Follows the cluster's list from now on. */
+  /** Watches the control plane machines' records, and updates the pool from them. */
   follow(api: ApiTransport): void {
-    const learn = (configMap: core.ConfigMap) => this.#learn(Array.from(recordsIn(configMap).values(), ({ server }) => server));
+    const onRecords = (configMap: core.ConfigMap) => this.#updateMembers(Array.from(recordsIn(configMap).values(), ({ server }) => server));
     this.#informer = recordsInformer(api);
-    this.#informer.on({ add: learn, update: (_, configMap) => learn(configMap) });
+    this.#informer.on({ add: onRecords, update: (_, configMap) => onRecords(configMap) });
     this.#informer.start();
   }
 
@@ -76,22 +77,22 @@ export class ServerList {
     const known = this.#stored.generation ?? 0;
     if (generation > known) {
       log.info("Following the cluster into a newer generation", { server, generation });
-      this.#use({ members: [], seed: server, generation });
+      this.#applyAndSave({ members: [], seed: server, generation });
     }
     return generation >= known;
   }
 
-  #learn(members: string[]): void {
+  #updateMembers(members: string[]): void {
     const { seed, members: known } = this.#stored;
     if (members.length === 0 || members.join() === known.join()) return;
-    this.#use({ ...this.#stored, members, seed: members.some((member) => member === seed) ? undefined : seed });
+    this.#applyAndSave({ ...this.#stored, members, seed: members.some((member) => member === seed) ? undefined : seed });
   }
 
-  #use(stored: Stored): void {
+  #applyAndSave(stored: ServersFile): void {
     this.#stored = stored;
     this.pool.setServers([...this.#local, ...serversOf(this.#stored)]);
     try {
-      store(this.#file, stored);
+      writeServersFile(this.#file, stored);
     } catch (error) {
       log.error("Failed to save the list of API servers", error, { file: this.#file });
     }

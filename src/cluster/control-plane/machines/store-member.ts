@@ -76,9 +76,9 @@ export class StoreMember implements Component {
   #certificate: Certificate | undefined;
   #network!: StoreNetwork;
 
-  /** @param running a store that started alone, whose ports `start` opens */
-  constructor(place: StoreMemberOptions, running?: Store) {
-    this.#options = place;
+  /** @param running a standalone store that is already running; `start` opens its client and peer ports */
+  constructor(options: StoreMemberOptions, running?: Store) {
+    this.#options = options;
     this.#store = running;
   }
 
@@ -107,7 +107,7 @@ export class StoreMember implements Component {
     await (progress && !readMembership(dir)!.joining ? progress.run(QUORUM_STEP, joinQuorum) : joinQuorum());
   }
 
-  /** Gives the learner its vote. Never gives up, as a process that exits after an unconfirmed promotion could cost the quorum. */
+  /** Promotes the learner to a voter. Retries forever, because exiting after a promotion with an unknown outcome could break the quorum. */
   async promote(): Promise<void> {
     const { member } = this.store;
     await this.#retry("Waiting for this etcd member to be promoted to a voter", async () => {
@@ -155,15 +155,15 @@ export class StoreMember implements Component {
       const members = this.#remote(joining.endpoints);
       const peerUrl = this.#network.peerUrls[0]!;
       const hasData = existsSync(join(dataDir, "wal"));
-      // Without a quorum, this member's vote may be the one that is missing.
-      let all = hasData ? await members.list().catch(() => undefined) : undefined;
+      // Listing fails without a quorum. Start anyway, because the quorum may need this member.
+      let clusterMembers = hasData ? await members.list().catch(() => undefined) : undefined;
       // Another join may have taken the place of this learner while it was down.
-      if (!hasData || all?.every((member) => member.name !== name && !member.peerURLs.includes(peerUrl))) {
+      if (!hasData || clusterMembers?.every((member) => member.name !== name && !member.peerURLs.includes(peerUrl))) {
         rmSync(dataDir, { recursive: true, force: true });
-        all = await addLearner(members, { name, peerUrl }, this.#stop.signal);
+        clusterMembers = await addLearner(members, { name, peerUrl }, this.#stop.signal);
       }
       // A member that has data needs the initial cluster too, if the leader has never reached it.
-      const entries = all?.flatMap(({ ID, peerURLs }) => peerURLs.map((url) => `${url === peerUrl ? name : ID}=${url}`));
+      const entries = clusterMembers?.flatMap(({ ID, peerURLs }) => peerURLs.map((url) => `${url === peerUrl ? name : ID}=${url}`));
       if (entries) Object.assign(options, { initialCluster: entries.join(), initialClusterState: "existing" });
     } else if (!existsSync(join(dataDir, "wal"))) {
       throw new UsageError(
@@ -202,10 +202,10 @@ export class StoreMember implements Component {
     const { member } = this.store;
     const isNew = member.state.membership.size === 0;
     const deadline = performance.now() + CONTACT_TIMEOUT;
-    const waiting = isNew
+    const waitMessage = isNew
       ? "Waiting for the etcd leader to send its data"
       : "Waiting for a quorum of etcd; start the other control plane machines, or see 'kubun machines recover --help'";
-    await this.#retry(waiting, async () => {
+    await this.#retry(waitMessage, async () => {
       if (isNew && member.consensus.leader === 0n && performance.now() > deadline) {
         const url = this.#network.peerUrls[0]!;
         throw new UsageError(
@@ -217,7 +217,7 @@ export class StoreMember implements Component {
   }
 
   /** Repeats `work` until it succeeds or throws a UsageError, or the member stops. */
-  async #retry(waiting: string, work: () => Promise<void>): Promise<void> {
+  async #retry(waitMessage: string, work: () => Promise<void>): Promise<void> {
     const quietUntil = performance.now() + QUIET_PERIOD;
     for (let logged: string | undefined; ; await delay(RETRY_INTERVAL)) {
       this.#stop.signal.throwIfAborted();
@@ -228,7 +228,7 @@ export class StoreMember implements Component {
         if (error instanceof UsageError) throw error;
         const { message } = error as Error;
         if (message === logged || performance.now() < quietUntil) continue;
-        log.warn(waiting, { err: message });
+        log.warn(waitMessage, { err: message });
         logged = message;
       }
     }

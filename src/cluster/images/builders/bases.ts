@@ -32,7 +32,7 @@ const ACCESS_DENIED = /\b40[13]\b|access denied|authoriz/i;
 const matchesPlatform = (architecture: string | undefined, platform: string): boolean =>
   platform === ownPlatform || architecture === platform.split("/")[1];
 
-async function saved({ program, id }: EngineImage, scratch: string): Promise<ExportedImage> {
+async function exportFromEngine({ program, id }: EngineImage, scratch: string): Promise<ExportedImage> {
   const dir = mkdtempSync(join(scratch, "saved-"));
   await pipeline(program.stream("save", id), createWriteStream(`${dir}.tar`));
   const { image, layers } = (await readArchive(`${dir}.tar`, dir, ["base"]))[0]!;
@@ -48,36 +48,36 @@ async function saved({ program, id }: EngineImage, scratch: string): Promise<Exp
   };
 }
 
-async function inEngine(name: string, platform: string, scratch: string): Promise<LocalImage | undefined> {
+async function findInEngine(name: string, platform: string, scratch: string): Promise<LocalImage | undefined> {
   const image = await inspectImage(name, enginePrograms());
   if ("problems" in image || !matchesPlatform(image.architecture, platform)) return undefined;
   // Engines also match by ID, and Podman matches the same name in any registry. Podman names a local build of app:1 localhost/app:1.
   const isSameName = (tag: string) => [tag, tag.replace(/^localhost\//, "")].map(normalise).includes(normalise(name));
   if (!name.includes("@") && !image.tags.some(isSameName)) return undefined;
-  return { id: image.id, holder: image.program.name as Engine, export: () => saved(image, scratch) };
+  return { id: image.id, holder: image.program.name as Engine, export: () => exportFromEngine(image, scratch) };
 }
 
-async function inCluster(name: string, platform: string, { cluster, scratch }: BaseSources): Promise<LocalImage | undefined> {
+async function findInCluster(name: string, platform: string, { cluster, scratch }: BaseSources): Promise<LocalImage | undefined> {
   const nodes = await cluster();
   const found = await nodes?.find(normalise(name));
   if (found === undefined || !matchesPlatform(found.architecture, platform)) return undefined;
   return { id: found.id, holder: "cluster", export: () => nodes!.export(normalise(name), { dir: scratch }) };
 }
 
-const onMachine = async (name: string, platform: string, sources: BaseSources): Promise<LocalImage | undefined> =>
-  (await inCluster(name, platform, sources)) ?? (await inEngine(name, platform, sources.scratch));
+const findLocally = async (name: string, platform: string, sources: BaseSources): Promise<LocalImage | undefined> =>
+  (await findInCluster(name, platform, sources)) ?? (await findInEngine(name, platform, sources.scratch));
 
 /** Finds a base image for Docker, Podman or Buildah. Returns undefined if the builder must pull it with the user's credentials. */
 export async function findBase(name: string, platform: string, sources: BaseSources): Promise<LocalImage | undefined> {
-  const [found, nodes] = [await onMachine(name, platform, sources), await sources.cluster()];
+  const [found, nodes] = [await findLocally(name, platform, sources), await sources.cluster()];
   const { domain } = parseReference(name);
   // The builder knows nothing of the nodes' mirrors, and its localhost may not be the machine's.
-  const isForNode = isBuiltIn(normalise(name)) || isLoopback(domain) || isConfigured(domain);
-  if (found !== undefined || nodes === undefined || !isForNode || platform !== ownPlatform) return found;
+  const needsNodePull = isBuiltIn(normalise(name)) || isLoopback(domain) || isConfigured(domain);
+  if (found !== undefined || nodes === undefined || !needsNodePull || platform !== ownPlatform) return found;
   const pulled = sources.watch(name, nodes, nodes.pullBase(name));
   // If this pull fails, the builder tries again and reports the error.
   return pulled.then(
-    () => inCluster(name, platform, sources),
+    () => findInCluster(name, platform, sources),
     () => undefined,
   );
 }
@@ -88,18 +88,18 @@ export async function findBase(name: string, platform: string, sources: BaseSour
  * @throws Unsupported if only another builder may be able to pull the image
  */
 export async function openBase(name: string, sources: BaseSources, isForArchive: boolean): Promise<Base> {
-  const [found, nodes] = [await onMachine(name, ownPlatform, sources), await sources.cluster()];
+  const [found, nodes] = [await findLocally(name, ownPlatform, sources), await sources.cluster()];
   if (found !== undefined && found.holder !== "cluster") {
     const { configBytes, layers } = await found.export();
     return { config: parseConfig(configBytes), layers, files: await filesOfTars(layers.map(({ file }) => file)) };
   }
   if (nodes === undefined) throw new Unsupported(`the built-in builder needs a running cluster to pull ${name}`);
-  const isEverywhere = await sources.watch(name, nodes, nodes.pullBase(name)).catch((error: Error) => {
+  const isOnAllNodes = await sources.watch(name, nodes, nodes.pullBase(name)).catch((error: Error) => {
     const mayHaveLogin = ACCESS_DENIED.test(error.message) && [...engines, "buildah"].some((program) => which(program));
     throw mayHaveLogin ? new Unsupported(error.message, { cause: error }) : error;
   });
   const base = await nodes.base(name, sources.scratch);
-  if (base.layers !== undefined || (isEverywhere && !isForArchive)) return base;
+  if (base.layers !== undefined || (isOnAllNodes && !isForArchive)) return base;
   const { configBytes, layers } = await nodes.export(name, { dir: sources.scratch });
   return { ...base, config: parseConfig(configBytes), layers };
 }

@@ -122,17 +122,18 @@ export class Buildah implements Builder {
 
   async build({ context, dockerfile, flags, scratch }: BuildRequest): Promise<string> {
     const [idFile, ignoreFile, archive] = [join(scratch, "id"), join(scratch, "ignore"), join(scratch, "image.tar")];
-    // Buildah applies no patterns to RUN --mount=type=bind, and reads exceptions differently, so it gets a copy and no patterns.
+    // Buildah does not apply .dockerignore to RUN --mount=type=bind, and treats "!" patterns differently from Docker. So it gets
+    // a filtered copy of the context and an empty ignore file.
     const dir = context.leftOut.size === 0 ? context.dir : stageContext(context, join(inputsDir(scratch), "context"));
     writeFileSync(ignoreFile, "");
-    const own = flags.flatMap(forBuildah);
+    const buildahFlags = flags.flatMap(forBuildah);
     const built = await this.#program.show(
       ...["build", "--layers", "--force-rm", "--format=docker", "--iidfile", idFile, "--file", writeDockerfile(dockerfile, scratch)],
       // A separate build network would add a bridge and firewall rules to the machine.
-      ...(own.some(([name]) => name === "network") ? [] : ["--network=host"]),
+      ...(buildahFlags.some(([name]) => name === "network") ? [] : ["--network=host"]),
       ...runtimeFlags(),
       `--ignorefile=${ignoreFile}`,
-      ...flagArguments(own),
+      ...flagArguments(buildahFlags),
       dir,
     );
     if (!built) throw buildFailed(this.#program.name);

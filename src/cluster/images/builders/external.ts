@@ -15,10 +15,10 @@ export interface ExternalBuild extends BuildRequest {
   sources: BaseSources;
 }
 
-const valuesOf = (flags: readonly BuildFlag[], wanted: string): string[] =>
-  flags.flatMap(([name, value = ""]) => (name === wanted ? [value] : []));
+const valuesOf = (flags: readonly BuildFlag[], flagName: string): string[] =>
+  flags.flatMap(([name, value = ""]) => (name === flagName ? [value] : []));
 
-/** No builder takes patterns for the directory of a --build-context flag, so one with exclusions is replaced by a copy. */
+/** Builders accept no ignore file for a --build-context directory, so one with excluded files is replaced by a filtered copy. */
 function withStagedContext(flag: BuildFlag, parent: string): BuildFlag {
   const [name, dir] = nameAndValue(flag[1] ?? "");
   if (flag[0] !== "build-context" || !dir || !statSync(dir, { throwIfNoEntry: false })?.isDirectory()) return flag;

@@ -1,5 +1,5 @@
 // In kind, a file reaches a control plane component through two mounts: `extraMounts` and kubeadm's `extraVolumes`.
-// kubun's control plane reads the machine's files, so its flags get the paths at the other end.
+// kubun's control plane reads the machine's files, so paths in its flags are resolved back through both mounts to host paths.
 import { basename, join, relative, resolve } from "node:path";
 import type { PathUse } from "../../components/model/paths.ts";
 import type { KindMount } from "./types.ts";
@@ -28,9 +28,9 @@ function sourceOf(path: string, mounts: readonly (readonly [source: string, targ
 
 /** @throws Error for an input that is not mounted from the machine */
 export function machinePath(path: string, use: PathUse, { mounts, volumes, cwd, logDir }: ControlPlaneFiles): string {
-  const ofPod = volumes.map(({ hostPath = "", mountPath = "" }) => [hostPath, mountPath] as const);
-  const ofNode = mounts.map(({ hostPath = "", containerPath = "" }) => [resolve(cwd, hostPath), containerPath] as const);
-  const found = sourceOf(sourceOf(path, ofPod) ?? path, ofNode);
+  const podMounts = volumes.map(({ hostPath = "", mountPath = "" }) => [hostPath, mountPath] as const);
+  const nodeMounts = mounts.map(({ hostPath = "", containerPath = "" }) => [resolve(cwd, hostPath), containerPath] as const);
+  const found = sourceOf(sourceOf(path, podMounts) ?? path, nodeMounts);
   if (found) return found;
   if (use === "output" && logDir) return join(logDir, basename(path));
   throw new Error(`${path} does not come from the extraMounts of the first control plane node`);

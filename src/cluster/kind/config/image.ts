@@ -17,7 +17,7 @@ export interface ImageVersion {
 /** "1.36" for "kindest/node:v1.36.1-amd64@sha256:…". */
 const versionInTag = (image: string): string | undefined => /^[^@]*:v?(1\.\d+)[^/@]*(@|$)/.exec(image)?.[1];
 
-/** @param substitute runs where there is no image, and in place of a version that kubun lacks */
+/** @param substitute the version to use if no image is given, or if kubun does not support the tag's version */
 export function versionOfImages(images: readonly NodeImage[], substitute: KubernetesVersion | undefined, warn: Warn): ImageVersion {
   const fallback = substitute ?? LATEST_VERSION;
   if (!images[0]) return { version: fallback, tagged: fallback };

@@ -36,7 +36,7 @@ const addonsByPhase: Readonly<Record<string, readonly string[]>> = {
 };
 
 const strings = (value: unknown): string[] => conform(value, ["string"], "reject");
-const items = (value: unknown): string[] =>
+const splitList = (value: unknown): string[] =>
   String(value)
     .split(",")
     .map((item) => item.trim())
@@ -61,7 +61,7 @@ function clusterRules(document: PatchedDocument, files: Omit<ControlPlaneFiles, 
   }
   return [
     [/^(apiServer|controllerManager|scheduler)\.extraArgs\./, addArguments],
-    // They matter only to the arguments that name a file in them.
+    // extraVolumes need no translation: `addArguments` uses them to resolve file paths in flags.
     [/^(apiServer|controllerManager|scheduler)\.extraVolumes$/, () => {}],
     [/^apiServer\.certSANs$/, ({ value, place }) => draft.add("tlsSans", strings(value).join(), place)],
     [/^networking\.podSubnet$/, ({ value, place }) => setSubnet(draft, "podCidr", String(value), place)],
@@ -85,7 +85,7 @@ function nodeRules(node: Registration, draft: Draft): Rule[] {
   function setLabels({ value, place }: Change): void {
     if (Object.keys(node.labels).length > 0) draft.warn(place, "replaces the node's labels field, as in kind");
     node.labels = Object.fromEntries(
-      items(value)
+      splitList(value)
         .map(splitPair)
         .map(([key, text = ""]) => [key, text]),
     );
@@ -102,7 +102,7 @@ function nodeRules(node: Registration, draft: Draft): Rule[] {
   }
   return [
     [/^nodeRegistration\.kubeletExtraArgs\.node-labels$/, setLabels],
-    [/^nodeRegistration\.kubeletExtraArgs\.register-with-taints$/, ({ value }) => (node.kubeletTaints = items(value))],
+    [/^nodeRegistration\.kubeletExtraArgs\.register-with-taints$/, ({ value }) => (node.kubeletTaints = splitList(value))],
     [/^nodeRegistration\.kubeletExtraArgs\./, addArguments],
     [/^nodeRegistration\.taints$/, setTaints],
     [/^nodeRegistration\.name$/, ({ value }) => (node.name = String(value))],
@@ -144,13 +144,13 @@ export async function translateKubeadm(
   draft: Draft,
 ): Promise<void> {
   const apiVersion = documents.kubeadmApiVersion(tagged);
-  const shared = patchesOf(config, "");
-  const unused = new Set<Patch>(shared);
+  const clusterPatches = patchesOf(config, "");
+  const unused = new Set<Patch>(clusterPatches);
   for (const [index, [node, registration]] of [...nodes].entries()) {
-    const own = patchesOf(node, `${node.place}.`);
-    for (const patch of own) unused.add(patch);
+    const nodePatches = patchesOf(node, `${node.place}.`);
+    for (const patch of nodePatches) unused.add(patch);
     const translate = (document: PatchedDocument, rules: readonly Rule[]): Promise<void> => {
-      for (const patch of applyPatches(document, [...shared, ...own])) unused.delete(patch);
+      for (const patch of applyPatches(document, [...clusterPatches, ...nodePatches])) unused.delete(patch);
       return translateChanges(document, rules);
     };
     await translate(documents.nodeConfiguration(apiVersion, index === 0), nodeRules(registration, draft));

@@ -12,7 +12,7 @@ const NO_LOAD_BALANCERS = "node.kubernetes.io/exclude-from-external-load-balance
 export interface Registration {
   name: string;
   labels: Record<string, string>;
-  /** Undefined for those of the node's role. */
+  /** Undefined selects the default taints of the node's role. */
   taints?: string[];
   /** From --register-with-taints. */
   kubeletTaints?: string[];
@@ -44,7 +44,7 @@ export function withRole({ kubeletTaints, ...node }: Registration, role: NamedNo
 }
 
 /** Paths that configure a kind node, and that kubun's components do not read. */
-const unreadPaths: readonly [path: RegExp, why: string][] = [
+const unsupportedPaths: readonly [path: RegExp, why: string][] = [
   [/^\/var\/local-path-provisioner(\/|$)/, "provisioned volumes stay in the data directory; mount another path for a hostPath volume"],
   [/^\/var\/lib\/kubelet\/config\.json$/, "the kubelet reads no registry credentials from it; use imagePullSecrets"],
   [/^\/(var\/log\/(pods|containers)|etc\/cni|opt\/cni)(\/|$)/, "this directory of a node is in the data directory"],
@@ -61,7 +61,7 @@ export function translateMount(mount: KindMount, node: Registration, place: stri
     throw new FieldError(`${place}.propagation`, "must be None or HostToContainer: a node's mounts never reach the machine");
   if (selinuxRelabel) draft.warn(`${place}.selinuxRelabel`, "ignored: files keep their labels");
   const nodePath = resolve(containerPath);
-  const [, why] = unreadPaths.find(([path]) => path.test(nodePath)) ?? [];
+  const [, why] = unsupportedPaths.find(([path]) => path.test(nodePath)) ?? [];
   if (why) throw new FieldError(`${place}.containerPath`, `${nodePath} is not supported: ${why}`);
   if (/^\/var\/lib\/(etcd|containerd)$/.test(nodePath)) draft.warn(place, "objects and images are stored in the data directory, not here");
   if (/^\/etc\/kubernetes\/manifests(\/|$)/.test(nodePath)) node.kubeletArgs.unshift("pod-manifest-path=/etc/kubernetes/manifests");

@@ -48,13 +48,13 @@ function scalar(text: string, shape: Shape): unknown {
 }
 
 /** Reads each scalar as its field's type, as kind does: the label `version: 1.10` is the string "1.10". */
-function typed(value: unknown, shape: Shape = "any"): unknown {
+function coerceScalars(value: unknown, shape: Shape = "any"): unknown {
   if (typeof value === "string") return scalar(value, shape);
   if (typeof shape === "string") return value;
   const fields = shape as Fields;
-  if (Array.isArray(value)) return value.map((item) => typed(item, fields[0]));
+  if (Array.isArray(value)) return value.map((item) => coerceScalars(item, fields[0]));
   if (!isObject(value)) return value;
-  return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, typed(inner, fields["*"] ?? fields[name])]));
+  return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, coerceScalars(inner, fields["*"] ?? fields[name])]));
 }
 
 /** @throws Error that names the line or the field */
@@ -64,5 +64,5 @@ export function parseKindConfig(text: string): KindConfig {
   const { apiVersion = "", kind = "", ...fields } = document.toJS() ?? {};
   if (apiVersion !== KIND_API_VERSION) throw new FieldError("apiVersion", `must be ${KIND_API_VERSION}, not ${JSON.stringify(apiVersion)}`);
   if (kind !== "Cluster") throw new FieldError("kind", `must be Cluster, not ${JSON.stringify(kind)}`);
-  return conform<KindConfig>(typed(fields, clusterShape), clusterShape, "reject");
+  return conform<KindConfig>(coerceScalars(fields, clusterShape), clusterShape, "reject");
 }
