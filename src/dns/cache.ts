@@ -62,8 +62,8 @@ export class AnswerCache {
     if (!prefetch) return false;
     entry.hits = now - (entry.lastHit ?? now) < prefetch.within ? (entry.hits ?? 0) + 1 : 1;
     entry.lastHit = now;
-    const left = Math.max(1000, (entry.expires - entry.stored) * prefetch.left);
-    if (entry.hits < prefetch.amount || entry.expires - now > left || entry.isPrefetching) return false;
+    const threshold = Math.max(1000, (entry.expires - entry.stored) * prefetch.left);
+    if (entry.hits < prefetch.amount || entry.expires - now > threshold || entry.isPrefetching) return false;
     entry.isPrefetching = true;
     return true;
   }
@@ -78,9 +78,9 @@ export class AnswerCache {
   put(key: string, name: string, response: Uint8Array, now: number): CacheEntry {
     const message = withoutOpt(response, scan(response));
     const { records, rcode, truncated } = scan(message);
-    const answered = records.some((r) => r.section === "answer");
+    const hasAnswer = records.some((r) => r.section === "answer");
     const failed = rcode !== Rcode.NOERROR && rcode !== Rcode.NXDOMAIN;
-    const negative = !answered || rcode === Rcode.NXDOMAIN;
+    const negative = !hasAnswer || rcode === Rcode.NXDOMAIN;
     const ttls = records.map((r) => [r.ttlAt, u32(message, r.ttlAt) & 0x7fffffff] as const);
     const { success, denial, failure, stale } = this.#config;
     const { ttl, min, capacity, except } = negative ? denial : success;
@@ -109,7 +109,7 @@ function negativeTtl(message: Uint8Array, records: readonly ScannedRecord[], max
 
 /** The remaining TTLs, or the stale TTL if the entry has expired. */
 export function ttlsAt(entry: CacheEntry, now: number): [at: number, ttl: number][] {
-  const passed = Math.floor((now - entry.stored) / 1000);
+  const elapsed = Math.floor((now - entry.stored) / 1000);
   const stale = now >= entry.expires;
-  return entry.ttls.map(([at, ttl]) => [at, stale ? entry.staleTtl : Math.max(0, ttl - passed)]);
+  return entry.ttls.map(([at, ttl]) => [at, stale ? entry.staleTtl : Math.max(0, ttl - elapsed)]);
 }

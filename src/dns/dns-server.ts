@@ -122,12 +122,12 @@ export class DnsServer implements Component {
     if (!corefile) return await this.#apply(this.#defaultConfiguration);
     if ("path" in corefile) {
       const file = new ReloadingFile(corefile.path);
-      let seen = file.text(Date.now());
+      let lastText = file.text(Date.now());
       await this.#apply(configurationOfFile(corefile.path, domain));
       this.#reloadTimer = setInterval(() => {
         const text = file.text(Date.now());
-        if (text === seen) return;
-        seen = text;
+        if (text === lastText) return;
+        lastText = text;
         void this.#reload(() => configurationOfFile(corefile.path, domain));
       }, RELOAD_INTERVAL);
       this.#reloadTimer.unref?.();
@@ -136,12 +136,12 @@ export class DnsServer implements Component {
     const { namespace, name } = corefile;
     const informer = this.#informers.for(configMaps, { namespace, fieldSelector: `metadata.name=${name}` });
     await Promise.all([this.#apply(this.#defaultConfiguration), informer.synced]);
-    const changed = (map: coreV1.ConfigMap) =>
+    const reloadFrom = (map: coreV1.ConfigMap) =>
       this.#reload(() => configurationOfConfigMap(map.data ?? {}, domain, this.#options.resolvConf ?? "/etc/resolv.conf"), map);
     this.#removeHandlers.push(
       informer.on({
-        add: (map) => void changed(map),
-        update: (_, map) => void changed(map),
+        add: (map) => void reloadFrom(map),
+        update: (_, map) => void reloadFrom(map),
         delete: () => void this.#reload(() => this.#defaultConfiguration),
       }),
     );

@@ -75,7 +75,7 @@ const RESOLV_CONF = "/etc/resolv.conf";
 export function filesOfConfigMap(data: Readonly<Record<string, string>>, resolvConf: string): Files {
   const keyOf = (path: string) =>
     path.startsWith("/") ? (path.startsWith(CONFIG_DIRECTORY) ? path.slice(CONFIG_DIRECTORY.length) : undefined) : path;
-  const machine = new ReloadingFile(resolvConf);
+  const hostResolvConf = new ReloadingFile(resolvConf);
   const check = (path: string) => {
     // /etc/hosts counts as empty, because a pod's has no useful entries.
     if (path !== RESOLV_CONF && path !== "/etc/hosts" && keyOf(path) === undefined)
@@ -84,7 +84,7 @@ export function filesOfConfigMap(data: Readonly<Record<string, string>>, resolvC
       );
   };
   return {
-    ...reloading((path) => (now) => (path === RESOLV_CONF ? machine.text(now) : (data[keyOf(path) ?? ""] ?? ""))),
+    ...reloading((path) => (now) => (path === RESOLV_CONF ? hostResolvConf.text(now) : (data[keyOf(path) ?? ""] ?? ""))),
     check,
     read(path) {
       check(path);

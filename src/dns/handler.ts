@@ -76,9 +76,9 @@ export class Handler {
       return this.#errorResponse(query, limit, Rcode.REFUSED);
     const block = this.#blockOf(query.name);
     if (!block) return this.#errorResponse(query, limit, Rcode.REFUSED);
-    const answer = this.#rewritten(block, query, limit, 0);
+    const answer = this.#resolveWithRewrites(block, query, limit, 0);
     return block.log && isWithin(query.name, block.log.zones)
-      ? andThen(answer, (a) => this.#logged(query, a, block.log!.classes, from))
+      ? andThen(answer, (a) => this.#logQuery(query, a, block.log!.classes, from))
       : answer;
   }
 
@@ -93,7 +93,7 @@ export class Handler {
   }
 
   /** Logs the query, and makes the response uncacheable so that repeats are logged too. */
-  #logged(query: Query, { generation: _, rotations, ...answer }: Answer, classes: readonly AnswerClass[], from: string): Answer {
+  #logQuery(query: Query, { generation: _, rotations, ...answer }: Answer, classes: readonly AnswerClass[], from: string): Answer {
     const { rcode } = answer;
     const kind: AnswerClass = rcode === Rcode.NXDOMAIN ? "denial" : rcode === Rcode.NOERROR ? "success" : "error";
     if (classes.includes("all") || classes.includes(kind))
@@ -107,28 +107,28 @@ export class Handler {
   }
 
   #reply(query: Query, reply: Reply, limit: number, generation?: number): Answer {
-    const known = generation === undefined ? {} : { generation };
+    const cacheable = generation === undefined ? {} : { generation };
     const bytes = encodeReply(query, reply, limit);
     const { answers } = reply;
-    const several = answers.length > 1 && (query.type === RecordType.A || query.type === RecordType.AAAA);
-    if (!several) return { bytes, rcode: reply.rcode, type: query.type, ...known };
+    const canRotate = answers.length > 1 && (query.type === RecordType.A || query.type === RecordType.AAAA);
+    if (!canRotate) return { bytes, rcode: reply.rcode, type: query.type, ...cacheable };
     const rotations = Array.from({ length: Math.min(MAX_ROTATIONS, answers.length) }, (_, i) =>
       encodeReply(query, { ...reply, answers: [...answers.slice(i), ...answers.slice(0, i)] }, limit),
     );
-    return { bytes, rcode: reply.rcode, type: query.type, rotations, ...known };
+    return { bytes, rcode: reply.rcode, type: query.type, rotations, ...cacheable };
   }
 
-  #rewritten(block: ServerBlock, query: Query, limit: number, depth: number): PendingAnswer {
-    const changed = block.rewrites.length > 0 ? rewrite(block.rewrites, query.name, query.type) : undefined;
-    if (!changed) return this.#runPlugins(block, query, limit, depth);
-    if (!isValidName(changed.name)) return this.#errorResponse(query, limit, Rcode.SERVFAIL);
-    return andThen(this.#runPlugins(block, internalQuery(changed), MAX_MESSAGE_SIZE, depth), (answer) =>
-      this.#restored(query, changed, answer, limit),
+  #resolveWithRewrites(block: ServerBlock, query: Query, limit: number, depth: number): PendingAnswer {
+    const rewritten = block.rewrites.length > 0 ? rewrite(block.rewrites, query.name, query.type) : undefined;
+    if (!rewritten) return this.#runPlugins(block, query, limit, depth);
+    if (!isValidName(rewritten.name)) return this.#errorResponse(query, limit, Rcode.SERVFAIL);
+    return andThen(this.#runPlugins(block, internalQuery(rewritten), MAX_MESSAGE_SIZE, depth), (answer) =>
+      this.#revertRewrite(query, rewritten, answer, limit),
     );
   }
 
   /** Converts the response to a rewritten query into a response to the original. */
-  #restored(query: Query, { restore }: Rewritten, answer: Answer, limit: number): Answer {
+  #revertRewrite(query: Query, { restore }: Rewritten, answer: Answer, limit: number): Answer {
     const reencode = (bytes: Uint8Array) => {
       const { answers, authorities = [], additionals = [], ...rest } = unpack(bytes);
       const reply = {
@@ -145,8 +145,8 @@ export class Handler {
 
   #runPlugins(block: ServerBlock, query: Query, limit: number, depth: number): PendingAnswer {
     const { name, type } = query;
-    const listed = block.hosts?.answer(name, type);
-    if (listed) return this.#reply(query, listed, limit);
+    const fromHosts = block.hosts?.answer(name, type);
+    if (fromHosts) return this.#reply(query, fromHosts, limit);
     const fromCluster = block.kubernetes && this.#kubernetes(block, query, limit, depth);
     if (fromCluster) return fromCluster;
     if (this.#blocks.some((b) => b.forwarders.some((f) => f.isLoop(name)))) return this.#errorResponse(query, limit, Rcode.SERVFAIL);
@@ -162,8 +162,8 @@ export class Handler {
     if (zone.owns(name)) {
       const reply = zone.lookup(name, type);
       if (reply.rcode === Rcode.NXDOMAIN && isWithin(name, fallthrough)) return undefined;
-      const wantsMore = type === RecordType.A || type === RecordType.AAAA;
-      if (reply.external === undefined || !wantsMore) return this.#reply(query, reply, limit, zone.generation);
+      const isAddressQuery = type === RecordType.A || type === RecordType.AAAA;
+      if (reply.external === undefined || !isAddressQuery) return this.#reply(query, reply, limit, zone.generation);
       return this.#chaseCname(query, reply, reply.external, limit, depth);
     }
     const local = zone.localhost(name, type);
@@ -179,7 +179,7 @@ export class Handler {
     const block = this.#blockOf(target);
     const found =
       block && depth < MAX_CNAME_CHAIN
-        ? await this.#rewritten(block, internalQuery({ name: target, type: query.type }), MAX_MESSAGE_SIZE, depth + 1)
+        ? await this.#resolveWithRewrites(block, internalQuery({ name: target, type: query.type }), MAX_MESSAGE_SIZE, depth + 1)
         : this.#errorResponse(query, limit, Rcode.SERVFAIL);
     if (found.rcode !== Rcode.NOERROR && found.rcode !== Rcode.NXDOMAIN) return this.#errorResponse(query, limit, found.rcode);
     const answers = [...reply.answers, ...unpack(found.bytes).answers];

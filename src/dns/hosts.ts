@@ -54,8 +54,10 @@ export class Hosts {
     if (!isWithin(name, zones)) return undefined;
     const addresses = this.#names.addresses.get(name);
     if (addresses) {
-      const wanted = type === RecordType.A ? 4 : type === RecordType.AAAA ? 16 : 0;
-      return reply(addresses.filter((a) => a.length === wanted).map((address) => ({ type: wanted === 4 ? "A" : "AAAA", address })));
+      const addressLength = type === RecordType.A ? 4 : type === RecordType.AAAA ? 16 : 0;
+      return reply(
+        addresses.filter((a) => a.length === addressLength).map((address) => ({ type: addressLength === 4 ? "A" : "AAAA", address })),
+      );
     }
     // NXDOMAIN would need an SOA, which this plugin lacks.
     return isWithin(name, fallthrough) ? undefined : { rcode: Rcode.SERVFAIL, authoritative: false, answers: [] };

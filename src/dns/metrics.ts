@@ -59,7 +59,10 @@ export class Metrics {
     "Histogram of the time each request took.",
     exponentialBounds(0.00025, 2, 16),
   );
-  readonly #broken = this.#set.counter("coredns_proxy_healthcheck_failures_total", "Counter of the number of failed healthchecks.");
+  readonly #upstreamFailures = this.#set.counter(
+    "coredns_proxy_healthcheck_failures_total",
+    "Counter of the number of failed healthchecks.",
+  );
   readonly #rejects = this.#set.counter(
     "coredns_forward_max_concurrent_rejects_total",
     "Counter of the number of queries rejected because the concurrent queries were at maximum.",
@@ -99,7 +102,7 @@ export class Metrics {
     this.#upstream.observe(ms / 1000, { proxy_name: "forward", to });
   }
   upstreamFailed(to: string): void {
-    this.#broken.inc(1, { proxy_name: "forward", to });
+    this.#upstreamFailures.inc(1, { proxy_name: "forward", to });
   }
   rejected(): void {
     this.#rejects.inc();

@@ -20,11 +20,11 @@ export function parseResolvConf(text: string): UpstreamAddress[] {
 
 /** Parses a changing file, and returns the same array while it is unchanged. */
 export function reloadingResolvConf(text: (now: number) => string): (now: number) => readonly UpstreamAddress[] {
-  let seen: string | undefined;
+  let lastText: string | undefined;
   let servers: readonly UpstreamAddress[] = [];
   return (now) => {
     const found = text(now);
-    if (found !== seen) [seen, servers] = [found, parseResolvConf(found)];
+    if (found !== lastText) [lastText, servers] = [found, parseResolvConf(found)];
     return servers;
   };
 }

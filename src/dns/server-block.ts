@@ -26,13 +26,13 @@ export interface ServerBlock extends Pick<ServerConfig, "zones" | "log" | "rewri
 
 /** Merges fixed addresses and resolv.conf files into one list, which keeps its identity until a file changes. */
 function upstreamsOf({ to }: ForwardConfig, { servers }: BlockContext): (now: number) => readonly UpstreamAddress[] {
-  const fixed = to.map((one) => ("file" in one ? one : [one]));
+  const sources = to.map((source) => ("file" in source ? source : [source]));
   let parts: readonly (readonly UpstreamAddress[])[] = [];
-  let all: readonly UpstreamAddress[] = [];
+  let merged: readonly UpstreamAddress[] = [];
   return (now) => {
-    const next = fixed.map((one) => ("file" in one ? servers(one.file, now) : one));
-    if (next.length !== parts.length || next.some((part, i) => part !== parts[i])) [parts, all] = [next, next.flat()];
-    return all;
+    const next = sources.map((source) => ("file" in source ? servers(source.file, now) : source));
+    if (next.length !== parts.length || next.some((part, i) => part !== parts[i])) [parts, merged] = [next, next.flat()];
+    return merged;
   };
 }
 

@@ -216,7 +216,7 @@ class Writer {
     this.#data(data);
     putU16(scratch, length, this.at - length - 2);
     if (this.at <= this.#limit) return true;
-    for (const [known, at] of this.#names) if (at >= start) this.#names.delete(known);
+    for (const [suffix, at] of this.#names) if (at >= start) this.#names.delete(suffix);
     this.at = start;
     return false;
   }
@@ -274,9 +274,9 @@ class Writer {
 
   #name(name: string, compress = true): void {
     for (let rest = name; rest !== ""; ) {
-      const known = this.#names.get(rest);
-      if (known !== undefined && compress) return this.#u16(0xc000 | known);
-      if (known === undefined && this.at < 0x4000) this.#names.set(rest, this.at);
+      const pointer = this.#names.get(rest);
+      if (pointer !== undefined && compress) return this.#u16(0xc000 | pointer);
+      if (pointer === undefined && this.at < 0x4000) this.#names.set(rest, this.at);
       const dot = rest.indexOf(".");
       const label = dot < 0 ? rest : rest.slice(0, dot);
       scratch[this.at++] = label.length;

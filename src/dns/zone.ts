@@ -33,7 +33,7 @@ interface ServiceRecord {
   reverse: readonly string[];
 }
 
-type Found = { records: RecordSet[] } | "no such name";
+type LookupResult = { records: RecordSet[] } | "no such name";
 interface RecordSet {
   data: RecordData;
   /** Records about the target, for the additional section. */
@@ -149,13 +149,13 @@ export class Zone {
     }
     const found = this.#find(labels, type);
     if (found === "no such name") return { rcode: Rcode.NXDOMAIN, authoritative: true, answers: [], authorities: [this.#soa()] };
-    const wanted = found.records.filter((r) => type === RecordType.ANY || codeOf(r.data) === type);
-    if (wanted.length === 0) return { rcode: Rcode.NOERROR, authoritative: true, answers: [], authorities: [this.#soa()] };
-    const additionals = new Map(wanted.flatMap((r) => r.additionals ?? []).map((r) => [`${r.name} ${JSON.stringify(r.data)}`, r]));
+    const matching = found.records.filter((r) => type === RecordType.ANY || codeOf(r.data) === type);
+    if (matching.length === 0) return { rcode: Rcode.NOERROR, authoritative: true, answers: [], authorities: [this.#soa()] };
+    const additionals = new Map(matching.flatMap((r) => r.additionals ?? []).map((r) => [`${r.name} ${JSON.stringify(r.data)}`, r]));
     return {
       rcode: Rcode.NOERROR,
       authoritative: true,
-      answers: wanted.map((r) => ({ name, ttl: this.ttl, data: r.data })),
+      answers: matching.map((r) => ({ name, ttl: this.ttl, data: r.data })),
       additionals: [...additionals.values()],
     };
   }
@@ -196,7 +196,7 @@ export class Zone {
     return this.#services.get(`${labels[1]}/${labels[0]}`);
   }
 
-  #find(labels: readonly string[], type: number): Found {
+  #find(labels: readonly string[], type: number): LookupResult {
     const last = labels.at(-1);
     switch (labels.length) {
       case 0:
@@ -214,19 +214,19 @@ export class Zone {
     }
   }
 
-  #nameServer(): Found {
+  #nameServer(): LookupResult {
     const clusterDns = this.#services.get("kube-system/kube-dns");
     return { records: (clusterDns?.addresses ?? []).map((a) => ({ data: addressRecord(a) })) };
   }
 
-  #pod(label: string, namespace: string): Found {
+  #pod(label: string, namespace: string): LookupResult {
     const address = addressBytes(label.replaceAll("-", ".")) ?? addressBytes(label.replaceAll("-", ":"));
     if (!address || !this.#namespaces.has(namespace) || this.#pods === "disabled") return "no such name";
     if (this.#pods === "verified" && !this.#podAddresses.has(`${namespace}/${reverseKey(address)}`)) return "no such name";
     return { records: [{ data: addressRecord(address) }] };
   }
 
-  #service(labels: readonly string[], type: number): Found {
+  #service(labels: readonly string[], type: number): LookupResult {
     const service = this.#services.get(`${labels.at(-2)}/${labels.at(-3)}`);
     if (!service || service.externalName !== undefined) return "no such name";
     if (service.headless && service.endpoints.length === 0) return "no such name";

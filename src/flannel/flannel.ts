@@ -119,9 +119,9 @@ export class Flannel implements Component {
         await this.#runSession(session);
       } catch (error) {
         if (signal.aborted) break;
-        const why = (error as Error).message;
-        if (this.#notReadyReason !== why) this.#log.error("Failed to join the flannel network; will retry", error);
-        this.#notReadyReason = why;
+        const errorMessage = (error as Error).message;
+        if (this.#notReadyReason !== errorMessage) this.#log.error("Failed to join the flannel network; will retry", error);
+        this.#notReadyReason = errorMessage;
         await wait(this.#clock, RETRY_DELAY, signal);
       }
       session = undefined;
@@ -232,18 +232,18 @@ export class Flannel implements Component {
 
   /** Runs one sync, records its metrics, and logs each distinct error once. */
   async #syncPart(part: string, sync: () => Promise<string[]>): Promise<void> {
-    let why: string | undefined;
+    let errorMessage: string | undefined;
     try {
-      const done = await sync();
-      this.#changes.inc(done.length, { part });
-      if (done.length > 0) this.#log.info(`Updated kernel ${part}`, { changes: done.length });
-      for (const what of done) this.#log.info(what, {}, 1);
+      const changes = await sync();
+      this.#changes.inc(changes.length, { part });
+      if (changes.length > 0) this.#log.info(`Updated kernel ${part}`, { changes: changes.length });
+      for (const what of changes) this.#log.info(what, {}, 1);
     } catch (error) {
-      why = (error as Error).message;
+      errorMessage = (error as Error).message;
       this.#failures.inc(1, { part });
-      if (why !== this.#lastErrors.get(part)) this.#log.error(`Failed to sync kernel ${part}`, error);
+      if (errorMessage !== this.#lastErrors.get(part)) this.#log.error(`Failed to sync kernel ${part}`, error);
     }
-    if (why === undefined) this.#lastErrors.delete(part);
-    else this.#lastErrors.set(part, why);
+    if (errorMessage === undefined) this.#lastErrors.delete(part);
+    else this.#lastErrors.set(part, errorMessage);
   }
 }

@@ -67,18 +67,18 @@ export class Host {
 
   /** Subscribes to netlink route events. */
   routeEvents(): RouteEvents {
-    return this.#inside(() => new RouteEvents());
+    return this.#inNetns(() => new RouteEvents());
   }
 
   /** Changes whenever any nftables table does. */
-  readonly tablesGeneration = (): number | undefined => this.#inside(nftablesGeneration);
+  readonly tablesGeneration = (): number | undefined => this.#inNetns(nftablesGeneration);
 
   async #routes(): Promise<ListedRoute[]> {
     const [routes] = await this.ip.list<ListedRoute>("ip", ["route show table all"]);
     return routes!.rows;
   }
 
-  #inside<R>(visit: () => R): R {
+  #inNetns<R>(visit: () => R): R {
     return this.#netns === undefined ? visit() : inNamespace("net", this.#netns, visit);
   }
 }

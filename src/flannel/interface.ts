@@ -160,11 +160,11 @@ class Chooser {
  * @throws Error that lists the criteria and the available interfaces
  */
 export function chooseInterface(choice: InterfaceChoice, families: readonly Family[], state: HostNetworkState): ExternalInterface {
-  const { link, ...settled } = find(choice, new Chooser(families, state));
+  const { link, ...matchedAddresses } = find(choice, new Chooser(families, state));
   const external: ExternalInterface = { name: link.ifname, index: link.ifindex, mtu: link.mtu };
   for (const family of families) {
     const [local, advertised] = family === "IPv4" ? (["address", "publicIP"] as const) : (["addressV6", "publicIPv6"] as const);
-    const address = settled[local] ?? usableAddresses(link, family)[0];
+    const address = matchedAddresses[local] ?? usableAddresses(link, family)[0];
     if (address === undefined) throw new Error(`failed to find ${family} address for interface ${link.ifname}`);
     external[local] = address;
     external[advertised] = publicAddress(choice[advertised], family) ?? address;
@@ -181,15 +181,15 @@ function publicAddress(text: string | undefined, family: Family): string | undef
 
 function find(choice: InterfaceChoice, chooser: Chooser): Match {
   const { names = [], patterns = [], canReach, publicIP, publicIPv6 } = choice;
-  const tries = [
+  const attempts = [
     ...names.map((name) => () => chooser.byNameOrAddress(name)),
     ...patterns.map((text) => () => chooser.byPattern(text)),
     ...(canReach ? [() => chooser.byRoute(canReach)] : []),
   ];
   const advertised = publicIP || publicIPv6;
-  if (tries.length === 0) tries.push(() => (advertised ? chooser.byNameOrAddress(advertised) : chooser.byDefaultRoute()));
+  if (attempts.length === 0) attempts.push(() => (advertised ? chooser.byNameOrAddress(advertised) : chooser.byDefaultRoute()));
   const errors: string[] = [];
-  for (const attempt of tries) {
+  for (const attempt of attempts) {
     try {
       return attempt();
     } catch (error) {

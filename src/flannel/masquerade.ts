@@ -22,7 +22,7 @@ const multicast: Record<Family, string> = { IPv4: "224.0.0.0/4", IPv6: "ff00::/8
 const MARKED = "meta mark & 0x4000 == 0x4000";
 
 function chains(network: Network, subnet: Network, { masquerade, randomPorts }: TrafficOptions): NftBase["chains"] {
-  const [all, local] = [formatNetwork(network), formatNetwork(subnet)];
+  const [clusterCidr, nodeCidr] = [formatNetwork(network), formatNetwork(subnet)];
   const ip = network.family === "IPv4" ? "ip" : "ip6";
   const masqueradeRule = `masquerade${randomPorts ? " fully-random" : ""}`;
   return [
@@ -34,12 +34,12 @@ function chains(network: Network, subnet: Network, { masquerade, randomPorts }: 
             rules: [
               `${MARKED} return`,
               // This includes traffic between other hosts' pods, if those hosts are attached to this one's bridge.
-              `${ip} saddr ${all} ${ip} daddr ${all} return`,
+              `${ip} saddr ${clusterCidr} ${ip} daddr ${clusterCidr} return`,
               // A local pod sees the external client's address.
-              `${ip} saddr != ${all} ${ip} daddr ${local} return`,
-              `${ip} saddr ${all} ${ip} daddr != ${multicast[network.family]} ${masqueradeRule}`,
+              `${ip} saddr != ${clusterCidr} ${ip} daddr ${nodeCidr} return`,
+              `${ip} saddr ${clusterCidr} ${ip} daddr != ${multicast[network.family]} ${masqueradeRule}`,
               // Replies from another host's pod must return through this host.
-              `${ip} saddr != ${all} ${ip} daddr ${all} ${masqueradeRule}`,
+              `${ip} saddr != ${clusterCidr} ${ip} daddr ${clusterCidr} ${masqueradeRule}`,
             ],
           },
         ]

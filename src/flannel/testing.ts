@@ -131,7 +131,7 @@ export class TestNetwork implements AsyncDisposable {
     await this.router(`link delete h${host.n}`);
   }
 
-  /** Gives a host its interface, with the addresses that it had at first. */
+  /** Creates a host's interface, always with the same addresses. */
   async plug({ n, link, address, addressV6 }: TestHost): Promise<void> {
     const host = `${this.#name}-${n}`;
     await this.router(
@@ -150,7 +150,7 @@ export class TestNetwork implements AsyncDisposable {
   async #setUp(links: readonly number[]): Promise<void> {
     const router = this.#name;
     await this.#add(router);
-    await forward(router);
+    await enableForwarding(router);
     await batch(
       router,
       [...new Set(links)].flatMap((l) => [
@@ -166,7 +166,7 @@ export class TestNetwork implements AsyncDisposable {
       const [netns, pod] = [`${router}-${n}`, `${router}-${n}p`];
       await this.#add(netns);
       await this.#add(pod);
-      await forward(netns);
+      await enableForwarding(netns);
       await this.plug(host);
       await batch(netns, [
         `link add cni0 type veth peer name eth0 netns ${pod}`,
@@ -201,7 +201,7 @@ const batch = (netns: string, commands: readonly string[]) =>
   mustRun(["ip", "-n", netns, "-batch", "-"], { input: `${commands.join("\n")}\n` });
 
 /** Enables forwarding, and disables duplicate address detection so that addresses are usable at once. */
-const forward = (netns: string) => {
+const enableForwarding = (netns: string) => {
   const settings = {
     "ipv4/ip_forward": 1,
     "ipv6/conf/all/forwarding": 1,

@@ -88,22 +88,22 @@ export class WireGuard implements Backend {
     const networks = this.#tunnels.flatMap((tunnel) => tunnel.networks);
     const [listed] = await ip.list<ListedRoute>("ip", ["route show table all"]);
     // Without the device, packets for other hosts' pods must not follow the default route.
-    const guards = networks
+    const unreachableRoutes = networks
       .map(formatNetwork)
       .filter((cidr) => !listed!.rows.some(({ dst, metric }) => dst === cidr && metric === LAST_METRIC))
       .map((cidr) => `route replace unreachable ${cidr} metric ${LAST_METRIC} protocol ${PROTOCOL}`);
-    const done = await runCommands(ip, "ip", guards, errors);
+    const changes = await runCommands(ip, "ip", unreachableRoutes, errors);
     for (const tunnel of this.#tunnels) {
       const subnets = tunnel.networks.flatMap(({ family }) => subnetOf(this.#ownLease!, family) ?? []);
       const peers = others && this.#peers(tunnel, others, errors);
       try {
-        done.push(...(await tunnel.device.sync({ privateKey: this.#privateKey, port: tunnel.port, mtu: this.mtu, subnets, peers })));
+        changes.push(...(await tunnel.device.sync({ privateKey: this.#privateKey, port: tunnel.port, mtu: this.mtu, subnets, peers })));
       } catch (error) {
         // Continue, because the routes of a previous backend must still be deleted.
         errors.push((error as Error).message);
       }
     }
-    const [routes] = done.length > 0 ? await ip.list<ListedRoute>("ip", ["route show table all"]) : [listed];
+    const [routes] = changes.length > 0 ? await ip.list<ListedRoute>("ip", ["route show table all"]) : [listed];
     const desired = this.#tunnels.flatMap(({ device, networks }) =>
       networks.map((subnet) => ({ subnet, dev: device.name, onlink: false })),
     );
@@ -111,9 +111,9 @@ export class WireGuard implements Backend {
       ...desired.map(({ dev }) => dev),
       ...routes!.rows.flatMap(({ dev = "" }) => (CLEAR_TEXT_DEVICE.test(dev) ? [dev] : [])),
     ];
-    done.push(...(await runCommands(ip, "ip", routeChanges(desired, routes!.rows, { protocol: PROTOCOL, networks, devices }), errors)));
+    changes.push(...(await runCommands(ip, "ip", routeChanges(desired, routes!.rows, { protocol: PROTOCOL, networks, devices }), errors)));
     if (errors.length > 0) throw new Error(errors.join("; "));
-    return done;
+    return changes;
   }
 
   #peers(tunnel: Tunnel, leases: readonly Lease[], errors: string[]): WireGuardPeer[] {

@@ -44,13 +44,13 @@ export class FamilyTable {
   #baseline: string | undefined;
 
   constructor(family: Family, options: FamilyTableOptions) {
-    const of = (networks: readonly string[]) => networksOf(family, networks);
+    const inFamily = (networks: readonly string[]) => networksOf(family, networks);
     this.family = family;
     this.#options = {
       ...options,
-      podCidrs: of(options.podCidrs),
-      hostCidrs: of(options.hostCidrs ?? []),
-      ...(options.outgoing ? { outgoing: of(options.outgoing) } : {}),
+      podCidrs: inFamily(options.podCidrs),
+      hostCidrs: inFamily(options.hostCidrs ?? []),
+      ...(options.outgoing ? { outgoing: inFamily(options.outgoing) } : {}),
     };
     this.#needed = family === "IPv4" || this.#options.podCidrs.length > 0;
     const id = { family: familySyntax[family].ip, name: options.name };
@@ -141,9 +141,9 @@ export class FamilyTable {
    * Compares a listing with the baseline, which is the first listing after a change. If they differ, the next `apply`
    * recreates the table.
    */
-  matchesBaseline(found: string | undefined): boolean {
-    this.#baseline ??= found;
-    if (found !== undefined && found === this.#baseline) return true;
+  matchesBaseline(listing: string | undefined): boolean {
+    this.#baseline ??= listing;
+    if (listing !== undefined && listing === this.#baseline) return true;
     this.#invalidate();
     return false;
   }

@@ -52,8 +52,8 @@ export class LocalhostListeners {
     }
     const opening: Promise<void>[] = [];
     for (const [nodePort, port] of desired) {
-      const known = this.#listeners.get(nodePort);
-      if (known) known.port = port;
+      const existing = this.#listeners.get(nodePort);
+      if (existing) existing.port = port;
       else opening.push(this.#listen(port));
     }
     await Promise.all(opening);

@@ -5,7 +5,7 @@ import { contains, type Family, parseAddress, parseNetwork, widthOf } from "../a
 import { addressesOf, familySyntax, networksOf } from "./family.ts";
 
 const keywords = ["primary", "localhost", "all"];
-const everything: Record<Family, string> = { IPv4: "0.0.0.0/0", IPv6: "::/0" };
+const allAddresses: Record<Family, string> = { IPv4: "0.0.0.0/0", IPv6: "::/0" };
 export const localhost: Record<Family, string> = { IPv4: "127.0.0.1", IPv6: "::1" };
 
 /** Throws an Error for a value that is neither a CIDR nor a keyword. */
@@ -32,10 +32,10 @@ export function checkNodePortAddresses(list: readonly string[] | undefined, gate
  * @param nodeIPs The node's addresses, with each family's primary one first.
  */
 export function nodePortNetworks(list: readonly string[], family: Family, nodeIPs: readonly string[] = []): string[] {
-  const named = list.filter((entry) => keywords.includes(entry) || networksOf(family, [entry]).length > 0);
-  if (named.length === 0) return [everything[family]];
-  return named.flatMap((entry) => {
-    if (entry === "all") return [everything[family]];
+  const entries = list.filter((entry) => keywords.includes(entry) || networksOf(family, [entry]).length > 0);
+  if (entries.length === 0) return [allAddresses[family]];
+  return entries.flatMap((entry) => {
+    if (entry === "all") return [allAddresses[family]];
     if (entry === "localhost") return [family === "IPv4" ? familySyntax.IPv4.loopback : "::1/128"];
     if (entry !== "primary") return [entry];
     return addressesOf(family, nodeIPs)

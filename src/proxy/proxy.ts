@@ -112,11 +112,11 @@ export class KubeProxy implements Component, Status {
   #status: readonly HttpServer[] = [];
   readonly #dirty = new Set<string>();
   readonly #removeHandlers: (() => void)[] = [];
-  #changedAt: number[] = [];
+  #triggerTimes: number[] = [];
   readonly #syncLimit: TokenBucket;
   #timer: Timer | undefined;
   #resync: Timer | undefined;
-  #busy: Promise<void> | undefined;
+  #runningSync: Promise<void> | undefined;
   #syncCount = 0;
   #notReadyReason: string | undefined = "waiting for the Service and endpoint caches to sync";
   #failures = 0;
@@ -146,8 +146,8 @@ export class KubeProxy implements Component, Status {
     this.#events = new EventRecorder(transport, { component: "kube-proxy", host: nodeName, clock: this.#clock, log: this.#log });
     this.#healthChecks = new HealthChecks({
       isHealthy: () => this.notReady() === undefined,
-      failed: (service, port, why) => {
-        const message = `node ${nodeName} failed to start healthcheck "${keyOf(service)}" on port ${port}: ${why}`;
+      failed: (service, port, reason) => {
+        const message = `node ${nodeName} failed to start healthcheck "${keyOf(service)}" on port ${port}: ${reason}`;
         this.#log.warn(message);
         this.#events.event(referenceTo(service, services), "Warning", "FailedToStartServiceHealthcheck", message);
       },
@@ -235,7 +235,7 @@ export class KubeProxy implements Component, Status {
     this.#conflictTimer?.cancel();
     for (const remove of this.#removeHandlers) remove();
     if (this.#options.informers === undefined) await this.#informers.stop();
-    await this.#busy;
+    await this.#runningSync;
     for (const listeners of this.#listeners.values()) await listeners.sync([]);
     await Promise.all([this.#healthChecks.stop(), this.#events.stop(), ...this.#status.map((server) => server.stop())]);
   }
@@ -253,9 +253,9 @@ export class KubeProxy implements Component, Status {
   }
 
   #networksChanged(): void {
-    const added = this.#informers.for(serviceCidrs).lister.list();
-    const all = [...(this.#options.serviceCidrs ?? []), ...added.flatMap((c) => c.spec?.cidrs ?? [])];
-    for (const table of this.#tables) table.setNetworks({ serviceCidrs: all, routed: this.#routed });
+    const cidrObjects = this.#informers.for(serviceCidrs).lister.list();
+    const cidrs = [...(this.#options.serviceCidrs ?? []), ...cidrObjects.flatMap((c) => c.spec?.cidrs ?? [])];
+    for (const table of this.#tables) table.setNetworks({ serviceCidrs: cidrs, routed: this.#routed });
     const { nodeportAddresses: listed } = this.#options;
     if (listed.length > 0)
       for (const table of this.#tables) table.setNodePortNetworks(nodePortNetworks(listed, table.family, this.#localNode.addresses));
@@ -279,7 +279,7 @@ export class KubeProxy implements Component, Status {
   #sliceChanged(slice: discoveryV1.EndpointSlice, before?: discoveryV1.EndpointSlice): void {
     this.metrics.endpointsChanged();
     const time = Date.parse(slice.metadata.annotations?.[TRIGGER_TIME] ?? "");
-    if (!Number.isNaN(time) && this.#started) this.#changedAt.push(time);
+    if (!Number.isNaN(time) && this.#started) this.#triggerTimes.push(time);
     for (const key of new Set([serviceOf(slice), before && serviceOf(before)])) if (key) this.#markDirty(key);
   }
 
@@ -291,14 +291,14 @@ export class KubeProxy implements Component, Status {
 
   /** Schedules a sync, subject to the rate limit and to the backoff after failures. */
   #schedule(): void {
-    if (this.#timer || this.#busy || this.#stopped) return;
+    if (this.#timer || this.#runningSync || this.#stopped) return;
     const backoff = this.#failures === 0 ? 0 : backoffDelay(retryBackoff, this.#failures);
     // Use monotonic time, so that setting the clock back does not delay the sync.
     const delay = Math.max(backoff, this.#syncLimit.delay(this.#clock.elapsed()) || DEBOUNCE);
     this.#timer = this.#clock.after(delay, () => {
       this.#timer = undefined;
       // The running sync schedules the next one when it ends.
-      if (this.#busy) return;
+      if (this.#runningSync) return;
       void this.#run();
     });
   }
@@ -307,9 +307,9 @@ export class KubeProxy implements Component, Status {
   async #run(): Promise<void> {
     this.#syncLimit.reserve(this.#clock.elapsed());
     this.#syncCount++;
-    this.#busy = this.#syncAndReport();
-    await this.#busy;
-    this.#busy = undefined;
+    this.#runningSync = this.#syncAndReport();
+    await this.#runningSync;
+    this.#runningSync = undefined;
     if (this.#dirty.size > 0 || this.#networksDirty || this.#failures > 0) this.#schedule();
   }
 
@@ -327,8 +327,8 @@ export class KubeProxy implements Component, Status {
   }
 
   async #syncProxyRules(): Promise<void> {
-    const began = this.#clock.now();
-    const changed = this.#changedAt.splice(0);
+    const startedAt = this.#clock.now();
+    const triggerTimes = this.#triggerTimes.splice(0);
     this.#compile();
     let changes = 0;
     // Apply each family separately, so that IPv4 works on a kernel without IPv6.
@@ -336,12 +336,12 @@ export class KubeProxy implements Component, Status {
     await this.#syncListeners();
     if (changes > 0) this.#scheduleBaseline();
     const now = this.#clock.now();
-    this.metrics.synced(now - began, now, changed);
-    if (changes > 0) this.#log.info("Synced nftables rules", { changes, ms: now - began }, 3);
+    this.metrics.synced(now - startedAt, now, triggerTimes);
+    if (changes > 0) this.#log.info("Synced nftables rules", { changes, ms: now - startedAt }, 3);
     for (const table of this.#tables) {
       const udp = table.takeUdpChanges();
       if (udp.length === 0) continue;
-      this.metrics.conntrackDeleted(await cleanStaleEntries(this.#conntrack, table.family, udpFrontends(udp), localAddress()));
+      this.metrics.conntrackDeleted(await cleanStaleEntries(this.#conntrack, table.family, udpFrontends(udp), localAddressMatcher()));
     }
   }
 
@@ -402,7 +402,7 @@ export class KubeProxy implements Component, Status {
 
   #poll(): void {
     this.#pollRoutes();
-    if (this.#started && !this.#busy) this.#pollTables();
+    if (this.#started && !this.#runningSync) this.#pollTables();
     this.#pollTimer = this.#clock.after(POLL_PERIOD, () => this.#poll());
   }
 
@@ -445,7 +445,7 @@ export class KubeProxy implements Component, Status {
   async resync(): Promise<void> {
     this.#healthChecks.retry();
     if (this.#listeners.size > 0) await this.#syncListeners();
-    await this.#busy;
+    await this.#runningSync;
     const before = this.#syncCount;
     const generation = this.#nft.generation();
     if (generation !== undefined && generation === this.#checkedGeneration) return;
@@ -454,7 +454,7 @@ export class KubeProxy implements Component, Status {
       const found = await Promise.all(tables.map((t) => t.list(this.#nft)));
       if (this.#stopped) return;
       // A sync ran meanwhile, so the listing may be stale.
-      if (this.#syncCount !== before) return await this.#busy;
+      if (this.#syncCount !== before) return await this.#runningSync;
       if (tables.filter((t, i) => !t.matchesBaseline(found[i])).length === 0) {
         this.#checkedGeneration = generation;
         return;
@@ -473,7 +473,7 @@ export class KubeProxy implements Component, Status {
   }
 }
 
-function localAddress(): (ip: string) => boolean {
+function localAddressMatcher(): (ip: string) => boolean {
   const localAddresses = new Set(Object.values(networkInterfaces()).flatMap((list) => (list ?? []).map((a) => a.address)));
   return (ip) => localAddresses.has(ip);
 }

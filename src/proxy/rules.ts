@@ -108,9 +108,9 @@ function addPort(piece: Piece, p: ServicePort, { family, hasPods, hostCidrs = []
   };
   /** Sends a client to its previous endpoint, or picks one if its affinity has expired. */
   const affinityRules = (endpoints: readonly Endpoint[]): string[] => {
-    const known = endpoints.map((e) => `${proto} saddr @${affinitySet(e)} goto ${endpointChain(e)}`);
-    if (endpoints.length === 1) return [...known, `goto ${endpointChain(endpoints[0]!)}`];
-    return [...known, pick(endpoints, "vmap", (e) => `goto ${endpointChain(e)}`)];
+    const affinityChecks = endpoints.map((e) => `${proto} saddr @${affinitySet(e)} goto ${endpointChain(e)}`);
+    if (endpoints.length === 1) return [...affinityChecks, `goto ${endpointChain(endpoints[0]!)}`];
+    return [...affinityChecks, pick(endpoints, "vmap", (e) => `goto ${endpointChain(e)}`)];
   };
   const balance = p.affinity === undefined ? dnatRules : affinityRules;
   const addSlots = (map: string, key: readonly (string | number)[], slots: readonly Endpoint[]) =>
@@ -177,8 +177,8 @@ function addPort(piece: Piece, p: ServicePort, { family, hasPods, hostCidrs = []
     else {
       if (p.cluster.length > 0) {
         // externalTrafficPolicy Local does not apply to traffic from pods or from this node.
-        const noHost = hostCidrs.map((cidr) => `${proto} saddr != ${cidr} `).join("");
-        if (hasPods) rules.push(`${proto} saddr @pod-networks ${noHost}goto ${clusterChain}`);
+        const excludeHosts = hostCidrs.map((cidr) => `${proto} saddr != ${cidr} `).join("");
+        if (hasPods) rules.push(`${proto} saddr @pod-networks ${excludeHosts}goto ${clusterChain}`);
         rules.push("fib saddr type local jump mark-for-masquerade", `fib saddr type local goto ${clusterChain}`);
       }
       if (p.local.length > 0) rules.push(`goto ${localChain}`);

@@ -84,17 +84,17 @@ function candidates(
   return [...found.values()].sort((a, b) => (a.ip === b.ip ? a.port - b.port : a.ip < b.ip ? -1 : 1));
 }
 
-function usable(all: readonly Candidate[], choose = (ready: readonly Candidate[]) => ready): Endpoint[] {
+function usableEndpoints(all: readonly Candidate[], filterReady = (ready: readonly Candidate[]) => ready): Endpoint[] {
   const ready = all.filter((e) => e.ready);
-  const chosen = ready.length > 0 ? choose(ready) : all.filter((e) => e.lastResort);
-  return chosen.map(({ ip, port, local }) => ({ ip, port, local }));
+  const selected = ready.length > 0 ? filterReady(ready) : all.filter((e) => e.lastResort);
+  return selected.map(({ ip, port, local }) => ({ ip, port, local }));
 }
 
 /** The loadBalancerSourceRanges of one family. Empty allows all. */
 function sourceRangesOf(
   { loadBalancerSourceRanges = [] }: coreV1.ServiceSpec,
   family: Family,
-  balancers: string[],
+  loadBalancerIPs: string[],
   localNode: LocalNode,
 ): string[] {
   const networks = loadBalancerSourceRanges.map((text) => parseNetwork(text.trim())).filter((n) => n.family === family);
@@ -103,7 +103,7 @@ function sourceRangesOf(
     .flatMap((text) => parseAddress(text) ?? [])
     .some((a) => networks.some((n) => contains(n, a)));
   // A node that holds a load balancer IP connects to it from that IP.
-  return [...new Set([...networks.map(formatNetwork), ...(isNodeAllowed ? balancers : [])])];
+  return [...new Set([...networks.map(formatNetwork), ...(isNodeAllowed ? loadBalancerIPs : [])])];
 }
 
 /** Returns no ports if the Service has no cluster IP of this family. */
@@ -118,8 +118,8 @@ export function servicePorts(
   const { spec, metadata, status } = service;
   const clusterIPs = addressesOf(family, clusterIPsOf(spec));
   if (clusterIPs.length === 0) return [];
-  const balancers = (status?.loadBalancer?.ingress ?? []).filter((i) => (i.ipMode ?? "VIP") === "VIP").map((i) => i.ip ?? "");
-  const loadBalancerVIPs = [...new Set(addressesOf(family, balancers))];
+  const loadBalancerIPs = (status?.loadBalancer?.ingress ?? []).filter((i) => (i.ipMode ?? "VIP") === "VIP").map((i) => i.ip ?? "");
+  const loadBalancerVIPs = [...new Set(addressesOf(family, loadBalancerIPs))];
   const externalIPs = [...new Set(addressesOf(family, spec.externalIPs ?? []))].filter((ip) => !loadBalancerVIPs.includes(ip));
   const sticky = spec.sessionAffinity === "ClientIP";
   return (spec.ports ?? []).map((p) => {
@@ -140,8 +140,8 @@ export function servicePorts(
       loadBalancing: loadBalancingOf(service, defaultLoadBalancing),
       internalLocal: spec.internalTrafficPolicy === "Local",
       externalLocal: spec.externalTrafficPolicy === "Local",
-      cluster: usable(all, (ready) => filterByHints(ready, localNode)),
-      local: usable(all.filter((e) => e.local)),
+      cluster: usableEndpoints(all, (ready) => filterByHints(ready, localNode)),
+      local: usableEndpoints(all.filter((e) => e.local)),
     };
   });
 }

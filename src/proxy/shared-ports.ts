@@ -18,7 +18,7 @@ export class SharedPorts {
   readonly #claims: Pick<PortClaims, "claim">;
   readonly #onConflict: (key: string, message: string) => void;
   /** The desired claims, by Service key. */
-  readonly #wanted = new Map<string, PortClaim[]>();
+  readonly #desired = new Map<string, PortClaim[]>();
   /** Descriptions of the claims that other clusters have, by the key of the Service. */
   #refused = new Map<string, string[]>();
   /** True at first, to drop the claims of Services that were deleted while the proxy was down. */
@@ -32,10 +32,10 @@ export class SharedPorts {
 
   set(key: string, service: coreV1.Service | undefined): void {
     const desired = claimsOf(service);
-    if (JSON.stringify(desired) === JSON.stringify(this.#wanted.get(key) ?? [])) return;
+    if (JSON.stringify(desired) === JSON.stringify(this.#desired.get(key) ?? [])) return;
     this.#changed = true;
-    if (desired.length > 0) this.#wanted.set(key, desired);
-    else this.#wanted.delete(key);
+    if (desired.length > 0) this.#desired.set(key, desired);
+    else this.#desired.delete(key);
   }
 
   /** The keys of the Services that wait for a port. */
@@ -46,11 +46,11 @@ export class SharedPorts {
   /** Claims the Services' ports, and retries rejected claims. Returns the Services whose rules may have to change. */
   settle(): string[] {
     if (!this.#changed && this.#refused.size === 0) return [];
-    const owners = this.#claims.claim("services", [...this.#wanted.values()].flat());
+    const owners = this.#claims.claim("services", [...this.#desired.values()].flat());
     const before = this.#refused;
     this.#changed = false;
     this.#refused = new Map();
-    for (const [key, desired] of this.#wanted) {
+    for (const [key, desired] of this.#desired) {
       const refused = desired.filter((claim) => owners.has(claim));
       if (refused.length > 0) this.#refused.set(key, refused.map(describeClaim));
       for (const claim of refused.filter((c) => !before.get(key)?.includes(describeClaim(c)))) {

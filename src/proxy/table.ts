@@ -82,14 +82,14 @@ export function proxyBase(options: TableOptions): NftBase {
   const { ip, address, loopback, noMasquerade, unreachable } = familySyntax[family];
   const onLoopback = localhostNodePorts && family === "IPv4";
   const pods = withoutOverlaps(family, podCidrs);
-  const translated = `{ ${outgoing.join(", ")} }`;
+  const masqueradedCidrs = `{ ${outgoing.join(", ")} }`;
   const endpointKey = `${ip} daddr . meta l4proto . th dport . numgen random mod`;
   const endpointMaps = {
     endpoints: `{ typeof ${endpointKey} 2 : ${ip} daddr . th dport; }`,
     "nodeport-endpoints": `{ typeof meta l4proto . th dport . numgen random mod 2 : ${ip} daddr . th dport; }`,
   };
-  const limited = limitsNodePorts ? `${ip} daddr @nodeport-networks ` : "";
-  const nodePorts = `fib daddr type local ${limited}${onLoopback ? "" : `${ip} daddr != ${loopback} `}meta l4proto . th dport vmap`;
+  const nodePortMatch = limitsNodePorts ? `${ip} daddr @nodeport-networks ` : "";
+  const nodePorts = `fib daddr type local ${nodePortMatch}${onLoopback ? "" : `${ip} daddr != ${loopback} `}meta l4proto . th dport vmap`;
   return {
     sets: {
       "cluster-ips": `{ type ${address}; }`,
@@ -138,7 +138,7 @@ export function proxyBase(options: TableOptions): NftBase {
           `ct status dnat ${ip} saddr . ${ip} daddr @hairpins masquerade fully-random`,
           // The CNI plugin leaves the masquerading of pod egress to the proxy.
           ...(outgoing.length > 0
-            ? [`${ip} saddr ${translated} ${ip} daddr != @pod-networks ${ip} daddr != ${noMasquerade} masquerade fully-random`]
+            ? [`${ip} saddr ${masqueradedCidrs} ${ip} daddr != @pod-networks ${ip} daddr != ${noMasquerade} masquerade fully-random`]
             : []),
         ],
       },

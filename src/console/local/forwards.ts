@@ -21,9 +21,9 @@ export function parseForwardRequest(text: string): ForwardRequest {
 
 /** Returns the bound port. Falls back to a free port only if the user did not choose one. */
 async function listen(server: Server, { port, localPort }: ForwardRequest): Promise<number> {
-  const on = (wanted: number) => once(server.listen(wanted, "127.0.0.1"), "listening");
-  await on(localPort ?? defaultLocalPort(port)).catch(({ code }: NodeJS.ErrnoException) => {
-    if (localPort === undefined) return on(0);
+  const listenOn = (candidate: number) => once(server.listen(candidate, "127.0.0.1"), "listening");
+  await listenOn(localPort ?? defaultLocalPort(port)).catch(({ code }: NodeJS.ErrnoException) => {
+    if (localPort === undefined) return listenOn(0);
     throw new Error(`Cannot listen on 127.0.0.1:${localPort} (${code}). Choose another local port.`);
   });
   return (server.address() as AddressInfo).port;

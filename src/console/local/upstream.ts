@@ -16,11 +16,11 @@ export function upstreamOf(config: RestConfig): Upstream {
   const { origin, pathname } = new URL(config.server);
   const { ca, cert, key, tokenFile, token, username, password = "", impersonate } = config;
   const tls = { ca, cert, key, serverName: config.tlsServerName, insecureSkipVerify: config.insecureSkipTlsVerify };
-  return ({ method = "GET", url, headers: given }, overrides) => {
+  return ({ method = "GET", url, headers: requestHeaders }, overrides) => {
     const bearer = tokenFile ? readFileSync(tokenFile, "utf8").trim() : token;
     const basic = username === undefined ? undefined : `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`;
     const all = {
-      ...Object.fromEntries(forwardedHeaders.map((name) => [name, given[name]])),
+      ...Object.fromEntries(forwardedHeaders.map((name) => [name, requestHeaders[name]])),
       ...overrides,
       "user-agent": "kubun-console",
       authorization: bearer ? `Bearer ${bearer}` : basic,

@@ -48,8 +48,8 @@ function prefetch(option: Directive): CacheConfig["prefetch"] {
 export function cache(directive: Directive, zones: readonly string[]): CacheConfig {
   const [first] = directive.args;
   const maxTtl = /^\d+$/.test(first ?? "") ? numberOf(first, directive, [1, DAY]) : undefined;
-  const only = zonesOr(directive.args.slice(maxTtl === undefined ? 0 : 1), zones, directive);
-  if (only !== zones && only.join() !== zones.join())
+  const cachedZones = zonesOr(directive.args.slice(maxTtl === undefined ? 0 : 1), zones, directive);
+  if (cachedZones !== zones && cachedZones.join() !== zones.join())
     throw directiveError(directive, "zone arguments are not supported: put the directive in a server block for those zones");
   let config: CacheConfig = {
     success: { ttl: maxTtl ?? 3600, min: 5, capacity: 9984, except: [] },

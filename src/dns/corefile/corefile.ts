@@ -39,17 +39,17 @@ const classes: readonly AnswerClass[] = ["all", "success", "denial", "error"];
 
 function log(directive: Directive): LogConfig {
   if (directive.args.some((a) => a.includes("{"))) throw directiveError(directive, "custom log formats are not supported");
-  let found: AnswerClass[] = [];
+  let logClasses: AnswerClass[] = [];
   eachOption(directive, {
     class: (option) => {
       for (const name of option.args) {
-        const known = classes.find((c) => c === name);
-        if (!known) throw directiveError(option, `${JSON.stringify(name)} is not one of ${classes.join(", ")}`);
-        found = [...found, known];
+        const answerClass = classes.find((c) => c === name);
+        if (!answerClass) throw directiveError(option, `${JSON.stringify(name)} is not one of ${classes.join(", ")}`);
+        logClasses = [...logClasses, answerClass];
       }
     },
   });
-  return { zones: zonesOr(directive.args, [""], directive), classes: found.length > 0 ? found : ["all"] };
+  return { zones: zonesOr(directive.args, [""], directive), classes: logClasses.length > 0 ? logClasses : ["all"] };
 }
 
 function kubernetes(
@@ -166,13 +166,13 @@ export function readCorefile(text: string, context: CorefileContext): Corefile {
   const blocks = parseServerBlocks(text, context);
   if (blocks.length === 0) throw new ConfigError(1, "has no server block");
   const servers = blocks.map((block) => server(block, context, note));
-  const taken = new Map<string, number>();
+  const lineByZone = new Map<string, number>();
   servers.forEach(({ zones, kubernetes }, i) => {
     const { line } = blocks[i]!;
     for (const zone of zones) {
-      if (taken.has(zone))
-        throw new ConfigError(line, `the server block on line ${taken.get(zone)} already serves the zone ${zone || "."}`);
-      taken.set(zone, line);
+      if (lineByZone.has(zone))
+        throw new ConfigError(line, `the server block on line ${lineByZone.get(zone)} already serves the zone ${zone || "."}`);
+      lineByZone.set(zone, line);
     }
     const first = servers.find((s) => s.kubernetes)?.kubernetes;
     const { ttl, pods } = kubernetes ?? {};

@@ -14,10 +14,10 @@ const VARIABLE = /\{(?:\$(\w+)|%(\w+)%)\}/g;
 
 /** Throws a ConfigError on an unterminated quoted string. */
 export function tokenize(text: string, env: Readonly<Record<string, string | undefined>>, file?: string): Token[] {
-  const found: Token[] = [];
+  const tokens: Token[] = [];
   let line = 1;
   const add = (text: string, at: number) =>
-    found.push({ text: text.replace(VARIABLE, (_, a, b) => env[a ?? b] ?? ""), line: at, ...(file ? { file } : {}) });
+    tokens.push({ text: text.replace(VARIABLE, (_, a, b) => env[a ?? b] ?? ""), line: at, ...(file ? { file } : {}) });
   for (let i = 0; i < text.length; ) {
     const c = text[i]!;
     if (c === "\n") {
@@ -37,10 +37,10 @@ export function tokenize(text: string, env: Readonly<Record<string, string | und
       i++;
       add(word, startLine);
     } else {
-      const startLine = i;
+      const start = i;
       while (i < text.length && !/\s/.test(text[i]!)) i++;
-      add(text.slice(startLine, i), line);
+      add(text.slice(start, i), line);
     }
   }
-  return found;
+  return tokens;
 }

@@ -32,8 +32,8 @@ class Parser {
   readonly #depth: number;
   #at = 0;
 
-  constructor(all: readonly Token[], sources: Sources, snippets = new Map<string, Directive[]>(), depth = 0) {
-    this.#tokens = all;
+  constructor(tokens: readonly Token[], sources: Sources, snippets = new Map<string, Directive[]>(), depth = 0) {
+    this.#tokens = tokens;
     this.#sources = sources;
     this.#snippets = snippets;
     this.#depth = depth;

@@ -59,8 +59,8 @@ export function durationOf(text: string | undefined, at: Directive): number {
 /** Throws a ConfigError for arguments that are too many, or too few. */
 export function checkArgCount({ args }: Directive, at: Directive, min: number, max = min): void {
   if (args.length >= min && args.length <= max) return;
-  const wanted = min === max ? (max === 0 ? "no" : String(max)) : `${min} to ${max === Number.POSITIVE_INFINITY ? "any" : max}`;
-  throw directiveError(at, `takes ${wanted} argument${max === 1 ? "" : "s"}, not ${args.length}`);
+  const expected = min === max ? (max === 0 ? "no" : String(max)) : `${min} to ${max === Number.POSITIVE_INFINITY ? "any" : max}`;
+  throw directiveError(at, `takes ${expected} argument${max === 1 ? "" : "s"}, not ${args.length}`);
 }
 
 /** Calls each option's handler in `table`. Throws a ConfigError on an unknown option. */

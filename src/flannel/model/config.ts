@@ -152,13 +152,13 @@ function subnetRange(fields: Fields, { family, prefix, defaultLen }: FamilyRules
   const width = widthOf(family);
   const network = fields.network(name("Network"), family);
   if (!network) return fail(`please define a correct ${name("Network")} parameter in the flannel config`);
-  const last = (len: number) => network.base + (1n << BigInt(width - network.prefix)) - (1n << BigInt(width - len));
+  const lastSubnet = (len: number) => network.base + (1n << BigInt(width - network.prefix)) - (1n << BigInt(width - len));
   if (from === "nodes")
     return {
       network,
       subnetLen: Math.max(network.prefix, defaultLen),
       subnetMin: network.base,
-      subnetMax: last(Math.max(network.prefix, defaultLen)),
+      subnetMax: lastSubnet(Math.max(network.prefix, defaultLen)),
     };
 
   // A subnet needs addresses for the tunnel and the bridge. The network needs four subnets, because the first is not used.
@@ -189,7 +189,7 @@ function subnetRange(fields: Fields, { family, prefix, defaultLen }: FamilyRules
   };
   // Skip the first subnet, whose device would get the network's own address.
   const subnetMin = bound("SubnetMin", network.base + size);
-  const subnetMax = bound("SubnetMax", last(subnetLen));
+  const subnetMax = bound("SubnetMax", lastSubnet(subnetLen));
   if (subnetMin > subnetMax)
     fail(
       `no subnet is left: ${name("SubnetMin")} ${formatAddress({ family, value: subnetMin })} comes after ${name("SubnetMax")} ${formatAddress({ family, value: subnetMax })}`,
@@ -242,9 +242,9 @@ function backend(config: Fields): BackendConfig {
   const fields = new Fields(value, "Backend");
   const given = fields.text("Type", "");
   const type = given.toLowerCase();
-  const choice = `set Backend.Type to ${Object.keys(backends)
+  const hint = `set Backend.Type to ${Object.keys(backends)
     .join(", ")
     .replace(/, ([^,]*)$/, " or $1")}, on all hosts`;
-  if (type === "") fail(`Backend has no Type: ${choice}`);
-  return isBackendType(type) ? backends[type](fields) : fail(`unknown backend type: ${given}: ${choice}`);
+  if (type === "") fail(`Backend has no Type: ${hint}`);
+  return isBackendType(type) ? backends[type](fields) : fail(`unknown backend type: ${given}: ${hint}`);
 }

@@ -42,9 +42,9 @@ export function decodeAttributes(text: string): Decoded {
   const publicIPv6 = publicAddress(fields.publicipv6, "IPv6");
   if (!publicIP && !publicIPv6) return { problem: "it has no public IP address" };
   const host = publicIP ? { publicIP } : {};
-  const written = fields.backendtype ?? "";
-  const backendType = typeof written === "string" ? decodeBackendType(written) : undefined;
-  if (!backendType) return { ...host, problem: `its backend is ${JSON.stringify(written)}, which is not supported` };
+  const storedType = fields.backendtype ?? "";
+  const backendType = typeof storedType === "string" ? decodeBackendType(storedType) : undefined;
+  if (!backendType) return { ...host, problem: `its backend is ${JSON.stringify(storedType)}, which is not supported` };
   const attributes: LeaseAttributes = {
     backendType,
     ...host,

@@ -36,12 +36,13 @@ export function chooseSubnet<T extends StoredLease>(
   random: () => number,
 ): Choice<T> {
   // A crash during an earlier acquisition may have left a second lease.
-  const all = table.filter((held) => held.publicIP === publicIP);
-  const own = all.find((held) => previous?.ipv4 && sameNetwork(held.ipv4, previous.ipv4)) ?? all[0];
-  if (own) return { take: isSubnetConfigCompat(config, own) && !table.some((held) => precedes(held, own)) ? "own" : "away", held: own };
+  const ownLeases = table.filter((lease) => lease.publicIP === publicIP);
+  const own = ownLeases.find((lease) => previous?.ipv4 && sameNetwork(lease.ipv4, previous.ipv4)) ?? ownLeases[0];
+  if (own) return { take: isSubnetConfigCompat(config, own) && !table.some((lease) => precedes(lease, own)) ? "own" : "away", held: own };
   if (previous?.ipv4) {
-    const before = { ...previous, ipv4: previous.ipv4 };
-    if (isSubnetConfigCompat(config, before) && !table.some((held) => collide(held, before))) return { take: "new", subnets: before };
+    const previousSubnets = { ...previous, ipv4: previous.ipv4 };
+    if (isSubnetConfigCompat(config, previousSubnets) && !table.some((lease) => collide(lease, previousSubnets)))
+      return { take: "new", subnets: previousSubnets };
   }
   const pick = (range: SubnetRange, taken: (Network | undefined)[]): Network => {
     const free = freeSubnets(range, taken, CANDIDATES);
@@ -49,12 +50,12 @@ export function chooseSubnet<T extends StoredLease>(
     return { family: range.network.family, base: free[Math.floor(random() * free.length)]!, prefix: range.subnetLen };
   };
   // Subnets must not contain the hosts' public IPs.
-  const hosts = [publicIP, ...table.map((held) => held.publicIP)].map((ip) => (ip ? parseNetwork(`${ip}/32`) : undefined));
-  const ipv4 = pick(config.ipv4!, [...table.map((held) => held.ipv4), ...hosts]);
+  const hosts = [publicIP, ...table.map((lease) => lease.publicIP)].map((ip) => (ip ? parseNetwork(`${ip}/32`) : undefined));
+  const ipv4 = pick(config.ipv4!, [...table.map((lease) => lease.ipv4), ...hosts]);
   if (!config.ipv6) return { take: "new", subnets: { ipv4 } };
   const ipv6 = pick(
     config.ipv6,
-    table.map((held) => held.ipv6),
+    table.map((lease) => lease.ipv6),
   );
   return { take: "new", subnets: { ipv4, ipv6 } };
 }
@@ -62,11 +63,11 @@ export function chooseSubnet<T extends StoredLease>(
 export const sameNetwork = (a: Network, b: Network) => a.base === b.base && a.prefix === b.prefix;
 
 /**
- * Whether `held` overlaps `other` and is older. etcd's keys prevent identical leases, but not overlaps in only one
+ * Whether `lease` overlaps `other` and is older. etcd's keys prevent identical leases, but not overlaps in only one
  * family or between different lengths.
  */
-export const precedes = (held: StoredLease, other: StoredLease): boolean =>
-  held.createRevision < other.createRevision && collide(held, other);
+export const precedes = (lease: StoredLease, other: StoredLease): boolean =>
+  lease.createRevision < other.createRevision && collide(lease, other);
 
 /** Whether two leases share an address, of either family. */
 export const collide = (a: SubnetPair, b: SubnetPair): boolean =>

@@ -90,12 +90,12 @@ export class EtcdSubnetManager implements SubnetManager {
         }
         const { ipv4, ipv6 } = choice.take === "own" ? choice.held : choice.subnets;
         const subnets: SubnetPair = { ipv4, ...(ipv6 ? { ipv6 } : {}) };
-        const taken = await this.#registry.putSubnet(subnets, attributes, choice.take === "own" ? choice.held : undefined);
+        const acquired = await this.#registry.putSubnet(subnets, attributes, choice.take === "own" ? choice.held : undefined);
         // Another host won the race. The next list includes its lease.
-        if (!taken) continue;
+        if (!acquired) continue;
         this.#previous = subnets;
         this.#leasedTo = publicIP;
-        return { ...subnets, attributes, ...(taken.ttl ? { expires: this.#clock.now() + taken.ttl * 1000 } : {}) };
+        return { ...subnets, attributes, ...(acquired.ttl ? { expires: this.#clock.now() + acquired.ttl * 1000 } : {}) };
       }
     });
   }

@@ -8,9 +8,9 @@ export interface SubnetPair {
   ipv6?: Network;
 }
 
-const written = (network: Network) => formatNetwork(network).replace("/", "-");
+const keyPart = (network: Network) => formatNetwork(network).replace("/", "-");
 
-export const subnetKey = ({ ipv4, ipv6 }: SubnetPair): string => written(ipv4) + (ipv6 ? `&${written(ipv6)}` : "");
+export const subnetKey = ({ ipv4, ipv6 }: SubnetPair): string => keyPart(ipv4) + (ipv6 ? `&${keyPart(ipv6)}` : "");
 
 /** Returns undefined if the name is not a subnet key. */
 export function parseSubnetKey(name: string): SubnetPair | undefined {

@@ -77,12 +77,12 @@ export class NodeSubnetManager implements SubnetManager {
       try {
         return storedAttributesOf(await resource(transport, nodes).get(nodeName), this.#names);
       } catch (error) {
-        throw isNotFound(error) ? new RetryableError(this.#unregistered()) : error;
+        throw isNotFound(error) ? new RetryableError(this.#nodeNotFoundMessage()) : error;
       }
     });
   }
 
-  #unregistered(): string {
+  #nodeNotFoundMessage(): string {
     return `node ${JSON.stringify(this.#options.nodeName)} not found: wait for its kubelet to register it, or correct NODE_NAME`;
   }
 
@@ -120,7 +120,7 @@ export class NodeSubnetManager implements SubnetManager {
         found.reject(error);
       }
     };
-    const reportUnregistered = () => reportMissing(this.#unregistered());
+    const reportUnregistered = () => reportMissing(this.#nodeNotFoundMessage());
     informer.on({ add: check, update: (_, node) => check(node), delete: reportUnregistered });
     void informer.synced.then(() => informer.lister.size === 0 && reportUnregistered());
     signal.throwIfAborted();
@@ -144,9 +144,9 @@ export class NodeSubnetManager implements SubnetManager {
   ): Promise<void> {
     const { transport, nodeName } = this.#options;
     await this.#retrier.until(`annotating node ${nodeName}`, signal, async () => {
-      const present = node();
-      if (!present) return;
-      const annotations = missingAnnotations(present, this.#names, attributes);
+      const current = node();
+      if (!current) return;
+      const annotations = missingAnnotations(current, this.#names, attributes);
       if (Object.keys(annotations).length === 0 && !condition) return;
       const patch = { metadata: { annotations }, ...(condition ? { status: { conditions: [condition] } } : {}) };
       // Flannel's role allows patching only nodes/status, which also accepts annotations.
@@ -163,18 +163,18 @@ export class NodeSubnetManager implements SubnetManager {
     const ended = Promise.withResolvers<void>();
     const end = () => ended.resolve();
 
-    let due = false;
+    let isPublishScheduled = false;
     const publish = () => {
-      if (due || !informer.hasSynced) return;
-      due = true;
+      if (isPublishScheduled || !informer.hasSynced) return;
+      isPublishScheduled = true;
       // Batch the many changes of a relist into one callback.
       queueMicrotask(() => {
-        due = false;
+        isPublishScheduled = false;
         if (!signal.aborted) changed(table.leases());
       });
     };
 
-    let announced: string | undefined;
+    let conditionSetForUid: string | undefined;
     let patching = Promise.resolve();
     const syncOwnNode = (node: coreV1.Node) => {
       try {
@@ -186,11 +186,16 @@ export class NodeSubnetManager implements SubnetManager {
       } catch (error) {
         return ended.reject(error);
       }
-      const fresh = setNodeNetworkUnavailable && announced !== node.metadata.uid;
-      announced = node.metadata.uid;
+      const needsCondition = setNodeNetworkUnavailable && conditionSetForUid !== node.metadata.uid;
+      conditionSetForUid = node.metadata.uid;
       patching = patching
         .then(() =>
-          this.#patchNode(() => informer.lister.get(nodeName), ownLease.attributes, signal, fresh ? this.#available() : undefined),
+          this.#patchNode(
+            () => informer.lister.get(nodeName),
+            ownLease.attributes,
+            signal,
+            needsCondition ? this.#networkAvailableCondition() : undefined,
+          ),
         )
         .catch((error) => (signal.aborted ? undefined : ended.reject(error)));
     };
@@ -210,7 +215,7 @@ export class NodeSubnetManager implements SubnetManager {
     }
   }
 
-  #available(): coreV1.NodeCondition {
+  #networkAvailableCondition(): coreV1.NodeCondition {
     const now = timestamp(this.#clock.now());
     return {
       type: "NetworkUnavailable",

@@ -7,12 +7,12 @@ export async function findNodeName(transport: ApiTransport, env: Record<string, 
   if (env.NODE_NAME) return env.NODE_NAME;
   const { POD_NAME: name, POD_NAMESPACE: namespace } = env;
   if (!name || !namespace) throw new Error("env variables POD_NAME and POD_NAMESPACE must be set, or NODE_NAME to this host's node");
-  const where = `'${namespace}/${name}'`;
+  const podKey = `'${namespace}/${name}'`;
   const pod = await resource(transport, pods, namespace)
     .get(name)
     .catch((error: Error) => {
-      throw new Error(`error retrieving pod spec for ${where}: ${error.message}`, { cause: error });
+      throw new Error(`error retrieving pod spec for ${podKey}: ${error.message}`, { cause: error });
     });
-  if (!pod.spec.nodeName) throw new Error(`node name not present in pod spec ${where}`);
+  if (!pod.spec.nodeName) throw new Error(`node name not present in pod spec ${podKey}`);
   return pod.spec.nodeName;
 }

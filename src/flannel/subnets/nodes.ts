@@ -28,20 +28,20 @@ export interface AnnotationNames {
 export function annotationNames(prefix = nodeLeaseOptions.annotationPrefix.fallback): AnnotationNames {
   const slashes = prefix.split("/").length - 1;
   if (slashes > 1) throw new RangeError("subnet/kube: prefix can contain at most single slash");
-  const whole = slashes === 0 ? `${prefix}/` : /[/-]$/.test(prefix) ? prefix : `${prefix}-`;
-  if (!/^(?:[a-z0-9_-]+\.)+[a-z0-9_-]+\/(?:[a-z0-9_-]+-)?$/.test(whole))
+  const fullPrefix = slashes === 0 ? `${prefix}/` : /[/-]$/.test(prefix) ? prefix : `${prefix}-`;
+  if (!/^(?:[a-z0-9_-]+\.)+[a-z0-9_-]+\/(?:[a-z0-9_-]+-)?$/.test(fullPrefix))
     throw new RangeError("subnet/kube: prefix must be in a format: fqdn/[0-9a-z-_]*");
   return {
-    managed: `${whole}kube-subnet-manager`,
-    backendType: `${whole}backend-type`,
-    backendData: `${whole}backend-data`,
-    backendV6Data: `${whole}backend-v6-data`,
-    publicIP: `${whole}public-ip`,
-    publicIPv6: `${whole}public-ipv6`,
-    nodePublicIP: `${whole}node-public-ip`,
-    nodePublicIPv6: `${whole}node-public-ipv6`,
-    publicIPOverwrite: `${whole}public-ip-overwrite`,
-    publicIPv6Overwrite: `${whole}public-ipv6-overwrite`,
+    managed: `${fullPrefix}kube-subnet-manager`,
+    backendType: `${fullPrefix}backend-type`,
+    backendData: `${fullPrefix}backend-data`,
+    backendV6Data: `${fullPrefix}backend-v6-data`,
+    publicIP: `${fullPrefix}public-ip`,
+    publicIPv6: `${fullPrefix}public-ipv6`,
+    nodePublicIP: `${fullPrefix}node-public-ip`,
+    nodePublicIPv6: `${fullPrefix}node-public-ipv6`,
+    publicIPOverwrite: `${fullPrefix}public-ip-overwrite`,
+    publicIPv6Overwrite: `${fullPrefix}public-ipv6-overwrite`,
   };
 }
 
@@ -55,12 +55,15 @@ function podNetworks(node: coreV1.Node, config: NetworkConfig): NodeSubnets {
   const cidrs = podCIDRs?.length ? podCIDRs : podCIDR ? [podCIDR] : [];
   if (cidrs.length > 2) throw new Error(`node ${nameOf(node)} pod cidrs should be IPv4/IPv6 only or dualstack`);
   const networks = cidrs.map(parseNetwork);
-  const of = (family: Family) => networks.find((n) => n.family === family);
-  return { ...pick("ipv4", config.enableIPv4, of("IPv4")), ...pick("ipv6", config.enableIPv6, of("IPv6")) };
+  const networkOf = (family: Family) => networks.find((n) => n.family === family);
+  return {
+    ...subnetIfEnabled("ipv4", config.enableIPv4, networkOf("IPv4")),
+    ...subnetIfEnabled("ipv6", config.enableIPv6, networkOf("IPv6")),
+  };
 }
 
-const pick = (name: "ipv4" | "ipv6", wanted: boolean, network: Network | undefined): NodeSubnets =>
-  wanted && network ? { [name]: network } : {};
+const subnetIfEnabled = (name: "ipv4" | "ipv6", isEnabled: boolean, network: Network | undefined): NodeSubnets =>
+  isEnabled && network ? { [name]: network } : {};
 
 /** Returns the node's subnets, or a message if they are not assigned yet. Throws if they do not fit the configuration. */
 export function ownSubnets(node: coreV1.Node, config: NetworkConfig): NodeSubnets | string {
@@ -124,19 +127,19 @@ function parseBackendData(name: "backendData" | "backendV6Data", text: string | 
 
 /** The annotations that are missing from the node or outdated. */
 export function missingAnnotations(node: coreV1.Node, names: AnnotationNames, attributes: LeaseAttributes): Record<string, string> {
-  const present = node.metadata.annotations ?? {};
+  const current = node.metadata.annotations ?? {};
   const { backendType, backendData, backendV6Data, publicIP, publicIPv6 } = attributes;
-  const wanted: Record<string, string> = { [names.managed]: "true", [names.backendType]: encodeBackendType(backendType) };
+  const desired: Record<string, string> = { [names.managed]: "true", [names.backendType]: encodeBackendType(backendType) };
   // Upstream expects the IPv4 annotations for every backend except vxlan, even if they are empty.
   if (backendType !== "vxlan" || backendData != null) {
-    wanted[names.backendData] = JSON.stringify(backendData ?? null);
-    wanted[names.publicIP] = present[names.publicIPOverwrite] || (publicIP ?? "0.0.0.0");
+    desired[names.backendData] = JSON.stringify(backendData ?? null);
+    desired[names.publicIP] = current[names.publicIPOverwrite] || (publicIP ?? "0.0.0.0");
   }
   if (publicIPv6 && (backendType !== "vxlan" || backendV6Data != null)) {
-    wanted[names.backendV6Data] = JSON.stringify(backendV6Data ?? null);
-    wanted[names.publicIPv6] = present[names.publicIPv6Overwrite] || publicIPv6;
+    desired[names.backendV6Data] = JSON.stringify(backendV6Data ?? null);
+    desired[names.publicIPv6] = current[names.publicIPv6Overwrite] || publicIPv6;
   }
-  return Object.fromEntries(Object.entries(wanted).filter(([name, value]) => present[name] !== value));
+  return Object.fromEntries(Object.entries(desired).filter(([name, value]) => current[name] !== value));
 }
 
 /** The node's previous backend data, and the public IPs that an administrator set. Invalid values are ignored. */
@@ -144,12 +147,17 @@ export function storedAttributesOf(node: coreV1.Node, names: AnnotationNames): P
   const annotations = node.metadata.annotations ?? {};
   const publicIP = publicAddress(annotations[names.nodePublicIP], "IPv4");
   const publicIPv6 = publicAddress(annotations[names.nodePublicIPv6], "IPv6");
-  const before = (name: "backendData" | "backendV6Data") => {
+  const previousData = (name: "backendData" | "backendV6Data") => {
     try {
       return parseBackendData(name, annotations[names[name]]);
     } catch {
       return {}; // The backend will overwrite it.
     }
   };
-  return { ...(publicIP ? { publicIP } : {}), ...(publicIPv6 ? { publicIPv6 } : {}), ...before("backendData"), ...before("backendV6Data") };
+  return {
+    ...(publicIP ? { publicIP } : {}),
+    ...(publicIPv6 ? { publicIPv6 } : {}),
+    ...previousData("backendData"),
+    ...previousData("backendV6Data"),
+  };
 }

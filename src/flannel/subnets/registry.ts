@@ -17,17 +17,17 @@ const bytes = (text: string) => new TextEncoder().encode(text);
 export class SubnetRegistry {
   readonly configKey: string;
   readonly #store: StoreClient;
-  readonly #subnets: string;
+  readonly #subnetsPrefix: string;
   /** The keys of all subnets. */
-  readonly #all: { key: Uint8Array; end: Uint8Array };
+  readonly #subnetRange: { key: Uint8Array; end: Uint8Array };
 
   constructor(store: StoreClient, prefix: string) {
     this.#store = store;
     this.configKey = posix.join(prefix, "config");
-    this.#subnets = posix.join(prefix, "subnets/");
-    const end = bytes(this.#subnets);
+    this.#subnetsPrefix = posix.join(prefix, "subnets/");
+    const end = bytes(this.#subnetsPrefix);
     end[end.length - 1]!++;
-    this.#all = { key: bytes(this.#subnets), end };
+    this.#subnetRange = { key: bytes(this.#subnetsPrefix), end };
   }
 
   /** Returns undefined if the key does not exist. Throws NetworkConfigError. */
@@ -44,7 +44,7 @@ export class SubnetRegistry {
   }
 
   async list(): Promise<{ rows: Row[]; revision: number }> {
-    const { kvs, revision } = await this.#store.range(this.#all.key, { end: this.#all.end });
+    const { kvs, revision } = await this.#store.range(this.#subnetRange.key, { end: this.#subnetRange.end });
     return { rows: this.#rows(kvs), revision };
   }
 
@@ -53,11 +53,11 @@ export class SubnetRegistry {
   }
 
   #nameOf(kv: KeyValue): string {
-    return new TextDecoder().decode(kv.key).slice(this.#subnets.length);
+    return new TextDecoder().decode(kv.key).slice(this.#subnetsPrefix.length);
   }
 
   #key(subnets: SubnetPair): Uint8Array {
-    return bytes(this.#subnets + subnetKey(subnets));
+    return bytes(this.#subnetsPrefix + subnetKey(subnets));
   }
 
   /**
@@ -71,12 +71,12 @@ export class SubnetRegistry {
     const put: Op = { type: "put", key, value: bytes(encodeAttributes(attributes)), ...(lease ? { lease: lease.id } : {}) };
     const { succeeded, results, revision } = await this.#store.txn(
       [{ key, target: "modRevision", op: "=", value: before?.modRevision ?? 0 }],
-      [put, { type: "range", ...this.#all }],
+      [put, { type: "range", ...this.#subnetRange }],
     );
-    const [, all] = results;
+    const [, rangeResult] = results;
     // The range ran in the same transaction, so all other leases in it are older.
     const created: StoredLease = { ...subnets, createRevision: revision };
-    const collides = !before && all?.type === "range" && this.#rows(all.kvs).some((row) => precedes(row, created));
+    const collides = !before && rangeResult?.type === "range" && this.#rows(rangeResult.kvs).some((row) => precedes(row, created));
     if (collides) await this.remove(subnets, revision);
     if (succeeded && !collides) return lease ? { ttl: lease.ttl } : {};
     if (lease) await this.#store.leaseRevoke(lease.id);
@@ -97,8 +97,8 @@ export class SubnetRegistry {
   /** Watches the subnet keys after `revision`. */
   watch(revision: number, onEvents: (events: [name: string, event: WatchEvent][]) => void, closed: WatchHandler["closed"]): Watch {
     return this.#store.watch(
-      this.#all.key,
-      { end: this.#all.end, startRevision: revision + 1 },
+      this.#subnetRange.key,
+      { end: this.#subnetRange.end, startRevision: revision + 1 },
       { events: (events) => onEvents(events.map((event) => [this.#nameOf(event.kv), event])), closed },
     );
   }

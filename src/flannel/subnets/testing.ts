@@ -14,17 +14,17 @@ export const remove = (store: StoreClient, key: string) => store.txn([], [{ type
 
 export const PREFIX = "/coreos.com/network";
 
-/** Keys below subnets/ with what they hold. */
+/** Returns the keys below subnets/, and their values. */
 export async function subnets(store: StoreClient, prefix = PREFIX): Promise<Record<string, string>> {
   const { kvs } = await store.range(bytes(`${prefix}/subnets/`), { end: bytes(`${prefix}/subnets0`) });
   const text = (b: Uint8Array) => new TextDecoder().decode(b);
   return Object.fromEntries(kvs.map((kv) => [text(kv.key).slice(`${prefix}/subnets/`.length), text(kv.value)]));
 }
 
-/** The n-th host, as its backend host-gw describes it. */
+/** The lease attributes of the n-th host, which uses host-gw. */
 export const host = (n: number): LeaseAttributes => ({ backendType: "host-gw", publicIP: `192.0.${n >> 8}.${n & 255}` });
 
-/** The lease attributes of a host-gw host. */
+/** The same attributes as stored in etcd. */
 export const leaseOfHost = (n: number) => `{"PublicIP":"${host(n).publicIP}","PublicIPv6":null,"BackendType":"host-gw"}`;
 
 /** Wraps a store so that calls are reordered, and some requests or responses are lost. */

@@ -16,10 +16,10 @@ export function inTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, "
     if (total < transport + minHeader) return undefined;
     const headerLength = transport + (protocol === TCP ? (v.getUint8(at + transport + 12) >> 4) * 4 : 8);
     if (headerLength < transport + minHeader || headerLength > total) return undefined;
-    const inner = at + transport;
-    const plain = protocol === TCP ? (v.getUint8(inner + 13) & ~(FIN_PSH | 0x40)) === 0x10 : has(L.OFFLOAD_DATAGRAMS);
-    const measured = protocol === TCP || (v.getUint16(inner + 6) !== 0 && v.getUint16(inner + 4) === total - transport);
-    const open = total > headerLength && plain && measured;
+    const transportAt = at + transport;
+    const isCoalescable = protocol === TCP ? (v.getUint8(transportAt + 13) & ~(FIN_PSH | 0x40)) === 0x10 : has(L.OFFLOAD_DATAGRAMS);
+    const isWellFormed = protocol === TCP || (v.getUint16(transportAt + 6) !== 0 && v.getUint16(transportAt + 4) === total - transport);
+    const open = total > headerLength && isCoalescable && isWellFormed;
     return {
       at,
       transport,
@@ -32,13 +32,13 @@ export function inTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, "
       checked: false,
     };
   }
-  const same = (a: number, b: number, length: number) => Buffer.compare(u8.subarray(a, a + length), u8.subarray(b, b + length)) === 0;
+  const bytesEqual = (a: number, b: number, length: number) => Buffer.compare(u8.subarray(a, a + length), u8.subarray(b, b + length)) === 0;
   const sameFlow = (a: Flow, b: Flow) =>
     isV6(a.at) === isV6(b.at) &&
     a.protocol === b.protocol &&
-    (isV6(a.at) ? same(a.at + 8, b.at + 8, 32) : same(a.at + 12, b.at + 12, 8)) &&
-    same(a.at + a.transport, b.at + b.transport, 4);
-  const intact = (f: Flow) => {
+    (isV6(a.at) ? bytesEqual(a.at + 8, b.at + 8, 32) : bytesEqual(a.at + 12, b.at + 12, 8)) &&
+    bytesEqual(a.at + a.transport, b.at + b.transport, 4);
+  const hasValidChecksum = (f: Flow) => {
     const length = f.headerLength + f.size - f.transport;
     return checksum(pseudo(f.at, f.protocol, length), words(f.at + f.transport, length)) === 0;
   };
@@ -48,7 +48,7 @@ export function inTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, "
     if (a.headerLength !== b.headerLength || b.size > a.size || a.parts === 64 || a.headerLength + a.payload + b.size > 65_535)
       return false;
     if (isV6(a.at)) {
-      if (!same(a.at, b.at, 4) || v.getUint8(a.at + 7) !== v.getUint8(b.at + 7)) return false;
+      if (!bytesEqual(a.at, b.at, 4) || v.getUint8(a.at + 7) !== v.getUint8(b.at + 7)) return false;
     } else {
       if ([1, 6, 8].some((i) => v.getUint8(a.at + i) !== v.getUint8(b.at + i))) return false;
       if (v.getUint8(a.at + 6) === 0 && ((v.getUint16(a.at + 4) + a.parts) & 0xffff) !== v.getUint16(b.at + 4)) return false;
@@ -58,16 +58,16 @@ export function inTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, "
     const flags = (v.getUint8(x + 13) ^ v.getUint8(y + 13)) & ~FIN_PSH;
     return (
       (v.getUint32(x + 4) + a.payload) >>> 0 === v.getUint32(y + 4) &&
-      same(x + 8, y + 8, 5) &&
+      bytesEqual(x + 8, y + 8, 5) &&
       flags === 0 &&
-      same(x + 14, y + 14, 2) &&
-      same(x + 20, y + 20, a.headerLength - a.transport - 20)
+      bytesEqual(x + 14, y + 14, 2) &&
+      bytesEqual(x + 20, y + 20, a.headerLength - a.transport - 20)
     );
   }
 
   function coalesce(at: number, total: number): void {
     const flow = has(L.OFFLOAD_HEADER) ? flowOf(at, total) : undefined;
-    const ends = (f: Flow, size: number) => size < f.size || (f.protocol === TCP && (v.getUint8(at + f.transport + 13) & FIN) !== 0);
+    const endsFlow = (f: Flow, size: number) => size < f.size || (f.protocol === TCP && (v.getUint8(at + f.transport + 13) & FIN) !== 0);
     const found =
       flow &&
       device
@@ -76,20 +76,20 @@ export function inTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, "
         .findLast((w) => w.flow?.open && sameFlow(w.flow, flow));
     if (flow && found?.flow) {
       const before = found.flow;
-      before.checked ||= flow.open && intact(before);
+      before.checked ||= flow.open && hasValidChecksum(before);
       before.open = before.checked;
-      if (flow.open && before.open && continues(before, flow) && intact(flow)) {
+      if (flow.open && before.open && continues(before, flow) && hasValidChecksum(flow)) {
         found.iovecs.push([at + flow.headerLength, flow.size]);
         before.payload += flow.size;
         before.parts++;
         const flags = before.at + before.transport + 13;
         if (flow.protocol === TCP) v.setUint8(flags, v.getUint8(flags) | (v.getUint8(at + flow.transport + 13) & FIN_PSH));
-        before.open = !ends(before, flow.size);
+        before.open = !endsFlow(before, flow.size);
         return;
       }
       before.open = false;
     }
-    if (flow?.open) flow.open = !ends(flow, flow.size);
+    if (flow?.open) flow.open = !endsFlow(flow, flow.size);
     device.writes().push({ iovecs: [[at, total]], ...(flow ? { flow } : {}) });
   }
 
@@ -122,7 +122,10 @@ export function inTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, "
     const hop = route(at, 12, 8);
     if (hop < 0) return drop(L.UNKNOWN_SOURCE);
     const host = nameOf(hop);
-    if (!same(host, name, 2) || !(v.getUint16(host, true) === 2 ? same(host + 4, name + 4, 4) : same(host + 8, name + 8, 16)))
+    if (
+      !bytesEqual(host, name, 2) ||
+      !(v.getUint16(host, true) === 2 ? bytesEqual(host + 4, name + 4, 4) : bytesEqual(host + 8, name + 8, 16))
+    )
       return drop(L.FOREIGN_SOURCE);
     const isLocal = isV6(at)
       ? [0, 8].every((i) => (v.getBigUint64(at + 24 + i) & v.getBigUint64(L.OWN6_MASK + i, true)) === v.getBigUint64(L.OWN6 + i, true))
@@ -149,8 +152,8 @@ export function inTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, "
         count(L.AREA_IN, L.DROPPED + L.TRUNCATED, 1);
         continue;
       }
-      const joined = u32(message + L.MESSAGE_CONTROL_LENGTH) > 0 && u32(control + 8) === 17 && u32(control + 12) === 104;
-      const size = joined ? u32(control + 16) : length;
+      const isGro = u32(message + L.MESSAGE_CONTROL_LENGTH) > 0 && u32(control + 8) === 17 && u32(control + 12) === 104;
+      const size = isGro ? u32(control + 16) : length;
       const name = L.AREA_IN + L.NAMES + i * L.HOP_BYTES;
       let from = 0;
       do {

@@ -19,8 +19,8 @@ export interface Kernel {
 
 let compiled: WebAssembly.Module | undefined;
 
-const best = (): WebAssembly.Module => (compiled ??= firstSupported(builds));
+const compiledModule = (): WebAssembly.Module => (compiled ??= firstSupported(builds));
 
-export function loadKernel(memory: WebAssembly.Memory, module = best()): Kernel {
+export function loadKernel(memory: WebAssembly.Memory, module = compiledModule()): Kernel {
   return new WebAssembly.Instance(module, { env: { memory } }).exports as unknown as Kernel;
 }

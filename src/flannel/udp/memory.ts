@@ -43,14 +43,14 @@ export class OverlayMemory {
       this.#view.setUint32(L.DEVICE4, Number(device?.value ?? 0n), true);
       return;
     }
-    const halves = (at: number, value: bigint, littleEndian: boolean) => {
+    const setUint128 = (at: number, value: bigint, littleEndian: boolean) => {
       this.#view.setBigUint64(at, u64(value >> 64n), littleEndian);
       this.#view.setBigUint64(at + 8, u64(value), littleEndian);
     };
-    halves(L.OWN6, base, true);
-    halves(L.OWN6_MASK, mask, true);
+    setUint128(L.OWN6, base, true);
+    setUint128(L.OWN6_MASK, mask, true);
     // This address is stored in network byte order.
-    halves(L.DEVICE6, device?.value ?? 0n, false);
+    setUint128(L.DEVICE6, device?.value ?? 0n, false);
   }
 
   /**
@@ -71,19 +71,19 @@ export class OverlayMemory {
     const ranges4 = toRanges("IPv4", networks);
     const ranges6 = toRanges("IPv6", networks);
     let end = L.TABLE_HEADER;
-    const take = (bytes: number) => {
+    const allocate = (bytes: number) => {
       const at = end;
       end += Math.ceil(bytes / 16) * 16;
       return at;
     };
     const buckets = toBuckets(ranges4);
     const at = {
-      starts4: take(ranges4.length * 4),
-      hops4: take(ranges4.length * 4),
-      starts6: take(ranges6.length * 16),
-      hops6: take(ranges6.length * 4),
-      hops: take(hops.length * L.HOP_BYTES),
-      buckets4: take(buckets.found.length * 4),
+      starts4: allocate(ranges4.length * 4),
+      hops4: allocate(ranges4.length * 4),
+      starts6: allocate(ranges6.length * 16),
+      hops6: allocate(ranges6.length * 4),
+      hops: allocate(hops.length * L.HOP_BYTES),
+      buckets4: allocate(buckets.found.length * 4),
     };
     if (end > L.TABLE_BYTES) throw new Error(`${networks.length} subnets exceed the limit of the udp backend`);
     const table = this.#spareTable;

@@ -11,9 +11,9 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
   let messages: { hop: number; bytes: number; datagrams: [at: number, length: number][] }[] = [];
   let datagrams = 0;
   /** Whether unsent packets occupy the memory into which the next GSO packet would be segmented. */
-  let stacked = false;
+  let segmentAreaInUse = false;
   let started = false;
-  let rest: { at: number; end: number; done: number; headers: Uint8Array; transport: number; size: number; hop: number } | undefined;
+  let pendingGso: { at: number; end: number; done: number; headers: Uint8Array; transport: number; size: number; hop: number } | undefined;
   const segmentArea = L.AREA_OUT + L.ARENA;
 
   function datagram(hop: number, at: number, length: number): void {
@@ -30,14 +30,14 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
   }
 
   /** Whether the last message is held back for datagrams that can be read immediately. */
-  let kept = false;
+  let isLastHeldBack = false;
 
   function buildMessages(again: boolean): number {
     const last = messages.at(-1);
     const sizes = last?.datagrams.map(([, length]) => length) ?? [];
-    const short = sizes.length < 64 && sizes.at(-1) === sizes[0] && (last?.bytes ?? 0) <= L.KEPT_MAX;
-    kept = (again || rest !== undefined) && last !== undefined && has(L.OFFLOAD_SEGMENT) && short;
-    const sent = kept ? messages.slice(0, -1) : messages;
+    const canGrow = sizes.length < 64 && sizes.at(-1) === sizes[0] && (last?.bytes ?? 0) <= L.KEPT_MAX;
+    isLastHeldBack = (again || pendingGso !== undefined) && last !== undefined && has(L.OFFLOAD_SEGMENT) && canGrow;
+    const sent = isLastHeldBack ? messages.slice(0, -1) : messages;
     let iovec = L.AREA_OUT + L.SEND_IOVECS;
     for (const [i, { hop, datagrams: all }] of sent.entries()) {
       const message = L.AREA_OUT + L.MESSAGES + i * L.MESSAGE_BYTES;
@@ -81,47 +81,47 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
   }
 
   function segmentPacket(): void {
-    if (!rest) return;
-    const { headers, transport, size, hop, end } = rest;
+    if (!pendingGso) return;
+    const { headers, transport, size, hop, end } = pendingGso;
     const headerLength = headers.length;
     const udp = headerLength === transport + 8;
     let at = segmentArea;
-    while (rest.at < end && at + headerLength + 16 <= rest.at && datagrams < L.OUT_MAX) {
-      const length = Math.min(size, end - rest.at);
-      const inner = at + transport;
-      u8.copyWithin(at + headerLength, rest.at, rest.at + length);
+    while (pendingGso.at < end && at + headerLength + 16 <= pendingGso.at && datagrams < L.OUT_MAX) {
+      const length = Math.min(size, end - pendingGso.at);
+      const transportAt = at + transport;
+      u8.copyWithin(at + headerLength, pendingGso.at, pendingGso.at + length);
       u8.set(headers, at);
       if (isV6(at)) v.setUint16(at + 4, headerLength - 40 + length);
       else {
         v.setUint16(at + 2, headerLength + length);
-        v.setUint16(at + 4, v.getUint16(at + 4) + rest.done / size);
+        v.setUint16(at + 4, v.getUint16(at + 4) + pendingGso.done / size);
         v.setUint16(at + 10, 0);
         v.setUint16(at + 10, checksum(words(at, transport)));
       }
-      if (udp) v.setUint16(inner + 4, 8 + length);
+      if (udp) v.setUint16(transportAt + 4, 8 + length);
       else {
-        v.setUint32(inner + 4, v.getUint32(inner + 4) + rest.done);
-        const last = rest.at + length === end;
-        v.setUint8(inner + 13, v.getUint8(inner + 13) & ~(last ? 0 : FIN_PSH) & ~(rest.done > 0 ? CWR : 0));
+        v.setUint32(transportAt + 4, v.getUint32(transportAt + 4) + pendingGso.done);
+        const last = pendingGso.at + length === end;
+        v.setUint8(transportAt + 13, v.getUint8(transportAt + 13) & ~(last ? 0 : FIN_PSH) & ~(pendingGso.done > 0 ? CWR : 0));
       }
-      v.setUint16(inner + (udp ? 6 : 16), 0);
+      v.setUint16(transportAt + (udp ? 6 : 16), 0);
       const check = checksum(
         pseudo(at, udp ? UDP : TCP, headerLength - transport + length),
-        words(inner, headerLength - transport + length),
+        words(transportAt, headerLength - transport + length),
       );
-      v.setUint16(inner + (udp ? 6 : 16), udp && check === 0 ? 0xffff : check);
+      v.setUint16(transportAt + (udp ? 6 : 16), udp && check === 0 ? 0xffff : check);
       datagram(hop, at, headerLength + length);
-      rest.at += length;
-      rest.done += length;
+      pendingGso.at += length;
+      pendingGso.done += length;
       at += headerLength + length;
     }
-    if (rest.at === end) rest = undefined;
+    if (pendingGso.at === end) pendingGso = undefined;
   }
 
   function takeOut(at: number, length: number): number {
     if (!started) {
       device.begin();
-      stacked = false;
+      segmentAreaInUse = false;
       started = true;
     }
     const virtio = has(L.OFFLOAD_HEADER);
@@ -146,7 +146,7 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
     decrementTtl(packet);
     if (segment) {
       const { transport, headerLength, size } = segment;
-      rest = {
+      pendingGso = {
         at: packet + headerLength,
         end: packet + total,
         done: 0,
@@ -155,7 +155,7 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
         size,
         hop,
       };
-      if (!stacked) segmentPacket();
+      if (!segmentAreaInUse) segmentPacket();
       return 0;
     }
     if (virtio && (v.getUint8(at) & 1) !== 0) {
@@ -164,12 +164,12 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
       v.setUint16(packet + start + offset, checksum(words(packet + start, total - start)) || 0xffff);
     }
     datagram(hop, packet, total);
-    stacked = true;
+    segmentAreaInUse = true;
     return datagrams < L.OUT_MAX ? again : 0;
   }
 
   /** Moves the last message out of the read buffer. */
-  function keep(): void {
+  function holdBackLast(): void {
     const last = messages.at(-1)!;
     let to = L.AREA_OUT + L.KEPT;
     for (const datagram of last.datagrams) {
@@ -185,12 +185,12 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
     takeOut,
     messagesOut: (again) => buildMessages(again !== 0),
     moreOut() {
-      if (kept) keep();
+      if (isLastHeldBack) holdBackLast();
       else {
         messages = [];
         datagrams = 0;
       }
-      if (rest) {
+      if (pendingGso) {
         segmentPacket();
         return L.MORE_MESSAGES;
       }

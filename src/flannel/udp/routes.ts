@@ -19,27 +19,27 @@ export function toRanges(family: Family, networks: readonly HopNetwork[]): Range
     .filter(({ network }) => network.family === family)
     .sort((a, b) => (a.network.base < b.network.base ? -1 : a.network.base > b.network.base ? 1 : a.network.prefix - b.network.prefix));
   const ranges: Range[] = [];
-  const from = (start: bigint, hop: number) => {
+  const startRange = (start: bigint, hop: number) => {
     const last = ranges.at(-1);
     // Drop an empty range.
     if (last?.start === start) ranges.pop();
     if (ranges.at(-1)?.hop !== hop) ranges.push({ start, hop });
   };
-  from(0n, -1);
+  startRange(0n, -1);
   /** The stack of enclosing networks, innermost last. */
   const enclosing: { end: bigint; hop: number }[] = [];
-  const leave = (until: bigint) => {
+  const closeNetworks = (until: bigint) => {
     while (enclosing.length > 0 && enclosing.at(-1)!.end <= until) {
       const { end } = enclosing.pop()!;
-      from(end, enclosing.at(-1)?.hop ?? -1);
+      startRange(end, enclosing.at(-1)?.hop ?? -1);
     }
   };
   for (const { network, hop } of sorted) {
-    leave(network.base);
+    closeNetworks(network.base);
     enclosing.push({ end: network.base + sizeOf(network), hop });
-    from(network.base, hop);
+    startRange(network.base, hop);
   }
-  leave(1n << BigInt(widthOf(family)));
+  closeNetworks(1n << BigInt(widthOf(family)));
   // Drop a range that would start past the last address.
   if (ranges.length > 1 && ranges.at(-1)!.start === 1n << BigInt(widthOf(family))) ranges.pop();
   return ranges;
@@ -77,8 +77,8 @@ export function toBuckets(ranges: readonly Range[]): Buckets {
   let range = first;
   for (let at = start; at <= start + span; at += 2 ** shift) {
     while (range < last && ranges[range + 1]!.start <= at) range++;
-    const whole = range === last || ranges[range + 1]!.start >= at + 2 ** shift;
-    found.push(whole ? ranges[range]!.hop : -2 - range);
+    const isSingleRange = range === last || ranges[range + 1]!.start >= at + 2 ** shift;
+    found.push(isSingleRange ? ranges[range]!.hop : -2 - range);
   }
   return { first: start, span, shift, found };
 }

@@ -121,9 +121,9 @@ export class Udp implements Backend {
       networks,
       [...hops.keys()].map((host) => socketAddress(bytesOf(parseAddress(host)!), port)),
     );
-    const done = await this.#ensureDevice(errors);
+    const changes = await this.#ensureDevice(errors);
     if (errors.length > 0) throw new Error(errors.join("; "));
-    return done;
+    return changes;
   }
 
   metrics(): string {
@@ -145,15 +145,15 @@ export class Udp implements Backend {
     const device = this.#device;
     const listState = () => ip.list("ip", [`address show dev ${device}`, "route show table all"]);
     let [links, routes] = await listState();
-    const done: string[] = [];
+    const changes: string[] = [];
     if (!this.#running?.path.running || links!.rows.length === 0) {
       await this.stop();
       this.#running = this.#start();
-      done.push(`created device ${device}`);
+      changes.push(`created device ${device}`);
       [links, routes] = await listState();
     }
     const [link] = links!.rows as ListedDevice[];
-    const found = routes!.rows as ListedRoute[];
+    const listedRoutes = routes!.rows as ListedRoute[];
     const networks = [config.ipv4, config.ipv6].flatMap((range) => (range ? [range.network] : []));
     const commands = [
       ...(link?.mtu === this.mtu ? [] : [`link set ${device} mtu ${this.mtu}`]),
@@ -161,14 +161,14 @@ export class Udp implements Backend {
       ...this.#families.flatMap((family) => addressChanges(device, subnetOf(this.#ownLease!, family)!, link)),
       ...routeChanges(
         networks.map((subnet) => ({ subnet, dev: device, onlink: false })),
-        found,
+        listedRoutes,
         { protocol: PROTOCOL, networks, devices: [device] },
       ),
       // Without the device, pod traffic must not follow the default route.
-      ...blackholeChanges(networks, found).map((command) => `${command} protocol ${PROTOCOL}`),
+      ...blackholeChanges(networks, listedRoutes).map((command) => `${command} protocol ${PROTOCOL}`),
     ];
-    done.push(...(await runCommands(ip, "ip", commands, errors)));
-    return done;
+    changes.push(...(await runCommands(ip, "ip", commands, errors)));
+    return changes;
   }
 
   #start(): Running {

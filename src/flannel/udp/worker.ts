@@ -84,14 +84,14 @@ function forward({ memory, tun, socket, wake }: WorkerTask): void {
   };
 
   const maxMessages = (words[L.OFFLOAD / 4]! & L.OFFLOAD_SEGMENT) !== 0 ? L.IN_GRO_MESSAGES_MAX : L.IN_MESSAGES_MAX;
-  const taken = () => words[(L.COUNTERS + L.COUNTERS_BYTES + 8 * L.PACKETS) / 4]!;
+  const receivedPackets = () => words[(L.COUNTERS + L.COUNTERS_BYTES + 8 * L.PACKETS) / 4]!;
   /** Whether a bulk stream is arriving without GRO. */
-  let streams = false;
+  let isBulkStream = false;
   const receive = () => {
-    const before = taken();
+    const before = receivedPackets();
     const count = recvmmsg(socket, address(L.AREA_IN + L.MESSAGES), maxMessages, MSG_DONTWAIT, null);
     if (count > 0) write(L.AREA_IN, kernel.takeIn(count));
-    streams = count >= STREAM_THRESHOLD && taken() - before <= count;
+    isBulkStream = count >= STREAM_THRESHOLD && receivedPackets() - before <= count;
     return count === maxMessages;
   };
 
@@ -108,22 +108,22 @@ function forward({ memory, tun, socket, wake }: WorkerTask): void {
     sleep: () => void poll(address(L.POLLS), 3, -1),
     yield: () => void sched_yield(),
   });
-  let arrived = true;
+  let isSocketReadable = true;
   while (Atomics.load(words, L.STOP / 4) === 0 && (events(0) & POLL_GONE) === 0) {
-    const moreIn = arrived && receive();
+    const moreIn = isSocketReadable && receive();
     // This includes replies to the packets just written, which Linux generates synchronously.
     const moreOut = transmit();
-    arrived = true;
+    isSocketReadable = true;
     if (moreIn || moreOut) continue;
     // Waking up for each datagram would cost more than forwarding it, and would leave little to coalesce.
-    if (streams) {
-      streams = false;
+    if (isBulkStream) {
+      isBulkStream = false;
       usleep(STREAM_PAUSE);
       continue;
     }
     busyPoll.wait((forwarded() - forwardedAtWait) >>> 0);
     forwardedAtWait = forwarded();
-    arrived = events(1) !== 0;
+    isSocketReadable = events(1) !== 0;
   }
 }
 

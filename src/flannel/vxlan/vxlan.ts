@@ -92,11 +92,11 @@ export class Vxlan implements Backend {
       if (!range) return [];
       if (local === undefined)
         throw new Error(`${external.name} has no ${family} address, which the vxlan of ${formatNetwork(range.network)} needs`);
-      const before = existing[i]?.rows[0];
+      const existingDevice = existing[i]?.rows[0];
       const device = {
         name,
         mac:
-          (before?.linkinfo?.info_kind === "vxlan" ? before.address : undefined) ??
+          (existingDevice?.linkinfo?.info_kind === "vxlan" ? existingDevice.address : undefined) ??
           macOf(dataOf(stored, family)) ??
           vtepMac(backend.macPrefix, `${link?.rows[0]?.address} ${local} ${name}`),
         mtu: (backend.mtu || external.mtu) - overhead[family],
@@ -122,7 +122,7 @@ export class Vxlan implements Backend {
   async apply(others: readonly Lease[]): Promise<string[]> {
     const { ip, config } = this.#options;
     const errors: string[] = [];
-    const done = await this.#syncDevices(errors);
+    const changes = await this.#syncDevices(errors);
     const peers = this.#familyDevices.map((entry) => peersOf(others, entry.family, "vxlan", errors));
     const direct = config.backend.directRouting
       ? await linksTo(
@@ -151,9 +151,9 @@ export class Vxlan implements Backend {
         ),
       ],
     ] as const;
-    for (const [program, commands] of steps) done.push(...(await runCommands(ip, program, commands, errors)));
+    for (const [program, commands] of steps) changes.push(...(await runCommands(ip, program, commands, errors)));
     if (errors.length > 0) throw new Error(errors.join("; "));
-    return done;
+    return changes;
   }
 
   async stop(): Promise<void> {}
@@ -164,22 +164,22 @@ export class Vxlan implements Backend {
       "ip",
       this.#familyDevices.map((s) => `address show dev ${s.device.name}`),
     );
-    const done: string[] = [];
+    const changes: string[] = [];
     for (const [i, { family, device }] of this.#familyDevices.entries()) {
       const subnet = this.#ownLease && subnetOf(this.#ownLease, family);
       if (!subnet) throw new Error(`the lease has no ${family} subnet, which the configuration requires`);
       const { commands, replaced } = deviceChanges(device, subnet, listed[i]!.rows[0]);
-      if (replaced !== undefined) done.push(`recreated ${device.name} because its settings differed (${replaced})`);
+      if (replaced !== undefined) changes.push(`recreated ${device.name} because its settings differed (${replaced})`);
       try {
         await ip.must("ip", commands);
-        done.push(...commands);
+        changes.push(...commands);
       } catch (error) {
         const { message } = error as Error;
         const advice = remedies.find(([why]) => why.test(message))?.[1];
         errors.push(advice === undefined ? message : `${message} ${advice}`);
       }
     }
-    return done;
+    return changes;
   }
 
   /** @param direct the devices that lead to hosts on the same link */
@@ -193,10 +193,10 @@ export class Vxlan implements Backend {
         continue;
       }
       const mac = macOf(data);
-      const same = mac === undefined ? undefined : vteps.get(mac);
-      if (mac === undefined || same) {
+      const duplicate = mac === undefined ? undefined : vteps.get(mac);
+      if (mac === undefined || duplicate) {
         errors.push(
-          `no route to ${formatNetwork(subnet)} at ${host}: ${same ? `its VtepMAC ${mac} is also that of ${same.host}` : "its lease has no VtepMAC"}`,
+          `no route to ${formatNetwork(subnet)} at ${host}: ${duplicate ? `its VtepMAC ${mac} is also that of ${duplicate.host}` : "its lease has no VtepMAC"}`,
         );
         continue;
       }

@@ -92,7 +92,7 @@ export class ResponseHeader {
 }
 
 /** The headers of a transaction's inner responses have only the revision. */
-const inner = new ResponseHeader(0n, 0n, 0);
+const innerHeader = new ResponseHeader(0n, 0n, 0);
 
 function keyValueSize(v: Version): number {
   let size = numberSize(v.createRevision) + numberSize(v.modRevision) + numberSize(v.version);
@@ -176,7 +176,7 @@ export function* rangeStreamResponses(header: ResponseHeader, answer: MvccRangeR
 
 const deleteSize = (deleted: number, prevKvs: readonly Version[]) => numberSize(deleted) + keyValuesSize(prevKvs);
 
-function deletion(deleted: number, prevKvs: readonly Version[]): void {
+function writeDeleteBody(deleted: number, prevKvs: readonly Version[]): void {
   number(0x10, deleted);
   for (const v of prevKvs) keyValue(0x1a, v);
 }
@@ -184,7 +184,7 @@ function deletion(deleted: number, prevKvs: readonly Version[]): void {
 export function deleteResponse(header: ResponseHeader, revision: number, deleted: number, prevKvs: readonly Version[]): Uint8Array {
   begin(header.size(revision) + deleteSize(deleted, prevKvs));
   header.write(revision);
-  deletion(deleted, prevKvs);
+  writeDeleteBody(deleted, prevKvs);
   return out;
 }
 
@@ -195,7 +195,7 @@ const innerRevision = (a: MvccOpResult) => (a.type === "txn" ? 0 : a.revision);
 
 /** The size of an operation's response, without its tag and length. */
 function opSize(a: MvccOpResult): number {
-  const header = inner.size(innerRevision(a));
+  const header = innerHeader.size(innerRevision(a));
   switch (a.type) {
     case "range":
       return header + rangeSize(a);
@@ -220,11 +220,11 @@ function txn(a: MvccTxnResult): void {
     const size = opSize(result);
     message(0x1a, lengthSize(size));
     message(ops[result.type], size);
-    inner.write(innerRevision(result));
+    innerHeader.write(innerRevision(result));
     if (result.type === "range") range(result);
     else if (result.type === "put") {
       if (result.prevKv) keyValue(0x12, result.prevKv);
-    } else if (result.type === "delete") deletion(result.deleted, result.prevKvs);
+    } else if (result.type === "delete") writeDeleteBody(result.deleted, result.prevKvs);
     else txn(result);
   }
 }

@@ -38,9 +38,9 @@ async function removeAll(kind: Kind, targets: readonly Target[], signal: AbortSi
   if (failures.length > 0) throw new Error([...summary, ...failures].join("\n"));
 }
 
-export function DeleteAll({ kind, targets: given, close }: Pick<ActionProps, "kind" | "close"> & { targets: readonly Target[] }) {
+export function DeleteAll({ kind, targets: initialTargets, close }: Pick<ActionProps, "kind" | "close"> & { targets: readonly Target[] }) {
   // The list goes on changing behind the dialog, which deletes exactly what it showed when it opened.
-  const [targets] = useState(given);
+  const [targets] = useState(initialTargets);
   const { namespace, name } = targets[0]!;
   const isOneNamespace = targets.every((target) => target.namespace === namespace);
   const object = { metadata: { name, ...(isOneNamespace && { namespace }) } };

@@ -21,19 +21,19 @@ interface Props {
 
 export function Confirm({ action: { verb, kind, object, close }, subject, run, isBlocked, isDestructive, children }: Props) {
   const dialog = useRef<HTMLDialogElement>(null);
-  const [end] = useState(() => new AbortController());
+  const [controller] = useState(() => new AbortController());
   const [isRunning, setRunning] = useState(false);
   const [problem, setProblem] = useState<Error>();
   useLayoutEffect(() => {
     dialog.current!.showModal();
-    return () => end.abort();
+    return () => controller.abort();
   }, []);
   const submit = async (event: Event) => {
     event.preventDefault();
     setProblem(undefined);
     setRunning(true);
     try {
-      const message = await run(end.signal);
+      const message = await run(controller.signal);
       // Closing the dialog returns the focus to the button that opened it.
       dialog.current?.close(message);
     } catch (error) {

@@ -75,16 +75,16 @@ export function Drain(action: ActionProps) {
   const run = async (signal: AbortSignal) => {
     await patch(objectPath(action), { type: "merge", body: { spec: { unschedulable: true } } });
     // Pods may have arrived since the dialog was opened.
-    const now = await listNodePods(node, signal);
-    setLatest(now);
-    const { block = [], evict: leaving = [] } = Object.groupBy(planOf(now), ({ step }) => step.action);
+    const current = await listNodePods(node, signal);
+    setLatest(current);
+    const { block = [], evict: toEvict = [] } = Object.groupBy(planOf(current), ({ step }) => step.action);
     if (block.length > 0) throw new Error("The node is cordoned, but a pod that has just arrived blocks the drain.");
     const results = await Promise.allSettled(
-      leaving.map(({ pod }) => evict(pod, (state) => setProgress((before) => ({ ...before, [nameOf(pod)]: state })), signal)),
+      toEvict.map(({ pod }) => evict(pod, (state) => setProgress((before) => ({ ...before, [nameOf(pod)]: state })), signal)),
     );
     const failures = results.flatMap((result) => (result.status === "rejected" ? [(result.reason as Error).message] : []));
     if (failures.length > 0) throw new Error(failures.join("\n"));
-    return `Drained: ${count(leaving.length, "pod")} evicted.`;
+    return `Drained: ${count(toEvict.length, "pod")} evicted.`;
   };
   const option = (name: keyof DrainOptions, text: string) => (
     <label>

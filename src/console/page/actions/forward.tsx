@@ -13,11 +13,11 @@ const isTcp = ({ protocol = "TCP" }: { protocol?: string }): boolean => protocol
 
 /** A ready pod behind a port of a Service, and that pod's own port. */
 async function backendOf({ metadata, spec }: core.Service, number: number): Promise<{ pod: string; port: number }> {
-  const wanted = spec?.ports?.find((one) => one.port === number && isTcp(one));
-  if (!wanted) throw new Error(`The Service has no TCP port ${number}.`);
+  const servicePort = spec?.ports?.find((one) => one.port === number && isTcp(one));
+  if (!servicePort) throw new Error(`The Service has no TCP port ${number}.`);
   const path = `/apis/discovery.k8s.io/v1/namespaces/${metadata.namespace}/endpointslices`;
   for (const slice of await list<discovery.EndpointSlice>(path, { labelSelector: `${SERVICE_NAME}=${metadata.name}` })) {
-    const port = slice.ports?.find(({ name = "" }) => name === (wanted.name ?? ""))?.port;
+    const port = slice.ports?.find(({ name = "" }) => name === (servicePort.name ?? ""))?.port;
     const pod = readyEndpoints(slice).find(({ targetRef }) => targetRef?.kind === "Pod")?.targetRef?.name;
     if (port && pod) return { pod, port };
   }

@@ -43,17 +43,17 @@ function Menu({ kind, row, object, choose, close }: Omit<Props, "action"> & { ob
   );
 }
 
-export function RowActions({ kind, row, action: given, close }: Props) {
+export function RowActions({ kind, row, action: initialAction, close }: Props) {
   // A row has only the columns of its table.
   const { object, problem } = useObject(kind, row.namespace, row.name);
-  const [action, setAction] = useState(given);
-  const refusal = object ? action?.disabledReason?.(object) : problem?.message;
+  const [action, setAction] = useState(initialAction);
+  const disabledReason = object ? action?.disabledReason?.(object) : problem?.message;
   useLayoutEffect(() => {
-    if (!refusal) return;
-    toast.set({ text: refusal });
+    if (!disabledReason) return;
+    toast.set({ text: disabledReason });
     close();
-  }, [refusal]);
-  if (!object || refusal) return null;
+  }, [disabledReason]);
+  if (!object || disabledReason) return null;
   return action ? (
     <Running kind={kind} object={object} action={action} close={close} />
   ) : (

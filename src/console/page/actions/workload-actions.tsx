@@ -49,14 +49,14 @@ export function Restart(action: ActionProps) {
 export function RollBack(action: ActionProps) {
   const { value, problem } = useRevisions(action.kind, action.object);
   const earlier = value?.slice(1) ?? [];
-  const [picked, setPicked] = useState<number>();
-  const chosen = picked === undefined ? earlier[0] : earlier.find(({ number }) => number === picked);
+  const [selectedNumber, setSelectedNumber] = useState<number>();
+  const revision = selectedNumber === undefined ? earlier[0] : earlier.find(({ number }) => number === selectedNumber);
   const run = async () => {
-    await patch(objectPath(action), chosen!.undo);
-    return `Rolled back to revision ${chosen!.number}.`;
+    await patch(objectPath(action), revision!.undo);
+    return `Rolled back to revision ${revision!.number}.`;
   };
   return (
-    <Confirm action={action} run={run} isBlocked={!chosen}>
+    <Confirm action={action} run={run} isBlocked={!revision}>
       <Alert of={problem} />
       {value && earlier.length === 0 && <p>There is no earlier revision.</p>}
       {earlier.length > 0 && (
@@ -64,7 +64,7 @@ export function RollBack(action: ActionProps) {
           <legend>The current revision is {value![0]!.number}. Return to:</legend>
           {earlier.map(({ number, images, cause, record }) => (
             <label key={number}>
-              <input type="radio" name="revision" checked={number === chosen?.number} onChange={() => setPicked(number)} />
+              <input type="radio" name="revision" checked={number === revision?.number} onChange={() => setSelectedNumber(number)} />
               <span>
                 Revision {number} <small>{ago(record.metadata.creationTimestamp)}</small>
                 <code>{images.join(", ")}</code>

@@ -6,10 +6,10 @@ import type { Offload } from "../udp.ts";
 /** Resolves once the backend forwards packets. The process exits when its standard input closes. */
 export async function startBackend(host: TestHost, offload: Offload): Promise<Bun.Subprocess<"pipe", "pipe", "inherit">> {
   const network = basename(host.netns).replace(/-\d+$/, "");
-  const started = Bun.spawn([process.execPath, join(import.meta.dirname, "host.ts"), network, String(host.n), offload], {
+  const child = Bun.spawn([process.execPath, join(import.meta.dirname, "host.ts"), network, String(host.n), offload], {
     stdio: ["pipe", "pipe", "inherit"],
   });
-  const first = await started.stdout.getReader().read();
+  const first = await child.stdout.getReader().read();
   if (first.done) throw new Error("the udp backend ended before it was ready");
-  return started;
+  return child;
 }
