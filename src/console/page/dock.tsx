@@ -48,7 +48,7 @@ function Toast() {
 
 export function Dock() {
   usePolled(loadForwards, [], FORWARDS_PERIOD);
-  const warned = useShared(warnings);
+  const warningTexts = useShared(warnings);
   const open = [
     ...items("Unsaved", useShared(drafts)),
     ...items("Terminal", useShared(terminals)),
@@ -65,9 +65,9 @@ export function Dock() {
   ];
   return (
     <aside class="dock" aria-label="Open work and messages">
-      {warned.length > 0 && (
+      {warningTexts.length > 0 && (
         <div class="notice warnings" role="status">
-          <p>{warned.map((text) => `Warning: ${text}`).join("\n")}</p>
+          <p>{warningTexts.map((text) => `Warning: ${text}`).join("\n")}</p>
           <button type="button" onClick={() => warnings.set([])}>
             Dismiss
           </button>

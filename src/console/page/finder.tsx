@@ -23,11 +23,11 @@ export function Finder({ kinds, close }: { kinds: readonly Kind[]; close(): void
     async (signal) => (text ? pause(LIST_DELAY).then(() => listNames(kinds, namespace, signal)) : undefined),
     [text !== ""],
   );
-  const found = useMemo(() => search([...kinds.map((kind) => ({ kind })), ...(names?.objects ?? [])], text, namespace), [names, text]);
-  const shown = found.slice(0, MAX_SHOWN);
+  const matches = useMemo(() => search([...kinds.map((kind) => ({ kind })), ...(names?.objects ?? [])], text, namespace), [names, text]);
+  const shown = matches.slice(0, MAX_SHOWN);
 
-  const open = ({ kind, namespace: own, name }: Match) => {
-    location.hash = name ? linkTo(kind.id, own, name) : listLink(kind, namespace);
+  const open = ({ kind, namespace: objectNamespace, name }: Match) => {
+    location.hash = name ? linkTo(kind.id, objectNamespace, name) : listLink(kind, namespace);
     dialog.current!.close();
   };
   useLayoutEffect(() => dialog.current!.showModal(), []);
@@ -73,8 +73,8 @@ export function Finder({ kinds, close }: { kinds: readonly Kind[]; close(): void
         ))}
       </ul>
       <p class="soft" role="status">
-        {text && !names ? "Searching objects …" : found.length === 0 ? "Nothing matches." : ""}
-        {text && found.length > MAX_SHOWN && ` ${MAX_SHOWN} of ${found.length} matches are shown.`}
+        {text && !names ? "Searching objects …" : matches.length === 0 ? "Nothing matches." : ""}
+        {text && matches.length > MAX_SHOWN && ` ${MAX_SHOWN} of ${matches.length} matches are shown.`}
         {names?.incomplete[0] &&
           ` Not all ${names.incomplete.map(titleOf).join(", ")} were searched; the limit for a kind is ${MAX_NAMES}.`}
       </p>

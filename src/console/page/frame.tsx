@@ -76,13 +76,13 @@ export function Frame({ user, onSignOut }: { user: string; onSignOut(): void }) 
   const [isFinding, setFinding] = useState(false);
   const [isMenuOpen, setMenuOpen] = useState(false);
   const main = useRef<HTMLElement>(null);
-  const place = [route.kind, route.namespace, route.name].join("/");
+  const viewKey = [route.kind, route.namespace, route.name].join("/");
 
   useEffect(() => {
     document.title = `${cluster.name} · ${pageTitle(kind, route)} · kubun`;
     setMenuOpen(false);
   }, [kind, route]);
-  useLayoutEffect(() => main.current!.scrollTo(0, 0), [place]);
+  useLayoutEffect(() => main.current!.scrollTo(0, 0), [viewKey]);
 
   useKeys((key) => {
     if (key === ":") setFinding(true);
@@ -135,7 +135,7 @@ export function Frame({ user, onSignOut }: { user: string; onSignOut(): void }) 
         </header>
         <Sidebar current={route.kind ?? ""} />
         <main id="main" ref={main} tabIndex={-1}>
-          <View key={place} route={route} kind={kind} />
+          <View key={viewKey} route={route} kind={kind} />
         </main>
         <Dock />
       </div>

@@ -40,8 +40,8 @@ function takeCode(): string | undefined {
 
 function SignedIn({ session, onSignOut }: { session: Session; onSignOut(): void }) {
   const kinds = useRef(session.kinds);
-  const { kind: wanted } = useRoute();
-  const missing = wanted?.includes(".") && !kinds.current.some(({ id }) => id === wanted) ? wanted : undefined;
+  const { kind: routeKind } = useRoute();
+  const missing = routeKind?.includes(".") && !kinds.current.some(({ id }) => id === routeKind) ? routeKind : undefined;
   const refresh = async () => {
     // Views restart their watches when they are given another object for their kind.
     const known = new Map(kinds.current.map((kind) => [JSON.stringify(kind), kind]));
@@ -66,8 +66,8 @@ function App() {
   const [state, setState] = useState<Session | Omit<SignInProps, "enter">>();
   const isSignedIn = state !== undefined && "user" in state;
 
-  const enter = async (given?: string) => {
-    if (given !== undefined) token.set(given);
+  const enter = async (enteredToken?: string) => {
+    if (enteredToken !== undefined) token.set(enteredToken);
     const code = takeCode();
     await loadClusterFacts();
     document.title = `${cluster.name} · kubun`;

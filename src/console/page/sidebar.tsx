@@ -25,12 +25,12 @@ function Collapsible({
   isCurrent: boolean;
   children: ComponentChildren;
 }) {
-  const [chosen, choose] = useState<boolean>();
-  const open = chosen ?? (isOpen || isCurrent);
-  useEffect(() => choose((before) => (isCurrent && !before ? undefined : before)), [isCurrent]);
+  const [openOverride, setOpenOverride] = useState<boolean>();
+  const open = openOverride ?? (isOpen || isCurrent);
+  useEffect(() => setOpenOverride((before) => (isCurrent && !before ? undefined : before)), [isCurrent]);
   const toggle = (event: Event) => {
     event.preventDefault();
-    choose(!open);
+    setOpenOverride(!open);
   };
   return (
     <details open={open}>
@@ -59,13 +59,13 @@ export function Sidebar({ current }: { current: string }) {
     <nav id="sidebar" aria-label="Resources">
       {link("", linkTo("", namespace), [<Icon name="Overview" />, "Overview"])}
       {link("history", "#/history", [<Icon name="History" />, "History"])}
-      {categories.map(({ title, kinds: own, groups }) => {
+      {categories.map(({ title, kinds: categoryKinds, groups }) => {
         const views = title === "Networking" ? Object.entries(networkViews) : [];
         const isCurrent =
-          includesCurrent(own) || groups.some(([, members]) => includesCurrent(members)) || views.some(([id]) => id === current);
+          includesCurrent(categoryKinds) || groups.some(([, members]) => includesCurrent(members)) || views.some(([id]) => id === current);
         return (
           <Collapsible key={title} title={[<Icon name={title} />, title]} isOpen={initiallyOpen.includes(title)} isCurrent={isCurrent}>
-            {own.map(kindLink)}
+            {categoryKinds.map(kindLink)}
             {views.map(([id, text]) => link(id, `#/${id}`, text))}
             {groups.map(([name, members]) => (
               <Collapsible key={name} title={<span>{name}</span>} isCurrent={includesCurrent(members)}>

@@ -29,21 +29,21 @@ const isContentError = ({ code }: ApiError): boolean => [400, 409, 422].includes
 
 const sourceOf = ({ text }: Manifest): string => text.trim();
 
-async function post(manifest: Manifest, kinds: readonly Kind[], fallback: string, dryRun: boolean): Promise<Created> {
+async function post(manifest: Manifest, kinds: readonly Kind[], defaultNamespace: string, dryRun: boolean): Promise<Created> {
   const { apiVersion, kind: name, namespace, text: body } = manifest;
   if (!apiVersion || !name) throw new ApiError(400, "apiVersion and kind must be set");
   const kind = kindOf(kinds, manifest);
   if (!kind) throw new ApiError(404, `the cluster has no kind ${name} in ${apiVersion}`);
-  const path = pathOf({ ...kind, version: apiVersion.split("/").at(-1)! }, namespace || fallback);
+  const path = pathOf({ ...kind, version: apiVersion.split("/").at(-1)! }, namespace || defaultNamespace);
   const query = `fieldValidation=Strict${dryRun ? "&dryRun=All" : ""}`;
   const { metadata } = await getJson<KubeObject>(`${path}?${query}`, { method: "POST", type: "application/yaml", body });
   return { kind, namespace: metadata.namespace, name: metadata.name!, source: sourceOf(manifest) };
 }
 
 async function withNewKind(kinds: readonly Kind[], manifest: Manifest): Promise<readonly Kind[]> {
-  let known = kinds;
-  for (const ms of discoveryDelays) if (!kindOf(known, manifest)) known = await pause(ms).then(discover);
-  return known;
+  let discovered = kinds;
+  for (const ms of discoveryDelays) if (!kindOf(discovered, manifest)) discovered = await pause(ms).then(discover);
+  return discovered;
 }
 
 export interface CreateOptions {
@@ -56,13 +56,16 @@ export interface CreateOptions {
 }
 
 /** Every object is checked by a dry run first, so that a mistake in one creates none. */
-export async function createAll(text: string, { kinds: listed, namespace, dryRun, created: earlier }: CreateOptions): Promise<Outcome> {
+export async function createAll(
+  text: string,
+  { kinds: cachedKinds, namespace, dryRun, created: alreadyCreated }: CreateOptions,
+): Promise<Outcome> {
   const { manifests: all, problems } = parseManifests(text);
   if (all.length === 0 && problems.length === 0) problems.push({ line: 1, message: "there is no object to create" });
-  const manifests = all.filter((manifest) => !earlier.some(({ source }) => source === sourceOf(manifest)));
-  const created = [...earlier];
+  const manifests = all.filter((manifest) => !alreadyCreated.some(({ source }) => source === sourceOf(manifest)));
+  const created = [...alreadyCreated];
   // The page polls discovery infrequently, so it may not know a new CRD yet.
-  const kinds = manifests.every((manifest) => kindOf(listed, manifest)) ? listed : await discover();
+  const kinds = manifests.every((manifest) => kindOf(cachedKinds, manifest)) ? cachedKinds : await discover();
   /** Whether this object may depend on an earlier one in the text. */
   const mayDepend = (manifest: Manifest, error: ApiError): boolean => {
     const before = manifests.slice(0, manifests.indexOf(manifest));
@@ -74,11 +77,11 @@ export async function createAll(text: string, { kinds: listed, namespace, dryRun
       if (dryRun || !mayDepend(manifest, error)) problems.push(...problemsOf(manifest, error));
     });
   if (dryRun || problems.length > 0) return { created, problems };
-  let known = kinds;
+  let discovered = kinds;
   for (const manifest of manifests) {
     try {
-      known = await withNewKind(known, manifest);
-      created.push(await post(manifest, known, namespace, false));
+      discovered = await withNewKind(discovered, manifest);
+      created.push(await post(manifest, discovered, namespace, false));
     } catch (error) {
       problems.push(...problemsOf(manifest, error as ApiError));
     }

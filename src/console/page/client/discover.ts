@@ -21,16 +21,16 @@ const ACCEPT = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscovery
 
 /** Returns every kind that can be listed, in its group's preferred version. */
 export async function discover(): Promise<Kind[]> {
-  const both = await Promise.all(["/api", "/apis"].map((path) => getJson<APIGroupDiscoveryList>(path, { accept: ACCEPT })));
-  const found = new Map<string, Kind>();
-  for (const { metadata, versions } of both.flatMap(({ items }) => items))
+  const documents = await Promise.all(["/api", "/apis"].map((path) => getJson<APIGroupDiscoveryList>(path, { accept: ACCEPT })));
+  const kinds = new Map<string, Kind>();
+  for (const { metadata, versions } of documents.flatMap(({ items }) => items))
     for (const { version, resources = [] } of versions)
       for (const { resource: plural, responseKind, scope, verbs = [], shortNames = [], subresources: parts = [] } of resources) {
         const group = metadata.name ?? "";
         const id = group ? `${plural}.${group}` : plural;
-        if (found.has(id) || !verbs.includes("list")) continue;
+        if (kinds.has(id) || !verbs.includes("list")) continue;
         const subresources = parts.map(({ subresource }) => subresource);
-        found.set(id, {
+        kinds.set(id, {
           id,
           group,
           version,
@@ -43,8 +43,8 @@ export async function discover(): Promise<Kind[]> {
         });
       }
   // Two API groups serve the same Events.
-  found.delete("events.events.k8s.io");
-  return [...found.values()];
+  kinds.delete("events.events.k8s.io");
+  return [...kinds.values()];
 }
 
 export const Kinds = createContext<readonly Kind[]>([]);

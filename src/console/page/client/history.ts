@@ -21,7 +21,7 @@ export interface Changes {
   users: Set<string>;
 }
 
-/** The server cannot filter by user, so this many changes are read for each one that is wanted, at most. */
+/** The server cannot filter by user, so a search reads up to this many times its limit. */
 const SEARCH_FACTOR = 40;
 const SEARCH_PAGE = 500;
 
@@ -35,22 +35,22 @@ export async function listChanges(
   signal: AbortSignal,
   keep?: (change: ChangeJson) => boolean,
 ): Promise<Changes> {
-  const all: Changes = { changes: [], gaps: [], hasMore: true, searched: 0, users: new Set() };
-  for (let next = query.continue; all.hasMore && all.changes.length < limit && all.searched < limit * SEARCH_FACTOR; ) {
-    const body = JSON.stringify({ ...query, limit: keep ? SEARCH_PAGE : limit - all.changes.length, continue: next });
+  const result: Changes = { changes: [], gaps: [], hasMore: true, searched: 0, users: new Set() };
+  for (let next = query.continue; result.hasMore && result.changes.length < limit && result.searched < limit * SEARCH_FACTOR; ) {
+    const body = JSON.stringify({ ...query, limit: keep ? SEARCH_PAGE : limit - result.changes.length, continue: next });
     const response = await request("/kubun.cluster.v1.ObjectHistory/ListChanges", {
       method: "POST",
       type: "application/json",
       body,
       signal,
     });
-    const { changes = [], gaps = [], continue: rest } = (await response.json()) as Partial<Changes> & { continue?: string };
-    all.changes.push(...(keep ? changes.filter(keep) : changes));
-    all.gaps.push(...gaps);
-    all.searched += changes.length;
-    for (const { user } of changes) if (user) all.users.add(user);
-    next = rest;
-    all.hasMore = next !== undefined;
+    const { changes = [], gaps = [], continue: continueToken } = (await response.json()) as Partial<Changes> & { continue?: string };
+    result.changes.push(...(keep ? changes.filter(keep) : changes));
+    result.gaps.push(...gaps);
+    result.searched += changes.length;
+    for (const { user } of changes) if (user) result.users.add(user);
+    next = continueToken;
+    result.hasMore = next !== undefined;
   }
-  return keep && all.changes.length > limit ? { ...all, changes: all.changes.slice(0, limit), gaps: [], hasMore: true } : all;
+  return keep && result.changes.length > limit ? { ...result, changes: result.changes.slice(0, limit), gaps: [], hasMore: true } : result;
 }

@@ -88,14 +88,14 @@ export class LogFollower {
 
   /** Sets the containers to follow. An empty list stops the follower. */
   follow(sources: readonly LogSource[]): void {
-    const wanted = new Map(sources.map((source) => [instanceOf(source), source]));
+    const desired = new Map(sources.map((source) => [instanceOf(source), source]));
     for (const [key, { end }] of this.#readers) {
-      if (wanted.has(key)) continue;
+      if (desired.has(key)) continue;
       end.abort();
       this.#readers.delete(key);
       this.#report();
     }
-    for (const [key, source] of wanted) {
+    for (const [key, source] of desired) {
       if (this.#readers.has(key)) continue;
       const reader: { end: AbortController; problem?: string } = { end: new AbortController() };
       this.#readers.set(key, reader);
@@ -118,10 +118,10 @@ export class LogFollower {
       const start = after ? { sinceTime: after.replace(/\.\d+/, "") } : isWhole ? {} : { tailLines: TAIL_LINES };
       try {
         return await readLog(source, { previous, follow: !previous, ...start, signal }, (lines) => {
-          const fresh = after ? lines.filter(({ time }) => time > after) : lines;
-          if (signal.aborted || fresh.length === 0) return;
-          this.#latest.set(source.label, fresh.at(-1)!.time);
-          this.#events.lines(fresh);
+          const newLines = after ? lines.filter(({ time }) => time > after) : lines;
+          if (signal.aborted || newLines.length === 0) return;
+          this.#latest.set(source.label, newLines.at(-1)!.time);
+          this.#events.lines(newLines);
         });
       } catch (error) {
         if (error instanceof ApiError && error.code !== 0) throw error;

@@ -18,8 +18,8 @@ const RETRY_DELAY = 2000;
 export function useObject(kind: Kind, namespace: string | undefined, name: string): WatchedObject {
   const [state, setState] = useState<WatchedObject>({});
   useEffect(() => {
-    const end = new AbortController();
-    const { signal } = end;
+    const controller = new AbortController();
+    const { signal } = controller;
     const run = async () => {
       const object = await getJson<KubeObject>(pathOf(kind, namespace, name), { signal });
       setState({ object });
@@ -57,7 +57,7 @@ export function useObject(kind: Kind, namespace: string | undefined, name: strin
       }
     };
     void loop();
-    return () => end.abort();
+    return () => controller.abort();
   }, [kind, namespace, name]);
   return state;
 }
@@ -71,12 +71,12 @@ export interface Loaded<T> {
 export function useLoaded<T>(load: (signal: AbortSignal) => Promise<T>, inputs: readonly unknown[]): Loaded<T> {
   const [state, setState] = useState<Loaded<T>>({});
   useEffect(() => {
-    const end = new AbortController();
-    load(end.signal).then(
-      (value) => !end.signal.aborted && setState({ value }),
-      (problem) => !end.signal.aborted && setState((before) => ({ ...before, problem })),
+    const controller = new AbortController();
+    load(controller.signal).then(
+      (value) => !controller.signal.aborted && setState({ value }),
+      (problem) => !controller.signal.aborted && setState((before) => ({ ...before, problem })),
     );
-    return () => end.abort();
+    return () => controller.abort();
   }, inputs);
   return state;
 }
@@ -85,8 +85,8 @@ export function useLoaded<T>(load: (signal: AbortSignal) => Promise<T>, inputs: 
 export function usePolled<T>(load: (signal: AbortSignal) => Promise<T>, inputs: readonly unknown[], period: number): Loaded<T> {
   const [state, setState] = useState<Loaded<T>>({});
   useEffect(() => {
-    const end = new AbortController();
-    const { signal } = end;
+    const controller = new AbortController();
+    const { signal } = controller;
     const poll = async () => {
       while (!signal.aborted) {
         await load(signal).then(
@@ -99,7 +99,7 @@ export function usePolled<T>(load: (signal: AbortSignal) => Promise<T>, inputs: 
     };
     void poll();
     return () => {
-      end.abort();
+      controller.abort();
       setState({});
     };
   }, inputs);
@@ -117,8 +117,8 @@ export interface ListQuery {
 
 /** @param collection the path of a kind's objects */
 export async function list<T>(collection: string, query: ListQuery, signal?: AbortSignal): Promise<T[]> {
-  const given = Object.entries(query).filter(([, value]) => value);
-  return (await getJson<{ items: T[] | null }>(`${collection}?${new URLSearchParams(given)}`, { signal })).items ?? [];
+  const params = Object.entries(query).filter(([, value]) => value);
+  return (await getJson<{ items: T[] | null }>(`${collection}?${new URLSearchParams(params)}`, { signal })).items ?? [];
 }
 
 /** Milliseconds between two lists of the objects that a page shows beside its own. */

@@ -66,12 +66,12 @@ const insertSecond = <T>(all: readonly T[], one: T): T[] => [...all.slice(0, 1),
 const filterTerm = (name: string, value: unknown) => `${name.replaceAll(" ", "-")}=${value}`;
 
 function rowOf(
-  { cells: given, object: { metadata } }: NonNullable<TableResponse["rows"]>[number],
+  { cells: serverCells, object: { metadata } }: NonNullable<TableResponse["rows"]>[number],
   showNamespace: boolean,
   columns: readonly Column[],
 ): Row {
   const { uid = "", name = "", namespace = "", creationTimestamp = "", labels = {} } = metadata;
-  const cells = showNamespace ? insertSecond(given, namespace) : given;
+  const cells = showNamespace ? insertSecond(serverCells, namespace) : serverCells;
   const terms = [...Object.entries(labels), ...columns.map(({ name: column }, i) => [column, cells[i]] as const)];
   const text = [...cells, ...terms.map(([key, value]) => filterTerm(key, value))].join("\n").toLowerCase();
   return {
@@ -109,8 +109,8 @@ export async function watchTable(
   };
   const addRows = (response: TableResponse, into: Map<string, Row>) => {
     const { rows: found = [] } = response;
-    const given = response.columnDefinitions ?? [];
-    if (given.length > 0) columns = showNamespace ? insertSecond(given, namespaceColumn) : given;
+    const definitions = response.columnDefinitions ?? [];
+    if (definitions.length > 0) columns = showNamespace ? insertSecond(definitions, namespaceColumn) : definitions;
     for (const row of found.map((one) => rowOf(one, showNamespace, columns))) into.set(row.uid, row);
   };
   const path = pathOf(kind, namespace);
@@ -118,17 +118,17 @@ export async function watchTable(
   const list = async (): Promise<string> => {
     const found = new Map<string, Row>();
     const isFirst = rows.size === 0;
-    for (let page = 0, from = ""; ; page++) {
+    for (let page = 0, continueToken = ""; ; page++) {
       const query = new URLSearchParams({
         limit: String(pageSizes[Math.min(page, pageSizes.length - 1)]),
-        ...(from && { continue: from }),
+        ...(continueToken && { continue: continueToken }),
       });
       const response = await getJson<TableResponse>(`${path}?${query}`, { accept: ACCEPT, signal });
       addRows(response, found);
-      from = response.metadata.continue ?? "";
-      if (isFirst || !from) rows = found;
-      notify({ loading: from !== "" });
-      if (!from) return response.metadata.resourceVersion ?? "";
+      continueToken = response.metadata.continue ?? "";
+      if (isFirst || !continueToken) rows = found;
+      notify({ loading: continueToken !== "" });
+      if (!continueToken) return response.metadata.resourceVersion ?? "";
     }
   };
 

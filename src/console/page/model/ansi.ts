@@ -20,7 +20,7 @@ export const palette: readonly string[] = [
 ];
 
 /** xterm's 256 colors: the named ones, a 6×6×6 cube, and 24 grays. */
-function indexed(n: number): string | undefined {
+function indexedColor(n: number): string | undefined {
   if (n < 16) return palette[n];
   const level = (step: number) => (step === 0 ? 0 : 55 + 40 * step);
   const channels = n >= 232 ? [0, 0, 0].fill(8 + 10 * (n - 232)) : [36, 6, 1].map((size) => level(Math.floor((n - 16) / size) % 6));
@@ -41,9 +41,9 @@ const changes: Readonly<Record<number, Style>> = {
   49: { backgroundColor: undefined },
 };
 
-function styled(before: Style, parameters: string): Style {
+function applySgr(before: Style, parameters: string): Style {
   const codes = parameters.split(";").map(Number);
-  const extended = () => (codes.shift() === 5 ? indexed(codes.shift() ?? 0) : `rgb(${codes.splice(0, 3).join(" ")})`);
+  const extended = () => (codes.shift() === 5 ? indexedColor(codes.shift() ?? 0) : `rgb(${codes.splice(0, 3).join(" ")})`);
   let style = { ...before };
   for (let code = codes.shift(); code !== undefined; code = codes.shift()) {
     if (code === 0) style = {};
@@ -70,7 +70,7 @@ export function ansiParser(): (line: string) => Span[] {
     let from = 0;
     for (const { 0: all, 1: parameters = "", 2: final, index } of line.matchAll(SEQUENCE)) {
       if (index > from) spans.push({ text: line.slice(from, index), style });
-      if (final === "m") style = styled(style, parameters);
+      if (final === "m") style = applySgr(style, parameters);
       from = index + all.length;
     }
     if (from < line.length) spans.push({ text: line.slice(from), style });

@@ -1,7 +1,7 @@
 // How the sidebar groups kinds.
 import type { Kind } from "./kind.ts";
 
-const listed = {
+const kindsByCategory = {
   Cluster: ["nodes", "namespaces", "events"],
   Workloads: ["pods", "deployments.apps", "statefulsets.apps", "daemonsets.apps", "replicasets.apps", "jobs.batch", "cronjobs.batch"],
   Networking: ["services", "ingresses.networking.k8s.io", "endpointslices.discovery.k8s.io", "networkpolicies.networking.k8s.io"],
@@ -19,7 +19,7 @@ const builtInGroup =
   /^([^.]*|(admissionregistration|apiextensions|apiregistration|certificates|coordination|discovery|(flowcontrol|internal)\.apiserver|metrics|networking|node|rbac\.authorization|resource|scheduling|storage|storagemigration)\.k8s\.io)$/;
 
 export interface Category {
-  title: keyof typeof listed | "Other";
+  title: keyof typeof kindsByCategory | "Other";
   kinds: readonly Kind[];
   /** Further kinds, by API group. */
   groups: readonly (readonly [name: string, kinds: readonly Kind[]])[];
@@ -30,10 +30,10 @@ const byGroup = (kinds: readonly Kind[]): Category["groups"] =>
 
 /** Every kind is in exactly one category. */
 export function categoriesOf(kinds: readonly Kind[]): Category[] {
-  const known = new Set<string>(Object.values(listed).flat());
-  const rest = kinds.filter(({ id }) => !known.has(id));
+  const categorized = new Set<string>(Object.values(kindsByCategory).flat());
+  const rest = kinds.filter(({ id }) => !categorized.has(id));
   const { other = [], custom = [] } = Object.groupBy(rest, ({ group }) => (builtInGroup.test(group) ? "other" : "custom"));
-  const categories = Object.entries(listed).map(([title, ids]) => ({
+  const categories = Object.entries(kindsByCategory).map(([title, ids]) => ({
     title: title as Category["title"],
     kinds: ids.flatMap((id) => kinds.filter((kind) => kind.id === id)),
     groups: title === "Custom resources" ? byGroup(custom) : [],

@@ -63,12 +63,12 @@ export function podHealth(pod: core.Pod, now: number): Health {
   return { label: reason || "Pending", tone, detail: unscheduled?.message ?? pod.status?.message };
 }
 
-function replicasHealth(object: KubeObject, ready = 0, wanted = 1): Health {
+function replicasHealth(object: KubeObject, ready = 0, desired = 1): Health {
   const failure = conditionOf(object, "ReplicaFailure") ?? conditionOf(object, "Progressing", "False");
-  const label = `${ready}/${wanted} ready`;
+  const label = `${ready}/${desired} ready`;
   if (failure) return { label: failure.reason ?? label, tone: "bad", detail: failure.message };
-  if (wanted === 0) return { label: "No replicas", tone: undefined };
-  return { label, tone: ready >= wanted ? "good" : ready === 0 ? "bad" : "busy" };
+  if (desired === 0) return { label: "No replicas", tone: undefined };
+  return { label, tone: ready >= desired ? "good" : ready === 0 ? "bad" : "busy" };
 }
 
 function workloadHealth(object: apps.Deployment | apps.StatefulSet): Health {

@@ -31,8 +31,10 @@ export interface Reference {
 
 /** Finds the kind that a reference names, ignoring case. A reference without a group matches any group. */
 export function kindOf(kinds: readonly Kind[], { kind: name = "", apiVersion, apiGroup }: Reference): Kind | undefined {
-  const wanted = apiGroup ?? (apiVersion ? (apiVersion.split("/").at(-2) ?? "") : undefined);
-  return kinds.find(({ group, kind }) => kind.toLowerCase() === name.toLowerCase() && (wanted === undefined || group === wanted));
+  const referencedGroup = apiGroup ?? (apiVersion ? (apiVersion.split("/").at(-2) ?? "") : undefined);
+  return kinds.find(
+    ({ group, kind }) => kind.toLowerCase() === name.toLowerCase() && (referencedGroup === undefined || group === referencedGroup),
+  );
 }
 
 /** "NetworkPolicies": the plural, capitalized as the kind is. */

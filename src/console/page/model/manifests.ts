@@ -20,15 +20,15 @@ export interface Manifest {
 type Located = { range?: readonly number[] | null };
 
 /** Keys may contain dots, so the path is matched against the keys that exist. */
-function offsetOf(node: unknown, path: string, own: number): number {
+function offsetOf(node: unknown, path: string, nodeOffset: number): number {
   const [, index, rest = ""] = /^\[(\d+)\](.*)/.exec(path) ?? [];
   const item = isSeq(node) && index ? (node.items[Number(index)] as Located | undefined) : undefined;
-  if (item) return offsetOf(item, rest, item.range?.[0] ?? own);
+  if (item) return offsetOf(item, rest, item.range?.[0] ?? nodeOffset);
   for (const { key, value } of isMap(node) ? node.items : []) {
     const prefix = [`.${key}`, `[${key}]`].find((one) => path.startsWith(one) && /^($|[.[])/.test(path.slice(one.length)));
-    if (prefix) return offsetOf(value, path.slice(prefix.length), (key as Located).range?.[0] ?? own);
+    if (prefix) return offsetOf(value, path.slice(prefix.length), (key as Located).range?.[0] ?? nodeOffset);
   }
-  return own;
+  return nodeOffset;
 }
 
 /** The items of a List are objects of their own, as for kubectl. */

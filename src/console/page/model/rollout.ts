@@ -37,7 +37,7 @@ export const imagesOf = (template: core.PodTemplateSpec | undefined): string[] =
 export const isControlledBy = ({ metadata }: KubeObject, owner: KubeObject): boolean =>
   metadata.ownerReferences?.some(({ uid, controller }) => controller && uid === owner.metadata.uid) === true;
 
-function ofReplicaSet(deployment: KubeObject, record: apps.ReplicaSet): Revision {
+function fromReplicaSet(deployment: KubeObject, record: apps.ReplicaSet): Revision {
   const { annotations: recorded = {} } = record.metadata;
   const { template } = record.spec;
   const { "pod-template-hash": _, ...labels } = template?.metadata?.labels ?? {};
@@ -58,7 +58,7 @@ function ofReplicaSet(deployment: KubeObject, record: apps.ReplicaSet): Revision
   };
 }
 
-function ofControllerRevision(record: apps.ControllerRevision): Revision {
+function fromControllerRevision(record: apps.ControllerRevision): Revision {
   const body = record.data as { spec?: { template?: core.PodTemplateSpec } } | undefined;
   const cause = record.metadata.annotations?.[CHANGE_CAUSE];
   return {
@@ -74,7 +74,7 @@ function ofControllerRevision(record: apps.ControllerRevision): Revision {
 export function revisionsOf(workload: KubeObject, records: readonly (apps.ReplicaSet | apps.ControllerRevision)[]): Revision[] {
   return records
     .filter((record) => isControlledBy(record, workload))
-    .map((record) => ("spec" in record ? ofReplicaSet(workload, record) : ofControllerRevision(record)))
+    .map((record) => ("spec" in record ? fromReplicaSet(workload, record) : fromControllerRevision(record)))
     .filter(({ number }) => number > 0)
     .sort((a, b) => b.number - a.number);
 }

@@ -21,26 +21,26 @@ const commonKinds = [
 
 const Rank = { shortName: 0, kindPrefix: 1, wholeName: 2, partOfName: 3, partOfKind: 4 } as const;
 
-function rankOf({ kind, namespace = "", name }: Match, wanted: string): number | undefined {
+function rankOf({ kind, namespace = "", name }: Match, query: string): number | undefined {
   if (name === undefined) {
-    if (kind.shortNames.includes(wanted)) return Rank.shortName;
-    if (kind.id.startsWith(wanted)) return Rank.kindPrefix;
-    return `${kind.id} ${kind.kind.toLowerCase()}`.includes(wanted) ? Rank.partOfKind : undefined;
+    if (kind.shortNames.includes(query)) return Rank.shortName;
+    if (kind.id.startsWith(query)) return Rank.kindPrefix;
+    return `${kind.id} ${kind.kind.toLowerCase()}`.includes(query) ? Rank.partOfKind : undefined;
   }
   const lower = name.toLowerCase();
-  if (lower === wanted) return Rank.wholeName;
+  if (lower === query) return Rank.wholeName;
   // Additional words narrow the search by kind or namespace: "web svc", "shop web".
-  const words = wanted.split(/[\s/]+/);
-  const describes = (word: string) => namespace.startsWith(word) || kind.id.startsWith(word) || kind.shortNames.includes(word);
-  const isNamed = words.some((word) => word && lower.includes(word));
-  return isNamed && words.every((word) => lower.includes(word) || describes(word)) ? Rank.partOfName : undefined;
+  const words = query.split(/[\s/]+/);
+  const matchesKindOrNamespace = (word: string) => namespace.startsWith(word) || kind.id.startsWith(word) || kind.shortNames.includes(word);
+  const matchesName = words.some((word) => word && lower.includes(word));
+  return matchesName && words.every((word) => lower.includes(word) || matchesKindOrNamespace(word)) ? Rank.partOfName : undefined;
 }
 
 /** Returns the matches, best first. @param namespace the one that the user has chosen, whose objects are preferred */
 export function search(all: readonly Match[], text: string, namespace: string): Match[] {
-  const wanted = text.trim().toLowerCase();
+  const query = text.trim().toLowerCase();
   const ranked = all.flatMap((match) => {
-    const rank = rankOf(match, wanted);
+    const rank = rankOf(match, query);
     if (rank === undefined) return [];
     const place = match.name === undefined ? 0 : commonKinds.indexOf(match.kind.id);
     const isInOtherNamespace = Boolean(namespace && match.namespace && match.namespace !== namespace);

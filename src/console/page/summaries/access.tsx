@@ -40,11 +40,11 @@ export const serviceAccount: Summary<core.ServiceAccount> = {
   ],
   Sections(props) {
     const { namespace, name } = props.object.metadata;
-    const names = ({ metadata, subjects = [] }: rbac.RoleBinding) =>
+    const hasSubject = ({ metadata, subjects = [] }: rbac.RoleBinding) =>
       subjects.some((one) => one.kind === "ServiceAccount" && one.name === name && (one.namespace ?? metadata.namespace) === namespace);
     return (
       <>
-        <Bindings namespace={namespace} matches={names} />
+        <Bindings namespace={namespace} matches={hasSubject} />
         <UsedBy {...props} />
       </>
     );

@@ -41,13 +41,13 @@ export const node: Summary<core.Node> = {
     const requests = active?.map(({ spec }) => podRequests(spec));
     const requested = requests && totalOf(requests.map((one) => ({ cpu: (one.get("cpu") ?? 0) / 1000, memory: one.get("memory") ?? 0 })));
     const allocatable = usageOf(status?.allocatable);
-    const share = (label: string, amount: number | undefined, of: number, write: (value: number) => string) =>
-      amount !== undefined && [<Meter used={amount} of={of} label={label} />, write(amount)];
-    const row = (title: string, name: "cpu" | "memory", write: (value: number) => string) => [
+    const share = (label: string, amount: number | undefined, of: number, format: (value: number) => string) =>
+      amount !== undefined && [<Meter used={amount} of={of} label={label} />, format(amount)];
+    const row = (title: string, name: "cpu" | "memory", format: (value: number) => string) => [
       title,
-      write(allocatable[name]),
-      share(`${title} requested`, requested?.[name], allocatable[name], write),
-      share(`${title} used`, used?.[name], allocatable[name], write),
+      format(allocatable[name]),
+      share(`${title} requested`, requested?.[name], allocatable[name], format),
+      share(`${title} used`, used?.[name], allocatable[name], format),
     ];
     const { cpu, memory, pods: maxPods = "0", ...others } = status?.allocatable ?? {};
     return (

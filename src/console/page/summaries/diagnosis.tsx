@@ -23,7 +23,10 @@ function LastLines({ pod, failure: { container, what, log } }: { pod: core.Pod; 
     return lines;
   };
   const { value: lines, problem } = useLoaded(load, [pod.metadata.uid, container, what, log]);
-  const all = withQuery(linkTo("pods", pod.metadata.namespace, pod.metadata.name, "logs"), { container, previous: previous ? "1" : "" });
+  const fullLogLink = withQuery(linkTo("pods", pod.metadata.namespace, pod.metadata.name, "logs"), {
+    container,
+    previous: previous ? "1" : "",
+  });
   if (!lines) return problem ? <p class="soft">Cannot read its log: {problem.message}</p> : null;
   if (lines.length === 0) return <p class="soft">Its log is empty.</p>;
   return (
@@ -31,7 +34,7 @@ function LastLines({ pod, failure: { container, what, log } }: { pod: core.Pod; 
       <div class="log">
         <LogLines lines={lines} />
       </div>
-      <a href={all}>Full log</a>
+      <a href={fullLogLink}>Full log</a>
     </>
   );
 }

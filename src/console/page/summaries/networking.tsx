@@ -152,14 +152,14 @@ export const ingress: Summary<networking.Ingress> = {
   ),
 };
 
-const selected = (what: string, selector: meta.LabelSelector | undefined): string => {
+const describeSelector = (what: string, selector: meta.LabelSelector | undefined): string => {
   const text = selectorText(selector);
   return text ? `${what} with ${text}` : `all ${what}`;
 };
 
 function peerText({ ipBlock, podSelector, namespaceSelector }: networking.NetworkPolicyPeer): string {
   if (ipBlock) return `${ipBlock.cidr}${ipBlock.except?.length ? ` except ${ipBlock.except.join(", ")}` : ""}`;
-  return `${selected("pods", podSelector)} in ${namespaceSelector ? selected("namespaces", namespaceSelector) : "this namespace"}`;
+  return `${describeSelector("pods", podSelector)} in ${namespaceSelector ? describeSelector("namespaces", namespaceSelector) : "this namespace"}`;
 }
 
 function PolicyRules({
@@ -188,7 +188,7 @@ function PolicyRules({
 
 export const networkPolicy: Summary<networking.NetworkPolicy> = {
   details: ({ spec }) => [
-    ["Applies to", selected("pods", spec?.podSelector)],
+    ["Applies to", describeSelector("pods", spec?.podSelector)],
     ["Policy types", spec?.policyTypes?.join(", ")],
     ["Test", <a href="#/reachability">Check a connection</a>],
   ],

@@ -53,10 +53,12 @@ async function treeOf(kinds: readonly Kind[], { kind, object }: TabProps, signal
   const { namespace } = object.metadata;
   const lists = await Promise.all(
     (namespace ? dependentKinds : []).map(async (id): Promise<Member[]> => {
-      const of = kinds.find((k) => k.id === id);
-      if (!of) return [];
-      const list = await getJson<{ items: KubeObject[] }>(pathOf(of, namespace), { accept: ACCEPT, signal }).catch(() => ({ items: [] }));
-      return list.items.map((o) => ({ kind: of, object: o }));
+      const dependentKind = kinds.find((k) => k.id === id);
+      if (!dependentKind) return [];
+      const list = await getJson<{ items: KubeObject[] }>(pathOf(dependentKind, namespace), { accept: ACCEPT, signal }).catch(() => ({
+        items: [],
+      }));
+      return list.items.map((o) => ({ kind: dependentKind, object: o }));
     }),
   );
   const byOwner = Map.groupBy(

@@ -83,12 +83,12 @@ function Logs({ name, pods, withPod }: { name: string; pods: readonly core.Pod[]
     (key) => query.get(key) ?? "",
   );
   const names = [...new Set(pods.flatMap(containersOf))];
-  const all = pods.flatMap((pod) => {
+  const allSources = pods.flatMap((pod) => {
     const containerNames = containersOf(pod);
     const labelOf = (one: string) => (!withPod ? one : containerNames.length > 1 ? `${pod.metadata.name}/${one}` : pod.metadata.name!);
     return containerNames.filter((one) => !container || one === container).map((one) => ({ pod, container: one, label: labelOf(one) }));
   });
-  const sources = all.slice(0, maxStreams());
+  const sources = allSources.slice(0, maxStreams());
   const [isWhole, setWhole] = useState(filter !== "");
   const { lines, problems } = useLog(sources, { previous: Boolean(previous), isWhole }, container);
   const mayLackLines = useMemo(
@@ -99,7 +99,7 @@ function Logs({ name, pods, withPod }: { name: string; pods: readonly core.Pod[]
     if (filter && mayLackLines) setWhole(true);
   }, [filter, mayLackLines]);
   const matching = useMemo(() => (filter ? lines.filter((line) => matches(line, filter)) : lines), [lines, filter]);
-  const withSource = withPod || all.length > 1;
+  const withSource = withPod || allSources.length > 1;
 
   const box = useRef<HTMLDivElement>(null);
   /** The view stays at the end, until the user scrolls up. */
@@ -132,15 +132,15 @@ function Logs({ name, pods, withPod }: { name: string; pods: readonly core.Pod[]
           <button
             type="button"
             disabled={lines.length === 0}
-            onClick={async () => download(name, await readWhole(all, Boolean(previous), filter), withSource)}
+            onClick={async () => download(name, await readWhole(allSources, Boolean(previous), filter), withSource)}
           >
             Download
           </button>
         </div>
       </div>
-      {sources.length < all.length && (
+      {sources.length < allSources.length && (
         <p role="status">
-          Following {sources.length} of {all.length} containers.
+          Following {sources.length} of {allSources.length} containers.
         </p>
       )}
       {mayLackLines && (

@@ -19,9 +19,9 @@ const message = (channel: number, text: string) => new Uint8Array([channel, ...e
 
 /** Describes the Status with which a command ended. */
 function describeExit(status: Uint8Array): string {
-  const { status: outcome, message: why } = JSON.parse(new TextDecoder().decode(status)) as { status: string; message?: string };
-  if (why?.includes("executable file not found")) return "The container does not have this program. Enter another command.";
-  return outcome === "Success" ? "The command exited." : (why ?? "The command failed.");
+  const { status: outcome, message: reason } = JSON.parse(new TextDecoder().decode(status)) as { status: string; message?: string };
+  if (reason?.includes("executable file not found")) return "The container does not have this program. Enter another command.";
+  return outcome === "Success" ? "The command exited." : (reason ?? "The command failed.");
 }
 
 /** Browsers do not expose the response to a failed WebSocket handshake. */

@@ -25,8 +25,8 @@ const darkScheme = matchMedia("(prefers-color-scheme: dark)");
 export function Chart({ title, times, values, format }: Props) {
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<UPlot>(null);
-  const known = values.filter((value) => value !== null);
-  const last = known.at(-1);
+  const samples = values.filter((value) => value !== null);
+  const last = samples.at(-1);
 
   useEffect(() => {
     const element = box.current!;
@@ -69,7 +69,7 @@ export function Chart({ title, times, values, format }: Props) {
   }, []);
   useEffect(() => plot.current?.setData([[...times], [...values]]), [times, values]);
 
-  const range = known.length > 0 ? `between ${format(Math.min(...known))} and ${format(Math.max(...known))}` : "no data";
+  const range = samples.length > 0 ? `between ${format(Math.min(...samples))} and ${format(Math.max(...samples))}` : "no data";
   return (
     <figure>
       <figcaption>

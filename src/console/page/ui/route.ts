@@ -31,8 +31,8 @@ function parse(hash: string): Route {
 
 /** Empty values are left out. */
 export function withQuery(path: string, query: Readonly<Record<string, string | undefined>>): string {
-  const given = Object.entries(query).filter((entry): entry is [string, string] => Boolean(entry[1]));
-  return given.length > 0 ? `${path}?${new URLSearchParams(given)}` : path;
+  const params = Object.entries(query).filter((entry): entry is [string, string] => Boolean(entry[1]));
+  return params.length > 0 ? `${path}?${new URLSearchParams(params)}` : path;
 }
 
 /** Returns the URL of a list, or of an object if a name is given. */

@@ -51,7 +51,7 @@ const stateColumn = /^(Status|State|Phase|Condition|Ready|Health|Available)$/i;
 export function cellTone(kind: Kind, columns: readonly Column[], row: Row, i: number, now: number): Tone {
   const { name, type } = columns[i]!;
   if (type !== "string" || !stateColumn.test(name)) return undefined;
-  const cell = (wanted: string) => String(row.cells[columns.findIndex((column) => column.name === wanted)]);
+  const cell = (columnName: string) => String(row.cells[columns.findIndex((column) => column.name === columnName)]);
   if (kind.id === "pods")
     return name === "Status" ? podRowTone(cell("Ready"), cell("Status"), cell("Restarts"), now - row.receivedAt) : undefined;
   return toneOf(row.cells[i]);

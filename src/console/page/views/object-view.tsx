@@ -55,12 +55,12 @@ const tabs: readonly Tab[] = [
 ];
 
 /** Links to the object's list: across all namespaces if the user chose that, and otherwise in the object's namespace. */
-export const parentLink = (kind: Kind, chosen: string, objectNamespace: string | undefined): string =>
-  listLink(kind, chosen && (objectNamespace ?? ""));
+export const parentLink = (kind: Kind, selectedNamespace: string, objectNamespace: string | undefined): string =>
+  listLink(kind, selectedNamespace && (objectNamespace ?? ""));
 
 export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespace?: string; name: string; tab: string }) {
   const { object, gone, problem } = useObject(kind, namespace, name);
-  const chosen = useNamespace();
+  const selectedNamespace = useNamespace();
   const now = useNow();
   useKeys((key) => followShortcut(key, kind, namespace, name));
   const kindTabs = tabs.filter(({ kinds }) => kinds?.includes(kind.id) ?? true);
@@ -77,7 +77,7 @@ export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespa
       <div class="heading">
         <div>
           <p class="crumbs">
-            <a href={parentLink(kind, chosen, namespace)}>{titleOf(kind)}</a>
+            <a href={parentLink(kind, selectedNamespace, namespace)}>{titleOf(kind)}</a>
             {namespace && ` / ${namespace}`}
           </p>
           <div class="bar">

@@ -108,9 +108,9 @@ function Problems({ of, namespace }: { of: readonly KindList[]; namespace: strin
 export function Overview() {
   const kinds = useKinds();
   const namespace = useNamespace();
-  const wanted = [...checkedKinds, "events"].flatMap((id) => kinds.filter((kind) => kind.id === id));
+  const listedKinds = [...checkedKinds, "events"].flatMap((id) => kinds.filter((kind) => kind.id === id));
   const { value: lists = [] } = usePolled(
-    (signal) => Promise.all(wanted.map((kind) => listOf(kind, namespace, signal))),
+    (signal) => Promise.all(listedKinds.map((kind) => listOf(kind, namespace, signal))),
     [namespace],
     PERIOD,
   );

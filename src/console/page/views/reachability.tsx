@@ -110,13 +110,13 @@ function Verdict({ of: { from, to, port, protocol } }: { of: Connection }) {
 
 /** Shows a verdict, with a link to the NetworkPolicy that it names. */
 function Rule({ text }: { text: string }) {
-  const [named, namespace, name] = /\bNetworkPolicy ([\w.-]+)\/([\w.-]+)/.exec(text) ?? [];
-  if (!named) return <>{text}</>;
-  const [before, after] = [text.slice(0, text.indexOf(named)), text.slice(text.indexOf(named) + named.length)];
+  const [match, namespace, name] = /\bNetworkPolicy ([\w.-]+)\/([\w.-]+)/.exec(text) ?? [];
+  if (!match) return <>{text}</>;
+  const [before, after] = [text.slice(0, text.indexOf(match)), text.slice(text.indexOf(match) + match.length)];
   return (
     <>
       {before}
-      <a href={linkTo("networkpolicies.networking.k8s.io", namespace, name)}>{named}</a>
+      <a href={linkTo("networkpolicies.networking.k8s.io", namespace, name)}>{match}</a>
       {after}
     </>
   );

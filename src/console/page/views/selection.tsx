@@ -29,22 +29,22 @@ export interface Selection {
 
 export function useSelection(kind: Kind, rows: readonly Row[]): Selection {
   // Rows are identified by UID, as indexes change. Keys may repeat faster than the page renders, so this is not state.
-  const chosen = useRef<{ current?: string | undefined; marked: Set<string> }>({ marked: new Set() }).current;
+  const uids = useRef<{ current?: string | undefined; marked: Set<string> }>({ marked: new Set() }).current;
   const [, render] = useReducer<number, void>((n) => n + 1, 0);
   const [dialog, setDialog] = useState<ComponentChildren>();
   const close = () => setDialog(undefined);
   const open = (row: Row, action?: Action) => setDialog(<RowActions kind={kind} row={row} action={action} close={close} />);
   const selection: Selection = {
     dialog,
-    current: () => (chosen.current && rows.find(({ uid }) => uid === chosen.current)) || rows[0],
+    current: () => (uids.current && rows.find(({ uid }) => uid === uids.current)) || rows[0],
     setCurrent(row) {
-      chosen.current = row?.uid;
+      uids.current = row?.uid;
       render();
     },
-    isMarked: ({ uid }) => chosen.marked.has(uid),
-    marked: () => (chosen.marked.size === 0 ? [] : rows.filter(selection.isMarked)),
+    isMarked: ({ uid }) => uids.marked.has(uid),
+    marked: () => (uids.marked.size === 0 ? [] : rows.filter(selection.isMarked)),
     mark(some, isMarked) {
-      for (const { uid } of some) chosen.marked[isMarked ? "add" : "delete"](uid);
+      for (const { uid } of some) uids.marked[isMarked ? "add" : "delete"](uid);
       render();
     },
     openMenu(row) {
