@@ -57,10 +57,10 @@ export function openRequests(
   ended: (error: RpcError | undefined) => void,
 ): RequestStream {
   let opened: GrpcClientCall | undefined;
-  const keep = (call: GrpcClientCall) => {
+  const captureCall = (call: GrpcClientCall) => {
     opened = call;
   };
-  single(channel, method, {}, keep, decoderOf(method)).then(() => ended(undefined), ended);
+  single(channel, method, {}, captureCall, decoderOf(method)).then(() => ended(undefined), ended);
   return opened!;
 }
 

@@ -122,13 +122,13 @@ export function createRpcHandler(options: RpcOptions): RpcHandler {
   const cors = options.cors && new Cors(options.cors);
   const names = new Set(options.services.map(({ desc }) => desc.typeName));
   const isService = (name: string) => names.has(name);
-  let reflected: Map<string, BoundMethod> | undefined;
+  let reflectionMethods: Map<string, BoundMethod> | undefined;
   const methodAt = (path: string): BoundMethod | undefined => {
     const bound = methods.get(path);
     if (bound || !options.reflection || !path.startsWith("/grpc.reflection.")) return bound;
-    const described = options.services.map(({ desc }) => desc);
-    reflected ??= bindMethods(loadReflection().reflection(described, options.reflection));
-    return reflected.get(path);
+    const descriptors = options.services.map(({ desc }) => desc);
+    reflectionMethods ??= bindMethods(loadReflection().reflection(descriptors, options.reflection));
+    return reflectionMethods.get(path);
   };
   /** Handles every protocol except native gRPC, over HTTP/1.1 or HTTP/2. */
   const web = (plain: Exchange, fields: readonly string[], end: boolean, head: RequestHead, peer: Peer): StreamListener => {

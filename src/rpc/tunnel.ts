@@ -1,8 +1,8 @@
 // Connections that a node opens to an API server, so that the server can reach a node behind NAT or a firewall. Each
 // carries one TCP connection, so flow control is the kernel's, and a slow reader blocks no other.
 //
-// After the upgrade, both ends send lines. Empty ones are heartbeats. server: HOST PORT node:   OK, after which all
-// bytes are those of a connection to HOST; or any other text, which is the error
+// After the upgrade, both ends send lines. Empty ones are heartbeats. The server requests a connection with "HOST PORT".
+// The node replies with an error message or with "OK", after which the tunnel carries that connection's bytes.
 import type { ByteChannel } from "./model/bytes.ts";
 
 export const TUNNEL_PATH = "/kubun/v1/tunnel";

@@ -32,9 +32,9 @@ export function encodeMessage(text: string): string {
   let encoded = "";
   const bytes = new TextEncoder().encode(text);
   for (const [i, byte] of bytes.entries()) {
-    const outer = i === 0 || i === bytes.length - 1;
+    const isFirstOrLast = i === 0 || i === bytes.length - 1;
     encoded +=
-      byte >= (outer ? 0x21 : 0x20) && byte <= 0x7e && byte !== 0x25
+      byte >= (isFirstOrLast ? 0x21 : 0x20) && byte <= 0x7e && byte !== 0x25
         ? String.fromCharCode(byte)
         : `%${byte.toString(16).toUpperCase().padStart(2, "0")}`;
   }
@@ -70,7 +70,7 @@ const httpStatus: Record<string, Code> = {
 /** The code for a response without a grpc-status. */
 export const codeOfHttpStatus = (status: string): Code => httpStatus[status] ?? Code.Unknown;
 
-const reset: Partial<Record<ErrorCode, Code>> = {
+const codeOfReset: Partial<Record<ErrorCode, Code>> = {
   [ErrorCode.REFUSED_STREAM]: Code.Unavailable,
   [ErrorCode.CANCEL]: Code.Canceled,
   [ErrorCode.FLOW_CONTROL_ERROR]: Code.ResourceExhausted,
@@ -80,7 +80,7 @@ const reset: Partial<Record<ErrorCode, Code>> = {
 
 /** The error for a stream that ended without a status. A lost connection is always Unavailable, so that callers retry. */
 export function errorOfFailure({ error, unprocessed, connection }: StreamFailure): RpcError {
-  const code = connection || unprocessed ? Code.Unavailable : (reset[error.code] ?? Code.Internal);
+  const code = connection || unprocessed ? Code.Unavailable : (codeOfReset[error.code] ?? Code.Internal);
   return new RpcError(code, error.message, { cause: error });
 }
 

@@ -13,8 +13,8 @@ const MAX_CACHED_LENGTH = 64;
 function memoized<T>(convert: (name: string) => T): (name: string) => T {
   const cache = new Map<string, T>();
   return (name) => {
-    const known = cache.get(name);
-    if (known !== undefined) return known;
+    const cached = cache.get(name);
+    if (cached !== undefined) return cached;
     if (name.length > MAX_CACHED_LENGTH) return convert(name);
     if (cache.size >= MAX_CACHED) cache.clear();
     // A slice would keep the whole head in memory.

@@ -72,10 +72,10 @@ export function readResponseHead(text: string): ResponseHead {
     }
   }
   if (chunked && length !== undefined) throw new Error("the response has both Content-Length and Transfer-Encoding");
-  const named = options;
-  if (named?.has("close")) keepAlive = false;
+  const hopByHop = options;
+  if (hopByHop?.has("close")) keepAlive = false;
   return {
-    fields: named ? withoutFields(fields, (name) => name !== ":status" && name !== "upgrade" && named.has(name)) : fields,
+    fields: hopByHop ? withoutFields(fields, (name) => name !== ":status" && name !== "upgrade" && hopByHop.has(name)) : fields,
     spellings,
     status: Number(status),
     keepAlive,

@@ -14,25 +14,25 @@ export type CloseReason =
   | "forgotten";
 
 const kinds: readonly CloseReason[] = ["ended", "reset by the peer", "reset here"];
-const REMEMBERED = 256;
+const CAPACITY = 256;
 
 /** The most recently closed streams. The meaning of a late frame depends on how its stream closed (RFC 9113, section 5.1). */
 export class ClosedStreams {
-  readonly #ids = new Uint32Array(REMEMBERED);
-  readonly #kinds = new Uint8Array(REMEMBERED);
+  readonly #ids = new Uint32Array(CAPACITY);
+  readonly #kinds = new Uint8Array(CAPACITY);
   #count = 0;
 
   add(id: number, reason: "ended" | "reset by the peer" | "reset here"): void {
-    const at = this.#count++ % REMEMBERED;
+    const at = this.#count++ % CAPACITY;
     this.#ids[at] = id;
     this.#kinds[at] = kinds.indexOf(reason);
   }
 
   /** The stream must be neither open nor idle. */
   find(id: number): CloseReason {
-    const held = Math.min(this.#count, REMEMBERED);
-    for (let at = 0; at < held; at++) if (this.#ids[at] === id) return kinds[this.#kinds[at]!]!;
-    return this.#count > REMEMBERED ? "forgotten" : "never opened";
+    const count = Math.min(this.#count, CAPACITY);
+    for (let at = 0; at < count; at++) if (this.#ids[at] === id) return kinds[this.#kinds[at]!]!;
+    return this.#count > CAPACITY ? "forgotten" : "never opened";
   }
 }
 

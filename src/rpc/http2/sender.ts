@@ -71,14 +71,14 @@ export class Sender {
     else {
       const block = out.bytes.slice(at + HEADER_SIZE, out.end);
       out.end = at;
-      this.#continued(stream.id, block, flags);
+      this.#writeWithContinuations(stream.id, block, flags);
     }
     this.wake();
     if (end) this.#onEnd(stream);
   }
 
   /** Splits a header block into HEADERS and CONTINUATION frames. */
-  #continued(id: number, block: Uint8Array, flags: number): void {
+  #writeWithContinuations(id: number, block: Uint8Array, flags: number): void {
     for (let from = 0; from < block.length; from += this.#frameSize) {
       const part = block.subarray(from, from + this.#frameSize);
       const last = from + part.length === block.length ? Flag.END_HEADERS : 0;

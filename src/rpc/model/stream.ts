@@ -78,13 +78,13 @@ export class Stream {
    */
   sendData(data: Uint8Array, end = false, prefix?: Uint8Array): boolean {
     if (this.closed || this.localEnded || this.endAfterQueue) return true;
-    const waited = this.queued > 0;
-    if (!waited && !prefix && this.#owner.writeDirect(this, data, end, -1)) return true;
+    const hadQueuedData = this.queued > 0;
+    if (!hadQueuedData && !prefix && this.#owner.writeDirect(this, data, end, -1)) return true;
     if (prefix) this.#enqueue(prefix);
     if (data.length > 0) this.#enqueue(data);
     if (end) this.endAfterQueue = true;
     // The connection is already draining this queue, round-robin with other streams.
-    if (waited) return false;
+    if (hadQueuedData) return false;
     return this.#owner.writeQueued(this);
   }
 

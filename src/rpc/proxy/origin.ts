@@ -101,8 +101,9 @@ export class Origin {
   #failed(borrowers: readonly Borrower[], error: NodeJS.ErrnoException): void {
     this.failedAt = performance.now();
     this.#failures++;
-    const why = error.code === "ECONNREFUSED" ? "connection refused" : error.code === "EHOSTUNREACH" ? "no route to host" : error.message;
-    for (const borrower of borrowers) borrower.connectFailed(new Error(`dial tcp ${this.address}: ${why}`, { cause: error }));
+    const reason =
+      error.code === "ECONNREFUSED" ? "connection refused" : error.code === "EHOSTUNREACH" ? "no route to host" : error.message;
+    for (const borrower of borrowers) borrower.connectFailed(new Error(`dial tcp ${this.address}: ${reason}`, { cause: error }));
   }
 
   readonly #release = (connection: Http1Client): void => {

@@ -19,9 +19,9 @@ export class UpgradeExchange implements Exchange {
   readonly #socket: Duplex;
   #listener: StreamListener | undefined;
   /** Bytes from the client that may not be passed on yet. */
-  #held: Uint8Array;
+  #buffered: Uint8Array;
   /** How many more bytes may be passed on: the rest of the request's body, and all after a 101. */
-  #allowed = 0;
+  #forwardableBytes = 0;
   #unread = 0;
   #declined = false;
 
@@ -29,7 +29,7 @@ export class UpgradeExchange implements Exchange {
   constructor(socket: Duplex, head: Uint8Array, spellings?: Spellings) {
     this.spellings = spellings;
     this.#socket = socket;
-    this.#held = head;
+    this.#buffered = head;
     socket.on("error", () => socket.destroy());
     socket.on("drain", () => this.#listener?.drain?.());
     socket.on("close", () => {
@@ -41,11 +41,11 @@ export class UpgradeExchange implements Exchange {
   /** @param bodyLength the Content-Length of the request */
   start(listener: StreamListener | undefined, bodyLength = 0): void {
     this.#listener = listener;
-    this.#allowed = bodyLength;
+    this.#forwardableBytes = bodyLength;
     if (!listener) return;
     this.#received(nothing);
     this.#socket.on("data", (chunk: Uint8Array) => this.#received(chunk));
-    this.#socket.on("end", () => this.#passEnd());
+    this.#socket.on("end", () => this.#forwardEnd());
   }
 
   sendHeaders(fields: readonly string[], end = false, spellings?: Spellings): void {
@@ -58,24 +58,24 @@ export class UpgradeExchange implements Exchange {
     this.#declined = !switched;
     this.#socket.resume();
     if (!switched) return;
-    this.#allowed = Number.POSITIVE_INFINITY;
+    this.#forwardableBytes = Number.POSITIVE_INFINITY;
     this.#received(nothing);
-    if (this.#socket.readableEnded) this.#passEnd();
+    if (this.#socket.readableEnded) this.#forwardEnd();
   }
 
-  #passEnd(): void {
-    if (this.#allowed > 0) this.#listener?.data(nothing, true);
+  #forwardEnd(): void {
+    if (this.#forwardableBytes > 0) this.#listener?.data(nothing, true);
   }
 
   #received(chunk: Uint8Array): void {
-    if (this.#declined && this.#allowed === 0) return;
-    const bytes = this.#held.length > 0 ? Buffer.concat([this.#held, chunk]) : chunk;
-    const passed = bytes.subarray(0, this.#allowed);
-    this.#held = bytes.subarray(passed.length);
-    this.#allowed -= passed.length;
-    this.#unread += passed.length;
-    if (this.#unread > MAX_UNREAD || this.#held.length > 0) this.#socket.pause();
-    if (passed.length > 0) this.#listener?.data(passed, false);
+    if (this.#declined && this.#forwardableBytes === 0) return;
+    const bytes = this.#buffered.length > 0 ? Buffer.concat([this.#buffered, chunk]) : chunk;
+    const forwarded = bytes.subarray(0, this.#forwardableBytes);
+    this.#buffered = bytes.subarray(forwarded.length);
+    this.#forwardableBytes -= forwarded.length;
+    this.#unread += forwarded.length;
+    if (this.#unread > MAX_UNREAD || this.#buffered.length > 0) this.#socket.pause();
+    if (forwarded.length > 0) this.#listener?.data(forwarded, false);
   }
 
   sendData(data: Uint8Array, end = false): boolean {

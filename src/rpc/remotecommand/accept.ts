@@ -44,24 +44,24 @@ export function spdyProtocols({ request }: Upgrade): string[] {
  * `protocols`, it responds with 403 and returns undefined.
  */
 export function acceptSpdy(upgrade: Upgrade, protocols: readonly string[]): { channel: NodeChannel; protocol: string } | undefined {
-  const wanted = spdyProtocols(upgrade);
+  const requested = spdyProtocols(upgrade);
   // Clients that predate the header use the oldest version.
-  const protocol = wanted.length === 0 ? protocols.at(-1)! : wanted.find((name) => protocols.includes(name));
+  const protocol = requested.length === 0 ? protocols.at(-1)! : requested.find((name) => protocols.includes(name));
   if (protocol === undefined) {
-    const text = `unable to upgrade: unable to negotiate protocol: client supports [${wanted.join(" ")}], server accepts [${protocols.join(" ")}]`;
+    const text = `unable to upgrade: unable to negotiate protocol: client supports [${requested.join(" ")}], server accepts [${protocols.join(" ")}]`;
     refuse(upgrade, 403, text, { "X-Accepted-Stream-Protocol-Versions": protocols.join(", ") });
     return undefined;
   }
   const head = ["HTTP/1.1 101 Switching Protocols", "Upgrade: SPDY/3.1", "Connection: Upgrade"];
-  if (wanted.length > 0) head.push(`X-Stream-Protocol-Version: ${protocol}`);
+  if (requested.length > 0) head.push(`X-Stream-Protocol-Version: ${protocol}`);
   upgrade.socket.write(`${head.join("\r\n")}\r\n\r\n`);
   return { channel: new NodeChannel(upgrade.socket, upgrade.head), protocol };
 }
 
 /** The first of the client's protocols that is among `protocols`; a client that names none asks for "". */
 export function websocketProtocol(upgrade: Upgrade, protocols: readonly string[]): string | undefined {
-  const wanted = requestedProtocols(upgrade.request);
-  return (wanted.length === 0 ? [""] : wanted).find((name) => protocols.includes(name));
+  const requested = requestedProtocols(upgrade.request);
+  return (requested.length === 0 ? [""] : requested).find((name) => protocols.includes(name));
 }
 
 /** Responds with 101. For an invalid handshake, it responds with 400 and returns undefined. */

@@ -29,7 +29,7 @@ export async function dialExec(target: DialTarget, streams: ExecStreams): Promis
 }
 
 /** Like dialExec, but returns the raw streams. */
-export async function dialExecConnection(target: DialTarget, wanted: ExecStreams): Promise<ExecConnection> {
+export async function dialExecConnection(target: DialTarget, requested: ExecStreams): Promise<ExecConnection> {
   const { head, channel } = await dialUpgrade(target, [
     ["Upgrade", "SPDY/3.1"],
     ...spdyExecProtocols.map((name) => ["X-Stream-Protocol-Version", name] as const),
@@ -37,10 +37,10 @@ export async function dialExecConnection(target: DialTarget, wanted: ExecStreams
   const protocol = head.headers["x-stream-protocol-version"] ?? spdyExecProtocols.at(-1)!;
   const closed = Promise.withResolvers<void>();
   const connection = new SpdyConnection("client", channel, { closed: () => closed.resolve() });
-  const resizes = wanted.tty && /^v[34]\./.test(protocol);
+  const hasResize = requested.tty && /^v[34]\./.test(protocol);
   const streams: Partial<Record<StreamType, SpdyStream>> = {};
   for (const type of ["error", "stdin", "stdout", "stderr", "resize"] as const) {
-    if (type === "error" || (type === "resize" ? resizes : wanted[type])) streams[type] = connection.open({ streamtype: type });
+    if (type === "error" || (type === "resize" ? hasResize : requested[type])) streams[type] = connection.open({ streamtype: type });
   }
   try {
     await Promise.all(Object.values(streams).map((stream) => stream.accepted));

@@ -70,7 +70,7 @@ export async function acceptExecConnection(upgrade: Upgrade, streams: ExecStream
   return undefined;
 }
 
-function overWebSocket(upgrade: Upgrade, wanted: ExecStreams): ExecConnection | undefined {
+function overWebSocket(upgrade: Upgrade, requested: ExecStreams): ExecConnection | undefined {
   // Upstream prefers v5, regardless of the client's order.
   const protocol = websocketProtocol(upgrade, [EXEC_V5]) ?? websocketProtocol(upgrade, websocketExecProtocols);
   if (protocol === undefined) {
@@ -81,7 +81,7 @@ function overWebSocket(upgrade: Upgrade, wanted: ExecStreams): ExecConnection | 
   if (!socket) return undefined;
   const { promise: closed, resolve } = Promise.withResolvers<void>();
   const channels = new WebSocketChannels(socket, protocol, [0, 1, 2, 3, 4], () => resolve());
-  const types = channelTypes.filter((type) => type === "error" || (type === "resize" ? wanted.tty : wanted[type]));
+  const types = channelTypes.filter((type) => type === "error" || (type === "resize" ? requested.tty : requested[type]));
   const streams = Object.fromEntries(types.map((type) => [type, channels.get(channelTypes.indexOf(type))!]));
   // Input that nobody reads would fill the buffer and stall the other channels.
   for (const [number, type] of channelTypes.entries())
@@ -91,12 +91,12 @@ function overWebSocket(upgrade: Upgrade, wanted: ExecStreams): ExecConnection | 
   return { protocol, streams, closed, close: () => channels.close() };
 }
 
-async function overSpdy(upgrade: Upgrade, wanted: ExecStreams): Promise<ExecConnection | undefined> {
+async function overSpdy(upgrade: Upgrade, requested: ExecStreams): Promise<ExecConnection | undefined> {
   const accepted = acceptSpdy(upgrade, spdyExecProtocols);
   if (!accepted) return undefined;
   const { protocol, channel } = accepted;
-  const resizes = wanted.tty && /^v[34]\./.test(protocol);
-  const missing = new Set(channelTypes.filter((type) => type === "error" || (type === "resize" ? resizes : wanted[type])));
+  const hasResize = requested.tty && /^v[34]\./.test(protocol);
+  const missing = new Set(channelTypes.filter((type) => type === "error" || (type === "resize" ? hasResize : requested[type])));
   const streams: ExecConnection["streams"] = {};
   const complete = Promise.withResolvers<void>();
   const closed = Promise.withResolvers<void>();

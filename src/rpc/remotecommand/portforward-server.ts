@@ -45,9 +45,9 @@ async function report(run: Promise<void>, port: number, error: ByteStream): Prom
   try {
     await run;
   } catch (cause) {
-    const [prefix, why] = [`error forwarding port ${port}`, cause instanceof Error ? cause.message : String(cause)];
+    const [prefix, reason] = [`error forwarding port ${port}`, cause instanceof Error ? cause.message : String(cause)];
     // A proxy passes on what its backend reported.
-    const text = why.startsWith(prefix) ? why : `${prefix}: ${why}`;
+    const text = reason.startsWith(prefix) ? reason : `${prefix}: ${reason}`;
     error.write(new TextEncoder().encode(text));
   }
   error.end();

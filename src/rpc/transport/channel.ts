@@ -135,21 +135,21 @@ export class Channel {
     this.#state = "connecting";
     const generation = ++this.#generation;
     const { keepalive } = this.options;
-    const current = () => generation === this.#generation;
+    const isCurrent = () => generation === this.#generation;
     dial(this.address, {
       ...this.options.http2,
       tls: this.options.tls,
       connectTimeout: this.options.connectTimeout,
       keepalive: keepalive && { ...keepalive, interval: keepalive.interval * this.#keepaliveFactor },
-      settings: () => current() && this.#startPending(),
-      streamEnded: () => current() && this.#startPending(),
+      settings: () => isCurrent() && this.#startPending(),
+      streamEnded: () => isCurrent() && this.#startPending(),
       goingAway: (_, reason) => {
         if (reason.includes(TooManyPings.DEBUG)) this.#keepaliveFactor *= 2;
-        if (current() && this.#state === "ready") this.#lost(reason);
+        if (isCurrent() && this.#state === "ready") this.#lost(reason);
       },
     }).then(
       (client) => {
-        if (!current()) return client.terminate();
+        if (!isCurrent()) return client.terminate();
         // The connection may have closed since its first frame.
         if (!client.connection.canOpen) return this.#failed(client.connection.error ?? new Error("the server is shutting down"));
         this.#client = client;
@@ -158,7 +158,7 @@ export class Channel {
         this.#startPending();
       },
       (error: Error) => {
-        if (current()) this.#failed(error);
+        if (isCurrent()) this.#failed(error);
       },
     );
   }
@@ -194,9 +194,9 @@ export class Channel {
   }
 
   #unavailable(): RpcError {
-    const where = "unix" in this.address ? this.address.unix : `${this.address.host}:${this.address.port}`;
+    const target = "unix" in this.address ? this.address.unix : `${this.address.host}:${this.address.port}`;
     const { message, code } = (this.#lastError ?? {}) as NodeJS.ErrnoException;
-    const why = message ? `: ${message}${code && typeof code === "string" ? ` (${code})` : ""}` : "";
-    return new RpcError(Code.Unavailable, `connection to ${where} failed${why}`, { cause: this.#lastError });
+    const detail = message ? `: ${message}${code && typeof code === "string" ? ` (${code})` : ""}` : "";
+    return new RpcError(Code.Unavailable, `connection to ${target} failed${detail}`, { cause: this.#lastError });
   }
 }

@@ -122,12 +122,12 @@ export class ConnectionTimeouts {
     } else if (now - record.progressAt >= stallTimeout) return end(timed, "the peer is not reading its responses");
     if (connection.streams > 0 || connection.latest !== record.latest) record.idleSince = now;
     record.latest = connection.latest;
-    const old = now >= record.expiresAt;
-    if (!record.draining && (old || now - record.idleSince >= maxIdle)) {
+    const isExpired = now >= record.expiresAt;
+    if (!record.draining && (isExpired || now - record.idleSince >= maxIdle)) {
       record.draining = true;
       connection.drain();
     }
-    if (old && now - record.expiresAt >= maxAgeGrace) end(timed, "the connection has reached its age");
+    if (isExpired && now - record.expiresAt >= maxAgeGrace) end(timed, "the connection has reached its age");
   }
 }
 

@@ -81,13 +81,13 @@ export class HpackEncoder {
   }
 
   #field(name: string, value: string, out: Output): void {
-    const fixed = staticFields.get(name)?.get(value);
-    if (fixed !== undefined) return integer(out, 0x80, 7, fixed);
+    const staticIndex = staticFields.get(name)?.get(value);
+    if (staticIndex !== undefined) return integer(out, 0x80, 7, staticIndex);
     const values = this.#fields.get(name);
     const number = values?.get(value);
     if (number !== undefined) return integer(out, 0x80, 7, this.#index(number));
     let nameIndex = staticNames.get(name) ?? 0;
-    if (nameIndex === 0 && values) for (const any of values.values()) nameIndex = this.#index(any);
+    if (nameIndex === 0 && values) for (const entry of values.values()) nameIndex = this.#index(entry);
     const size = entrySize(name, value);
     const secret = secretNames.has(name);
     const indexed = !secret && !volatileNames.has(name) && size <= this.#maxSize / 2;
@@ -130,10 +130,10 @@ function integer(out: Output, pattern: number, prefix: number, value: number): v
 }
 
 function string(out: Output, text: string): void {
-  const coded = encodedLength(text);
-  if (coded < text.length) {
-    integer(out, 0x80, 7, coded);
-    const at = out.reserve(coded);
+  const huffmanLength = encodedLength(text);
+  if (huffmanLength < text.length) {
+    integer(out, 0x80, 7, huffmanLength);
+    const at = out.reserve(huffmanLength);
     huffmanEncode(text, out.bytes, at);
   } else {
     integer(out, 0, 7, text.length);

@@ -104,8 +104,10 @@ function listOf(field: DescField & { fieldKind: "list" }, json: Json): unknown[]
 
 /** "pkg.Outer_Inner", as in Go. */
 function goName(desc: DescEnum): string {
-  const { package: of } = desc.file.proto;
-  return of ? `${of}.${desc.typeName.slice(of.length + 1).replaceAll(".", "_")}` : desc.typeName.replaceAll(".", "_");
+  const { package: packageName } = desc.file.proto;
+  return packageName
+    ? `${packageName}.${desc.typeName.slice(packageName.length + 1).replaceAll(".", "_")}`
+    : desc.typeName.replaceAll(".", "_");
 }
 
 function enumOf(desc: DescEnum, json: Json): number {
