@@ -131,7 +131,12 @@ const resizable = ["cpu", "memory"];
 const resizePolicies = ["NotRequired", "RestartContainer"];
 
 /** Only the error for a duplicate resource includes the list index. */
-function validateResizePolicy(list: readonly core.ContainerResizePolicy[] | undefined, ofPod: string, field: string, errors: Errors): void {
+function validateResizePolicy(
+  list: readonly core.ContainerResizePolicy[] | undefined,
+  podRestartPolicy: string,
+  field: string,
+  errors: Errors,
+): void {
   const seen = new Set<string>();
   (list ?? []).forEach(({ resourceName, restartPolicy }, i) => {
     if (seen.has(resourceName)) errors.duplicate(`${field}[${i}]`, resourceName);
@@ -143,7 +148,7 @@ function validateResizePolicy(list: readonly core.ContainerResizePolicy[] | unde
       if (!value) errors.required(field);
       else if (!supported.includes(value)) errors.notSupported(field, value, supported);
     }
-    if (ofPod === "Never" && restartPolicy !== "NotRequired")
+    if (podRestartPolicy === "Never" && restartPolicy !== "NotRequired")
       errors.invalid(field, restartPolicy ?? "", "must be 'NotRequired' when `restartPolicy` is 'Never'");
   });
 }
