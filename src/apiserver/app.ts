@@ -134,12 +134,12 @@ export class App {
     const requestInfo = parseRequestInfo(incoming);
     let code = 200;
     try {
-      const known = await this.#identify(incoming, requestInfo);
-      const attributes = attributesOf(requestInfo, incoming.method, await this.#impersonate(incoming, requestInfo, known));
+      const authenticatedUser = await this.#identify(incoming, requestInfo);
+      const attributes = attributesOf(requestInfo, incoming.method, await this.#impersonate(incoming, requestInfo, authenticatedUser));
       await api.check(attributes, incoming.audit);
-      const wanted = wantedUser(incoming);
+      const requestedUser = wantedUser(incoming);
       const check = async (wider: Attributes): Promise<void> => {
-        if (wanted) await this.#impersonation.authorize({ ...wider, user: known }, wanted);
+        if (requestedUser) await this.#impersonation.authorize({ ...wider, user: authenticatedUser }, requestedUser);
         await api.check(wider);
       };
       return { user: attributes.user, covers: (resource) => allows(check, { ...attributes, resource }) };
@@ -164,8 +164,8 @@ export class App {
       const { target, watch } = requestInfo;
       incoming.longRunning =
         isUpgrade || watch || (target !== undefined && connect.handles(target)) || aggregation.isLongRunning(requestInfo);
-      const known = await this.#identify(incoming, requestInfo);
-      const user = await this.#impersonate(incoming, requestInfo, known);
+      const authenticatedUser = await this.#identify(incoming, requestInfo);
+      const user = await this.#impersonate(incoming, requestInfo, authenticatedUser);
       const dropResponse = this.#options.faults && (await injectFaults(this.#options.faults, incoming, requestInfo, user));
       if (!incoming.longRunning) release = inflight.acquire(!isRead(incoming.method));
       const seats = this.#options.fairness && this.#acquireSeats(this.#options.fairness, incoming, requestInfo, user);
@@ -201,13 +201,13 @@ export class App {
     else incoming.responseHeaders = [...incoming.responseHeaders, "audit-id", incoming.header("audit-id") || crypto.randomUUID()];
     const labels = labelsOf(incoming, this.#served(requestInfo));
     if (requestInfo?.target && labels.resource && this.#options.api.kind(requestInfo.target)?.deprecated) this.metrics.deprecated(labels);
-    const left = incoming.longRunning ? this.metrics.enter(labels) : release;
+    const onFinish = incoming.longRunning ? this.metrics.enter(labels) : release;
     incoming.onDone = (bytes) => {
-      left?.();
+      onFinish?.();
       audit?.emitStage("ResponseComplete");
       // The resource's CRD may have been deleted during the request.
-      const counted = this.#served(requestInfo) ? labels : labelsOf(incoming, undefined);
-      this.metrics.observe(counted, code, (performance.now() - started) / 1000, bytes, incoming.waits.seconds, dryRunOf(requestInfo));
+      const finalLabels = this.#served(requestInfo) ? labels : labelsOf(incoming, undefined);
+      this.metrics.observe(finalLabels, code, (performance.now() - started) / 1000, bytes, incoming.waits.seconds, dryRunOf(requestInfo));
     };
     return reply;
   }
@@ -283,46 +283,49 @@ export class App {
 
   async #identify(incoming: Incoming, requestInfo: RequestInfo): Promise<UserInfo> {
     const { audit } = this.#options;
-    const known = await this.#authenticated(incoming, requestInfo).catch((error: unknown) => {
+    const authenticatedUser = await this.#authenticate(incoming, requestInfo).catch((error: unknown) => {
       // Audit the failed authentication.
-      if (audit) incoming.audit = this.#received(audit, incoming, requestInfo, undefined);
+      if (audit) incoming.audit = this.#beginAudit(audit, incoming, requestInfo, undefined);
       throw error;
     });
     if (audit) {
-      incoming.audit = this.#received(audit, incoming, requestInfo, known);
+      incoming.audit = this.#beginAudit(audit, incoming, requestInfo, authenticatedUser);
       const audited = incoming.audit && audit.confirmed(incoming.audit);
       if (audited) await audited;
     }
-    return known;
+    return authenticatedUser;
   }
 
-  async #impersonate(incoming: Incoming, requestInfo: RequestInfo, known: UserInfo): Promise<UserInfo> {
-    const wanted = wantedUser(incoming);
-    if (!wanted) return known;
-    const { user, constraint } = await this.#impersonation.authorize(attributesOf(requestInfo, incoming.method, known), wanted);
+  async #impersonate(incoming: Incoming, requestInfo: RequestInfo, authenticatedUser: UserInfo): Promise<UserInfo> {
+    const requestedUser = wantedUser(incoming);
+    if (!requestedUser) return authenticatedUser;
+    const { user, constraint } = await this.#impersonation.authorize(
+      attributesOf(requestInfo, incoming.method, authenticatedUser),
+      requestedUser,
+    );
     incoming.audit?.logImpersonatedUser(user, constraint);
-    impersonators.set(user, known.name);
+    impersonators.set(user, authenticatedUser.name);
     return user;
   }
 
-  async #authenticated(incoming: Incoming, { path, target }: RequestInfo): Promise<UserInfo> {
+  async #authenticate(incoming: Incoming, { path, target }: RequestInfo): Promise<UserInfo> {
     const proxyUser = this.#options.frontProxy?.authenticate(incoming);
     if (proxyUser) return proxyUser;
-    const known = await this.#options.authenticator.authenticate({
+    const authenticatedUser = await this.#options.authenticator.authenticate({
       certificate: incoming.certificate,
       certificateError: incoming.certificateError,
       authorization: incoming.header("authorization"),
     });
     if (incoming.certificate) {
       this.metrics.authenticated(incoming.certificate);
-      const reads = isRead(incoming.method) ? target?.resource : undefined;
-      incoming.followRevocation = this.#options.revocation.check(known, incoming.certificate, reads);
+      const resourceRead = isRead(incoming.method) ? target?.resource : undefined;
+      incoming.followRevocation = this.#options.revocation.check(authenticatedUser, incoming.certificate, resourceRead);
     }
-    if (known === anonymous && !this.#options.anonymous(path)) throw unauthorized();
-    return known;
+    if (authenticatedUser === anonymous && !this.#options.anonymous(path)) throw unauthorized();
+    return authenticatedUser;
   }
 
-  #received(audit: Audit, incoming: Incoming, requestInfo: RequestInfo, user: UserInfo | undefined): AuditRecord | undefined {
+  #beginAudit(audit: Audit, incoming: Incoming, requestInfo: RequestInfo, user: UserInfo | undefined): AuditRecord | undefined {
     return audit.begin({
       id: incoming.header("audit-id") || crypto.randomUUID(),
       attributes: attributesOf(requestInfo, incoming.method, user ?? noUser),
@@ -336,14 +339,14 @@ export class App {
   #routes(): Hono<Env> {
     const { documents } = this.#options;
     const app = new Hono<Env>({ getPath: (_, bound) => documentPath((bound!.env as RequestInfo).path) });
-    const found = (reply: Reply | undefined): Reply => {
+    const orNotFound = (reply: Reply | undefined): Reply => {
       if (!reply) throw unknownPath();
       return reply;
     };
     const results = new HealthResults();
     for (const path of ["healthz", "livez", "readyz"]) {
-      app.get(`/${path}`, async (c) => found(await health(c.env.path, c.env.query, this.#options.health, results)));
-      app.get(`/${path}/:check`, async (c) => found(await health(c.env.path, c.env.query, this.#options.health, results)));
+      app.get(`/${path}`, async (c) => orNotFound(await health(c.env.path, c.env.query, this.#options.health, results)));
+      app.get(`/${path}/:check`, async (c) => orNotFound(await health(c.env.path, c.env.query, this.#options.health, results)));
     }
     app.get(TUNNEL_PATH, (c) => checkKubelet(this.#options.api.registry.resources, c.env.user));
     // The calls of proto/kubun/test are authorized and audited as requests for these paths.
@@ -363,17 +366,17 @@ export class App {
     app.get("/.well-known/openid-configuration", () => documents.openid());
     app.get("/openid/v1/jwks", () => documents.jwks());
     app.get("/openapi/v2", (c) => documents.openapiV2(c.env.incoming));
-    app.get("/openapi/v3", async (c) => found(await documents.openapiV3("", c.env.query, c.env.incoming)));
+    app.get("/openapi/v3", async (c) => orNotFound(await documents.openapiV3("", c.env.query, c.env.incoming)));
     app.get("/openapi/v3/*", async (c) =>
-      found(await documents.openapiV3(c.env.path.slice("/openapi/v3/".length), c.env.query, c.env.incoming)),
+      orNotFound(await documents.openapiV3(c.env.path.slice("/openapi/v3/".length), c.env.query, c.env.incoming)),
     );
     app.get("/", () => json(200, { paths: this.#paths() }));
     app.get("/api", (c) => documents.root("api", c.env.incoming));
     app.get("/apis", (c) => documents.root("apis", c.env.incoming));
-    app.get("/api/:version", async (c) => found(await documents.resources("", c.req.param("version"), c.env.incoming)));
-    app.get("/apis/:group", async (c) => found(await documents.group(c.req.param("group"), c.env.incoming)));
+    app.get("/api/:version", async (c) => orNotFound(await documents.resources("", c.req.param("version"), c.env.incoming)));
+    app.get("/apis/:group", async (c) => orNotFound(await documents.group(c.req.param("group"), c.env.incoming)));
     app.get("/apis/:group/:version", async (c) =>
-      found(await documents.resources(c.req.param("group"), c.req.param("version"), c.env.incoming)),
+      orNotFound(await documents.resources(c.req.param("group"), c.req.param("version"), c.env.incoming)),
     );
     for (const path of ["/api/*", "/apis/*"]) app.all(path, (c) => failure(unknownPath(), c.env.incoming));
     app.onError((error, c) => failure(error, c.env.incoming));

@@ -91,9 +91,9 @@ export class OwnObjects {
       await this.#controller.stop();
       await Promise.all([this.#identity?.release(), this.#peerLease?.release()]);
     };
-    const left = releaseLeases().catch((error: unknown) =>
+    const released = releaseLeases().catch((error: unknown) =>
       log.warn("Failed to release the API server identity lease; it will expire", { err: error as Error }),
     );
-    await waitAtMost(left, RELEASE_TIMEOUT);
+    await waitAtMost(released, RELEASE_TIMEOUT);
   }
 }

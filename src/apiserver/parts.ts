@@ -131,8 +131,8 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
     changed: () => documents.peersChanged(),
   });
   const lookup = tokenLookup(resources);
-  const joining = options.bootstrapTokens ? [bootstrapTokens((name) => lookup.secret("kube-system", name), now)] : [];
-  const sources = () => [...joining, ...(options.authentication?.sources ?? [])];
+  const bootstrapSources = options.bootstrapTokens ? [bootstrapTokens((name) => lookup.secret("kube-system", name), now)] : [];
+  const sources = () => [...bootstrapSources, ...(options.authentication?.sources ?? [])];
   const readsCertificateUid = gates.enabled("AllowParsingUserUIDFromCertAuth");
   const authenticator = new Authenticator({ tokens: options.tokens, serviceAccounts, sources, readsCertificateUid });
   const api = new Api({

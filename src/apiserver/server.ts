@@ -43,14 +43,14 @@ export class ApiServer implements Component {
   /** The loops that write through the API. They stop first. */
   readonly #writers = new ComponentGroup<Member>();
   #clientCa: string;
-  #own: OwnObjects | undefined;
+  #ownObjects: OwnObjects | undefined;
   #problem: string | undefined = "not started";
 
   constructor(given: ApiServerOptions) {
     const options = { ...given, ...withDefaults(apiServerOptions, given) };
     this.#options = options;
     this.#clientCa = options.tls.clientCa;
-    this.#parts = createParts(options, () => this.#reachable, this.colocated);
+    this.#parts = createParts(options, () => this.#externalHostPort, this.colocated);
     if (this.#hasPeers) peerLeases(this.#parts.registry);
     const health = healthChecks(options, this.#parts.storages, () => this.#problem);
     this.#serving = new Serving(options, this.#parts, health, () => this.transport(loopback));
@@ -90,10 +90,16 @@ export class ApiServer implements Component {
     this.#problem = undefined;
   }
 
-  async #startHistory(place: NonNullable<CompleteOptions["history"]>): Promise<void> {
+  async #startHistory(historyOptions: NonNullable<CompleteOptions["history"]>): Promise<void> {
     const { HistoryRecorder } = await import("./history/recorder.ts");
     const { store, storePrefix, encryption } = this.#options;
-    const history = new HistoryRecorder({ ...place, store, storePrefix, encryption, codec: new Codec(protobufForm, "application/json") });
+    const history = new HistoryRecorder({
+      ...historyOptions,
+      store,
+      storePrefix,
+      encryption,
+      codec: new Codec(protobufForm, "application/json"),
+    });
     this.#serving.history = history;
     await this.#base.start({ name: "history", start: () => history.start(this.#parts.storages.main.revision), stop: () => history.stop() });
   }
@@ -104,8 +110,8 @@ export class ApiServer implements Component {
     const { advertiseAddress, endpointReconciler } = this.#options;
     const address = this.#url;
     const trusted = () => [this.#clientCa, this.#serving.requestHeaders] as const;
-    this.#own = new OwnObjects({ registry, networks, address, peerAddress: this.#peerAddress, trusted });
-    const own = loop("own objects", this.#own);
+    this.#ownObjects = new OwnObjects({ registry, networks, address, peerAddress: this.#peerAddress, trusted });
+    const own = loop("own objects", this.#ownObjects);
     if (!advertiseAddress || endpointReconciler !== "lease") return [own];
     const leases = new EndpointLeases({ registry, address: advertiseAddress });
     return [own, { name: "endpoint leases", start: () => leases.start(Number(new URL(address).port || 443)), stop: () => leases.stop() }];
@@ -143,13 +149,13 @@ export class ApiServer implements Component {
     for (const listener of this.#serving.listeners) await listener.useClientCa(clientCa);
     this.#serving.renewedTls.clientCa = clientCa;
     this.#clientCa = clientCa;
-    this.#own?.trustChanged();
+    this.#ownObjects?.trustChanged();
   }
 
   /** Replaces the front proxy CAs. */
   useProxyCa(clientCa: string): void {
     this.#serving.requestHeaders &&= { ...this.#serving.requestHeaders, clientCa };
-    this.#own?.trustChanged();
+    this.#ownObjects?.trustChanged();
   }
 
   get #url(): string {
@@ -166,7 +172,7 @@ export class ApiServer implements Component {
     return this.#hasPeers && ip ? { ip, port: peers?.port || Number(new URL(this.#url).port || 443) } : undefined;
   }
 
-  get #reachable(): string {
+  get #externalHostPort(): string {
     const { host, port } = new URL(this.#url);
     return this.#options.advertiseAddress ? joinHostPort(this.#options.advertiseAddress, port) : host;
   }
@@ -204,10 +210,10 @@ export class ApiServer implements Component {
       return contentOf(await app.fetchAs(user, Incoming.local(path)));
     };
     // Requests for aggregated APIs go through the HTTP handlers.
-    let others: ApiTransport | undefined;
+    let httpTransport: ApiTransport | undefined;
     const aggregatedTransport = () => {
-      others ??= new HttpTransport({ server: "http://apiserver" }, { fetch: (url, init) => this.fetchAs(user, url, init) });
-      return others;
+      httpTransport ??= new HttpTransport({ server: "http://apiserver" }, { fetch: (url, init) => this.fetchAs(user, url, init) });
+      return httpTransport;
     };
     return new DirectTransport(this.#parts.api, user, raw, ({ group, version }) =>
       remoteServiceOf(resources, group, version) ? aggregatedTransport() : undefined,
@@ -222,8 +228,8 @@ export class ApiServer implements Component {
     await this.#writers.stop();
     if (shutdownDelay > 0 && isListening) await delay(shutdownDelay);
     // If etcd is down, in-flight requests cannot succeed and would only delay the shutdown.
-    const stored = !isListening || (await this.#parts.storages.main.check(STORE_CHECK_TIMEOUT)) === undefined;
-    await this.#serving.close(stored ? requestTimeout : SHORT_GRACE_PERIOD);
+    const isStoreHealthy = !isListening || (await this.#parts.storages.main.check(STORE_CHECK_TIMEOUT)) === undefined;
+    await this.#serving.close(isStoreHealthy ? requestTimeout : SHORT_GRACE_PERIOD);
     for (const opened of [encryption, authentication, authorization]) opened?.close();
     await this.#base.stop();
   }

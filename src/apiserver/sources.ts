@@ -60,9 +60,9 @@ export function tokenLookup(resources: Resources): ServiceAccountTokenOptions["l
 }
 
 export function fairnessSource(resources: Resources, now: () => number): FairnessSource {
-  const of = (plural: string) => resources.mustFind("flowcontrol.apiserver.k8s.io", "v1", plural);
-  const { watchCache: levels } = of("prioritylevelconfigurations");
-  const { watchCache: schemas, storage } = of("flowschemas");
+  const resourceOf = (plural: string) => resources.mustFind("flowcontrol.apiserver.k8s.io", "v1", plural);
+  const { watchCache: levels } = resourceOf("prioritylevelconfigurations");
+  const { watchCache: schemas, storage } = resourceOf("flowschemas");
   const all = (watchCache: typeof levels) => watchCache.all().map((e) => e.object);
   return {
     levels: () => all(levels) as Iterable<flowcontrol.PriorityLevelConfiguration>,
@@ -132,7 +132,7 @@ export function admissionSource(
         if (!isAlreadyExists(error)) throw error;
       });
     },
-    callWebhook: (...question) => callWebhook(resources, ...question),
+    callWebhook: (...args) => callWebhook(resources, ...args),
     allowed: authorizer.allowed,
   };
 }

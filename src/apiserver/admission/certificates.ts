@@ -14,7 +14,7 @@ const GROUP = "certificates.k8s.io";
 const CLIENT_SIGNER = "kubernetes.io/kube-apiserver-client";
 const MASTERS = "system:masters";
 
-const isRequest = ({ kind }: AdmissionRequest): boolean => kind.group === GROUP && kind.kind === "CertificateSigningRequest";
+const isCsr = ({ kind }: AdmissionRequest): boolean => kind.group === GROUP && kind.kind === "CertificateSigningRequest";
 
 const refusal = ({ object }: AdmissionRequest, why: string) =>
   forbidden({ group: GROUP, resource: "certificatesigningrequests" }, object.metadata.name ?? "", why);
@@ -27,21 +27,21 @@ async function requireSignerPermission(verb: "approve" | "sign", request: Admiss
 
 export const certificateApproval: MakePlugin = (source) => ({
   validate(request) {
-    if (isRequest(request) && request.subresource === "approval") return requireSignerPermission("approve", request, source);
+    if (isCsr(request) && request.subresource === "approval") return requireSignerPermission("approve", request, source);
   },
 });
 
 export const certificateSigning: MakePlugin = (source) => ({
   validate(request) {
-    if (!isRequest(request) || request.subresource !== "status") return;
-    const signed = ({ status }: Request) => [status?.certificate, status?.conditions?.filter((c) => c.type === "Failed") ?? []];
-    if (!deepEqual(signed(request.object as Request), signed(request.old as Request)))
+    if (!isCsr(request) || request.subresource !== "status") return;
+    const signerFields = ({ status }: Request) => [status?.certificate, status?.conditions?.filter((c) => c.type === "Failed") ?? []];
+    if (!deepEqual(signerFields(request.object as Request), signerFields(request.old as Request)))
       return requireSignerPermission("sign", request, source);
   },
 });
 
 /** Omits the fields that the garbage collector changes, which need no permission for the signer. */
-function attested({ metadata, spec }: certificates.ClusterTrustBundle): object {
+function attestedFields({ metadata, spec }: certificates.ClusterTrustBundle): object {
   const { ownerReferences: _o, finalizers: _f, managedFields: _m, ...rest } = metadata;
   return { metadata: rest, spec };
 }
@@ -49,7 +49,7 @@ function attested({ metadata, spec }: certificates.ClusterTrustBundle): object {
 export const clusterTrustBundleAttest: MakePlugin = (source) => {
   async function attest(bundle: certificates.ClusterTrustBundle, { old, context }: AdmissionRequest): Promise<void> {
     const { signerName } = bundle.spec;
-    if (!signerName || (old && deepEqual(attested(bundle), attested(old as certificates.ClusterTrustBundle)))) return;
+    if (!signerName || (old && deepEqual(attestedFields(bundle), attestedFields(old as certificates.ClusterTrustBundle)))) return;
     if (await isAllowedForSigner(source.allowed, context.user, "attest", signerName)) return;
     const why = `user not permitted to attest for signerName ${JSON.stringify(signerName)}`;
     throw forbidden({ group: GROUP, resource: "clustertrustbundles" }, bundle.metadata.name ?? "", why);
@@ -64,7 +64,7 @@ export const clusterTrustBundleAttest: MakePlugin = (source) => {
 
 export const certificateSubjectRestriction: MakePlugin = () => ({
   async validate(request) {
-    if (!isRequest(request) || request.operation !== "create") return;
+    if (!isCsr(request) || request.operation !== "create") return;
     const { signerName, request: pem } = (request.object as Request).spec;
     if (signerName !== CLIENT_SIGNER) return;
     let organizations: readonly string[];

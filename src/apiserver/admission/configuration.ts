@@ -31,7 +31,7 @@ const file: ConfigKind = {
   fields: { plugins: [{ name: "string", path: "string", configuration: "any" }] },
 };
 
-const texts: Shape = ["string"];
+const stringList: Shape = ["string"];
 const tolerations: Shape = [{ key: "string", operator: "string", value: "string", effect: "string", tolerationSeconds: "number" }];
 
 /** Throws an Error that lists all validation errors. */
@@ -106,7 +106,7 @@ function podSecurity(text: string): PodSecurityDefaults {
     versions: ["v1", "v1beta1", "v1alpha1"],
     fields: {
       defaults: Object.fromEntries(modes.map((mode) => [mode, "string" as const])),
-      exemptions: { usernames: texts, namespaces: texts, runtimeClasses: texts },
+      exemptions: { usernames: stringList, namespaces: stringList, runtimeClasses: stringList },
     },
   });
   const { errors } = policyOf(Object.fromEntries(Object.entries(defaults).map(([mode, value]) => [SECURITY_LABEL + mode, value])));
@@ -129,13 +129,13 @@ function tolerationLists(text: string): NonNullable<PluginConfigurations["PodTol
 }
 
 function limitedResources(text: string): readonly LimitedResource[] {
-  const scope: Shape = { scopeName: "string", operator: "string", values: texts };
+  const scope: Shape = { scopeName: "string", operator: "string", values: stringList };
   const { limitedResources: list = [] } = readConfig<{ limitedResources?: readonly LimitedResource[] }>(text, {
     kind: "ResourceQuotaConfiguration",
     group: CONFIG_GROUP,
     versions: ["v1"],
     fields: {
-      limitedResources: [{ apiGroup: "string", resource: "string", matchContains: texts, matchScopes: [scope] }],
+      limitedResources: [{ apiGroup: "string", resource: "string", matchContains: stringList, matchScopes: [scope] }],
     },
   });
   list.forEach(({ resource }, i) => {
@@ -155,12 +155,12 @@ const manifests =
       ...(kind === WEBHOOKS && { kubeConfigFile: "string" }),
       ...(kind === WEBHOOKS && gates.has("StaticWebhookOrder") && { staticOrder: "string" }),
     };
-    type Given = { staticManifestsDir?: string; kubeConfigFile?: string; staticOrder?: StaticOrder };
+    type PluginConfig = { staticManifestsDir?: string; kubeConfigFile?: string; staticOrder?: StaticOrder };
     const {
       staticManifestsDir: dir,
       kubeConfigFile,
       staticOrder: order,
-    } = readConfig<Given>(text, { kind, group: CONFIG_GROUP, versions: ["v1"], fields });
+    } = readConfig<PluginConfig>(text, { kind, group: CONFIG_GROUP, versions: ["v1"], fields });
     if (kubeConfigFile) throw new Error("kubeConfigFile is not supported: the API server presents no credentials to webhooks");
     const errors = new Errors();
     const orders = kinds[0] === "MutatingWebhookConfiguration" ? staticOrders : ["StaticFirst"];
@@ -206,17 +206,17 @@ export async function readAdmissionConfig(
   type Plugin = { readonly name?: string; readonly path?: string; readonly configuration?: unknown };
   const { plugins = [] } = readConfig<{ plugins?: readonly Plugin[] }>(read(path), file);
   const found: Record<string, unknown> = {};
-  for (const { name = "", path: own, configuration } of plugins) {
+  for (const { name = "", path: pluginPath, configuration } of plugins) {
     const reader = Object.hasOwn(readers, name) ? readers[name as keyof PluginConfigurations] : undefined;
-    const place = own ? resolve(dirname(path), own) : path;
-    if (!own && (configuration === undefined || configuration === null)) continue;
+    const configPath = pluginPath ? resolve(dirname(path), pluginPath) : path;
+    if (!pluginPath && (configuration === undefined || configuration === null)) continue;
     if (!reader)
       throw new Error(
         `plugin ${JSON.stringify(name)} has no configuration in kubun; configurable plugins are ${Object.keys(readers).join(", ")}`,
       );
     if (Object.hasOwn(found, name)) throw new Error(`plugin ${JSON.stringify(name)} is configured twice`);
     try {
-      found[name] = await reader(own ? read(place) : JSON.stringify(configuration), dirname(place), gates);
+      found[name] = await reader(pluginPath ? read(configPath) : JSON.stringify(configuration), dirname(configPath), gates);
     } catch (error) {
       throw new Error(`plugin ${JSON.stringify(name)}: ${(error as Error).message}`, { cause: error });
     }

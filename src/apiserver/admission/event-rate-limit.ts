@@ -9,7 +9,7 @@ import type { EventLimit } from "./model/configuration.ts";
 
 const CACHE_SIZE = 4096;
 /** The Retry-After value, in seconds. */
-const RETRY = 1;
+const RETRY_AFTER_SECONDS = 1;
 
 const keys: Readonly<Record<EventLimit["type"], (request: AdmissionRequest) => string>> = {
   Server: () => "",
@@ -41,15 +41,15 @@ export class Buckets {
 }
 
 export const eventRateLimit: MakePlugin = (_source, _settings, { EventRateLimit: limits = [] }) => {
-  const all = limits.map((limit) => ({ type: limit.type, key: keys[limit.type], buckets: new Buckets(limit) }));
+  const limiters = limits.map((limit) => ({ type: limit.type, key: keys[limit.type], buckets: new Buckets(limit) }));
   return {
     validate(request) {
       if (request.kind.kind !== "Event" || request.operation === "delete" || request.context.dryRun) return;
-      const refusals = all.flatMap(({ type, key, buckets }) => {
-        const of = key(request);
-        return buckets.take(of, performance.now()) ? [] : [`limit reached on type ${type} for key ${of}`];
+      const refusals = limiters.flatMap(({ type, key, buckets }) => {
+        const bucketKey = key(request);
+        return buckets.take(bucketKey, performance.now()) ? [] : [`limit reached on type ${type} for key ${bucketKey}`];
       });
-      if (refusals.length) throw tooManyRequests(aggregated(refusals), RETRY);
+      if (refusals.length) throw tooManyRequests(aggregated(refusals), RETRY_AFTER_SECONDS);
     },
   };
 };

@@ -7,7 +7,7 @@ import type { MakePlugin } from "./model/admission.ts";
 import type { ImagePolicy } from "./model/configuration.ts";
 
 const log = logger("kube-apiserver");
-const AUDIT = "imagepolicywebhook.image-policy.k8s.io/";
+const AUDIT_KEY_PREFIX = "imagepolicywebhook.image-policy.k8s.io/";
 const MAX_CACHED = 1024;
 
 type Verdict = Awaited<ReturnType<ImagePolicy["review"]>>;
@@ -35,10 +35,12 @@ export const imagePolicyWebhook: MakePlugin = (_source, _settings, { ImagePolicy
 
   return {
     async validate({ kind, subresource, operation, object, context }) {
-      const adds = subresource === "ephemeralcontainers";
-      if (kind.group !== "" || kind.kind !== "Pod" || (subresource && !adds) || operation === "delete") return;
+      const addsEphemeralContainers = subresource === "ephemeralcontainers";
+      if (kind.group !== "" || kind.kind !== "Pod" || (subresource && !addsEphemeralContainers) || operation === "delete") return;
       const { metadata, spec } = object as core.Pod;
-      const containers = adds ? (spec.ephemeralContainers ?? []) : [...(spec.containers ?? []), ...(spec.initContainers ?? [])];
+      const containers = addsEphemeralContainers
+        ? (spec.ephemeralContainers ?? [])
+        : [...(spec.containers ?? []), ...(spec.initContainers ?? [])];
       const annotations = Object.entries(metadata.annotations ?? {}).filter(([key]) => key.includes(".image-policy.k8s.io/"));
       const refuse = (why: string) => forbidden({ resource: "pods" }, metadata.name ?? "", why);
       const verdict = await verdictOn({
@@ -48,8 +50,8 @@ export const imagePolicyWebhook: MakePlugin = (_source, _settings, { ImagePolicy
       }).catch((error: Error) => {
         throw refuse(error.message);
       });
-      if (!verdict) return context.audit?.annotate(`${AUDIT}failed-open`, "true");
-      for (const [key, value] of Object.entries(verdict.auditAnnotations ?? {})) context.audit?.annotate(AUDIT + key, value);
+      if (!verdict) return context.audit?.annotate(`${AUDIT_KEY_PREFIX}failed-open`, "true");
+      for (const [key, value] of Object.entries(verdict.auditAnnotations ?? {})) context.audit?.annotate(AUDIT_KEY_PREFIX + key, value);
       if (verdict.allowed) return;
       throw refuse(
         verdict.reason

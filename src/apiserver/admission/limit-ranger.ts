@@ -29,11 +29,11 @@ export const limitRanger: MakePlugin = (source) => {
       const { kind, object } = request;
       for (const { spec } of rangesOf(request)) {
         const limits = spec?.limits ?? [];
-        const wrong =
+        const violations =
           kind.kind === "Pod" ? podViolations(object as core.Pod, limits) : claimViolations(object as core.PersistentVolumeClaim, limits);
-        const sentences = [...new Set(wrong)];
-        if (sentences.length === 0) continue;
-        const why = aggregated(sentences);
+        const messages = [...new Set(violations)];
+        if (messages.length === 0) continue;
+        const why = aggregated(messages);
         throw forbidden({ resource: kind.plural }, object.metadata.name ?? "", why);
       }
     },
@@ -49,13 +49,13 @@ function applyDefaults({ metadata, spec }: core.Pod, range: core.LimitRange): vo
     Object.assign(defaults.limits, item.default);
   }
   const set: string[] = [];
-  const fill = (container: core.Container, what: string) => {
+  const fill = (container: core.Container, containerType: string) => {
     for (const [field, word] of [["requests", "request"] as const, ["limits", "limit"] as const]) {
       const own = container.resources?.[field];
       const missing = Object.keys(defaults[field]).filter((name) => own?.[name] === undefined);
       if (missing.length === 0) continue;
       container.resources = { ...container.resources, [field]: { ...defaults[field], ...own } };
-      set.push(`${missing.sort().join(", ")} ${word} for ${what} ${container.name}`);
+      set.push(`${missing.sort().join(", ")} ${word} for ${containerType} ${container.name}`);
     }
   };
   for (const container of spec.containers ?? []) fill(container, "container");

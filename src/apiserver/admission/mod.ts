@@ -99,9 +99,11 @@ export class Admission {
     }: { enabled?: readonly string[]; disabled?: readonly string[]; configured?: PluginConfigurations } = {},
   ) {
     const isOn = (name: string) => !disabled.includes(name) && (enabled.includes(name) || !offByDefault.includes(name));
-    const on = Object.entries(table).flatMap(([name, make]) => (isOn(name) ? [[name, make(source, settings, configured)] as const] : []));
-    this.#mutating = new Chain("admit", on, source.metrics);
-    this.#validating = new Chain("validate", on, source.metrics);
+    const plugins = Object.entries(table).flatMap(([name, make]) =>
+      isOn(name) ? [[name, make(source, settings, configured)] as const] : [],
+    );
+    this.#mutating = new Chain("admit", plugins, source.metrics);
+    this.#validating = new Chain("validate", plugins, source.metrics);
   }
 
   /** The mutating phase, which changes `request.object`. Throws a StatusError to refuse. */

@@ -107,8 +107,8 @@ export const podNodeSelector: MakePlugin = (source, _settings, { PodNodeSelector
     if (!isPodCreate(request)) return;
     const pod = request.object as core.Pod;
     const namespace = await source.get("", "namespaces", undefined, pod.metadata.namespace!);
-    const annotated = namespace?.metadata.annotations?.["scheduler.alpha.kubernetes.io/node-selector"];
-    const selector = labelsOf(annotated ?? selectors.clusterDefaultNodeSelector ?? "");
+    const annotation = namespace?.metadata.annotations?.["scheduler.alpha.kubernetes.io/node-selector"];
+    const selector = labelsOf(annotation ?? selectors.clusterDefaultNodeSelector ?? "");
     const own = pod.spec.nodeSelector ?? {};
     if (Object.entries(selector).some(([key, value]) => own[key] !== undefined && own[key] !== value))
       throw refusal(pod, "pod node label selector conflicts with its namespace node label selector");
@@ -123,15 +123,19 @@ export const podNodeSelector: MakePlugin = (source, _settings, { PodNodeSelector
 const DEFAULT_TOLERATIONS = "scheduler.alpha.kubernetes.io/defaultTolerations";
 const ALLOWED_TOLERATIONS = "scheduler.alpha.kubernetes.io/tolerationsWhitelist";
 
-const isWithin = (t: core.Toleration, by: core.Toleration): boolean =>
+const isCoveredBy = (t: core.Toleration, by: core.Toleration): boolean =>
   (!by.key || by.key === t.key) &&
   (!by.effect || by.effect === t.effect) &&
   (by.operator === "Exists" || (t.operator !== "Exists" && (by.value ?? "") === (t.value ?? ""))) &&
   (by.tolerationSeconds === undefined || (t.tolerationSeconds !== undefined && t.tolerationSeconds <= by.tolerationSeconds));
 
 /** Adds the namespace's default tolerations to pods, and enforces its allowlist. */
-export const podTolerationRestriction: MakePlugin = (source, _settings, { PodTolerationRestriction: general }) => {
-  const listed = async (pod: core.Pod, key: string, otherwise: readonly core.Toleration[] = []): Promise<core.Toleration[]> => {
+export const podTolerationRestriction: MakePlugin = (source, _settings, { PodTolerationRestriction: clusterConfig }) => {
+  const namespaceTolerations = async (
+    pod: core.Pod,
+    key: string,
+    otherwise: readonly core.Toleration[] = [],
+  ): Promise<core.Toleration[]> => {
     const namespace = await source.get("", "namespaces", undefined, pod.metadata.namespace!);
     const text = namespace?.metadata.annotations?.[key];
     try {
@@ -145,16 +149,16 @@ export const podTolerationRestriction: MakePlugin = (source, _settings, { PodTol
       if (!isPod(request) || request.operation === "delete") return;
       const pod = request.object as core.Pod;
       const own = pod.spec.tolerations ?? [];
-      const more = request.operation === "create" ? await listed(pod, DEFAULT_TOLERATIONS, general?.default) : [];
-      if (qosClass(pod.spec) !== "BestEffort") more.push({ key: nodeTaints.memory, operator: "Exists", effect: "NoSchedule" });
-      const missing = more.filter((t) => !own.some((o) => isWithin(t, o)));
+      const additions = request.operation === "create" ? await namespaceTolerations(pod, DEFAULT_TOLERATIONS, clusterConfig?.default) : [];
+      if (qosClass(pod.spec) !== "BestEffort") additions.push({ key: nodeTaints.memory, operator: "Exists", effect: "NoSchedule" });
+      const missing = additions.filter((t) => !own.some((o) => isCoveredBy(t, o)));
       if (missing.length) pod.spec.tolerations = [...own, ...missing];
     },
     async validate(request) {
       if (!isPod(request) || request.operation === "delete") return;
       const pod = request.object as core.Pod;
-      const allowed = await listed(pod, ALLOWED_TOLERATIONS, general?.whitelist);
-      if (allowed.length && pod.spec.tolerations?.some((t) => !allowed.some((by) => isWithin(t, by))))
+      const allowed = await namespaceTolerations(pod, ALLOWED_TOLERATIONS, clusterConfig?.whitelist);
+      if (allowed.length && pod.spec.tolerations?.some((t) => !allowed.some((by) => isCoveredBy(t, by))))
         throw internalError("pod tolerations (possibly merged with namespace default tolerations) conflict with its namespace whitelist");
     },
   };

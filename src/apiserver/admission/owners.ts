@@ -20,16 +20,16 @@ export const ownerReferencesPermissionEnforcement: MakePlugin = (source) => ({
     const { user } = context;
     const { namespace, name = "" } = object.metadata;
     const refuse = (why: string) => forbidden({ group: kind.group, resource: kind.plural }, name, why);
-    const within = namespace ? { namespace } : {};
-    const itself = {
+    const namespaceField = namespace ? { namespace } : {};
+    const dependent = {
       group: kind.group,
       version: kind.version,
       resource: kind.plural,
       name,
-      ...within,
+      ...namespaceField,
       ...(subresource ? { subresource } : {}),
     };
-    if (operation !== "create" && !(await source.allowed({ user, verb: "delete", path: "", resource: itself })))
+    if (operation !== "create" && !(await source.allowed({ user, verb: "delete", path: "", resource: dependent })))
       throw refuse("cannot set an ownerRef on a resource you can't delete");
     const blocking = newlyBlocking(request);
     const mayFinalize = (resource: { group: string; version: string; resource: string; name: string; namespace?: string }) =>
@@ -42,7 +42,7 @@ export const ownerReferencesPermissionEnforcement: MakePlugin = (source) => ({
           `cannot set blockOwnerDeletion in this case because cannot find RESTMapping for APIVersion ${ref.apiVersion} Kind ${ref.kind}`,
         );
       const { group, version, plural } = owner;
-      if (!(await mayFinalize({ group, version, resource: plural, name: ref.name, ...(owner.namespaced ? within : {}) })))
+      if (!(await mayFinalize({ group, version, resource: plural, name: ref.name, ...(owner.namespaced ? namespaceField : {}) })))
         throw refuse("cannot set blockOwnerDeletion if an ownerReference refers to a resource you can't set finalizers on");
     }
   },

@@ -7,7 +7,7 @@ import { forbidden, StatusError } from "../../api/status.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
 import type { AdmissionSource, MakePlugin } from "./model/admission.ts";
 
-/** The pod, if the request changes the spec of one that has a node. */
+/** The pod, if the request changes the spec of a scheduled pod. */
 function changedPod({ kind, operation, object, old }: AdmissionRequest): core.Pod | undefined {
   if (operation !== "update" || kind.group !== "" || kind.kind !== "Pod") return undefined;
   const pod = object as core.Pod;

@@ -96,9 +96,9 @@ export const priority: MakePlugin = (source) => ({
 const rejected = (pod: core.Pod, why: string) => forbidden({ resource: "pods" }, pod.metadata.name ?? "", `pod rejected: ${why}`);
 
 async function classOf(source: Parameters<MakePlugin>[0], pod: core.Pod): Promise<nodeV1.RuntimeClass> {
-  const wanted = pod.spec.runtimeClassName!;
-  const found = (await source.get("node.k8s.io", "runtimeclasses", undefined, wanted)) as nodeV1.RuntimeClass | undefined;
-  if (!found) throw rejected(pod, `RuntimeClass "${wanted}" not found`);
+  const className = pod.spec.runtimeClassName!;
+  const found = (await source.get("node.k8s.io", "runtimeclasses", undefined, className)) as nodeV1.RuntimeClass | undefined;
+  if (!found) throw rejected(pod, `RuntimeClass "${className}" not found`);
   return found;
 }
 

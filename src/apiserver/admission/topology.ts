@@ -6,11 +6,11 @@ import type { KubeObject } from "../../api/object.ts";
 import { REGION_LABEL, ZONE_LABEL } from "../../api/rules/well-known.ts";
 import { isPodCreate, type MakePlugin } from "./model/admission.ts";
 
-const shared = [REGION_LABEL, ZONE_LABEL];
+const topologyKeys = [REGION_LABEL, ZONE_LABEL];
 
 /** The node labels that are copied to pods, so that a pod can learn its zone without access to Nodes. */
 export const topologyLabels = (node: { metadata: { labels?: Record<string, string> } } | undefined): Record<string, string> =>
-  Object.fromEntries(shared.flatMap((key) => (node?.metadata.labels?.[key] === undefined ? [] : [[key, node.metadata.labels[key]]])));
+  Object.fromEntries(topologyKeys.flatMap((key) => (node?.metadata.labels?.[key] === undefined ? [] : [[key, node.metadata.labels[key]]])));
 
 /** Handles pods that are created with a nodeName. Others get the labels when they are bound. */
 export const podTopologyLabels: MakePlugin = (source) => ({

@@ -13,31 +13,31 @@ export type Availability = Omit<Condition, "type" | "lastTransitionTime">;
 export const local: Availability = { status: "True", reason: "Local", message: "Local APIServices are always available" };
 export const passed: Availability = { status: "True", reason: "Passed", message: "all checks passed" };
 
-const no = (reason: string, message: string): Availability => ({ status: "False", reason, message });
+const unavailable = (reason: string, message: string): Availability => ({ status: "False", reason, message });
 
-export const failedCheck = (why: string): Availability => no("FailedDiscoveryCheck", why);
+export const failedCheck = (why: string): Availability => unavailable("FailedDiscoveryCheck", why);
 
 /** Checks the Service and its endpoints, before any request is sent. */
 export function serviceProblem(collections: Collections, { spec }: RemoteService): Availability | undefined {
   const { namespace, name, port = 443 } = spec.service;
   const where = `service/${name} in ${JSON.stringify(namespace)}`;
   const found = collections.mustFind("", "v1", "services").watchCache.get(objectKey(namespace, name))?.object as core.Service | undefined;
-  if (!found) return no("ServiceNotFound", `${where} is not present`);
+  if (!found) return unavailable("ServiceNotFound", `${where} is not present`);
   if ((found.spec.type ?? "ClusterIP") !== "ClusterIP") return undefined;
-  const wanted = found.spec.ports?.find((p) => p.port === port);
-  if (!wanted) return no("ServicePortError", `${where} is not listening on port ${port}`);
+  const servicePort = found.spec.ports?.find((p) => p.port === port);
+  if (!servicePort) return unavailable("ServicePortError", `${where} is not listening on port ${port}`);
   const slices = collections
     .mustFind("discovery.k8s.io", "v1", "endpointslices")
     .watchCache.inNamespace(namespace)
     .map(({ object }) => object as discovery.EndpointSlice)
     .filter((slice) => serviceOf(slice) === `${namespace}/${name}`);
-  if (slices.length === 0) return no("EndpointsNotFound", `cannot find endpointslices for ${where}`);
-  const portName = wanted.name ?? "";
+  if (slices.length === 0) return unavailable("EndpointsNotFound", `cannot find endpointslices for ${where}`);
+  const portName = servicePort.name ?? "";
   const hasEndpoints = (slice: discovery.EndpointSlice) =>
     slice.endpoints?.some((e) => e.conditions?.ready !== false) &&
     slice.ports?.some((p) => (p.name ?? "") === portName && p.port !== undefined);
   if (slices.some(hasEndpoints)) return undefined;
-  return no("MissingEndpoints", `endpointslices for ${where} have no addresses with port name ${JSON.stringify(portName)}`);
+  return unavailable("MissingEndpoints", `endpointslices for ${where} have no addresses with port name ${JSON.stringify(portName)}`);
 }
 
 /** Sets the Available condition. Returns the same array if nothing changes. */

@@ -74,7 +74,7 @@ export class AvailabilityController {
   /** The cache must be loaded. */
   start(): void {
     const { watchCache, storage } = this.#resource;
-    const all = () => {
+    const enqueueAll = () => {
       for (const { key } of watchCache.all()) this.#queue.add(key);
     };
     this.#undo.push(
@@ -83,24 +83,25 @@ export class AvailabilityController {
           this.#changed();
         this.#queue.add(entry.key);
       }),
-      storage.onReset(all),
+      storage.onReset(enqueueAll),
     );
     const { resources } = this.#registry;
     const enqueueForService = (service: string | undefined) => {
       for (const { key, object } of watchCache.all()) {
-        const known = object as apiregistration.APIService;
-        if (isRemote(known) && `${known.spec.service.namespace}/${known.spec.service.name}` === service) this.#queue.add(key);
+        const apiService = object as apiregistration.APIService;
+        if (isRemote(apiService) && `${apiService.spec.service.namespace}/${apiService.spec.service.name}` === service)
+          this.#queue.add(key);
       }
     };
-    const labelled = (labels: Readonly<Record<string, string>> = {}) => labels["kubernetes.io/service-name"];
+    const serviceNameOf = (labels: Readonly<Record<string, string>> = {}) => labels["kubernetes.io/service-name"];
     this.#undo.push(
       resources.mustFind("", "v1", "services").watchCache.listen(({ entry }) => enqueueForService(entry.key)),
       resources.mustFind("discovery.k8s.io", "v1", "endpointslices").watchCache.listen(({ entry: { object } }) => {
-        const name = labelled(object.metadata.labels);
+        const name = serviceNameOf(object.metadata.labels);
         if (name) enqueueForService(`${object.metadata.namespace}/${name}`);
       }),
     );
-    all();
+    enqueueAll();
     this.#queue.start();
   }
 
@@ -173,9 +174,9 @@ export class AvailabilityController {
   async #updateCondition(name: string, observed: Availability): Promise<void> {
     const now = timestamp(this.#registry.now());
     const next = ({ status }: apiregistration.APIService) => withAvailable(status?.conditions ?? [], observed, now);
-    const known = this.#resource.watchCache.get(name)?.object as apiregistration.APIService | undefined;
-    if (!known || next(known) === known.status?.conditions) return;
-    if (observed.status !== "True" && condition(known, "Available")?.status === "True")
+    const apiService = this.#resource.watchCache.get(name)?.object as apiregistration.APIService | undefined;
+    if (!apiService || next(apiService) === apiService.status?.conditions) return;
+    if (observed.status !== "True" && condition(apiService, "Available")?.status === "True")
       this.#registry.metrics.unavailableApiServices.inc(1, { name, reason: observed.reason ?? "" });
     log.info(
       "changing APIService availability",

@@ -63,7 +63,7 @@ export class Registration {
       const { group, versions = [] } = (object as apiextensions.CustomResourceDefinition | undefined)?.spec ?? {};
       for (const { name } of versions) this.#queue.add(`${name}.${group}`);
     };
-    const all = () => {
+    const enqueueAll = () => {
       for (const { object } of this.#definitions.watchCache.all()) enqueue(object);
       for (const { key, object } of this.#services.watchCache.all()) if (isManaged(object)) this.#queue.add(key);
     };
@@ -73,9 +73,9 @@ export class Registration {
         enqueue(entry.object);
       }),
       this.#services.watchCache.listen(({ entry: { key } }) => this.#queue.add(key)),
-      this.#definitions.storage.onReset(all),
+      this.#definitions.storage.onReset(enqueueAll),
     );
-    all();
+    enqueueAll();
     this.#queue.start();
   }
 
@@ -95,9 +95,9 @@ export class Registration {
     const at = name.indexOf(".");
     const [version, group] = [name.slice(0, at), name.slice(at + 1)];
     const found = this.#services.watchCache.get(name)?.object as apiregistration.APIService | undefined;
-    const wanted = this.#isServed(group, version);
+    const isServed = this.#isServed(group, version);
     try {
-      if (wanted && !found)
+      if (isServed && !found)
         await create(
           this.#registry,
           this.#services,
@@ -105,7 +105,7 @@ export class Registration {
           undefined,
           localService(group, version, "true", customPriority) as unknown as MutableObject,
         );
-      else if (!wanted && found && isManaged(found))
+      else if (!isServed && found && isManaged(found))
         await remove(this.#registry, this.#services, self, undefined, name, {
           preconditions: { uid: found.metadata.uid, resourceVersion: found.metadata.resourceVersion },
         });

@@ -60,10 +60,10 @@ export class Audit {
 
   /** Starts a request's record. Returns undefined if the policy does not audit it. */
   begin(received: Received): AuditRecord | undefined {
-    const kept = evaluatePolicy(this.#options.policy, received.attributes);
-    this.#levels.inc(1, labelText({ level: kept.level }));
-    if (kept.level === "None") return undefined;
-    const record: AuditRecord = new AuditRecord(received, kept, (event) => this.#write(event, record));
+    const auditConfig = evaluatePolicy(this.#options.policy, received.attributes);
+    this.#levels.inc(1, labelText({ level: auditConfig.level }));
+    if (auditConfig.level === "None") return undefined;
+    const record: AuditRecord = new AuditRecord(received, auditConfig, (event) => this.#write(event, record));
     // Unauthenticated requests are rejected anyway.
     if (received.isUnauthenticated || record.emitStage("RequestReceived") || !this.#options.strict) return record;
     throw this.#refusal();

@@ -66,21 +66,21 @@ function ruleMatches(rule: Rule, { user, verb, resource, path }: Attributes): bo
   if (!matchesAny(rule.users, user.name) || !matchesAny(rule.userGroups, ...user.groups) || !matchesAny(rule.verbs, verb)) return false;
   if (rule.namespaces?.length || rule.resources?.length) {
     if (!resource || !matchesAny(rule.namespaces, resource.namespace ?? "")) return false;
-    return !rule.resources?.length || rule.resources.some((r) => names(r, resource));
+    return !rule.resources?.length || rule.resources.some((r) => resourceMatches(r, resource));
   }
   if (!rule.nonResourceURLs?.length) return true;
   return !resource && rule.nonResourceURLs.some((url) => url === path || (url.endsWith("*") && path.startsWith(url.slice(0, -1))));
 }
 
-function names(
+function resourceMatches(
   { group = "", resources = [], resourceNames = [] }: GroupResources,
   { group: requestGroup, resource, subresource, name = "" }: NonNullable<Attributes["resource"]>,
 ): boolean {
   if (group !== requestGroup && group !== "*") return false;
   if (resources.length === 0) return true;
-  const whole = subresource ? `${resource}/${subresource}` : resource;
-  const forms = ["*", whole, `${resource}/*`, ...(subresource ? [`*/${subresource}`] : [])];
-  return matchesAny(resourceNames, name) && resources.some((r) => forms.includes(r));
+  const fullResource = subresource ? `${resource}/${subresource}` : resource;
+  const matchingPatterns = ["*", fullResource, `${resource}/*`, ...(subresource ? [`*/${subresource}`] : [])];
+  return matchesAny(resourceNames, name) && resources.some((r) => matchingPatterns.includes(r));
 }
 
 const strings: Shape = ["string"];
@@ -121,8 +121,8 @@ export function parsePolicy(text: string, warn: (text: string) => void, gates?: 
   const errors = new Errors(gates);
   checkStages(policy.omitStages, errors, "omitStages");
   for (const [i, rule] of (policy.rules ?? []).entries()) checkRule(rule, errors, `rules[${i}]`);
-  const wrong = errors.list.map(({ field, message }) => `${field}: ${message}`);
-  if (wrong.length > 0) throw new Error(aggregated(wrong));
+  const messages = errors.list.map(({ field, message }) => `${field}: ${message}`);
+  if (messages.length > 0) throw new Error(aggregated(messages));
   if (!policy.rules?.length) throw new Error("loaded illegal policy with 0 rules");
   return policy;
 }
@@ -145,8 +145,8 @@ function checkRule(rule: Rule, errors: Errors, at: string): void {
   }
   for (const { group = "", resources = [], resourceNames = [] } of rule.resources ?? []) {
     const isAny = group === "*" && errors.gates.has("AuditGroupWildcard");
-    const wrong = group && !isAny ? dns1123Subdomain(group) : [];
-    if (wrong.length > 0) errors.invalid(`${at}.resources.group`, group, wrong.join(","));
+    const messages = group && !isAny ? dns1123Subdomain(group) : [];
+    if (messages.length > 0) errors.invalid(`${at}.resources.group`, group, messages.join(","));
     if (resourceNames.length > 0 && resources.length === 0)
       errors.invalid(`${at}.resources.resourceNames`, resourceNames, "using resourceNames requires at least one resource");
   }

@@ -48,7 +48,7 @@ export class AuditRecord implements AuditContext {
   readonly #received: Received;
   readonly #config: AuditConfig;
   readonly #write: (event: Event) => boolean;
-  readonly #at = Date.now();
+  readonly #receivedAt = Date.now();
   readonly #annotations = new Map<string, string>();
   #impersonated: UserInfo | undefined;
   #constraint: string | undefined;
@@ -136,7 +136,7 @@ export class AuditRecord implements AuditContext {
     const { id, attributes, uri, userAgent, sourceIPs, isUnauthenticated } = this.#received;
     const agent = userAgent.length > MAX_USER_AGENT_LENGTH ? `${userAgent.slice(0, MAX_USER_AGENT_LENGTH)}...TRUNCATED` : userAgent;
     const annotations = Object.fromEntries([...this.#annotations].sort(([a], [b]) => (a < b ? -1 : 1)));
-    const before = {
+    const fieldsBeforeBodies = {
       ...{ kind: "Event", apiVersion: "audit.k8s.io/v1", level: this.#config.level, auditID: id, stage },
       ...{ requestURI: uri, verb: attributes.verb, user: isUnauthenticated ? {} : userOf(attributes.user) },
       ...(this.#impersonated && { impersonatedUser: userOf(this.#impersonated) }),
@@ -146,17 +146,17 @@ export class AuditRecord implements AuditContext {
       ...(attributes.resource && { objectRef: this.#reference(attributes.resource) }),
       ...(this.#status && { responseStatus: { metadata: {}, ...this.#status } }),
     };
-    const after = {
-      requestReceivedTimestamp: microTimestamp(this.#at),
-      stageTimestamp: microTimestamp(stage === "RequestReceived" ? this.#at : Date.now()),
+    const fieldsAfterBodies = {
+      requestReceivedTimestamp: microTimestamp(this.#receivedAt),
+      stageTimestamp: microTimestamp(stage === "RequestReceived" ? this.#receivedAt : Date.now()),
       ...(this.#annotations.size > 0 && { annotations }),
     };
     const bodies = [
       ...(this.#request === undefined ? [] : [`"requestObject":${this.#request}`]),
       ...(this.#response === undefined ? [] : [`"responseObject":${this.#response}`]),
     ];
-    const json = `${[JSON.stringify(before).slice(0, -1), ...bodies, JSON.stringify(after).slice(1)].join(",")}\n`;
-    return { fields: { ...before, ...after }, json };
+    const json = `${[JSON.stringify(fieldsBeforeBodies).slice(0, -1), ...bodies, JSON.stringify(fieldsAfterBodies).slice(1)].join(",")}\n`;
+    return { fields: { ...fieldsBeforeBodies, ...fieldsAfterBodies }, json };
   }
 
   /** The objectRef. Fields that the path lacks come from the object. */

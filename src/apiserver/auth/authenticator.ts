@@ -84,8 +84,8 @@ export class Authenticator {
     // As upstream, schemes other than Bearer are ignored.
     if (token === undefined) return unauthenticated();
     const { serviceAccounts } = this.#options;
-    const known = this.#staticUsers.get(token) ?? (await serviceAccounts?.verify(token));
-    if (known) return known;
+    const tokenUser = this.#staticUsers.get(token) ?? (await serviceAccounts?.verify(token));
+    if (tokenUser) return tokenUser;
     const identity = await this.#authenticateExternally(token, serviceAccounts?.audiences ?? []);
     if (!identity) throw unauthorized();
     return identity.user;
@@ -97,12 +97,12 @@ export class Authenticator {
    */
   async review(token: string, audiences: readonly string[]): Promise<Reviewed | undefined> {
     const { serviceAccounts } = this.#options;
-    const own = serviceAccounts?.audiences ?? [];
-    const requested = audiences.length ? audiences : own;
+    const serverAudiences = serviceAccounts?.audiences ?? [];
+    const requested = audiences.length ? audiences : serverAudiences;
     // A static token is valid only for the API server's audiences.
     const user = this.#staticUsers.get(token);
     if (!user) return (await serviceAccounts?.review(token, requested)) ?? this.#authenticateExternally(token, requested);
-    const common = own.filter((a) => requested.includes(a));
+    const common = serverAudiences.filter((a) => requested.includes(a));
     return common.length || !requested.length ? { user, audiences: common } : undefined;
   }
 
@@ -112,8 +112,8 @@ export class Authenticator {
       try {
         const identity = await source.authenticateToken(token, audiences);
         if (!identity) continue;
-        const own = this.#options.serviceAccounts?.audiences ?? [];
-        const matching = identity.audiences ?? own.filter((a) => audiences.includes(a));
+        const serverAudiences = this.#options.serviceAccounts?.audiences ?? [];
+        const matching = identity.audiences ?? serverAudiences.filter((a) => audiences.includes(a));
         if (audiences.length && !matching.length) continue;
         const { user } = identity;
         const hasAuthGroup = user.name === anonymous.name || user.groups.some((g) => g === AUTHENTICATED || anonymous.groups.includes(g));

@@ -79,7 +79,7 @@ const nodeAgents: Rules = {
 };
 
 /** kubun's own roles, and its additions to upstream's. */
-const own: Rules = {
+const kubunRoles: Rules = {
   ...nodeAgents,
   // NodeRestriction limits the agent's writes to its own Node and volumes.
   "system:kubun-agent": [...components["system:node-proxier"]!, ...Object.values(nodeAgents).flat(), urls("/kubun/v1/tunnel")],
@@ -180,14 +180,14 @@ const clusterRole = (name: string, rules: readonly rbac.PolicyRule[], labels = l
   rules: [...rules],
 });
 
-const ofControllers: Rules = Object.fromEntries(Object.entries(controllers).map(([name, rules]) => [CONTROLLER + name, rules]));
+const controllerRoles: Rules = Object.fromEntries(Object.entries(controllers).map(([name, rules]) => [CONTROLLER + name, rules]));
 
 function clusterRoles(gates: FeatureGates): rbac.ClusterRole[] {
   const versioned = rulesByVersion(gates);
   // kubun's controllers share one identity, which needs every rule that a version or a feature gate adds to any controller.
   const added = Object.entries(versioned).flatMap(([name, rules]) => (name.startsWith(CONTROLLER) ? rules : []));
   const shared: Rules = { "system:kube-controller-manager": added.filter((rule) => uncovered(ourControllers, [rule]).length > 0) };
-  const tables = [components, userFacing, ofControllers, versioned, own, shared];
+  const tables = [components, userFacing, controllerRoles, versioned, kubunRoles, shared];
   const names = new Set(tables.flatMap(Object.keys));
   const roles = [...names].map((name) =>
     clusterRole(
@@ -215,12 +215,12 @@ const binding = (role: string, subjects: readonly rbac.Subject[]): KubeObject =>
   }) as KubeObject;
 
 const namespacedRbac = (): KubeObject[] =>
-  namespaced.flatMap(({ namespace, name, rules, binding: bound = name, users = [], groups = [], accounts = [] }) => [
+  namespaced.flatMap(({ namespace, name, rules, binding: bindingName = name, users = [], groups = [], accounts = [] }) => [
     { apiVersion: `${GROUP}/v1`, kind: "Role", metadata: { ...meta(name), namespace }, rules } as KubeObject,
     {
       apiVersion: `${GROUP}/v1`,
       kind: "RoleBinding",
-      metadata: { ...meta(bound), namespace },
+      metadata: { ...meta(bindingName), namespace },
       roleRef: { apiGroup: GROUP, kind: "Role", name },
       subjects: [...users.map(user), ...groups.map(group), ...accounts.map(account)],
     } as KubeObject,

@@ -28,11 +28,12 @@ export function combinations({ verbs, apiGroups, resources, resourceNames, nonRe
 }
 
 const includes = (held: readonly string[] | undefined, wanted: string | undefined) => held?.includes(wanted ?? "") === true;
-const orAll = (held: readonly string[] | undefined, wanted: string | undefined) => includes(held, "*") || includes(held, wanted);
+const includesOrWildcard = (held: readonly string[] | undefined, wanted: string | undefined) =>
+  includes(held, "*") || includes(held, wanted);
 
 /** A rule for a subresource of all resources also matches. */
 function resourceCovers(held: readonly string[] | undefined, wanted: string): boolean {
-  if (orAll(held, wanted)) return true;
+  if (includesOrWildcard(held, wanted)) return true;
   const slash = wanted.indexOf("/");
   return slash >= 0 && includes(held, `*${wanted.slice(slash)}`);
 }
@@ -43,11 +44,11 @@ function nonResourceURLCovers(held: readonly string[] | undefined, wanted: strin
 
 /** Whether a rule covers an atomic rule. */
 function ruleCovers(held: Rule, part: Rule): boolean {
-  if (!orAll(held.verbs, part.verbs[0])) return false;
+  if (!includesOrWildcard(held.verbs, part.verbs[0])) return false;
   // A rule with resourceNames cannot cover one without.
   if (held.resourceNames?.length && !(part.resourceNames && includes(held.resourceNames, part.resourceNames[0]))) return false;
   if (part.nonResourceURLs) return nonResourceURLCovers(held.nonResourceURLs, part.nonResourceURLs[0]!);
-  return orAll(held.apiGroups, part.apiGroups![0]) && resourceCovers(held.resources, part.resources![0]!);
+  return includesOrWildcard(held.apiGroups, part.apiGroups![0]) && resourceCovers(held.resources, part.resources![0]!);
 }
 
 /** The atomic rules of `wanted` that `held` does not cover. */

@@ -74,11 +74,11 @@ function confirmNoEscalation(
     throw refusal(
       `the rules grant more than ${MAX_COMBINATIONS} combinations of group, resource, name and verb, which is too many to check without the "escalate" or "bind" permission`,
     );
-  const lacks = missing(escalation, write, rules);
-  if (!lacks.length) return;
+  const missingRules = missing(escalation, write, rules);
+  if (!missingRules.length) return;
   const { name, groups } = write.context.user;
   const who = `user ${JSON.stringify(name)} (groups=${quoted(groups)})`;
-  const why = `${who} is attempting to grant RBAC permissions not currently held:\n${truncated(ruleLines(lacks), MAX_REFUSAL_LENGTH)}`;
+  const why = `${who} is attempting to grant RBAC permissions not currently held:\n${truncated(ruleLines(missingRules), MAX_REFUSAL_LENGTH)}`;
   throw refusal(why);
 }
 
@@ -108,7 +108,7 @@ export const guardRoles =
       );
   };
 
-async function referenced(
+async function referencedRules(
   { role }: EscalationOptions,
   { kind, name }: rbac.RoleRef,
   namespace: string | undefined,
@@ -126,8 +126,8 @@ export const guardBindings =
     if (isExempt(write)) return;
     const { namespace } = write.object.metadata;
     const ref: rbac.RoleRef = { ...{ apiGroup: "", kind: "", name: "" }, ...write.object.roleRef };
-    const bound = roleResources.get(ref.kind);
+    const roleResource = roleResources.get(ref.kind);
     const on = { group: ref.apiGroup, name: ref.name, ...(namespace ? { namespace } : {}) };
-    if (bound && (await isAllowed(escalation, write.context.user, "bind", { ...on, resource: bound }))) return;
-    confirmNoEscalation(escalation, resource, write, await referenced(escalation, ref, namespace));
+    if (roleResource && (await isAllowed(escalation, write.context.user, "bind", { ...on, resource: roleResource }))) return;
+    confirmNoEscalation(escalation, resource, write, await referencedRules(escalation, ref, namespace));
   };

@@ -70,10 +70,10 @@ export class ExternalSigner implements Signer {
   }
 
   async keys(id?: string): Promise<readonly SignerKey[]> {
-    const found = () => this.#keys.filter((key) => !id || key.id === id);
-    const due = found().length > 0 ? this.#staleAt : this.#fetchedAt + MIN_FETCH_INTERVAL;
-    if (this.#now() >= due) await this.#refresh();
-    return found();
+    const matchingKeys = () => this.#keys.filter((key) => !id || key.id === id);
+    const refreshAt = matchingKeys().length > 0 ? this.#staleAt : this.#fetchedAt + MIN_FETCH_INTERVAL;
+    if (this.#now() >= refreshAt) await this.#refresh();
+    return matchingKeys();
   }
 
   /** While the signer is down, the last keys stay valid. */

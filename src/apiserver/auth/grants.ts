@@ -47,7 +47,8 @@ export class Grants {
     if (subject.kind === "User") add(this.#users, subject.name, grant);
     if (subject.kind === "Group") add(this.#groups, subject.name, grant);
     // A ServiceAccount's namespace defaults to the binding's. With neither, the subject matches no user.
-    const home = subject.namespace || namespace;
-    if (subject.kind === "ServiceAccount" && home) add(this.#users, `system:serviceaccount:${home}:${subject.name}`, grant);
+    const accountNamespace = subject.namespace || namespace;
+    if (subject.kind === "ServiceAccount" && accountNamespace)
+      add(this.#users, `system:serviceaccount:${accountNamespace}:${subject.name}`, grant);
   }
 }

@@ -53,7 +53,7 @@ export class Impersonation {
   readonly #check: Check;
   readonly #modes: readonly Mode[];
   /** The mode that last allowed each user. It is tried first, which saves calls of authorization webhooks. */
-  readonly #last = new LruCache<Mode>(MAX_USERS);
+  readonly #lastMode = new LruCache<Mode>(MAX_USERS);
 
   /** @param isConstrained whether the gate ConstrainedImpersonation is on */
   constructor(check: Check, isConstrained: boolean) {
@@ -67,7 +67,7 @@ export class Impersonation {
    */
   async authorize(request: Attributes, wanted: UserInfo): Promise<Impersonated> {
     const { user } = request;
-    const last = this.#last.get(user.name);
+    const last = this.#lastMode.get(user.name);
     let refusal: StatusError | undefined;
     for (const mode of last ? new Set([last, ...this.#modes]) : this.#modes) {
       if (!modes[mode](wanted, user)) continue;
@@ -78,7 +78,7 @@ export class Impersonation {
         refusal ??= error;
         continue;
       }
-      this.#last.set(user.name, mode);
+      this.#lastMode.set(user.name, mode);
       return { user: { ...wanted, groups: groupsOf(wanted, mode) }, ...(mode !== "legacy" && { constraint: `impersonate:${mode}` }) };
     }
     throw refusal;
@@ -102,7 +102,7 @@ async function authorizeIn(mode: Mode, request: Attributes, wanted: UserInfo, ch
   const keys = () => ({ "authentication.kubernetes.io/associated-node-keys": Object.keys(request.user.extra ?? {}).sort() });
   const user = isAssociated ? { ...request.user, extra: keys() } : request.user;
   const verb = isLegacy ? "impersonate" : `impersonate:${mode}`;
-  const on = (resource: string, name: string, more?: Partial<NonNullable<Attributes["resource"]>>): Attributes => {
+  const attributesFor = (resource: string, name: string, more?: Partial<NonNullable<Attributes["resource"]>>): Attributes => {
     const group = isLegacy && resource !== "uids" && resource !== "userextras" ? "" : GROUP;
     return { user, verb, resource: { group, version: "v1", resource, name, ...more }, path: "" };
   };
@@ -113,24 +113,24 @@ async function authorizeIn(mode: Mode, request: Attributes, wanted: UserInfo, ch
 
   if (!isLegacy) await check({ ...request, user, verb: `impersonate-on:${mode}:${request.verb}` });
   const account = serviceAccountOf(wanted.name);
-  if (account) await check(on("serviceaccounts", account.name, { namespace: account.namespace }));
-  else if (mode.endsWith("-node")) await check(on("nodes", isAssociated ? "*" : nodeOf(wanted.name)!));
-  else await check(on("users", wanted.name));
-  if (wanted.uid) await check(on("uids", wanted.uid));
+  if (account) await check(attributesFor("serviceaccounts", account.name, { namespace: account.namespace }));
+  else if (mode.endsWith("-node")) await check(attributesFor("nodes", isAssociated ? "*" : nodeOf(wanted.name)!));
+  else await check(attributesFor("users", wanted.name));
+  if (wanted.uid) await check(attributesFor("uids", wanted.uid));
 
   for (const [name, what] of isLegacy ? [] : neverGranted)
-    if (wanted.groups.includes(name)) throw forbiddenFor(on("groups", name), `impersonating the ${what} group is not allowed`);
+    if (wanted.groups.includes(name)) throw forbiddenFor(attributesFor("groups", name), `impersonating the ${what} group is not allowed`);
   await checkEach(
-    wanted.groups.map((name) => on("groups", name)),
-    on("groups", "*"),
+    wanted.groups.map((name) => attributesFor("groups", name)),
+    attributesFor("groups", "*"),
   );
 
   const extra = Object.entries(wanted.extra ?? {});
   const [problem] = isLegacy ? [] : extra.flatMap(([key, values]) => extraProblem(key, values) ?? []);
-  if (problem) throw forbiddenFor(on("userextras", ""), problem);
+  if (problem) throw forbiddenFor(attributesFor("userextras", ""), problem);
   await checkEach(
-    extra.flatMap(([subresource, values]) => values.map((value) => on("userextras", value, { subresource }))),
-    on("userextras", "*", { subresource: "*" }),
+    extra.flatMap(([subresource, values]) => values.map((value) => attributesFor("userextras", value, { subresource }))),
+    attributesFor("userextras", "*", { subresource: "*" }),
   );
 }
 

@@ -26,13 +26,13 @@ export class NodeRevocation {
 
   /**
    * Throws a StatusError for a revoked certificate. Returns undefined for a user who is not a node.
-   * @param reads the resource of a request that only reads
+   * @param readResource the requested resource if the request is read-only
    */
-  check(user: UserInfo, certificate: Uint8Array, reads: string | undefined): FollowRevocation | undefined {
+  check(user: UserInfo, certificate: Uint8Array, readResource: string | undefined): FollowRevocation | undefined {
     const node = nodeOf(user) ?? agentOf(user);
     if (!node) return undefined;
     // A removed kubelet has to see that its Node and its pods are gone. The Node authorizer shows it no others.
-    const isExempt = nodeOf(user) !== undefined && (reads === "nodes" || reads === "pods");
+    const isExempt = nodeOf(user) !== undefined && (readResource === "nodes" || readResource === "pods");
     const refusal = this.#refusal(node, certificate, isExempt);
     if (refusal) throw refusal;
     return (end) =>

@@ -42,7 +42,7 @@ interface NodeRequest extends Omit<ResourceAttributes, "version" | "fieldSelecto
   narrowedBy(field: string): boolean;
 }
 
-const LEASES = "kube-node-lease";
+const LEASE_NAMESPACE = "kube-node-lease";
 const readVerbs = ["get", "list", "watch"];
 const ownVerbs = ["get", "create", "update", "patch", "delete"];
 
@@ -92,12 +92,12 @@ export class NodeAuthorizer {
     if (node === undefined) return { allowed: false, reason: "" };
     if (node === "") return { allowed: false, reason: `unknown node for user ${JSON.stringify(a.user.name)}` };
     const r = a.resource;
-    const own = r && this.#resources.get(`${r.group}/${r.resource}`);
-    if (!own) return { allowed: rulesAllow(this.#rules, a), reason: "" };
+    const authorizeResource = r && this.#resources.get(`${r.group}/${r.resource}`);
+    if (!authorizeResource) return { allowed: rulesAllow(this.#rules, a), reason: "" };
     const { namespace = "", name = "", subresource = "", fieldSelector = [] } = r;
     const narrowedBy = (field: string) => fieldSelector.some((f) => f.field === field && f.operator === "=" && f.value === node);
-    const answer = own({ ...r, node, verb: a.verb, namespace, name, subresource, narrowedBy });
-    return answer === true ? { allowed: true, reason: "" } : { allowed: false, reason: answer };
+    const verdict = authorizeResource({ ...r, node, verb: a.verb, namespace, name, subresource, narrowedBy });
+    return verdict === true ? { allowed: true, reason: "" } : { allowed: false, reason: verdict };
   }
 
   #related({ node, name }: NodeRequest, found: boolean): Verdict {
@@ -198,7 +198,7 @@ const requireUpdate = ({ verb }: NodeRequest): string | undefined =>
 
 function lease({ node, verb, namespace, name }: NodeRequest): Verdict {
   if (!ownVerbs.includes(verb)) return "can only get, create, update, patch, or delete a node lease";
-  if (namespace !== LEASES) return `can only access leases in the ${JSON.stringify(LEASES)} system namespace`;
+  if (namespace !== LEASE_NAMESPACE) return `can only access leases in the ${JSON.stringify(LEASE_NAMESPACE)} system namespace`;
   // NodeRestriction checks the name on create.
   return verb === "create" || name === node || "can only access node lease with the same name as the requesting node";
 }

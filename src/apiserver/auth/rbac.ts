@@ -64,14 +64,14 @@ export class RbacAuthorizer {
 
   /** The reason of a refusal names the user's bound roles that do not exist. */
   authorize(a: Attributes): Decision {
-    const absent: string[] = [];
+    const missingRoles: string[] = [];
     for (const grant of this.#grants(a.user, a.resource?.namespace)) {
       const role = this.#roleOf(grant);
       if (!role)
-        absent.push(`${grant.roleRef.kind.toLowerCase()}.rbac.authorization.k8s.io ${JSON.stringify(grant.roleRef.name)} not found`);
-      else if (rulesAllow(role.rules ?? [], a)) return { allowed: true, reason: `RBAC: allowed by ${described(grant)}` };
+        missingRoles.push(`${grant.roleRef.kind.toLowerCase()}.rbac.authorization.k8s.io ${JSON.stringify(grant.roleRef.name)} not found`);
+      else if (rulesAllow(role.rules ?? [], a)) return { allowed: true, reason: `RBAC: allowed by ${describeGrant(grant)}` };
     }
-    return { allowed: false, reason: absent.length > 0 ? `RBAC: ${aggregated(absent)}` : "" };
+    return { allowed: false, reason: missingRoles.length > 0 ? `RBAC: ${aggregated(missingRoles)}` : "" };
   }
 
   /** The rules of all roles bound to a user in a namespace, or in the whole cluster. */
@@ -108,7 +108,7 @@ export class RbacAuthorizer {
   }
 }
 
-function described({ binding, namespace, roleRef, subject: s }: Grant): string {
+function describeGrant({ binding, namespace, roleRef, subject: s }: Grant): string {
   const by = namespace === undefined ? `ClusterRoleBinding ${JSON.stringify(binding)}` : `RoleBinding "${binding}/${namespace}"`;
   const to = s.kind === "ServiceAccount" ? `"${s.name}/${s.namespace || namespace}"` : JSON.stringify(s.name);
   return `${by} of ${roleRef.kind} ${JSON.stringify(roleRef.name)} to ${s.kind} ${to}`;

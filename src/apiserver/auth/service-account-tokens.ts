@@ -86,7 +86,7 @@ export class ServiceAccountTokens {
   readonly #audiences: readonly string[];
   readonly #signing: KeyObject | undefined;
   readonly #keys: KeyObject[];
-  readonly #checked = new Map<string, Claims>();
+  readonly #verifiedClaims = new Map<string, Claims>();
 
   constructor(options: ServiceAccountTokenOptions) {
     this.#options = options;
@@ -103,7 +103,7 @@ export class ServiceAccountTokens {
 
   /** Verifies a token for the given audiences, and returns those that match. */
   async review(token: string, audiences: readonly string[] = this.#audiences): Promise<Reviewed | undefined> {
-    const claims = this.#checked.get(token) ?? (await this.#check(token));
+    const claims = this.#verifiedClaims.get(token) ?? (await this.#check(token));
     if (claims?.iss === SECRET_ISSUER) return this.#reviewSecret(token, claims, audiences);
     if (!claims || (claims.exp ?? 0) * 1000 <= Date.now()) return undefined;
     const matching = [claims.aud ?? []].flat().filter((a) => audiences.includes(a));
@@ -114,17 +114,17 @@ export class ServiceAccountTokens {
   /** A legacy token is valid while its Secret and service account exist, and only for the API server's audiences. */
   #reviewSecret(token: string, claims: Claims, audiences: readonly string[]): Reviewed | undefined {
     const matching = this.#audiences.filter((a) => audiences.includes(a));
-    const named = readSecretClaims({ ...claims });
-    if (!named || !matching.length) return undefined;
-    const { namespace, name, uid } = named.account;
+    const secretClaims = readSecretClaims({ ...claims });
+    if (!secretClaims || !matching.length) return undefined;
+    const { namespace, name, uid } = secretClaims.account;
     const { lookup, usedSecret } = this.#options;
-    const secret = lookup.secret(namespace, named.secret) as core.Secret | undefined;
+    const secret = lookup.secret(namespace, secretClaims.secret) as core.Secret | undefined;
     const account = lookup.serviceAccount(namespace, name);
     if (!secret || secret.metadata.deletionTimestamp || secret.data?.token !== Buffer.from(token).toString("base64")) return undefined;
     if (account?.metadata.uid !== uid || account.metadata.deletionTimestamp) return undefined;
     usedSecret?.(secret);
     if (secret.metadata.labels?.[INVALID_SINCE]) return undefined;
-    return { user: accountInfo(named.account), audiences: matching };
+    return { user: accountInfo(secretClaims.account), audiences: matching };
   }
 
   async #check(token: string): Promise<Claims | undefined> {
@@ -135,8 +135,8 @@ export class ServiceAccountTokens {
         const { payload } = await jwtVerify(token, key, options);
         // An external signer can withdraw its key at any time.
         if (this.#options.signer) return payload as Claims;
-        if (this.#checked.size >= MAX_CACHED) this.#checked.clear();
-        this.#checked.set(token, payload as Claims);
+        if (this.#verifiedClaims.size >= MAX_CACHED) this.#verifiedClaims.clear();
+        this.#verifiedClaims.set(token, payload as Claims);
         return payload as Claims;
       } catch (e) {
         // The token is malformed, expired or signed by another key.
@@ -157,12 +157,12 @@ export class ServiceAccountTokens {
     const k = claims["kubernetes.io"];
     if (!k) return undefined;
     const { lookup } = this.#options;
-    const alive = (ref: Reference | undefined, found: KubeObject | undefined) => ref === undefined || found?.metadata.uid === ref.uid;
-    if (!alive(k.serviceaccount, lookup.serviceAccount(k.namespace, k.serviceaccount.name))) return undefined;
-    if (k.pod && !alive(k.pod, lookup.pod(k.namespace, k.pod.name))) return undefined;
-    if (k.secret && !alive(k.secret, lookup.secret(k.namespace, k.secret.name))) return undefined;
+    const stillExists = (ref: Reference | undefined, found: KubeObject | undefined) => ref === undefined || found?.metadata.uid === ref.uid;
+    if (!stillExists(k.serviceaccount, lookup.serviceAccount(k.namespace, k.serviceaccount.name))) return undefined;
+    if (k.pod && !stillExists(k.pod, lookup.pod(k.namespace, k.pod.name))) return undefined;
+    if (k.secret && !stillExists(k.secret, lookup.secret(k.namespace, k.secret.name))) return undefined;
     // In a pod-bound token, the node claim is only informational.
-    if (k.node && !k.pod && !alive(k.node, lookup.node(k.node.name))) return undefined;
+    if (k.node && !k.pod && !stillExists(k.node, lookup.node(k.node.name))) return undefined;
     const extra: Record<string, string[]> = {};
     if (claims.jti) extra[CREDENTIAL_ID_KEY] = [`JTI=${claims.jti}`];
     if (k.pod) {

@@ -48,9 +48,9 @@ export class Definitions {
   readonly #resource: Resource;
   readonly #served = new Map<string, Served>();
   /** The finalizer that keeps a CRD until its custom resources are deleted. */
-  readonly #cleanup: string;
+  readonly #cleanupFinalizer: string;
   /** Serializes the syncs of each CRD. */
-  readonly #steps = new Map<string, Promise<void>>();
+  readonly #syncs = new Map<string, Promise<void>>();
   readonly #failures = new Map<string, number>();
   readonly #cleaning = new Set<string>();
   readonly #undo: (() => void)[] = [];
@@ -59,19 +59,19 @@ export class Definitions {
   constructor(registry: Registry) {
     this.#registry = registry;
     this.#resource = registry.resources.mustFind("apiextensions.k8s.io", "v1", "customresourcedefinitions");
-    this.#cleanup = this.#resource.strategy.cleanupFinalizer!;
+    this.#cleanupFinalizer = this.#resource.strategy.cleanupFinalizer!;
   }
 
   /** Resolves when the kinds of all CRDs are served. The cache must be loaded. */
   async start(): Promise<void> {
     const { watchCache, storage } = this.#resource;
     this.#undo.push(watchCache.listen(({ entry }) => void this.#reconcile(entry.key)));
-    const all = () =>
+    const reconcileAll = () =>
       Promise.all([...new Set([...this.#served.keys(), ...watchCache.all().map((e) => e.key)])].map((name) => this.#reconcile(name)));
-    this.#undo.push(storage.onReset(() => void all()));
-    await all();
+    this.#undo.push(storage.onReset(() => void reconcileAll()));
+    await reconcileAll();
     // The first syncs may have started more for Calico's other group.
-    await Promise.all(this.#steps.values());
+    await Promise.all(this.#syncs.values());
   }
 
   stop(): void {
@@ -81,7 +81,7 @@ export class Definitions {
 
   /** Resolves when the cached state of a CRD has been synced. */
   settled(name: string): Promise<void> {
-    return this.#steps.get(name) ?? this.#reconcile(name);
+    return this.#syncs.get(name) ?? this.#reconcile(name);
   }
 
   #find(name: string): CustomResourceDefinition | undefined {
@@ -90,8 +90,8 @@ export class Definitions {
   }
 
   #reconcile(name: string): Promise<void> {
-    const step = (this.#steps.get(name) ?? Promise.resolve()).then(() => this.#try(name, () => this.#step(name)));
-    this.#steps.set(name, step);
+    const step = (this.#syncs.get(name) ?? Promise.resolve()).then(() => this.#try(name, () => this.#sync(name)));
+    this.#syncs.set(name, step);
     return step;
   }
 
@@ -109,7 +109,7 @@ export class Definitions {
     }
   }
 
-  async #step(name: string): Promise<void> {
+  async #sync(name: string): Promise<void> {
     const definition = this.#find(name);
     const twin = twinOf(name);
     if (!definition) {
@@ -123,8 +123,8 @@ export class Definitions {
       return;
     }
     // Names that the CRD has already accepted cannot conflict.
-    const rivals = deepEqual(definition.spec.names, definition.status?.acceptedNames) ? [] : this.#groupOf(definition.spec.group);
-    const status = statusOf(definition, rivals, timestamp(this.#registry.now()));
+    const groupCrds = deepEqual(definition.spec.names, definition.status?.acceptedNames) ? [] : this.#groupOf(definition.spec.group);
+    const status = statusOf(definition, groupCrds, timestamp(this.#registry.now()));
     const next = { ...definition, status };
     // Serve the kinds before reporting Established.
     if (isTrue(next, "NamesAccepted") || isTrue(next, "Established")) await this.#serve(next);
@@ -135,7 +135,7 @@ export class Definitions {
         this.#resyncNameConflicts(definition.spec.group);
     }
     const { deletionTimestamp, finalizers } = definition.metadata;
-    if (!deletionTimestamp || !finalizers?.includes(this.#cleanup) || this.#cleaning.has(name)) return;
+    if (!deletionTimestamp || !finalizers?.includes(this.#cleanupFinalizer) || this.#cleaning.has(name)) return;
     // Cleanup lasts as long as the objects' finalizers do, and the CRD is served until then.
     this.#cleaning.add(name);
     void this.#try(name, () => this.#cleanUp(name).finally(() => this.#cleaning.delete(name)));
@@ -219,20 +219,20 @@ export class Definitions {
         }),
         finalizers,
       );
-    const release = (before: readonly string[]) => before.filter((f) => f !== this.#cleanup);
-    if (!kind) return setTerminating("False", "NeverEstablished", "resource was never established", release);
+    const removeFinalizer = (before: readonly string[]) => before.filter((f) => f !== this.#cleanupFinalizer);
+    if (!kind) return setTerminating("False", "NeverEstablished", "resource was never established", removeFinalizer);
     const { info } = kind;
     const definition = this.#find(name);
     const twin = this.#find(twinOf(name) ?? name);
     // Objects that two CRDs share are deleted with the last of them.
     if (definition && twin && !twin.metadata.deletionTimestamp && storageGroupOf(twin) === storageGroupOf(definition))
-      return setTerminating("False", "InstancesShared", `the instances are kept for ${twin.metadata.name}`, release);
+      return setTerminating("False", "InstancesShared", `the instances are kept for ${twin.metadata.name}`, removeFinalizer);
     const before = condition({ status: { conditions: definition?.status?.conditions ?? [] } }, "Terminating");
     if (before?.reason !== "InstanceDeletionInProgress")
       await setTerminating("True", "InstanceDeletionInProgress", "CustomResource deletion is in progress");
     const resource = this.#registry.resources.mustFind(info.group, info.version, info.plural);
     await deleteObjects(this.#registry, resource, self, () => this.#stopped);
     if (this.#stopped) return;
-    await setTerminating("False", "InstanceDeletionCompleted", "removed all instances", release);
+    await setTerminating("False", "InstanceDeletionCompleted", "removed all instances", removeFinalizer);
   }
 }

@@ -74,15 +74,15 @@ const INFO_LENGTH = 32;
 
 /** Derives a key per value from one seed, which avoids AES-GCM's limit on writes per key. */
 export function derivedGcm(seed: Bytes): Cipher {
-  const of = (info: Bytes) => aesGcm(expand(seed, info));
+  const cipherFor = (info: Bytes) => aesGcm(expand(seed, info));
   return {
     seal(key, plain) {
       const info = randomBytes(INFO_LENGTH);
-      return Buffer.concat([info, of(info).seal(key, plain)]);
+      return Buffer.concat([info, cipherFor(info).seal(key, plain)]);
     },
     open(key, sealed) {
       if (sealed.length < INFO_LENGTH) throw tooShort();
-      return of(sealed.subarray(0, INFO_LENGTH)).open(key, sealed.subarray(INFO_LENGTH));
+      return cipherFor(sealed.subarray(0, INFO_LENGTH)).open(key, sealed.subarray(INFO_LENGTH));
     },
   };
 }

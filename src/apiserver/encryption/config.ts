@@ -75,7 +75,7 @@ export function parseEncryptionConfig(text: string): EncryptionConfig {
   for (const [i, { resources = [], providers = [] }] of (config.resources ?? []).entries()) {
     const at = `resources[${i}]`;
     if (resources.length === 0) errors.required(`${at}.resources`, `at least one ${at}.resources is required`);
-    overlaps(resources, `${at}.resources`, errors);
+    checkOverlaps(resources, `${at}.resources`, errors);
     for (const [j, name] of resources.entries()) {
       const why = nameError(name);
       if (why) errors.invalid(`${at}.resources[${j}]`, name, why);
@@ -83,13 +83,13 @@ export function parseEncryptionConfig(text: string): EncryptionConfig {
     if (providers.length === 0) errors.required(`${at}.providers`, `at least one ${at}.providers is required`);
     for (const [j, p] of providers.entries()) checkProvider(p, `${at}.providers[${j}]`, kmsNames, errors);
   }
-  masked(config.resources ?? [], errors);
-  const wrong = errors.list.map(({ field, message }) => `${field}: ${message}`);
-  if (wrong.length > 0) throw new Error(aggregated(wrong));
+  checkMasked(config.resources ?? [], errors);
+  const messages = errors.list.map(({ field, message }) => `${field}: ${message}`);
+  if (messages.length > 0) throw new Error(aggregated(messages));
   return config;
 }
 
-function overlaps(resources: readonly string[], at: string, errors: Errors): void {
+function checkOverlaps(resources: readonly string[], at: string, errors: Errors): void {
   const all = resources.map(parseGroupResource);
   const isAll = (r: GroupResource) => r.group === "*" && r.resource === "*";
   const same = (a: GroupResource, b: GroupResource) => a.group === b.group && a.resource === b.resource;
@@ -116,12 +116,12 @@ function nameError(name: string): string | undefined {
 }
 
 /** Reports resources that an earlier wildcard masks. */
-function masked(rules: readonly ResourceRule[], errors: Errors): void {
+function checkMasked(rules: readonly ResourceRule[], errors: Errors): void {
   const seen = new Set<string>();
   for (const [i, { resources = [] }] of rules.entries()) {
     for (const [j, name] of resources.entries()) {
       const { group } = parseGroupResource(name);
-      const by = [`*.${group}`, "*.*"].find((wide) => seen.has(wide));
+      const by = [`*.${group}`, "*.*"].find((wildcard) => seen.has(wildcard));
       if (by) errors.invalid(`resources[${i}].resources[${j}]`, name, `resource ${JSON.stringify(name)} is masked by earlier rule "${by}"`);
     }
     for (const name of resources) seen.add(name);

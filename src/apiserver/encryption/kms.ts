@@ -173,7 +173,7 @@ export class KmsPlugin {
       void this.check();
       throw new Error(this.#problem ?? `KMS provider ${this.name} has not confirmed its key`);
     }
-    const encryptedData = this.#counted(this.#current.seed, "to_storage").seal(key, plain);
+    const encryptedData = this.#recordUse(this.#current.seed, "to_storage").seal(key, plain);
     return toBinary(EncryptedObjectSchema, create(EncryptedObjectSchema, { ...this.#current.envelope, encryptedData }));
   }
 
@@ -181,10 +181,10 @@ export class KmsPlugin {
     const id = cacheKeyOf(object);
     const seed = this.#seeds.get(id);
     if (!seed) throw new Error(`failed to decrypt DEK with KMS provider ${this.name}: ${this.#failures.get(id) ?? "no response yet"}`);
-    return this.#counted(seed, "from_storage").open(key, object.encryptedData);
+    return this.#recordUse(seed, "from_storage").open(key, object.encryptedData);
   }
 
-  #counted(seed: Seed, direction: "to_storage" | "from_storage"): Cipher {
+  #recordUse(seed: Seed, direction: "to_storage" | "from_storage"): Cipher {
     const labels = { key_id_hash: seed.keyIdHash, provider_name: this.name, transformation_type: direction };
     this.#metrics.keyUses.inc(1, labels);
     this.#metrics.keyUsed.set(this.#clock.now() / 1000, labels);

@@ -32,7 +32,7 @@ export const levels: readonly flowcontrol.PriorityLevelConfiguration[] = [
   limited("global-default", 20, 50, [128, 6]),
 ];
 
-type By = "ByUser" | "ByNamespace" | undefined;
+type DistinguisherMethod = "ByUser" | "ByNamespace" | undefined;
 
 const group = (name: string): flowcontrol.Subject => ({ kind: "Group", group: { name } });
 const user = (name: string): flowcontrol.Subject => ({ kind: "User", user: { name } });
@@ -53,7 +53,7 @@ const anything = {
 
 function schema(
   [name, level, matchingPrecedence]: readonly [string, string, number],
-  by: By,
+  distinguisher: DistinguisherMethod,
   subjects: flowcontrol.Subject[],
   rules: Omit<flowcontrol.PolicyRulesWithSubjects, "subjects"> = anything,
 ): flowcontrol.FlowSchema {
@@ -62,18 +62,21 @@ function schema(
     spec: {
       priorityLevelConfiguration: { name: level },
       matchingPrecedence,
-      ...(by ? { distinguisherMethod: { type: by } } : {}),
+      ...(distinguisher ? { distinguisherMethod: { type: distinguisher } } : {}),
       rules: [{ subjects, ...rules }],
     },
   };
 }
 
-const fixed = (name: string): flowcontrol.FlowSchema => ({ ...header("FlowSchema", name), spec: mandatoryFlowSchemas.get(name)! });
+const mandatorySchema = (name: string): flowcontrol.FlowSchema => ({
+  ...header("FlowSchema", name),
+  spec: mandatoryFlowSchemas.get(name)!,
+});
 
 const leases = (...verbs: string[]) => resources(verbs, ["coordination.k8s.io"], ["leases"], false);
 
 export const schemas: readonly flowcontrol.FlowSchema[] = [
-  fixed("exempt"),
+  mandatorySchema("exempt"),
   schema(["probes", "exempt", 2], undefined, everybody, {
     nonResourceRules: [{ verbs: ["get"], nonResourceURLs: ["/healthz", "/readyz", "/livez"] }],
   }),
@@ -92,7 +95,7 @@ export const schemas: readonly flowcontrol.FlowSchema[] = [
   schema(["kube-system-service-accounts", "workload-high", 900], "ByNamespace", [accounts("kube-system")]),
   schema(["service-accounts", "workload-low", 9000], "ByUser", [group("system:serviceaccounts")]),
   schema(["global-default", "global-default", 9900], "ByUser", everybody),
-  fixed("catch-all"),
+  mandatorySchema("catch-all"),
 ];
 
 /** A FlowSchema's Dangling condition. */
@@ -112,14 +115,14 @@ export const fairnessObjects = (lastTransitionTime: string): KubeObject[] => [
   })),
 ];
 
-type Configured = flowcontrol.FlowSchema | flowcontrol.PriorityLevelConfiguration;
+type FlowControlObject = flowcontrol.FlowSchema | flowcontrol.PriorityLevelConfiguration;
 
 /** The object with this version's spec, or undefined if it is current or opts out of updates. */
-export function upToDate(live: Configured, wanted: Configured): Configured | undefined {
+export function upToDate(live: FlowControlObject, wanted: FlowControlObject): FlowControlObject | undefined {
   const { name, annotations } = live.metadata;
   if (!mandatoryFlowSchemas.has(name!) && annotations?.[AUTOUPDATE] !== "true") return undefined;
   // Administrators may configure the exempt level's shares.
-  const own = "exempt" in live.spec && live.spec.exempt ? { exempt: live.spec.exempt } : {};
-  const spec = { ...wanted.spec, ...own };
-  return deepEqual(spec, live.spec) ? undefined : ({ ...live, spec } as Configured);
+  const exemptConfig = "exempt" in live.spec && live.spec.exempt ? { exempt: live.spec.exempt } : {};
+  const spec = { ...wanted.spec, ...exemptConfig };
+  return deepEqual(spec, live.spec) ? undefined : ({ ...live, spec } as FlowControlObject);
 }

@@ -14,7 +14,7 @@ export class Demand {
   stats: DemandStats = { highest: 0, average: 0, deviation: 0, smoothed: 0 };
   #value = 0;
   #highest = 0;
-  #at = 0;
+  #updatedAt = 0;
   #seconds = 0;
   #sum = 0;
   #squares = 0;
@@ -42,8 +42,8 @@ export class Demand {
   }
 
   #accumulate(now: number): void {
-    const seconds = this.#at ? (now - this.#at) / 1000 : 0;
-    this.#at = now;
+    const seconds = this.#updatedAt ? (now - this.#updatedAt) / 1000 : 0;
+    this.#updatedAt = now;
     this.#seconds += seconds;
     this.#sum += seconds * this.#value;
     this.#squares += seconds * this.#value ** 2;

@@ -164,15 +164,16 @@ export class Fairness {
   #configure(): void {
     this.#generation = this.#source.generation();
     const stored = new Map([...this.#source.levels()].map((l) => [l.metadata.name!, l]));
-    for (const needed of defaultLevels.slice(0, 2)) if (!stored.has(needed.metadata.name!)) stored.set(needed.metadata.name!, needed);
+    for (const mandatory of defaultLevels.slice(0, 2))
+      if (!stored.has(mandatory.metadata.name!)) stored.set(mandatory.metadata.name!, mandatory);
     for (const name of this.#levels.keys()) if (!stored.has(name)) this.#levels.delete(name);
     const shares = [...stored.values()].reduce((sum, l) => sum + (sharesConfigOf(l).nominalConcurrencyShares ?? 0), 0);
-    for (const [name, config] of stored) this.#level(name, config, shares);
+    for (const [name, config] of stored) this.#configureLevel(name, config, shares);
     const all = [...this.#source.schemas()];
     for (const schema of all) this.#updateCondition(schema, stored.has(schema.spec.priorityLevelConfiguration.name));
     const schemas = all.filter((s) => stored.has(s.spec.priorityLevelConfiguration.name));
-    for (const needed of [defaultSchemas[0]!, defaultSchemas.at(-1)!])
-      if (!schemas.some((s) => s.metadata.name === needed.metadata.name)) schemas.push(needed);
+    for (const mandatory of [defaultSchemas[0]!, defaultSchemas.at(-1)!])
+      if (!schemas.some((s) => s.metadata.name === mandatory.metadata.name)) schemas.push(mandatory);
     schemas.sort((a, b) => a.spec.matchingPrecedence! - b.spec.matchingPrecedence! || (a.metadata.name! < b.metadata.name! ? -1 : 1));
     this.#flows = schemas.map((schema) => {
       const level = this.#levels.get(schema.spec.priorityLevelConfiguration.name)!;
@@ -194,7 +195,7 @@ export class Fairness {
     if (existing?.status !== wanted.status || existing?.message !== wanted.message) this.#source.setCondition(schema, wanted);
   }
 
-  #level(name: string, config: flowcontrol.PriorityLevelConfiguration, shares: number): void {
+  #configureLevel(name: string, config: flowcontrol.PriorityLevelConfiguration, shares: number): void {
     const { nominalConcurrencyShares = 0, lendablePercent = 0 } = sharesConfigOf(config);
     const nominal = shares ? Math.ceil((this.#options.seats * nominalConcurrencyShares) / shares) : 0;
     const lendable = Math.round((nominal * lendablePercent) / 100);
@@ -202,10 +203,10 @@ export class Fairness {
     const upperBound = nominal + (borrowing === undefined ? this.#options.seats : Math.round((nominal * borrowing) / 100));
     const { queues, queueLengthLimit = 0 } = config.spec.limited?.limitResponse?.queuing ?? {};
     const queuing = queues ? { queues, lengthLimit: queueLengthLimit } : undefined;
-    const known = this.#levels.get(name);
-    if (known) {
-      known.queues.configure(queuing);
-      Object.assign(known, { config, nominal, lowerBound: nominal - lendable, upperBound });
+    const existingLevel = this.#levels.get(name);
+    if (existingLevel) {
+      existingLevel.queues.configure(queuing);
+      Object.assign(existingLevel, { config, nominal, lowerBound: nominal - lendable, upperBound });
       return;
     }
     const queueSet = new QueueSet(config.spec.type === "Exempt" ? Number.POSITIVE_INFINITY : nominal - Math.trunc(lendable / 2), queuing);
@@ -217,30 +218,37 @@ export class Fairness {
     this.#lastAdjustment = now;
     const all = [...this.#levels.values()];
     const nominal = all.reduce((sum, l) => sum + l.nominal, 0);
-    let left = nominal;
+    let availableSeats = nominal;
     const limited: { level: Level; lowerBound: number; target: number }[] = [];
     for (const level of all) {
       const { highest, smoothed } = level.demand.endPeriod(now);
-      if (level.config.spec.type === "Exempt") left -= Math.max(level.lowerBound, highest);
+      if (level.config.spec.type === "Exempt") availableSeats -= Math.max(level.lowerBound, highest);
       else {
         const lowerBound = Math.max(level.lowerBound, Math.min(level.nominal, highest));
         limited.push({ level, lowerBound, target: Math.max(lowerBound, smoothed) });
       }
     }
     const sum = (of: (l: (typeof limited)[number]) => number) => limited.reduce((total, l) => total + of(l), 0);
-    const [kept, wanted] = [sum((l) => l.level.lowerBound), sum((l) => l.lowerBound)];
+    const [configuredMinimum, demandedMinimum] = [sum((l) => l.level.lowerBound), sum((l) => l.lowerBound)];
     // Exempt levels are served first, and may leave less than the other levels' minimums.
-    const part = left <= kept ? 0 : left <= wanted ? (left - kept) / (wanted - kept) : undefined;
-    const fair =
-      part === undefined
+    const demandFraction =
+      availableSeats <= configuredMinimum
+        ? 0
+        : availableSeats <= demandedMinimum
+          ? (availableSeats - configuredMinimum) / (demandedMinimum - configuredMinimum)
+          : undefined;
+    const allocation =
+      demandFraction === undefined
         ? allocate(
             nominal,
             limited.map(({ lowerBound, target, level }) => ({ lowerBound, target, upperBound: level.upperBound })),
           )
         : undefined;
-    this.metrics.fairFraction = fair?.fairFraction ?? 0;
+    this.metrics.fairFraction = allocation?.fairFraction ?? 0;
     limited.forEach(({ level, lowerBound }, i) => {
-      level.queues.limit = Math.round(fair ? fair.seats[i]! : level.lowerBound + (lowerBound - level.lowerBound) * part!);
+      level.queues.limit = Math.round(
+        allocation ? allocation.seats[i]! : level.lowerBound + (lowerBound - level.lowerBound) * demandFraction!,
+      );
       level.queues.dispatch(now);
     });
   }

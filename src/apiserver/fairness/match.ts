@@ -11,8 +11,8 @@ function isSubject({ kind, user, group, serviceAccount: account }: flowcontrol.S
   if (kind === "User") return user?.name === "*" || user?.name === name;
   if (kind === "Group") return group !== undefined && (group.name === "*" || groups.includes(group.name));
   if (kind !== "ServiceAccount" || !account) return false;
-  const all = `${ACCOUNT}${account.namespace}:`;
-  return account.name === "*" ? name.startsWith(all) : name === all + account.name;
+  const namespacePrefix = `${ACCOUNT}${account.namespace}:`;
+  return account.name === "*" ? name.startsWith(namespacePrefix) : name === namespacePrefix + account.name;
 }
 
 const isPath = (requestPath: string) => (path: string) =>

@@ -44,8 +44,8 @@ export class QueueSet {
   /** The non-empty queues. */
   readonly #active = new Set<Queue>();
   readonly #running = new Map<Ticket, Running>();
-  #virtual = 0;
-  #at = 0;
+  #virtualTime = 0;
+  #updatedAt = 0;
 
   /** @param queuing undefined if the level rejects instead of queuing */
   constructor(limit: number, queuing?: Queuing) {
@@ -72,7 +72,7 @@ export class QueueSet {
     if (queue.waiting.length >= this.#queuing.lengthLimit && this.seatsInUse >= this.limit) return "queue-full";
     if (!this.#active.has(queue)) {
       this.#active.add(queue);
-      queue.next = this.#virtual;
+      queue.next = this.#virtualTime;
     }
     queue.load += ticket.seats;
     queue.waiting.push(ticket);
@@ -163,7 +163,7 @@ export class QueueSet {
   /** Virtual time advances at the rate at which each active queue is served. */
   #advanceTime(now: number): void {
     const active = this.#active.size;
-    if (active) this.#virtual += ((now - this.#at) * Math.min(this.seatsInUse + this.waitingSeats, this.limit)) / active;
-    this.#at = now;
+    if (active) this.#virtualTime += ((now - this.#updatedAt) * Math.min(this.seatsInUse + this.waitingSeats, this.limit)) / active;
+    this.#updatedAt = now;
   }
 }

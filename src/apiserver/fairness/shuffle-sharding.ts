@@ -8,15 +8,15 @@ export const flowHash = (schema: string, distinguisher: string): bigint =>
 
 /** Deterministically picks `handSize` distinct numbers below `deckSize`. */
 export function deal(hash: bigint, deckSize: number, handSize: number): readonly number[] {
-  const left: number[] = [];
+  const draws: number[] = [];
   const cards: number[] = [];
   let rest = hash;
   for (let i = 0; i < handSize; i++) {
     const size = BigInt(deckSize - i);
-    left.push(Number(rest % size));
+    draws.push(Number(rest % size));
     rest /= size;
-    let card = left[i]!;
-    for (let j = i; j > 0; j--) if (card >= left[j - 1]!) card++;
+    let card = draws[i]!;
+    for (let j = i; j > 0; j--) if (card >= draws[j - 1]!) card++;
     cards.push(card);
   }
   return cards;

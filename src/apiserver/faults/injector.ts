@@ -6,7 +6,7 @@ import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts"
 import { DelayedReader } from "./delayed-reader.ts";
 import { errorOf, type FaultTarget, matches } from "./rules.ts";
 
-interface Active {
+interface ActiveFault {
   readonly id: number;
   readonly rule: FaultRule;
   matched: number;
@@ -18,7 +18,7 @@ interface Active {
 interface OpenWatch {
   readonly request: FaultTarget;
   /** The faults that delay its events. */
-  readonly delayedBy: Set<Active>;
+  readonly delayedBy: Set<ActiveFault>;
   readonly events: DelayedReader<unknown>;
   end(error: StatusError | undefined): void;
 }
@@ -34,16 +34,16 @@ export interface FollowedWatch<T> {
 const endsWatches = ({ type }: FaultRule): boolean => type === "drop" || type === "expire";
 const actsOnWatches = (rule: FaultRule): boolean => endsWatches(rule) || rule.type === "lag" || rule.type === "hold";
 
-const lagOf = ({ rule }: Active): number => (rule.type === "hold" ? Number.POSITIVE_INFINITY : (rule.delayMs ?? 0));
+const lagOf = ({ rule }: ActiveFault): number => (rule.type === "hold" ? Number.POSITIVE_INFINITY : (rule.delayMs ?? 0));
 
-function release(fault: Active, watch: OpenWatch): void {
+function release(fault: ActiveFault, watch: OpenWatch): void {
   if (watch.delayedBy.delete(fault)) watch.events.wake();
 }
 
-const snapshot = ({ id, rule, hits }: Active): InjectedFault => ({ id, rule, hits });
+const snapshot = ({ id, rule, hits }: ActiveFault): InjectedFault => ({ id, rule, hits });
 
 /** Counts a matching request, and returns whether the fault hits it. */
-function hits(fault: Active, request: FaultTarget): boolean {
+function hits(fault: ActiveFault, request: FaultTarget): boolean {
   const { nth, every } = fault.rule;
   const times = fault.rule.times || (nth ? 1 : Number.POSITIVE_INFINITY);
   if (fault.hits >= times || !matches(fault.rule, request)) return false;
@@ -54,7 +54,7 @@ function hits(fault: Active, request: FaultTarget): boolean {
 }
 
 export class FaultInjector {
-  readonly #faults = new Map<number, Active>();
+  readonly #faults = new Map<number, ActiveFault>();
   readonly #watches = new Set<OpenWatch>();
   readonly #clock: Clock;
   #lastId = 0;
@@ -67,12 +67,12 @@ export class FaultInjector {
   /** Throws a RangeError for a rule that is not valid. */
   add(rule: FaultRule): InjectedFault {
     checkFaultRule(rule);
-    const fault: Active = { id: ++this.#lastId, rule: structuredClone(rule), matched: 0, hits: 0, waiting: new Set() };
+    const fault: ActiveFault = { id: ++this.#lastId, rule: structuredClone(rule), matched: 0, hits: 0, waiting: new Set() };
     this.#faults.set(fault.id, fault);
-    const open =
+    const matchingWatches =
       actsOnWatches(rule) && !rule.nth ? [...this.#watches].filter(({ request }) => matches(rule, { ...request, resumes: true })) : [];
-    if (open.length > 0) fault.hits++;
-    for (const watch of open) this.#hit(fault, watch);
+    if (matchingWatches.length > 0) fault.hits++;
+    for (const watch of matchingWatches) this.#hit(fault, watch);
     return snapshot(fault);
   }
 
@@ -118,7 +118,7 @@ export class FaultInjector {
    * @param end called at most once, possibly before this returns; without an error for a dropped watch
    */
   follow<T>(request: FaultTarget, next: () => Promise<T | undefined>, end: OpenWatch["end"]): FollowedWatch<T> {
-    const delayedBy = new Set<Active>();
+    const delayedBy = new Set<ActiveFault>();
     const events = new DelayedReader(next, () => Math.max(0, ...Array.from(delayedBy, lagOf)), this.#clock);
     const watch = { request, delayedBy, events, end };
     this.#watches.add(watch);
@@ -130,13 +130,13 @@ export class FaultInjector {
     return { next: () => events.next(), forget: () => void this.#watches.delete(watch) };
   }
 
-  #hit(fault: Active, watch: OpenWatch): void {
+  #hit(fault: ActiveFault, watch: OpenWatch): void {
     if (endsWatches(fault.rule)) return this.#end(fault, watch);
     watch.delayedBy.add(fault);
     if (fault.rule.type === "hold" && fault.rule.delayMs) this.#delay(fault, () => release(fault, watch));
   }
 
-  #end(fault: Active, watch: OpenWatch): void {
+  #end(fault: ActiveFault, watch: OpenWatch): void {
     const end = () => {
       if (!this.#faults.has(fault.id) || !this.#watches.delete(watch)) return;
       // The error must not wait behind delayed events.
@@ -148,7 +148,7 @@ export class FaultInjector {
     else end();
   }
 
-  #delay(fault: Active, then: () => void): void {
+  #delay(fault: ActiveFault, then: () => void): void {
     const run = () => {
       timer.cancel();
       fault.waiting.delete(run);

@@ -19,13 +19,13 @@ const calico = <T extends KubeObject>(plural: string, kind: string) => collectio
 const nodeStatuses = calico<NodeStatus>("caliconodestatuses", "CalicoNodeStatus");
 const pools = calico<Pool>("ippools", "IPPool");
 
-async function all<T extends KubeObject>(api: ApiTransport, of: Collection<T>): Promise<readonly T[]> {
+async function listAll<T extends KubeObject>(api: ApiTransport, of: Collection<T>): Promise<readonly T[]> {
   // The result needs no consistent snapshot, so read from the cache.
   return (await api.list<T>(of, { resourceVersion: "0" })).items;
 }
 
 /** A missing CRD counts as an empty list. */
-const ifDefined = <T>(listed: Promise<readonly T[]>): Promise<readonly T[]> =>
+const emptyIfNotFound = <T>(listed: Promise<readonly T[]>): Promise<readonly T[]> =>
   listed.catch((error: unknown) => {
     if (isNotFound(error)) return [];
     throw error;
@@ -68,7 +68,7 @@ export function cluster(rest: Rest, { explainers, store, recorder }: ClusterDepe
       throw error instanceof StatusError ? rpcErrorFromStatus(error.status) : error;
     }
   };
-  const explain = (): Explainers => {
+  const requireExplainers = (): Explainers => {
     if (!explainers) throw new RpcError(Code.Unimplemented, "this API server cannot explain scheduling or network policies");
     return explainers;
   };
@@ -76,22 +76,22 @@ export function cluster(rest: Rest, { explainers, store, recorder }: ClusterDepe
   return service(Cluster, {
     topology: (_, context) =>
       asCaller(context, async (api) => {
-        const [found, running, statuses, ranges] = await Promise.all([
-          all(api, nodes),
-          all(api, pods),
-          ifDefined(all(api, nodeStatuses)),
-          ifDefined(all(api, pools)),
+        const [nodeList, running, statuses, poolList] = await Promise.all([
+          listAll(api, nodes),
+          listAll(api, pods),
+          emptyIfNotFound(listAll(api, nodeStatuses)),
+          emptyIfNotFound(listAll(api, pools)),
         ]);
-        return topologyOf({ nodes: found, pods: running, nodeStatuses: statuses, pools: ranges });
+        return topologyOf({ nodes: nodeList, pods: running, nodeStatuses: statuses, pools: poolList });
       }),
 
     explainScheduling: ({ namespace, pod }, context) =>
       asCaller(context, async (api) => {
-        const { scheduling } = explain();
+        const { scheduling } = requireExplainers();
         return scheduling(api, await api.get<core.Pod>({ ...pods, ...requirePodName({ namespace, name: pod }, "") }));
       }),
 
-    explainReachability: (request, context) => asCaller(context, (api) => explain().reachability(api, connectionOf(request))),
+    explainReachability: (request, context) => asCaller(context, (api) => requireExplainers().reachability(api, connectionOf(request))),
 
     async store(_, context) {
       await checkMetrics(context);

@@ -29,10 +29,10 @@ interface Event {
 export interface ObjectCodec {
   /** The Accept header. */
   readonly accept: string;
-  object(of: KindName, body: Uint8Array): Written;
-  list(of: KindName, body: Uint8Array): ListPage;
+  object(typeMeta: KindName, body: Uint8Array): Written;
+  list(typeMeta: KindName, body: Uint8Array): ListPage;
   /** The events of a watch. Throws on an ERROR event. */
-  events(of: KindName, chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Event>;
+  events(typeMeta: KindName, chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Event>;
 }
 
 const types: Readonly<Record<string, Type>> = {
@@ -44,22 +44,25 @@ const types: Readonly<Record<string, Type>> = {
 
 const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
-const asJson = (of: KindName, text: Buffer): Written => ({ ...of, content: { case: "json", value: text.toString().trimEnd() } });
+const asJson = (typeMeta: KindName, text: Buffer): Written => ({
+  ...typeMeta,
+  content: { case: "json", value: text.toString().trimEnd() },
+});
 
 const json: ObjectCodec = {
   accept: "application/json",
-  object: (of, body) => asJson(of, bufferOf(body)),
-  list(of, body) {
+  object: (typeMeta, body) => asJson(typeMeta, bufferOf(body)),
+  list(typeMeta, body) {
     const parts = membersOf(bufferOf(body));
     const metadata = JSON.parse(String(parts.get("metadata") ?? "{}")) as { resourceVersion?: string; continue?: string };
     const items = parts.get("items");
     return {
-      items: items && String(items) !== "null" ? elementsOf(items).map((item) => asJson(of, item)) : [],
+      items: items && String(items) !== "null" ? elementsOf(items).map((item) => asJson(typeMeta, item)) : [],
       resourceVersion: metadata.resourceVersion ?? "",
       continue: metadata.continue ?? "",
     };
   },
-  async *events(of, chunks) {
+  async *events(typeMeta, chunks) {
     let rest: Buffer = Buffer.alloc(0);
     for await (const chunk of chunks) {
       rest = rest.length > 0 ? Buffer.concat([rest, chunk]) : bufferOf(chunk);
@@ -69,7 +72,7 @@ const json: ObjectCodec = {
         const type = types[JSON.parse(String(parts.get("type"))) as string];
         const object = parts.get("object")!;
         if (type === undefined) throw rpcErrorFromStatus(JSON.parse(String(object)) as Status);
-        yield { type, object: asJson(of, object) };
+        yield { type, object: asJson(typeMeta, object) };
       }
     }
   },
@@ -93,23 +96,23 @@ function fieldsOf(message: Uint8Array): Map<number, Uint8Array[]> {
   return found;
 }
 
-const asProtobuf = (of: KindName, value: Uint8Array): Written => ({ ...of, content: { case: "protobuf", value } });
+const asProtobuf = (typeMeta: KindName, value: Uint8Array): Written => ({ ...typeMeta, content: { case: "protobuf", value } });
 const textOf = (bytes: Uint8Array | undefined): string => (bytes ? bufferOf(bytes).toString() : "");
 
 const protobuf: ObjectCodec = {
   accept: "application/vnd.kubernetes.protobuf",
-  object: (of, body) => asProtobuf(of, unwrapMessage(body).raw),
-  list(of, body) {
+  object: (typeMeta, body) => asProtobuf(typeMeta, unwrapMessage(body).raw),
+  list(typeMeta, body) {
     // All lists of k8s.io/api have their metadata as 1 and their items as 2.
     const list = fieldsOf(unwrapMessage(body).raw);
     const metadata = fieldsOf(list.get(1)?.[0] ?? new Uint8Array());
     return {
-      items: (list.get(2) ?? []).map((item) => asProtobuf(of, item)),
+      items: (list.get(2) ?? []).map((item) => asProtobuf(typeMeta, item)),
       resourceVersion: textOf(metadata.get(2)?.[0]),
       continue: textOf(metadata.get(3)?.[0]),
     };
   },
-  async *events(of, chunks) {
+  async *events(typeMeta, chunks) {
     let rest: Buffer = Buffer.alloc(0);
     for await (const chunk of chunks) {
       rest = rest.length > 0 ? Buffer.concat([rest, chunk]) : bufferOf(chunk);
@@ -120,16 +123,20 @@ const protobuf: ObjectCodec = {
         const type = types[textOf(event.get(1)?.[0])];
         const raw = fieldsOf(event.get(2)![0]!).get(1)![0]!;
         if (type === undefined) throw rpcErrorFromBody(500, raw);
-        yield { type, object: asProtobuf(of, unwrapMessage(raw).raw) };
+        yield { type, object: asProtobuf(typeMeta, unwrapMessage(raw).raw) };
       }
     }
   },
 };
 
-const forms: Readonly<Record<number, ObjectCodec>> = { [Encoding.UNSPECIFIED]: json, [Encoding.JSON]: json, [Encoding.PROTOBUF]: protobuf };
+const codecs: Readonly<Record<number, ObjectCodec>> = {
+  [Encoding.UNSPECIFIED]: json,
+  [Encoding.JSON]: json,
+  [Encoding.PROTOBUF]: protobuf,
+};
 
 export function codecFor(encoding: Encoding): ObjectCodec {
-  const codec = forms[encoding];
+  const codec = codecs[encoding];
   if (!codec) throw invalid(`unknown encoding ${encoding}`);
   return codec;
 }

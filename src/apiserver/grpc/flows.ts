@@ -34,8 +34,8 @@ async function askNode(
   const failed = (problem: string) => create(ListFlowsResponseSchema, { nodes: [{ node: name, problem }] });
   if (node.status?.conditions?.some((c) => c.type === "Ready" && c.status === "Unknown")) return failed("the node is unreachable");
   try {
-    const own = toBinary(ListFlowsRequestSchema, { ...request, cursors: { [name]: request.cursors[name] ?? 0n } });
-    const location = { origin: kubeletOrigin(node), node: name, path: `/flows?request=${Buffer.from(own).toString("base64url")}` };
+    const nodeRequest = toBinary(ListFlowsRequestSchema, { ...request, cursors: { [name]: request.cursors[name] ?? 0n } });
+    const location = { origin: kubeletOrigin(node), node: name, path: `/flows?request=${Buffer.from(nodeRequest).toString("base64url")}` };
     const response = await kubelets.get(location, AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT)]));
     return fromBinary(ListFlowsResponseSchema, await response.bytes());
   } catch (error) {

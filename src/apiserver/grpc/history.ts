@@ -20,13 +20,13 @@ const qualified = ({ group, resource }: Pick<ObjectName, "group" | "resource">):
 function targetOf(resources: Resources, { resource: text, namespace, name }: ListChangesRequest | ForgetRequest): ObjectName {
   if (!text && name) throw invalid("a name needs a resource");
   if (!text) return { group: "", resource: "", namespace, name };
-  const [word = "", ...rest] = text.toLowerCase().split(".");
+  const [resourceName = "", ...rest] = text.toLowerCase().split(".");
   const group = rest.join(".");
   const isRequested = (kind: Kind): boolean =>
-    [kind.plural, kind.singular, kind.kind.toLowerCase(), ...kind.shortNames].includes(word) &&
+    [kind.plural, kind.singular, kind.kind.toLowerCase(), ...kind.shortNames].includes(resourceName) &&
     ["", kind.group, `${kind.version}.${kind.group}`].includes(group);
   const found = [...resources.all()].find(({ info }) => isRequested(info))?.stored;
-  if (!found && group.includes(".")) return { group, resource: word, namespace, name };
+  if (!found && group.includes(".")) return { group, resource: resourceName, namespace, name };
   if (!found) throw new RpcError(Code.NotFound, `the server has no resource type "${text}"; if its CRD was deleted, use PLURAL.GROUP`);
   if (isCore({ group: found.group, resource: found.plural }, "events") || found.group === "coordination.k8s.io")
     throw invalid(`${found.plural} have no history`);

@@ -38,14 +38,14 @@ export interface CallsOptions {
   kubeletTls: TlsClientOptions;
 }
 
-export function createCalls({ rest: handler, api, documents, timeout, port, testing, ...inside }: CallsOptions): RpcHandler {
+export function createCalls({ rest: handler, api, documents, timeout, port, testing, ...dependencies }: CallsOptions): RpcHandler {
   const rest = new Rest(handler, timeout, port);
   const services = [
     objects(rest, new Paths(documents, api)),
-    pods(rest, inside.execThroughProxy),
-    cluster(rest, inside),
-    history(rest, api.registry.resources, inside.history),
-    flows(rest, api.registry.resources, inside.kubeletTls),
+    pods(rest, dependencies.execThroughProxy),
+    cluster(rest, dependencies),
+    history(rest, api.registry.resources, dependencies.history),
+    flows(rest, api.registry.resources, dependencies.kubeletTls),
     ...testControls(rest, testing),
   ];
   // Like discovery, reflection describes the API, so it needs the same permission.

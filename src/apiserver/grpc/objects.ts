@@ -33,7 +33,7 @@ function manifestOf(given: GivenObject): { text: string; object: KubeObject } {
 
 /** Adds a missing apiVersion and kind without re-encoding, which would round large integers. */
 function withTypeMeta(given: KindName, text: string): { text: string; object: KubeObject } {
-  const object = parsed(text);
+  const object = parseObject(text);
   const missing: Partial<KindName> = {};
   for (const name of ["apiVersion", "kind"] as const) {
     if (object[name] === undefined) missing[name] = given[name];
@@ -46,7 +46,7 @@ function withTypeMeta(given: KindName, text: string): { text: string; object: Ku
   return { text: `{${head}${comma}${rest}`, object: { ...object, ...missing } };
 }
 
-function parsed(text: string): KubeObject {
+function parseObject(text: string): KubeObject {
   let value: unknown;
   try {
     value = JSON.parse(text);
@@ -71,8 +71,8 @@ function isPending(object: KubeObject & { spec?: { finalizers?: string[] } }): b
 }
 
 export function objects(rest: Rest, paths: Paths): Service {
-  const pathFor = (context: HandlerContext, place: ObjectLocation): Promise<string> =>
-    paths.of(place).catch(async (error: unknown) => {
+  const pathFor = (context: HandlerContext, location: ObjectLocation): Promise<string> =>
+    paths.of(location).catch(async (error: unknown) => {
       // The error says which kinds are served, so it is only for those who may read discovery.
       await rest.request(context, { path: "/api" });
       throw error;
@@ -85,9 +85,9 @@ export function objects(rest: Rest, paths: Paths): Service {
     },
 
     async list(request, context) {
-      const { apiVersion, kind, namespace, limit, continue: from, labelSelector, fieldSelector } = request;
+      const { apiVersion, kind, namespace, limit, continue: continueToken, labelSelector, fieldSelector } = request;
       const codec = codecFor(request.encoding);
-      const query = queryOf({ limit, continue: from, labelSelector, fieldSelector });
+      const query = queryOf({ limit, continue: continueToken, labelSelector, fieldSelector });
       const path = (await pathFor(context, { apiVersion, kind, namespace })) + query;
       return codec.list(nameOf(request), await rest.request(context, { path, accept: codec.accept }));
     },

@@ -25,32 +25,32 @@ function podPath({ namespace, pod }: PodName, subresource: string, query: URLSea
 
 /**
  * A command's output in order, followed by its exit status.
- * @param fed the task that forwards input; if it rejects, the stream ends
+ * @param inputTask the task that forwards input; if it rejects, the stream ends
  */
-function outputOf(command: RemoteCommand, fed?: Promise<void>): AsyncIterable<Output> {
-  let held = 0;
+function outputOf(command: RemoteCommand, inputTask?: Promise<void>): AsyncIterable<Output> {
+  let bufferedBytes = 0;
   let drained: { promise: Promise<void>; resolve(): void } | undefined;
   const queue = new MessageQueue<Output>(
     (bytes) => {
-      held -= bytes;
-      if (held < MAX_BUFFERED) drained?.resolve();
+      bufferedBytes -= bytes;
+      if (bufferedBytes < MAX_BUFFERED) drained?.resolve();
     },
     () => {
       command.close();
       drained?.resolve();
     },
   );
-  const pass = async (name: "stdout" | "stderr", from: AsyncIterable<Uint8Array> | undefined) => {
+  const forward = async (name: "stdout" | "stderr", from: AsyncIterable<Uint8Array> | undefined) => {
     for await (const value of from ?? []) {
-      held += value.length;
+      bufferedBytes += value.length;
       queue.push({ response: { case: name, value } }, value.length);
-      if (held < MAX_BUFFERED) continue;
+      if (bufferedBytes < MAX_BUFFERED) continue;
       drained = Promise.withResolvers<void>();
       await drained.promise;
     }
   };
   const end = async () => {
-    await Promise.all([pass("stdout", command.stdout), pass("stderr", command.stderr)]);
+    await Promise.all([forward("stdout", command.stdout), forward("stderr", command.stderr)]);
     const status = await command.status;
     const value = exitCode(status);
     if (value === undefined) throw rpcErrorFromStatus(status);
@@ -61,7 +61,7 @@ function outputOf(command: RemoteCommand, fed?: Promise<void>): AsyncIterable<Ou
     command.close();
   };
   end().then(() => close(), close);
-  fed?.catch(close);
+  inputTask?.catch(close);
   return queue;
 }
 

@@ -46,7 +46,7 @@ const credentialsOf = ({ requestFields: fields }: HandlerContext): string[] =>
   fields.filter((_, i) => !TRANSPORT_HEADER.test(fields[i - (i % 2)]!));
 
 /** Disables the pretty-printing that curl and browsers get by default. */
-const plain = (path: string): string => `${path}${path.includes("?") ? "&" : "?"}pretty=false`;
+const withoutPretty = (path: string): string => `${path}${path.includes("?") ? "&" : "?"}pretty=false`;
 
 /** Marks the response as consumed or abandoned. Idempotent. */
 function finish(incoming: Incoming, sent: number): void {
@@ -69,7 +69,7 @@ export class Rest {
 
   /** Makes a request and returns the response body. Throws an RpcError if the request fails. */
   async request(context: HandlerContext, request: RestRequest): Promise<Uint8Array> {
-    const { response, done } = await this.#request(context, { ...request, path: plain(request.path) });
+    const { response, done } = await this.#request(context, { ...request, path: withoutPretty(request.path) });
     let sent = 0;
     try {
       const body = await response.bytes();
@@ -121,7 +121,7 @@ export class Rest {
   transport(context: HandlerContext): ApiTransport {
     const fetch = async (url: string, { method, headers, body, signal }: RequestInit): Promise<Response> => {
       const contentType = new Headers(headers).get("content-type") ?? undefined;
-      const request = { method, path: plain(url.slice(ORIGIN.length)), contentType, body: body as string | undefined };
+      const request = { method, path: withoutPretty(url.slice(ORIGIN.length)), contentType, body: body as string | undefined };
       const ended = signal ? AbortSignal.any([context.signal, signal]) : context.signal;
       const { response, done, incoming } = await this.#send(context, request, ended);
       if (incoming.longRunning) {
@@ -129,9 +129,9 @@ export class Rest {
         else ended.addEventListener("abort", () => done(0), { once: true });
         return response;
       }
-      const whole = await response.bytes();
-      done(whole.length);
-      return new Response(whole, { status: response.status, headers: response.headers });
+      const responseBody = await response.bytes();
+      done(responseBody.length);
+      return new Response(responseBody, { status: response.status, headers: response.headers });
     };
     return new HttpTransport({ server: ORIGIN }, { fetch });
   }
@@ -141,9 +141,9 @@ export class Rest {
     const { response, done } = answer;
     for (const [name, value] of response.headers) if (name === "warning") context.responseHeaders.append(name, value);
     if (response.ok) return answer;
-    const refused = await response.bytes();
-    done(refused.length);
-    throw rpcErrorFromBody(response.status, refused);
+    const errorBody = await response.bytes();
+    done(errorBody.length);
+    throw rpcErrorFromBody(response.status, errorBody);
   }
 
   async #send(context: HandlerContext, request: RestRequest, signal = context.signal): Promise<Answer> {
@@ -153,11 +153,11 @@ export class Rest {
     if (contentType) fields.push("content-type", contentType, "content-length", String(bytes.length));
     const incoming = new Incoming(fields, bytes.length === 0, context.client);
     if (bytes.length > 0) incoming.rest.data(bytes, true);
-    const left = () => incoming.rest.failed();
-    if (signal.aborted) left();
-    signal.addEventListener("abort", left, { once: true });
+    const onAbort = () => incoming.rest.failed();
+    if (signal.aborted) onAbort();
+    signal.addEventListener("abort", onAbort, { once: true });
     const done = (sent: number) => {
-      signal.removeEventListener("abort", left);
+      signal.removeEventListener("abort", onAbort);
       finish(incoming, sent);
     };
     return { response: responseOf(await this.#respond(incoming), incoming, this.#port.onShutdown), done, incoming };
@@ -186,12 +186,12 @@ export class Rest {
   /** Opens an exec session. The path identifies the pod and the command. */
   async exec(context: HandlerContext, path: string, streams: ExecStreams): Promise<RemoteCommand> {
     const request = (headers: readonly (readonly [string, string])[]): Duplex => {
-      const [ours, theirs] = duplexPair();
+      const [clientEnd, serverEnd] = duplexPair();
       const fields = [":method", "POST", ":path", path, "connection", "Upgrade", ...credentialsOf(context)];
       for (const [name, value] of headers) fields.push(name.toLowerCase(), value);
-      theirs.on("error", () => theirs.destroy());
-      void this.#handler.upgrade(new Incoming(fields, true, context.client), theirs, Buffer.alloc(0));
-      return ours;
+      serverEnd.on("error", () => serverEnd.destroy());
+      void this.#handler.upgrade(new Incoming(fields, true, context.client), serverEnd, Buffer.alloc(0));
+      return clientEnd;
     };
     try {
       return await dialExec({ url: `https://apiserver${path}`, request, signal: context.signal, timeout: this.#timeout }, streams);

@@ -21,10 +21,10 @@ export interface AccessOptions {
   createRevision(path: string): Promise<number | undefined>;
 }
 
-function once<T>(answers: Map<string, T>, { group, resource, namespace, name }: ObjectName, ask: () => T): T {
+function memoized<T>(cache: Map<string, T>, { group, resource, namespace, name }: ObjectName, compute: () => T): T {
   const key = `${group}/${resource}/${namespace}/${name}`;
-  if (!answers.has(key)) answers.set(key, ask());
-  return answers.get(key)!;
+  if (!cache.has(key)) cache.set(key, compute());
+  return cache.get(key)!;
 }
 
 /** Caches the authorizer's decisions, so use one instance per call. A target without a name is a list. */
@@ -40,7 +40,7 @@ export class HistoryAccess {
   /** Resolves with the caller's grant, or with undefined if the caller may not currently read the target. */
   grant(target: ObjectName): Promise<Grant | undefined> {
     const { authorize, versionOf } = this.#options;
-    return once(this.#grants, target, () =>
+    return memoized(this.#grants, target, () =>
       authorize({ ...target, version: versionOf(target) }).catch((error: unknown) =>
         isForbidden(error) ? undefined : Promise.reject(error),
       ),
@@ -48,18 +48,18 @@ export class HistoryAccess {
   }
 
   async shows(target: ObjectName, { path, revision }: ChangeHead): Promise<boolean> {
-    return revision >= (await once(this.#firstRevisions, target, () => this.#firstRevision(target, path)));
+    return revision >= (await memoized(this.#firstRevisions, target, () => this.#firstRevision(target, path)));
   }
 
   async #firstRevision(target: ObjectName, path: string): Promise<number> {
     const { group, resource, namespace, name } = target;
     const grant = await this.grant(target);
     if (!grant) return NEVER;
-    const everywhere = { group, version: this.#options.versionOf(target), resource };
-    if (await grant.covers(everywhere)) return 0;
+    const clusterWide = { group, version: this.#options.versionOf(target), resource };
+    if (await grant.covers(clusterWide)) return 0;
     const created = async (key: string): Promise<number> => (await this.#options.createRevision(key)) ?? NEVER;
     if (!namespace) return name ? created(path) : NEVER;
-    const coversNamespace = !name || (await grant.covers({ ...everywhere, namespace }));
+    const coversNamespace = !name || (await grant.covers({ ...clusterWide, namespace }));
     // An object outlives a namespace whose finalizer was removed, so it can be the older of the two.
     return Math.max(await created(`namespaces/${namespace}`), coversNamespace ? 0 : await created(path));
   }

@@ -47,7 +47,7 @@ export class HistoryRecorder {
   readonly #writer: SegmentWriter;
   /** The point at which the next block begins. */
   #written = { through: 0, until: 0, encrypted: "" };
-  #seen = 0;
+  #seenRevision = 0;
   #pending: (ChangeHead & Values)[] = [];
   #pendingBytes = 0;
   #checkpointDue = 0;
@@ -147,18 +147,18 @@ export class HistoryRecorder {
   #catchUp(timeout: number): Promise<boolean> {
     const { store, prefix } = this.#options;
     return new Promise((resolve) => {
-      let wanted = Number.POSITIVE_INFINITY;
+      let targetRevision = Number.POSITIVE_INFINITY;
       const end = (isCurrent: boolean): void => {
         timer.cancel();
         this.#waiters.delete(check);
         resolve(isCurrent);
       };
-      const check = (): void => void (this.#seen >= wanted && end(true));
+      const check = (): void => void (this.#seenRevision >= targetRevision && end(true));
       const timer = this.#clock.after(timeout, () => end(false));
       this.#waiters.add(check);
       store.range(Buffer.from(prefix + AUTHOR_KEY)).then(
         ({ kvs }) => {
-          wanted = kvs[0]?.modRevision ?? 0;
+          targetRevision = kvs[0]?.modRevision ?? 0;
           check();
         },
         () => end(false),
@@ -169,7 +169,7 @@ export class HistoryRecorder {
   /** Leaves a gap before this revision. */
   #restartAt(revision: number): void {
     this.#written = { ...this.#written, through: revision, until: Date.now() };
-    this.#seen = revision;
+    this.#seenRevision = revision;
   }
 
   /** Reads the tombstones first, because the watch misses those that were written during a gap. */
@@ -201,18 +201,21 @@ export class HistoryRecorder {
   #follow(): void {
     this.#pause();
     const { store, prefix } = this.#options;
-    this.#seen = this.#written.through;
-    const options = { end: prefixEnd(prefix), startRevision: this.#seen + 1, prevKv: true, progressNotify: true };
+    this.#seenRevision = this.#written.through;
+    const options = { end: prefixEnd(prefix), startRevision: this.#seenRevision + 1, prevKv: true, progressNotify: true };
     const watch = store.watch(Buffer.from(prefix), options, {
       events: (events, revision) => {
-        for (const [at, together] of Map.groupBy(events, ({ kv }) => kv.modRevision)) if (this.#watch === watch) this.#add(together, at);
+        for (const [at, txnEvents] of Map.groupBy(events, ({ kv }) => kv.modRevision)) if (this.#watch === watch) this.#add(txnEvents, at);
         if (this.#watch === watch) this.#advance(revision);
       },
       progress: (revision) => this.#watch === watch && this.#advance(revision),
       closed: ({ compacted, error }) => {
         if (this.#watch !== watch || !this.#flush()) return;
         if (compacted === undefined) return this.#retry(`the watch on etcd closed (${error?.message})`);
-        log.warn("The object history has a gap, because etcd compacted changes that were not recorded", { after: this.#seen, compacted });
+        log.warn("The object history has a gap, because etcd compacted changes that were not recorded", {
+          after: this.#seenRevision,
+          compacted,
+        });
         this.#restartAt(compacted);
         void this.#resume();
       },
@@ -225,8 +228,8 @@ export class HistoryRecorder {
   #add(events: readonly WatchEvent[], revision: number): void {
     const { prefix } = this.#options;
     const paths = events.map(({ kv: { key } }) => Buffer.from(key.buffer, key.byteOffset, key.length).toString("utf8", prefix.length));
-    const stamp = events[paths.indexOf(AUTHOR_KEY)];
-    const author = (stamp && parseAuthor(stamp.kv.value)) ?? { time: Date.now(), user: "" };
+    const authorEvent = events[paths.indexOf(AUTHOR_KEY)];
+    const author = (authorEvent && parseAuthor(authorEvent.kv.value)) ?? { time: Date.now(), user: "" };
     for (const [i, { type, kv, prevKv }] of events.entries()) {
       const path = paths[i]!;
       if (path.startsWith(TOMBSTONE_PREFIX)) {
@@ -246,12 +249,12 @@ export class HistoryRecorder {
       this.#pending.push({ ...author, path, revision, before, after });
       this.#pendingBytes += before.length + after.length;
     }
-    this.#seen = revision;
+    this.#seenRevision = revision;
     if (this.#pendingBytes >= BLOCK_BYTES) this.#flush();
   }
 
   #advance(revision: number): void {
-    this.#seen = Math.max(this.#seen, revision);
+    this.#seenRevision = Math.max(this.#seenRevision, revision);
     for (const check of this.#waiters) check();
     if (this.#pending.length > 0) this.#timer ??= this.#clock.after(BLOCK_DELAY, () => this.#flush());
     else if (this.#clock.elapsed() >= this.#checkpointDue) this.#flush();
@@ -264,7 +267,7 @@ export class HistoryRecorder {
     const { through: after, until: since } = this.#written;
     // This is not the current time, because after a restart earlier changes are still to come.
     const until = this.#pending.reduce((latest, { time }) => Math.max(latest, time), since);
-    const next = { through: this.#seen, until, encrypted: encryption?.scope ?? "" };
+    const next = { through: this.#seenRevision, until, encrypted: encryption?.scope ?? "" };
     try {
       // Older blocks, and the previous value of a change, may hold plaintext of resources that are now encrypted.
       if (next.encrypted !== "" && next.encrypted !== this.#written.encrypted) this.#writer.clear();

@@ -13,7 +13,7 @@ export class BodyError extends Error {
   }
 }
 
-interface Waiting {
+interface PendingRead {
   limit: number;
   resolve(body: Uint8Array | undefined): void;
   reject(error: BodyError): void;
@@ -40,8 +40,8 @@ export class BodyReader implements StreamListener {
   #complete: boolean;
   /** Set once the body has been read or has exceeded the limit. Later chunks are discarded. */
   #closed = false;
-  #waiting: Waiting | undefined;
-  #flow: BodyConsumer | undefined;
+  #waiting: PendingRead | undefined;
+  #consumer: BodyConsumer | undefined;
   #disconnected = false;
   #abort: AbortController | undefined;
   #wake: (() => void) | undefined;
@@ -122,14 +122,14 @@ export class BodyReader implements StreamListener {
       if (before.length > 0) take(before);
       if (this.#disconnected) return to.error(new BodyError("the client closed the request"));
       if (this.#complete) return to.close();
-      this.#flow = { take, end: () => to.close(), fail: (error) => to.error(error) };
+      this.#consumer = { take, end: () => to.close(), fail: (error) => to.error(error) };
     };
     const pull = () => {
       this.#exchange?.consume(unacknowledged);
       unacknowledged = 0;
     };
     const cancel = () => {
-      this.#flow = undefined;
+      this.#consumer = undefined;
     };
     return new ReadableStream({ start, pull, cancel }, { highWaterMark: STREAM_BUFFER_BYTES, size: (chunk) => chunk?.length ?? 0 });
   }
@@ -168,9 +168,9 @@ export class BodyReader implements StreamListener {
   data(chunk: Uint8Array, end: boolean): void {
     this.#complete ||= end;
     if (end) this.#arrived?.();
-    if (this.#flow) {
-      if (chunk.length > 0) this.#flow.take(chunk);
-      if (end) this.#flow.end();
+    if (this.#consumer) {
+      if (chunk.length > 0) this.#consumer.take(chunk);
+      if (end) this.#consumer.end();
       return;
     }
     const waiting = this.#waiting;
@@ -195,8 +195,8 @@ export class BodyReader implements StreamListener {
     if (this.#disconnected) return;
     this.#disconnected = true;
     const error = new BodyError("the client closed the request");
-    if (!this.#complete) this.#flow?.fail(error);
-    this.#flow = undefined;
+    if (!this.#complete) this.#consumer?.fail(error);
+    this.#consumer = undefined;
     this.#fail(error);
     this.#abort?.abort();
     this.#arrived?.();

@@ -39,7 +39,7 @@ const listOf = (info: Kind, metadata: object, items: readonly object[]): object 
     ? { apiVersion: apiVersion(info), items, kind: info.listKind, metadata: { continue: "", remainingItemCount: undefined, ...metadata } }
     : { kind: info.listKind, apiVersion: apiVersion(info), metadata, items };
 
-function inList(info: Kind, entry: Entry): object {
+function asListItem(info: Kind, entry: Entry): object {
   const object = withGoKeyOrder(info.schema, entry.object);
   if (itemsHaveKind(info)) return object;
   const { kind: _, apiVersion: __, ...rest } = object;
@@ -53,11 +53,11 @@ export const jsonEncoder: Encoder = {
   list(info, metadata, items) {
     const [head, end] = JSON.stringify(listOf(info, metadata, [])).split('"items":[');
     const parts: Uint8Array[] = [utf8(`${head}"items":[`)];
-    const named = utf8(`{"kind":${JSON.stringify(info.kind)},"apiVersion":${JSON.stringify(apiVersion(info))},`);
+    const typeMetaPrefix = utf8(`{"kind":${JSON.stringify(info.kind)},"apiVersion":${JSON.stringify(apiVersion(info))},`);
     const keepsKind = itemsHaveKind(info);
     items.forEach((item, i) => {
-      const isNamed = !keepsKind && named.compare(item, 0, named.length) === 0;
-      if (isNamed) parts.push(i > 0 ? next : open, item.subarray(named.length));
+      const stripsTypeMeta = !keepsKind && typeMetaPrefix.compare(item, 0, typeMetaPrefix.length) === 0;
+      if (stripsTypeMeta) parts.push(i > 0 ? next : open, item.subarray(typeMetaPrefix.length));
       else if (i > 0) parts.push(comma, item);
       else parts.push(item);
     });
@@ -147,10 +147,10 @@ function row(printer: Printer<KubeObject>, entry: Entry, form: ResponseFormat, l
   };
 }
 
-function table(info: Kind, form: ResponseFormat, metadata: object, shown: Entry | readonly Entry[], withColumns = true) {
+function table(info: Kind, form: ResponseFormat, metadata: object, entries: Entry | readonly Entry[], withColumns = true) {
   const printer = printerOf(info, form);
-  const listed = Array.isArray(shown) ? shown.map(printed) : undefined;
-  const rows = [shown].flat().map((entry) => row(printer, entry, form, listed));
+  const listed = Array.isArray(entries) ? entries.map(printed) : undefined;
+  const rows = [entries].flat().map((entry) => row(printer, entry, form, listed));
   return { kind: "Table", apiVersion: metaVersion(form), metadata, columnDefinitions: withColumns ? printer.columns : null, rows };
 }
 
@@ -236,7 +236,7 @@ export function encodeList(info: Kind, list: ListResult, form: ResponseFormat): 
       listOf(
         info,
         metadata,
-        list.entries.map((e) => inList(info, e)),
+        list.entries.map((e) => asListItem(info, e)),
       ),
     ),
   ];
@@ -251,17 +251,17 @@ interface Framed {
 
 /** A small cache suffices, because all watchers receive a change in the same event loop turn. */
 const MAX_CACHED_FRAMES = 100;
-const recent = new Map<Entry, Framed>();
+const frameCache = new Map<Entry, Framed>();
 
 /** The frame of a full-object event, shared by all watchers that use this encoding. */
 function framed(type: string, info: Kind, entry: Entry, form: ResponseFormat): Uint8Array {
   const { encoder } = form;
-  const known = recent.get(entry);
-  if (known && known.type === type && known.info === info && known.encoder === encoder) return known.bytes;
+  const cached = frameCache.get(entry);
+  if (cached && cached.type === type && cached.info === info && cached.encoder === encoder) return cached.bytes;
   const parts = encoder.event(type, encoder.single(info, itemOf(info, entry, form)));
   const bytes = parts.length === 1 ? parts[0]! : Buffer.concat(parts);
-  if (recent.size >= MAX_CACHED_FRAMES) recent.clear();
-  recent.set(entry, { type, info, encoder, bytes });
+  if (frameCache.size >= MAX_CACHED_FRAMES) frameCache.clear();
+  frameCache.set(entry, { type, info, encoder, bytes });
   return bytes;
 }
 

@@ -20,22 +20,22 @@ const never: Validity = { from: 1, to: 0 };
 const lower = (names: readonly string[]) => names.map((name) => name.trim().toLowerCase());
 
 export class FrontProxy {
-  readonly #given: RequestHeaders;
+  readonly #config: RequestHeaders;
   readonly #cas: () => string;
   readonly #now: () => number;
   readonly #names: Readonly<Record<"user" | "uid" | "group" | "extra", readonly string[]>>;
-  readonly #exact: ReadonlySet<string>;
+  readonly #exactHeaderNames: ReadonlySet<string>;
   /** Caches the verification of each connection's certificate until the CAs change. */
   readonly #validities = new WeakMap<Uint8Array, { cas: string; span: Validity }>();
 
   /** @param cas returns the current front proxy CAs */
-  constructor(given: RequestHeaders, now: () => number, cas = () => given.clientCa) {
-    this.#given = given;
+  constructor(config: RequestHeaders, now: () => number, cas = () => config.clientCa) {
+    this.#config = config;
     this.#cas = cas;
     this.#now = now;
-    const [user, uid, group] = [lower(given.usernameHeaders), lower(given.uidHeaders), lower(given.groupHeaders)];
-    this.#names = { user, uid, group, extra: lower(given.extraHeadersPrefix) };
-    this.#exact = new Set([...user, ...uid, ...group]);
+    const [user, uid, group] = [lower(config.usernameHeaders), lower(config.uidHeaders), lower(config.groupHeaders)];
+    this.#names = { user, uid, group, extra: lower(config.extraHeadersPrefix) };
+    this.#exactHeaderNames = new Set([...user, ...uid, ...group]);
   }
 
   /** The user that a trusted proxy names. Always removes the identity headers, since an aggregated API server would trust them. */
@@ -48,7 +48,7 @@ export class FrontProxy {
   }
 
   #isIdentityHeader(name: string): boolean {
-    return this.#exact.has(name) || this.#names.extra.some((prefix) => name.startsWith(prefix));
+    return this.#exactHeaderNames.has(name) || this.#names.extra.some((prefix) => name.startsWith(prefix));
   }
 
   #userOf(incoming: Incoming): UserInfo | undefined {
@@ -65,27 +65,27 @@ export class FrontProxy {
 
   #isProxy(certificate: Uint8Array | undefined): boolean {
     if (!certificate) return false;
-    const [cas, known] = [this.#cas(), this.#validities.get(certificate)];
-    const span = known?.cas === cas ? known.span : this.#validityOf(new X509Certificate(certificate), cas);
+    const [cas, cached] = [this.#cas(), this.#validities.get(certificate)];
+    const span = cached?.cas === cas ? cached.span : this.#validityOf(new X509Certificate(certificate), cas);
     this.#validities.set(certificate, { cas, span });
     const now = this.#now();
     return span.from <= now && now <= span.to;
   }
 
   /** Verifies against the proxy CA. The TLS layer must not trust that CA, or its certificates would authenticate as users. */
-  #validityOf(shown: X509Certificate, cas: string): Validity {
-    const { allowedNames } = this.#given;
-    if (shown.keyUsage && !shown.keyUsage.some((usage) => clientUsages.has(usage))) return never;
-    if (allowedNames.length > 0 && !allowedNames.includes(subjectOf(shown.raw).commonName)) return never;
+  #validityOf(certificate: X509Certificate, cas: string): Validity {
+    const { allowedNames } = this.#config;
+    if (certificate.keyUsage && !certificate.keyUsage.some((usage) => clientUsages.has(usage))) return never;
+    if (allowedNames.length > 0 && !allowedNames.includes(subjectOf(certificate.raw).commonName)) return never;
     const issuers = certificatesIn(cas)
       .map((pem) => new X509Certificate(pem))
-      .filter((ca) => ca.raw.equals(shown.raw) || (ca.ca && shown.checkIssued(ca) && shown.verify(ca.publicKey)));
+      .filter((ca) => ca.raw.equals(certificate.raw) || (ca.ca && certificate.checkIssued(ca) && certificate.verify(ca.publicKey)));
     // A renewed CA appears twice with the same key.
     const [issuer] = issuers.sort((a, b) => Date.parse(b.validTo) - Date.parse(a.validTo));
     if (!issuer) return never;
     return {
-      from: Math.max(Date.parse(shown.validFrom), Date.parse(issuer.validFrom)),
-      to: Math.min(Date.parse(shown.validTo), Date.parse(issuer.validTo)),
+      from: Math.max(Date.parse(certificate.validFrom), Date.parse(issuer.validFrom)),
+      to: Math.min(Date.parse(certificate.validTo), Date.parse(issuer.validTo)),
     };
   }
 }

@@ -184,9 +184,9 @@ export class Listener {
 
   #callHandler(): RpcHandler | undefined {
     const enter = () => {
-      const one = {};
-      this.#activeCalls.add(one);
-      return () => this.#activeCalls.delete(one);
+      const token = {};
+      this.#activeCalls.add(token);
+      return () => this.#activeCalls.delete(token);
     };
     this.#calls ??= this.#options.calls?.({ onShutdown: this.#onShutdown, enter });
     return this.#calls;

@@ -10,7 +10,7 @@ export interface ResourcePath extends Target {
 const namespaceSubresources = new Set(["status", "finalize"]);
 
 const ESCAPED = /%[0-9A-Fa-f]{2}/g;
-const UNUSUAL = /[%\x80-\xff]/;
+const NEEDS_DECODING = /[%\x80-\xff]/;
 
 /**
  * Percent-decodes a path, including slashes, like Go's URL.Path.
@@ -18,9 +18,9 @@ const UNUSUAL = /[%\x80-\xff]/;
  * @throws {SyntaxError} for an invalid escape
  */
 export function decodePath(raw: string): string {
-  if (!UNUSUAL.test(raw)) return raw;
-  const wrong = /%(?![0-9A-Fa-f]{2}).{0,2}/.exec(raw);
-  if (wrong) throw new SyntaxError(`invalid URL escape ${JSON.stringify(wrong[0])}`);
+  if (!NEEDS_DECODING.test(raw)) return raw;
+  const invalidEscape = /%(?![0-9A-Fa-f]{2}).{0,2}/.exec(raw);
+  if (invalidEscape) throw new SyntaxError(`invalid URL escape ${JSON.stringify(invalidEscape[0])}`);
   return Buffer.from(raw.replace(ESCAPED, character), "latin1").toString();
 }
 

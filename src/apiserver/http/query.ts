@@ -10,7 +10,7 @@ import type { RequestContext } from "../model/request.ts";
 import type { Body } from "../registry/body.ts";
 import { checkDryRun, type DeleteOptions } from "../registry/delete.ts";
 
-function refuse(kind: string, errors: Errors): void {
+function throwIfInvalid(kind: string, errors: Errors): void {
   if (errors.list.length) throw invalid({ group: "meta.k8s.io", kind }, "", errors.list);
 }
 
@@ -36,7 +36,7 @@ export function listOptions(q: URLSearchParams): ListOptions {
       errors.forbidden(MATCH_FIELD, 'resourceVersionMatch "exact" is forbidden for resourceVersion "0"');
   }
   if (sendInitialEvents !== undefined) errors.forbidden("sendInitialEvents", "sendInitialEvents is forbidden for list");
-  refuse("ListOptions", errors);
+  throwIfInvalid("ListOptions", errors);
   return {
     ...selected,
     ...(match && { resourceVersionMatch: match as ListOptions["resourceVersionMatch"] }),
@@ -56,7 +56,7 @@ export function watchOptions(q: URLSearchParams): WatchOptions {
     if (match !== NOT_OLDER) errors.notSupported(MATCH_FIELD, match, [NOT_OLDER]);
     if (token) errors.forbidden(MATCH_FIELD, "resourceVersionMatch is forbidden when continue is provided");
   }
-  refuse("ListOptions", errors);
+  throwIfInvalid("ListOptions", errors);
   return { ...decodeParameters(q, selection), ...options, ...(match && { resourceVersionMatch: NOT_OLDER }) };
 }
 
@@ -97,7 +97,7 @@ export function writeOptions(
   if (manager) checkManager(manager, errors);
   checkDryRun(dryRun, errors);
   if (!validations.includes(validation)) errors.notSupported("fieldValidation", validation, validations);
-  refuse(kind, errors);
+  throwIfInvalid(kind, errors);
   return {
     dryRun: dryRun.length > 0,
     fieldManager: manager || agentName(userAgent) || "unknown",

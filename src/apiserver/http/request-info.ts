@@ -75,12 +75,12 @@ export function resourceVerb(method: string, { name }: ResourcePath, watch: bool
 
 /** The authorization attributes of a request. The resource need not exist. */
 export function attributesOf({ path, query, target, watch }: RequestInfo, method: string, user: UserInfo): Attributes {
-  const plain = method.toLowerCase();
-  if (!target) return { user, verb: plain, path };
-  const verb = resourceVerb(method, target, watch) ?? plain;
+  const lowerMethod = method.toLowerCase();
+  if (!target) return { user, verb: lowerMethod, path };
+  const verb = resourceVerb(method, target, watch) ?? lowerMethod;
   const { group, version, resource, subresource, namespace } = target;
-  const selects = verb === "list" || verb === "watch";
-  const selector = selects ? fieldRequirements(query.get("fieldSelector") ?? "") : [];
+  const isListOrWatch = verb === "list" || verb === "watch";
+  const selector = isListOrWatch ? fieldRequirements(query.get("fieldSelector") ?? "") : [];
   const name = target.name ?? selector.find((r) => r.field === "metadata.name" && r.operator === "=")?.value;
   // A Namespace is authorized within its own namespace.
   const effectiveNamespace = namespace ?? (group === "" && resource === "namespaces" ? target.name : undefined);
@@ -112,12 +112,12 @@ export function dryRunOf(requestInfo: RequestInfo | undefined): string {
   return requestInfo.query.getAll("dryRun").every((value) => value === "All") ? "All" : "invalid";
 }
 
-const connections = new Set<string | undefined>(["log", "exec", "portforward", "attach", "proxy"]);
+const connectSubresources = new Set<string | undefined>(["log", "exec", "portforward", "attach", "proxy"]);
 
 function verbOf(incoming: Incoming, requestInfo: RequestInfo | undefined): string {
   const { method } = incoming;
   if (requestInfo?.watch) return "WATCH";
-  if (connections.has(requestInfo?.target?.subresource) || (incoming.longRunning && incoming.header("upgrade"))) return "CONNECT";
+  if (connectSubresources.has(requestInfo?.target?.subresource) || (incoming.longRunning && incoming.header("upgrade"))) return "CONNECT";
   if (!methods.has(method)) return "other";
   const collection = requestInfo?.target && requestInfo.target.name === undefined;
   if (isRead(method)) return collection ? "LIST" : method;

@@ -99,7 +99,7 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
   const { incoming, target, query } = request;
   const kind = api.kind(target);
   if (kind?.deprecated) warnings.add(kind.deprecated);
-  const named = target.name !== undefined;
+  const hasName = target.name !== undefined;
   const { audit } = incoming;
   if (kind?.deprecated) audit?.annotate("k8s.io/deprecated", "true");
   const baseContext: RequestContext = {
@@ -109,7 +109,7 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
     waits: incoming.waits,
     warn: (text) => warnings.add(text),
   };
-  const isWatch = isRead(incoming.method) && (request.oldWatch || (wantsWatch(query) && !named));
+  const isWatch = isRead(incoming.method) && (request.oldWatch || (wantsWatch(query) && !hasName));
   const verb = resourceVerb(incoming.method, target, isWatch) ?? "";
   const { form, context, selection, patch } = await parse(api, request, kind, verb, baseContext).catch(async (error: unknown) => {
     // Authorization comes first, but is otherwise left to the verbs.
@@ -120,7 +120,7 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
     case "GET":
     case "HEAD": {
       if (isWatch) return startWatch(api, request, baseContext, form, selection as WatchOptions, warnings);
-      if (!named) {
+      if (!hasName) {
         const list = await api.list(baseContext, target, selection);
         const info = api.listKind(target);
         await encodeItems(info, list, form, incoming.resumed);
@@ -158,9 +158,9 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
         options = deleteOptions(query, body);
         return options;
       };
-      if (named) {
+      if (hasName) {
         const deleted = await api.delete(baseContext, target as Named, read);
-        return deletion(api, request, deleted, options, form, warnings);
+        return respondToDelete(api, request, deleted, options, form, warnings);
       }
       const { entries, resourceVersion } = await api.deleteCollection(baseContext, target, read, selection);
       return respond(request, 200, form, (f) => encodeList(api.listKind(target), { entries, resourceVersion }, f), warnings);
@@ -212,7 +212,7 @@ function respondToWrite(
   return respond(request, code, form, encode, warnings);
 }
 
-function deletion(
+function respondToDelete(
   api: Api,
   request: ResourceRequest,
   { entry, gone, unreadable }: Deleted,

@@ -188,17 +188,17 @@ function append(head: string[], name: string, value: string | readonly string[])
   else head.push(name, PLAIN.test(value) ? value : Buffer.from(value.replace(CONTROL, " ")).toString("latin1"));
 }
 
-let second = 0;
-let text = "";
+let cachedSecond = 0;
+let cachedDate = "";
 
 /** The current value of the Date header. */
 function date(): string {
   const now = Math.floor(Date.now() / 1000);
-  if (now !== second) {
-    second = now;
-    text = new Date(now * 1000).toUTCString();
+  if (now !== cachedSecond) {
+    cachedSecond = now;
+    cachedDate = new Date(now * 1000).toUTCString();
   }
-  return text;
+  return cachedDate;
 }
 
 /** Hop-by-hop headers (RFC 9110, 7.6.1), and the length and encoding, which fetch has consumed. */

@@ -42,17 +42,17 @@ const optionKindSuffixes: Readonly<Record<string, string>> = { exec: "Exec", att
 /** The largest page whose links are rewritten. A pod controls its page's size, so a larger one is forwarded unchanged. */
 const MAX_REWRITTEN_PAGE = 3 * 1024 * 1024;
 
-function rewriting(page: Page): TransformStream<Uint8Array, Uint8Array> {
-  const held: Uint8Array[] = [];
+function linkRewriter(page: Page): TransformStream<Uint8Array, Uint8Array> {
+  const buffered: Uint8Array[] = [];
   let size = 0;
   return new TransformStream({
     transform(chunk, out) {
-      held.push(chunk);
+      buffered.push(chunk);
       size += chunk.length;
-      if (size > MAX_REWRITTEN_PAGE) for (const part of held.splice(0)) out.enqueue(part);
+      if (size > MAX_REWRITTEN_PAGE) for (const part of buffered.splice(0)) out.enqueue(part);
     },
     flush(out) {
-      if (held.length > 0) out.enqueue(Buffer.from(rewrittenPage(Buffer.concat(held).toString(), page)));
+      if (buffered.length > 0) out.enqueue(Buffer.from(rewrittenPage(Buffer.concat(buffered).toString(), page)));
     },
   });
 }
@@ -70,23 +70,23 @@ function rewritten({ status, headers: given, body }: RelayedResponse, page: Page
   if (location) headers.push("location", rewrittenLink(location, page));
   if (!isPage || method === "HEAD" || status === 204 || status === 304) return { status, headers, body };
   const plain = encoding ? body.pipeThrough(new DecompressionStream("gzip") as ReadableWritablePair<Uint8Array, Uint8Array>) : body;
-  return { status, headers, body: plain.pipeThrough(rewriting(page)) };
+  return { status, headers, body: plain.pipeThrough(linkRewriter(page)) };
 }
 
 /** The client's headers for a proxy's target. Pages have to be read here, so gzip is the only encoding on offer. */
 function proxiedHeaders(incoming: Incoming): Fields {
   const takesGzip = /(^|,)\s*gzip\s*(,|$)/i.test(incoming.header("accept-encoding") ?? "");
   const kept = forwardedHeaders(incoming).filter(([name]) => name !== "accept-encoding" && name !== "x-forwarded-uri");
-  return [...kept, ...(takesGzip ? [["accept-encoding", "gzip"] as const] : []), ["x-forwarded-uri", splitTarget(incoming).own]];
+  return [...kept, ...(takesGzip ? [["accept-encoding", "gzip"] as const] : []), ["x-forwarded-uri", splitTarget(incoming).rawPath]];
 }
 
 /** A request's path as it was sent, and its query with the "?". */
-function splitTarget({ target }: Incoming): { own: string; query: string } {
+function splitTarget({ target }: Incoming): { rawPath: string; query: string } {
   const at = target.indexOf("?");
-  return at < 0 ? { own: target, query: "" } : { own: target.slice(0, at), query: target.slice(at) };
+  return at < 0 ? { rawPath: target, query: "" } : { rawPath: target.slice(0, at), query: target.slice(at) };
 }
 
-type Place = Pick<KubeletLocation, "origin" | "node">;
+type Backend = Pick<KubeletLocation, "origin" | "node">;
 
 export interface ConnectRequest {
   readonly incoming: Incoming;
@@ -213,11 +213,11 @@ export class Connect {
 
   async #proxy(request: ConnectRequest): Promise<Response> {
     const { incoming, target } = request;
-    const { own, query } = splitTarget(incoming);
+    const { rawPath, query } = splitTarget(incoming);
     // Relative links need the trailing slash.
-    if (!target.rest && !own.endsWith("/") && ["GET", "HEAD"].includes(incoming.method))
-      return new Reply(301, { location: `${own}/${query}` });
-    const prefix = own.slice(0, own.length - (target.rest ?? "/").length);
+    if (!target.rest && !rawPath.endsWith("/") && ["GET", "HEAD"].includes(incoming.method))
+      return new Reply(301, { location: `${rawPath}/${query}` });
+    const prefix = rawPath.slice(0, rawPath.length - (target.rest ?? "/").length);
     const to = await this.#destination(request);
     const hosts = [incoming.header("host") ?? incoming.header(":authority") ?? "", to.authority];
     try {
@@ -232,27 +232,27 @@ export class Connect {
   async #destination({ incoming, target }: ConnectRequest): Promise<Omit<Relayed, "method"> & { authority: string }> {
     const path = `${target.rest ?? "/"}${splitTarget(incoming).query}`;
     const kubelet = target.resource === "nodes" ? await this.#kubeletOf(target.name!) : undefined;
-    const place = kubelet ?? (await this.#originOf(target));
+    const backend = kubelet ?? (await this.#originOf(target));
     const { url, tls } = kubelet
       ? await this.#kubelets.connectionInfo({ ...kubelet, path })
-      : { url: (await this.#routed(place)) + path, tls: { insecureSkipVerify: true } };
+      : { url: (await this.#routed(backend)) + path, tls: { insecureSkipVerify: true } };
     const { origin, pathname, search } = new URL(url);
-    return { origin, tls, authority: new URL(place.origin).host, path: pathname + search, headers: proxiedHeaders(incoming) };
+    return { origin, tls, authority: new URL(backend.origin).host, path: pathname + search, headers: proxiedHeaders(incoming) };
   }
 
-  #routed({ node, origin }: Place): Promise<string> {
+  #routed({ node, origin }: Backend): Promise<string> {
     return this.#api.registry.resources.tunnels.route(node, origin);
   }
 
   /** The address of a node's kubelet, or undefined if the request names another port of the node. */
-  async #kubeletOf(text: string): Promise<Place | undefined> {
+  async #kubeletOf(text: string): Promise<Backend | undefined> {
     const { name, port } = proxyTarget(text);
     const origin = kubeletOrigin((await this.#find("nodes", undefined, name)) as core.Node);
     return !port || port === new URL(origin).port ? { origin, node: name } : undefined;
   }
 
   /** The origin of a pod, or of a ready pod behind a Service, such as "http://10.0.0.5:8080". */
-  async #originOf(target: Target): Promise<Place> {
+  async #originOf(target: Target): Promise<Backend> {
     const { scheme, name, port } = proxyTarget(target.name!);
     if (target.resource === "nodes") {
       const { hostname } = new URL(kubeletOrigin((await this.#find("nodes", undefined, name)) as core.Node));
@@ -271,14 +271,14 @@ export class Connect {
     }
     const service = (await this.#find("services", target.namespace, name)) as core.Service;
     const ports = service.spec.ports ?? [];
-    const wanted = port
+    const servicePort = port
       ? ports.find((p) => p.name === port || String(p.port) === port)
       : ports.length === 1
         ? ports[0]
         : ports.find((p) => !p.name);
-    if (!wanted) throw serviceUnavailable(`no service port ${JSON.stringify(port)} found for service ${JSON.stringify(name)}`);
+    if (!servicePort) throw serviceUnavailable(`no service port ${JSON.stringify(port)} found for service ${JSON.stringify(name)}`);
     for (const subset of await this.#subsetsOf(service)) {
-      const to = subset.ports?.find((p) => (p.name ?? "") === (wanted.name ?? ""));
+      const to = subset.ports?.find((p) => (p.name ?? "") === (servicePort.name ?? ""));
       if (!to) continue;
       // An endpoint can have any address, so only those of pods are used.
       const pods = await Promise.all((subset.addresses ?? []).map((a) => this.#isPodAddress(a, target.namespace!)));

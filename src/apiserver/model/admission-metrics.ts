@@ -67,7 +67,7 @@ export class AdmissionMetrics {
     [0.0000005, 0.001, 0.01, 0.1, 1],
   );
 
-  /** @param name of a plugin; without it, the observer is that of the whole phase */
+  /** @param name a plugin's name; without it, the observer measures the whole phase */
   observer(type: Phase, name?: string): Observer {
     const seriesOf = (operation: string, isRejected: boolean): Series =>
       (name ? this.#plugins : this.#steps).series({

@@ -58,18 +58,18 @@ export class Identity {
   get tasks(): readonly Task[] {
     return [
       { name: "identity lease", interval: RENEW_INTERVAL, run: () => this.#renew() },
-      { name: "expired identity leases", interval: GC_INTERVAL, run: () => this.#collect() },
+      { name: "expired identity leases", interval: GC_INTERVAL, run: () => this.#deleteExpired() },
     ];
   }
 
   async #renew(): Promise<void> {
-    const { spec, labels } = this.#wanted();
-    const annotated = (stored?: object) => this.#annotations && { annotations: { ...stored, ...this.#annotations } };
+    const { spec, labels } = this.#desiredFields();
+    const withPeerAnnotation = (stored?: object) => this.#annotations && { annotations: { ...stored, ...this.#annotations } };
     const renewed = (current: unknown) => {
       const lease = structuredClone(current) as MutableObject & coordination.Lease;
       return {
         ...lease,
-        metadata: { ...lease.metadata, labels: { ...lease.metadata.labels, ...labels }, ...annotated(lease.metadata.annotations) },
+        metadata: { ...lease.metadata, labels: { ...lease.metadata.labels, ...labels }, ...withPeerAnnotation(lease.metadata.annotations) },
         spec: { ...lease.spec, ...spec },
       };
     };
@@ -77,13 +77,13 @@ export class Identity {
       await update(this.#registry, this.#leases, context, NAMESPACE, this.#name, renewed);
     } catch (error) {
       if (!isNotFound(error)) throw error;
-      const metadata = { name: this.#name, namespace: NAMESPACE, labels, ...annotated() };
+      const metadata = { name: this.#name, namespace: NAMESPACE, labels, ...withPeerAnnotation() };
       const lease = { apiVersion: "coordination.k8s.io/v1", kind: "Lease", metadata, spec };
       await create(this.#registry, this.#leases, context, NAMESPACE, lease as MutableObject);
     }
   }
 
-  #wanted() {
+  #desiredFields() {
     return {
       labels: { [LABEL]: "kube-apiserver", "kubernetes.io/hostname": this.#hostname },
       spec: {
@@ -95,7 +95,7 @@ export class Identity {
   }
 
   /** Deletes the expired Leases of servers that crashed. */
-  async #collect(): Promise<void> {
+  async #deleteExpired(): Promise<void> {
     const now = this.#registry.now();
     for (const { object } of this.#leases.watchCache.all()) {
       const { metadata, spec = {} } = object as coordination.Lease;

@@ -49,8 +49,8 @@ const undecodable = (info: Kind, why: string) => new Undecodable(info, why);
 
 /** The API version and kind that a body names, or else those of its path. */
 function typeOf(info: Kind, body: { kind?: unknown; apiVersion?: unknown }): [apiVersion: string, kind: string] {
-  const or = (given: unknown, expected: string): string => (typeof given === "string" && given) || expected;
-  return [or(body.apiVersion, apiVersion(info)), or(body.kind, info.kind)];
+  const stringOr = (given: unknown, expected: string): string => (typeof given === "string" && given) || expected;
+  return [stringOr(body.apiVersion, apiVersion(info)), stringOr(body.kind, info.kind)];
 }
 
 /** Upstream decodes a custom resource of any type, and then rejects it with 422. */

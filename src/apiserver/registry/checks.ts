@@ -35,8 +35,8 @@ export interface Checked {
 export function check(checker: Checker, checked: Checked): Promise<void> | void {
   const { info, context, gates } = checker;
   const { object, old, subresource, known } = checked;
-  const conclude = (own: readonly FieldError[]) => {
-    const errors = known ? [...known, ...own] : own;
+  const reportResult = (newErrors: readonly FieldError[]) => {
+    const errors = known ? [...known, ...newErrors] : newErrors;
     if (errors.length)
       throw invalid(
         { group: info.group, kind: info.kind },
@@ -48,13 +48,13 @@ export function check(checker: Checker, checked: Checked): Promise<void> | void 
     if ((!subresource || subresource === "scale") && context.warn)
       for (const text of warningsOf(info.storedAs ?? info, object, old, gates)) context.warn(reworded(text, gates));
   };
-  let found: ReturnType<typeof problems> | readonly FieldError[];
+  let found: ReturnType<typeof validationErrors> | readonly FieldError[];
   try {
-    found = problems(checker, { ...checked, object: withEmptyFields(info.schema, object, checked.sent) });
+    found = validationErrors(checker, { ...checked, object: withEmptyFields(info.schema, object, checked.sent) });
   } catch (error) {
     found = errorsSoFar(error);
   }
-  return found instanceof Promise ? found.catch(errorsSoFar).then(conclude) : conclude(found);
+  return found instanceof Promise ? found.catch(errorsSoFar).then(reportResult) : reportResult(found);
 }
 
 function errorsSoFar(error: unknown): readonly FieldError[] {
@@ -63,18 +63,18 @@ function errorsSoFar(error: unknown): readonly FieldError[] {
 }
 
 /** Validates an object. The request's API version may add rules. */
-function problems(
+function validationErrors(
   { info, strategy, gates, context }: Checker,
   { object, old, subresource }: Checked,
 ): FieldError[] | Promise<FieldError[]> {
-  const own = validate(info.storedAs ?? info, object, old, subresource, gates);
-  const more = strategy.validate?.(object, old, subresource, context, gates);
-  if (more instanceof Promise) return more.then((errors) => [...own, ...errors]);
-  const found = more ? [...own, ...more] : own;
+  const kindErrors = validate(info.storedAs ?? info, object, old, subresource, gates);
+  const strategyErrors = strategy.validate?.(object, old, subresource, context, gates);
+  if (strategyErrors instanceof Promise) return strategyErrors.then((errors) => [...kindErrors, ...errors]);
+  const found = strategyErrors ? [...kindErrors, ...strategyErrors] : kindErrors;
   if (!info.storedAs || !info.validate) return found;
-  const sent = (stored: MutableObject | Stored) => strategy.conversion?.fromStored(stored) ?? stored;
+  const toRequestVersion = (stored: MutableObject | Stored) => strategy.conversion?.fromStored(stored) ?? stored;
   const errors = new Errors(gates);
-  info.validate(sent(object), errors, old && sent(old), subresource);
+  info.validate(toRequestVersion(object), errors, old && toRequestVersion(old), subresource);
   const fieldAsSent = (error: FieldError): FieldError => ({
     ...error,
     field: strategy.conversion?.errorFields?.[error.field] ?? error.field,

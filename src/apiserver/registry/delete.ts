@@ -57,16 +57,17 @@ const requestedPolicy = ({ propagationPolicy, orphanDependents }: DeleteOptions)
 
 /** The finalizers that the garbage collector is to work on for this deletion. */
 function finalizersFor({ info, strategy }: Resource, object: Stored, options: DeleteOptions): readonly string[] {
-  const { finalizers: own = [], deletionTimestamp } = object.metadata;
+  const { finalizers: existing = [], deletionTimestamp } = object.metadata;
   const { cleanupFinalizer } = strategy;
-  const before = cleanupFinalizer && !deletionTimestamp && !own.includes(cleanupFinalizer) ? [...own, cleanupFinalizer] : own;
-  const decided = before.some((f) => f === ORPHAN || f === FOREGROUND);
-  const policy = info.dependents === "None" ? "Background" : (requestedPolicy(options) ?? (decided ? undefined : info.dependents));
+  const before =
+    cleanupFinalizer && !deletionTimestamp && !existing.includes(cleanupFinalizer) ? [...existing, cleanupFinalizer] : existing;
+  const hasGcFinalizer = before.some((f) => f === ORPHAN || f === FOREGROUND);
+  const policy = info.dependents === "None" ? "Background" : (requestedPolicy(options) ?? (hasGcFinalizer ? undefined : info.dependents));
   if (policy === undefined) return before;
   const rest = before.filter((f) => f !== ORPHAN && f !== FOREGROUND);
-  const wanted = policy === "Orphan" ? ORPHAN : policy === "Foreground" ? FOREGROUND : undefined;
-  if (!wanted) return rest.length === before.length ? before : rest;
-  return before.includes(wanted) && rest.length === before.length - 1 ? before : [...rest, wanted];
+  const gcFinalizer = policy === "Orphan" ? ORPHAN : policy === "Foreground" ? FOREGROUND : undefined;
+  if (!gcFinalizer) return rest.length === before.length ? before : rest;
+  return before.includes(gcFinalizer) && rest.length === before.length - 1 ? before : [...rest, gcFinalizer];
 }
 
 type Step = "gone" | "unchanged" | MutableObject;
@@ -78,29 +79,29 @@ function deletionStep(resource: Resource, object: Stored, options: DeleteOptions
   const finalizers = finalizersFor(resource, object, options);
   const isBlocked = strategy.blocksDeletion?.(object) ?? false;
   if (meta.deletionTimestamp && isBlocked) return "unchanged";
-  const held = finalizers.length > 0 || isBlocked;
+  const mustWait = finalizers.length > 0 || isBlocked;
   const before = meta.deletionGracePeriodSeconds ?? 0;
-  let at: number;
+  let deletionTime: number;
   let period: number;
   if (!meta.deletionTimestamp) {
-    if (!held && !strategy.gracePeriod) return "gone";
+    if (!mustWait && !strategy.gracePeriod) return "gone";
     period = strategy.gracePeriod?.(object, options.gracePeriodSeconds) ?? 0;
-    at = now + period * 1000;
+    deletionTime = now + period * 1000;
   } else if (before > 0) {
     // A deletion that is under way can only be shortened, and not into the past.
     const { gracePeriodSeconds: requested = before } = options;
     period = requested < 0 ? 1 : requested;
     if (period >= before) return "unchanged";
-    at = Date.parse(meta.deletionTimestamp) - (before - period) * 1000;
-    if (at < now) [at, period] = [now, Math.min(period, 1)];
+    deletionTime = Date.parse(meta.deletionTimestamp) - (before - period) * 1000;
+    if (deletionTime < now) [deletionTime, period] = [now, Math.min(period, 1)];
   } else {
-    if (!held) return "gone";
-    [at, period] = [Date.parse(meta.deletionTimestamp), 0];
+    if (!mustWait) return "gone";
+    [deletionTime, period] = [Date.parse(meta.deletionTimestamp), 0];
   }
   if (meta.deletionTimestamp && period === meta.deletionGracePeriodSeconds && finalizers === (meta.finalizers ?? finalizers))
     return "unchanged";
   const next: MutableObject = { ...object, metadata: { ...meta } } as MutableObject;
-  next.metadata.deletionTimestamp = timestamp(at);
+  next.metadata.deletionTimestamp = timestamp(deletionTime);
   next.metadata.deletionGracePeriodSeconds = period;
   if (finalizers.length) next.metadata.finalizers = [...finalizers];
   else delete next.metadata.finalizers;
@@ -144,7 +145,7 @@ export async function remove(
   const { admission } = registry;
   const { info, storage, watchCache } = resource;
   if (resource.info.orphansWarning && requestedPolicy(options) === undefined) context.warn?.(resource.info.orphansWarning);
-  let dry: Deleted | undefined;
+  let dryRunResult: Deleted | undefined;
   const hook = hookOf(registry, resource);
   let attempt = new WriteAttempt();
   const change = async (current: Entry | undefined): Promise<Change> => {
@@ -166,7 +167,7 @@ export async function remove(
     await admission.validate(request);
     checkPreconditions(resource.info, old, options.preconditions);
     const step = deletionStep(resource, old, options, registry.now());
-    dry =
+    dryRunResult =
       step === "gone" || step === "unchanged"
         ? { entry: current, gone: step === "gone" }
         : { entry: new Entry(current.key, current.revision, await toStore(resource, step)), gone: false };
@@ -185,7 +186,7 @@ export async function remove(
     throw error;
   });
   await attempt.finish(result.changed);
-  const { entry, gone } = context.dryRun && dry ? dry : { entry: result.entry, gone: result.deleted };
+  const { entry, gone } = context.dryRun && dryRunResult ? dryRunResult : { entry: result.entry, gone: result.deleted };
   if (!entry) throw notFound(named(resource), name);
   if (!gone && isDue(resource, entry)) return { entry: await loadView(resource, await removeMarked(resource, context, entry)), gone: true };
   return { entry: await loadView(resource, entry), gone };

@@ -16,16 +16,16 @@ import { type Conversions, otherVersions } from "./manager-versions.ts";
 
 const UNKNOWN_MANAGER = "unknown";
 
-const notStatus = ["status"];
-const onlyStatus = ["spec"];
+const mainResetFields = ["status"];
+const statusResetFields = ["spec"];
 const keptByStatus = { labels: ["spec", "metadata.labels"], metadata: ["spec", "metadata"] };
 
 /** Fields that a write to this subresource cannot set or own (upstream's GetResetFields). */
-function resets(info: Kind, subresource: string | undefined): readonly string[] {
-  const own = info.resetFields?.[subresource ?? ""];
-  if (own) return own;
-  if (subresource === "status") return info.statusKeeps ? keptByStatus[info.statusKeeps] : onlyStatus;
-  return subresource || !info.subresources.includes("status") ? [] : notStatus;
+function resetFieldsOf(info: Kind, subresource: string | undefined): readonly string[] {
+  const override = info.resetFields?.[subresource ?? ""];
+  if (override) return override;
+  if (subresource === "status") return info.statusKeeps ? keptByStatus[info.statusKeeps] : statusResetFields;
+  return subresource || !info.subresources.includes("status") ? [] : mainResetFields;
 }
 
 function versionsOf(
@@ -36,7 +36,7 @@ function versionsOf(
   const versionOf = (kind: Kind): Version => ({
     apiVersion: apiVersion(kind),
     schema: kind.schema,
-    resetFields: resets(kind, subresource),
+    resetFields: resetFieldsOf(kind, subresource),
   });
   return { ...versionOf(info), otherVersions: otherVersions(info, conversions, versionOf) };
 }

@@ -11,7 +11,7 @@ import { StatusError } from "../../api/status.ts";
 import type { MutableObject } from "../model/object.ts";
 import type { Resources } from "./registry.ts";
 
-interface Needed {
+interface ConversionRequest {
   readonly object: KubeObject;
   readonly to: string;
 }
@@ -19,11 +19,11 @@ interface Needed {
 /** The results of conversions, in the order in which the task requested them. */
 export type Conversions = readonly ({ readonly object: KubeObject } | { readonly error: string })[];
 
-export type Attempt<T> = { readonly result: T } | { readonly needed: Needed };
+export type Attempt<T> = { readonly result: T } | { readonly needed: ConversionRequest };
 
 class Suspended extends Error {
-  readonly needed: Needed;
-  constructor(needed: Needed) {
+  readonly needed: ConversionRequest;
+  constructor(needed: ConversionRequest) {
     super(`the object has not been converted to ${needed.to} yet`);
     this.needed = needed;
   }
@@ -54,7 +54,7 @@ function siblingOf(info: Kind, wanted: string): Kind | undefined {
 }
 
 /** Built-in conversions expect the fields that Go's types always have, which pruning may have removed. */
-function complete({ schema }: Version, object: object): Record<string, unknown> {
+function withZeroValues({ schema }: Version, object: object): Record<string, unknown> {
   try {
     return schema.own ? { ...object } : decodeJson(schema, object).object;
   } catch (error) {
@@ -73,14 +73,14 @@ export function otherVersions(info: Kind, conversions: Conversions, versionOf: (
       if (info.definition && info.definition.spec.conversion?.strategy !== "Webhook") return { ...object, apiVersion: to.apiVersion };
       const done = conversions[used++];
       if (done && "error" in done) throw new ConversionError(done.error);
-      if (done) return complete(to, done.object);
-      const whole = { ...complete(from, object), apiVersion: from.apiVersion, metadata: object.metadata ?? {} };
-      throw new Suspended({ object: whole, to: to.apiVersion });
+      if (done) return withZeroValues(to, done.object);
+      const source = { ...withZeroValues(from, object), apiVersion: from.apiVersion, metadata: object.metadata ?? {} };
+      throw new Suspended({ object: source, to: to.apiVersion });
     },
   };
 }
 
-async function convert(resources: Resources, info: Kind, { object, to }: Needed): Promise<Conversions[number]> {
+async function convert(resources: Resources, info: Kind, { object, to }: ConversionRequest): Promise<Conversions[number]> {
   const conversionOf = (text: string) => {
     const { group, version } = parseApiVersion(text);
     return resources.mustFind(group, version, info.plural).strategy.conversion;

@@ -7,16 +7,18 @@ const ADVICE = "API server dedups owner references in 1.20+, and may reject such
 export function dedupeOwners({ object: { metadata }, context }: Pick<Write, "object" | "context">, when = ""): void {
   const all = metadata.ownerReferences;
   if (!all || all.length < 2) return;
-  const once = new Map<string, OwnerReference>();
-  const twice: string[] = [];
+  const unique = new Map<string, OwnerReference>();
+  const duplicateUids: string[] = [];
   for (const owner of all) {
     const key = JSON.stringify([owner.uid, owner.apiVersion, owner.kind, owner.name, owner.controller, owner.blockOwnerDeletion]);
-    if (once.has(key)) twice.push(owner.uid);
-    else once.set(key, owner);
+    if (unique.has(key)) duplicateUids.push(owner.uid);
+    else unique.set(key, owner);
   }
-  if (twice.length === 0) return;
-  metadata.ownerReferences = [...once.values()];
-  context.warn?.(`.metadata.ownerReferences contains duplicate entries${when}; ${ADVICE}; duplicate UID(s) observed: ${twice.join(", ")}`);
+  if (duplicateUids.length === 0) return;
+  metadata.ownerReferences = [...unique.values()];
+  context.warn?.(
+    `.metadata.ownerReferences contains duplicate entries${when}; ${ADVICE}; duplicate UID(s) observed: ${duplicateUids.join(", ")}`,
+  );
 }
 
 /** Deduplicates the object that the client sent. As upstream, a patch is deduplicated only after admission. */

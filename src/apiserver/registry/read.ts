@@ -124,34 +124,40 @@ async function listPage(
     return cachedPage(resource, selection, where, batchSize);
   };
   if (options.continue) {
-    const place = decodeToken(options.continue);
+    const token = decodeToken(options.continue);
     if (resourceVersion && resourceVersion !== "0") throw badRequest("specifying resource version is not allowed when using continue");
-    const from = keyPrefixOf(selection) + place.start;
-    if (place.rv < 0) return listLatest(resource, selection, { from }, limit, cached);
+    const from = keyPrefixOf(selection) + token.start;
+    if (token.rv < 0) return listLatest(resource, selection, { from }, limit, cached);
     try {
-      return await listAtRevision(resource, selection, { from, revision: place.rv }, limit, cached);
+      return await listAtRevision(resource, selection, { from, revision: token.rv }, limit, cached);
     } catch (error) {
-      throw isCompacted(error) ? tooOldToContinue(place.start) : error;
+      throw isCompacted(error) ? tooOldToContinue(token.start) : error;
     }
   }
-  const wanted = parseVersion(resourceVersion);
+  const requestedRevision = parseVersion(resourceVersion);
   if (match && !resourceVersion) throw badRequest("resourceVersionMatch is forbidden unless resourceVersion is provided");
-  if (match === "Exact" && wanted === 0) throw badRequest('resourceVersionMatch "exact" is forbidden for resourceVersion "0"');
+  if (match === "Exact" && requestedRevision === 0) throw badRequest('resourceVersionMatch "exact" is forbidden for resourceVersion "0"');
   if (!resourceVersion) return listLatest(resource, selection, {}, limit, cached);
-  await storage.waitForRevision(wanted);
+  await storage.waitForRevision(requestedRevision);
   // A limit with a resourceVersion implies an exact match.
-  if (match !== "Exact" && (match || !limit || wanted === 0)) return cached({}, wanted === 0 ? 0 : limit);
+  if (match !== "Exact" && (match || !limit || requestedRevision === 0)) return cached({}, requestedRevision === 0 ? 0 : limit);
   try {
-    return await listAtRevision(resource, selection, { revision: wanted }, limit, cached);
+    return await listAtRevision(resource, selection, { revision: requestedRevision }, limit, cached);
   } catch (error) {
     throw isCompacted(error) ? gone("The resourceVersion for the provided list is too old.") : error;
   }
 }
 
-type Cached = (where: ListPosition) => ListResult;
+type ReadFromCache = (where: ListPosition) => ListResult;
 
 /** A consistent list at the latest revision. */
-function listLatest(resource: Resource, selection: Selection, where: ListPosition, limit: number, cached: Cached): Promise<ListResult> {
+function listLatest(
+  resource: Resource,
+  selection: Selection,
+  where: ListPosition,
+  limit: number,
+  cached: ReadFromCache,
+): Promise<ListResult> {
   const { storage, watchCache } = resource;
   // An unfiltered page is cheap to read from etcd.
   const isSmall = limit > 0 && !selection.matches && limit < watchCache.count(spanOf(selection.namespace));
@@ -165,7 +171,7 @@ async function listAtRevision(
   selection: Selection,
   where: ListPosition & { revision: number },
   limit: number,
-  cached: Cached,
+  cached: ReadFromCache,
 ): Promise<ListResult> {
   const { storage, watchCache } = resource;
   const { revision } = where;
@@ -197,14 +203,14 @@ function cachedPage(resource: Resource, selection: Selection, where: ListPositio
 
 /** Reads a page from etcd. */
 async function storedPage(resource: Resource, selection: Selection, where: ListPosition, limit: number): Promise<ListResult> {
-  const below = keyPrefixOf(selection);
+  const keyPrefix = keyPrefixOf(selection);
   const entries: Entry[] = [];
-  let { from = below, revision = 0 } = where;
+  let { from = keyPrefix, revision = 0 } = where;
   let more = true;
   let left = 0;
   while (more && (!limit || entries.length < limit)) {
     const batchSize = selection.matches && limit ? Math.max(limit, 500) : limit;
-    const part = await resource.storage.rangeAt(resource.watchCache, below, from, revision, batchSize);
+    const part = await resource.storage.rangeAt(resource.watchCache, keyPrefix, from, revision, batchSize);
     revision ||= part.revision;
     more = part.more;
     left = part.count - part.entries.length;
@@ -220,7 +226,7 @@ async function storedPage(resource: Resource, selection: Selection, where: ListP
   return result(resource, selection, { entries, revision, next: more ? from : undefined, left: () => left });
 }
 
-interface Found {
+interface PageData {
   entries: Entry[];
   revision: number;
   /** The first key of the next page, where there is one. */
@@ -228,7 +234,7 @@ interface Found {
   left(): number;
 }
 
-function result(resource: Resource, selection: Selection, { entries, revision, next, left }: Found): ListResult {
+function result(resource: Resource, selection: Selection, { entries, revision, next, left }: PageData): ListResult {
   const page = { entries: entries.map((e) => view(resource, e)), resourceVersion: String(revision) };
   if (next === undefined) return page;
   return {
@@ -251,4 +257,4 @@ function tooOldToContinue(start: string): StatusError {
 }
 
 /** 410 for a watch or list from a version whose history is gone. */
-export const tooOld = (wanted: number, oldest: number) => gone(`too old resource version: ${wanted} (${oldest})`);
+export const tooOld = (requestedRevision: number, oldest: number) => gone(`too old resource version: ${requestedRevision} (${oldest})`);

@@ -56,25 +56,28 @@ export function select(resource: Resource, namespace: string | undefined, labels
   const label = labels === "" ? undefined : parse(parseLabelSelector, labels);
   let field: FieldSelector | undefined = fields === "" ? undefined : parse(parseFieldSelector, fields);
   if (field?.isEverything) field = undefined;
-  const { fields: own } = resource.stored;
-  const getter = (name: string): Getter | undefined => metadataFields[name] ?? (Object.hasOwn(own, name) ? own[name] : undefined);
+  const { fields: kindFields } = resource.stored;
+  const getter = (name: string): Getter | undefined =>
+    metadataFields[name] ?? (Object.hasOwn(kindFields, name) ? kindFields[name] : undefined);
   for (const { field: name } of field?.requirements ?? []) {
     if (getter(name)) continue;
-    throw Object.keys(own).length > 0 || resource.info.schema.own ? badRequest(`field label not supported: ${name}`) : unknownField(name);
+    throw Object.keys(kindFields).length > 0 || resource.info.schema.own
+      ? badRequest(`field label not supported: ${name}`)
+      : unknownField(name);
   }
   const name = onlyName ?? field?.requiresExact("metadata.name");
   const inNamespace = namespace ?? field?.requiresExact("metadata.namespace");
   const matchers: ((e: Entry) => boolean)[] = [];
   const { versions } = resource.strategy;
   const stored = (e: Entry) => e.object;
-  const shown = versions ? (e: Entry) => view(resource, e).object : stored;
+  const served = versions ? (e: Entry) => view(resource, e).object : stored;
   // Only webhook conversion can change labels.
-  const labelled = versions?.convertByWebhook ? shown : stored;
-  if (label && !label.isEverything) matchers.push((e) => label.matches(labelled(e).metadata.labels));
+  const labelSource = versions?.convertByWebhook ? served : stored;
+  if (label && !label.isEverything) matchers.push((e) => label.matches(labelSource(e).metadata.labels));
   if (onlyName !== undefined) matchers.push((e) => e.object.metadata.name === onlyName);
   if (field) {
     const selector = field;
-    matchers.push((e) => selector.matches((name) => getter(name)!(shown(e)) ?? ""));
+    matchers.push((e) => selector.matches((name) => getter(name)!(served(e)) ?? ""));
   }
   const [first, second, third] = matchers;
   const matches = !first
@@ -87,7 +90,7 @@ export function select(resource: Resource, namespace: string | undefined, labels
   return {
     ...(inNamespace && resource.info.namespaced ? { namespace: inNamespace } : {}),
     ...(name === undefined ? {} : { name }),
-    indexTerms: indexTermsOf(resource, name, field, label, (name, entry) => getter(name)!(shown(entry)) ?? ""),
+    indexTerms: indexTermsOf(resource, name, field, label, (name, entry) => getter(name)!(served(entry)) ?? ""),
     ...(matches ? { matches } : {}),
   };
 }
@@ -95,8 +98,8 @@ export function select(resource: Resource, namespace: string | undefined, labels
 const nameTerm = { name: "metadata.name", of: (e: Entry) => e.object.metadata.name };
 
 /** Assigns a number to each resource that converts stored objects, to keep its index names distinct. */
-const converted = new WeakMap<Resource, number>();
-let conversions = 0;
+const resourceIds = new WeakMap<Resource, number>();
+let lastResourceId = 0;
 
 /** The index terms that the selectors require. */
 function indexTermsOf(
@@ -112,8 +115,8 @@ function indexTermsOf(
   if (versions?.convertByWebhook) return terms;
   let prefix = "";
   if (versions) {
-    if (!converted.has(resource)) converted.set(resource, ++conversions);
-    prefix = `${converted.get(resource)} `;
+    if (!resourceIds.has(resource)) resourceIds.set(resource, ++lastResourceId);
+    prefix = `${resourceIds.get(resource)} `;
   }
   const fields = (field?.requirements ?? []).flatMap(({ field, operator, value }): IndexTerm[] =>
     operator === "!=" || Object.hasOwn(metadataFields, field) ? [] : [{ name: `${prefix}${field}`, of: (e) => read(field, e), value }],

@@ -34,13 +34,13 @@ export function view(resource: Resource, entry: Entry): Entry {
   if (conversion) return entry.converted(conversion);
   if (!versions) return entry;
   const { converted } = viewsOf(resource);
-  const known = converted.get(entry);
-  if (known) return known;
+  const cached = converted.get(entry);
+  if (cached) return cached;
   const object = versions.convertLocally(entry.object);
   if (!object) throw new ConversionPending(entry);
-  const seen = object === entry.object ? entry : new Entry(entry.key, entry.revision, object);
-  converted.set(entry, seen);
-  return seen;
+  const result = object === entry.object ? entry : new Entry(entry.key, entry.revision, object);
+  converted.set(entry, result);
+  return result;
 }
 
 /** The view of one entry, calling the webhook if necessary. */
@@ -73,14 +73,14 @@ async function convert(resource: Resource, entries: Iterable<Entry>): Promise<vo
   const { converted, pending } = viewsOf(resource);
   const { versions } = resource.strategy;
   const missing = [...entries].filter((e) => !converted.has(e) && versions!.convertLocally(e.object) === undefined);
-  const fresh = missing.filter((e) => !pending.has(e));
-  if (fresh.length > 0) {
-    const converting = versions!.convertByWebhook!(fresh.map((e) => e.object)).then((objects) => {
-      for (const [i, e] of fresh.entries()) converted.set(e, new Entry(e.key, e.revision, objects[i]!));
+  const notStarted = missing.filter((e) => !pending.has(e));
+  if (notStarted.length > 0) {
+    const converting = versions!.convertByWebhook!(notStarted.map((e) => e.object)).then((objects) => {
+      for (const [i, e] of notStarted.entries()) converted.set(e, new Entry(e.key, e.revision, objects[i]!));
     });
-    for (const e of fresh) pending.set(e, converting);
+    for (const e of notStarted) pending.set(e, converting);
     const forget = () => {
-      for (const e of fresh) pending.delete(e);
+      for (const e of notStarted) pending.delete(e);
     };
     converting.then(forget, forget);
   }

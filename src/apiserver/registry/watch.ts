@@ -75,7 +75,7 @@ export class Watcher {
   offer(change: Change, selection: Selection): void {
     if (!this.#resource.strategy.versions?.convertByWebhook) return this.#enqueueIfSelected(change, selection);
     this.#unconverted.push(change);
-    if (this.#unconverted.length === 1) void this.#follow(selection);
+    if (this.#unconverted.length === 1) void this.#convertPending(selection);
   }
 
   #enqueueIfSelected(change: Change, selection: Selection): void {
@@ -84,7 +84,7 @@ export class Watcher {
   }
 
   /** Converts pending changes through the webhook, and queues them in order. */
-  async #follow(selection: Selection): Promise<void> {
+  async #convertPending(selection: Selection): Promise<void> {
     const entries = () => this.#unconverted.flatMap(({ entry, before }) => (before ? [entry, before] : [entry]));
     try {
       for (let change = this.#unconverted[0]; change; change = this.#unconverted[0]) {
@@ -165,32 +165,32 @@ export async function watch(
 ): Promise<Watcher> {
   const selection = inShard(select(resource, namespace, options.labelSelector, options.fieldSelector, name), shard);
   const { storage } = resource;
-  const wanted = parseVersion(options.resourceVersion);
+  const requestedRevision = parseVersion(options.resourceVersion);
   checkOptions(options);
   const begin = async () => {
-    const start = () => startFromCache(resource, selection, options, wanted);
+    const start = () => startFromCache(resource, selection, options, requestedRevision);
     if (!options.resourceVersion) return storage.consistentRead(resource.watchCache, scopeOf(resource, selection), start);
-    await storage.waitForRevision(wanted);
+    await storage.waitForRevision(requestedRevision);
     return start();
   };
   return resource.strategy.versions?.convertByWebhook ? withViews(resource, () => candidates(resource, selection), begin) : begin();
 }
 
 /** Starts a watch from the cache. This is synchronous, so that no change is missed or duplicated. */
-function startFromCache(resource: Resource, selection: Selection, options: WatchOptions, wanted: number): Watcher {
+function startFromCache(resource: Resource, selection: Selection, options: WatchOptions, requestedRevision: number): Watcher {
   const { storage, watchCache } = resource;
-  const part = rangeOf(resource, selection);
-  watchCache.checkDecrypted(part);
+  const range = rangeOf(resource, selection);
+  watchCache.checkDecrypted(range);
   const watcher = new Watcher(resource);
-  const initial = options.sendInitialEvents ?? wanted === 0;
+  const initial = options.sendInitialEvents ?? requestedRevision === 0;
   if (initial) {
     const items: WatchItem[] = find(resource, selection).map((entry) => ({ type: "ADDED", entry: view(resource, entry) }));
     if (options.sendInitialEvents && options.allowWatchBookmarks)
       items.push({ type: "BOOKMARK", resourceVersion: String(storage.revision), initialEventsEnd: true });
     watcher.pushAll(items);
-  } else if (wanted > 0) {
-    const missed = watchCache.changesAfter(wanted);
-    if (!missed) throw tooOld(wanted, watchCache.since);
+  } else if (requestedRevision > 0) {
+    const missed = watchCache.changesAfter(requestedRevision);
+    if (!missed) throw tooOld(requestedRevision, watchCache.since);
     for (const change of missed) watcher.offer(change, selection);
   }
   resource.watchers.add(watcher);
@@ -201,7 +201,7 @@ function startFromCache(resource: Resource, selection: Selection, options: Watch
   watcher.onEnd(
     storage.onUndecrypted((affected) => {
       try {
-        if (affected === watchCache) watchCache.checkDecrypted(part);
+        if (affected === watchCache) watchCache.checkDecrypted(range);
       } catch (error) {
         watcher.push({ type: "ERROR", status: (error as StatusError).status });
         watcher.close();

@@ -102,12 +102,12 @@ export class ClusterIps {
 
   /** Assigns a Service's addresses. `txnPart` allocates them, and releases those that it no longer uses. */
   async assign(service: core.Service, before: Spec | undefined): Promise<{ txnPart: TxnPart; end: () => void }> {
-    const taken: string[] = [];
+    const reserved: string[] = [];
     const end = () => {
-      for (const ip of taken.splice(0)) this.#inFlight.delete(ip);
+      for (const ip of reserved.splice(0)) this.#inFlight.delete(ip);
     };
     try {
-      const writes = await this.#assign(service, before, taken);
+      const writes = await this.#assign(service, before, reserved);
       const kept = new Set(clusterIPsOf(service.spec));
       const dropped = clusterIPsOf(before).filter((ip) => !kept.has(ip));
       return { txnPart: joinParts([...writes, ...(await this.#free(service, dropped))]), end };
@@ -122,74 +122,74 @@ export class ClusterIps {
     return joinParts(await this.#free(service, clusterIPsOf(service.spec)));
   }
 
-  async #assign(service: core.Service, before: Spec | undefined, taken: string[]): Promise<TxnPart[]> {
+  async #assign(service: core.Service, before: Spec | undefined, reserved: string[]): Promise<TxnPart[]> {
     const spec = service.spec;
     if (spec.type === "ExternalName") {
       for (const field of ["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy", "internalTrafficPolicy"] as const) delete spec[field];
       return [];
     }
     const errors = new Errors();
-    const known = this.#options.networks.map((n) => n.family);
-    initIPFamilies(spec, before, known, errors);
+    const clusterFamilies = this.#options.networks.map((n) => n.family);
+    initIPFamilies(spec, before, clusterFamilies, errors);
     if (errors.list.length > 0) throw invalid({ kind: "Service" }, service.metadata.name ?? "", errors.list);
     if (!needsAddress(spec)) {
       spec.clusterIP = "None";
       spec.clusterIPs = ["None"];
       return [];
     }
-    const held = new Set(clusterIPsOf(before));
+    const oldIps = new Set(clusterIPsOf(before));
     const requested = clusterIPsOf(spec);
-    const given: string[] = [];
+    const assigned: string[] = [];
     const writes: TxnPart[] = [];
     for (const [i, family] of (spec.ipFamilies ?? []).entries()) {
-      const wanted = requested[i];
-      if (wanted && held.has(wanted)) {
-        given.push(wanted);
+      const requestedIp = requested[i];
+      if (requestedIp && oldIps.has(requestedIp)) {
+        assigned.push(requestedIp);
         continue;
       }
-      const { ip, txnPart } = await this.#allocate(service, this.#networks(family), wanted);
+      const { ip, txnPart } = await this.#allocate(service, this.#networks(family), requestedIp);
       this.#inFlight.add(ip);
-      taken.push(ip);
-      given.push(ip);
+      reserved.push(ip);
+      assigned.push(ip);
       writes.push(txnPart);
     }
-    spec.clusterIPs = given;
-    spec.clusterIP = given[0];
+    spec.clusterIPs = assigned;
+    spec.clusterIP = assigned[0];
     return writes;
   }
 
   /** The usable CIDRs of a family: the default, and any added ServiceCIDRs. */
   #networks(family: string): Network[] {
-    const own = this.#options.networks.filter((n) => n.family === family);
+    const defaults = this.#options.networks.filter((n) => n.family === family);
     const { watchCache } = this.#options.resources.mustFind("networking.k8s.io", "v1", "servicecidrs");
     const added = watchCache
       .all()
       .flatMap(({ object }) => (isServing(object as networking.ServiceCIDR) ? (object as networking.ServiceCIDR).spec!.cidrs! : []))
       .map(parseNetwork);
-    return [...own, ...added.filter((n) => n.family === family && !own.some((o) => overlaps(o, n) && o.prefix <= n.prefix))];
+    return [...defaults, ...added.filter((n) => n.family === family && !defaults.some((o) => overlaps(o, n) && o.prefix <= n.prefix))];
   }
 
   /** Builds the allocation of the requested address, or of a free one. */
   async #allocate(
     service: core.Service,
     networks: readonly Network[],
-    wanted: string | undefined,
+    requestedIp: string | undefined,
   ): Promise<{ ip: string; txnPart: TxnPart }> {
     const { storage } = this.#options;
     const watchCache = this.#addresses;
     try {
-      const ip = wanted
-        ? checkAddress(rangeOf(networks, wanted), wanted)
+      const ip = requestedIp
+        ? checkAddress(rangeOf(networks, requestedIp), requestedIp)
         : firstFree(networks, (x) => this.#inFlight.has(x) || watchCache.get(x) !== undefined);
-      const existing = wanted ? await storage.get(watchCache, ip) : undefined;
+      const existing = requestedIp ? await storage.get(watchCache, ip) : undefined;
       // A server allocated the address for this Service, but crashed before writing the Service.
       const orphan = existing !== undefined && isAllocatedTo(existing, service) && !this.#services.get(serviceKey(service));
-      if (wanted && ((existing && !orphan) || this.#inFlight.has(ip))) throw new AllocationError("provided IP is already allocated");
+      if (requestedIp && ((existing && !orphan) || this.#inFlight.has(ip))) throw new AllocationError("provided IP is already allocated");
       return { ip, txnPart: storage.txnPart(watchCache, ip, existing?.revision ?? 0, this.#addressObject(ip, service)) };
     } catch (error) {
       if (!(error instanceof AllocationError)) throw error;
-      if (!wanted) throw internalError(`failed to allocate a serviceIP: ${error.message}`);
-      return refuse(service, "spec.clusterIPs", [wanted], `failed to allocate IP ${wanted}: ${error.message}`);
+      if (!requestedIp) throw internalError(`failed to allocate a serviceIP: ${error.message}`);
+      return refuse(service, "spec.clusterIPs", [requestedIp], `failed to allocate IP ${requestedIp}: ${error.message}`);
     }
   }
 
@@ -236,8 +236,8 @@ export class ClusterIps {
       }
     for (const [ip, service] of holders) if (!addresses.get(ip)) await this.#createIPAddress(service, ip);
     for (const address of addresses.all()) {
-      const old = Date.parse(address.object.metadata.creationTimestamp ?? "") < now() - GRACE;
-      if (holders.has(address.key) || !old || !isOurs(address)) continue;
+      const isPastGrace = Date.parse(address.object.metadata.creationTimestamp ?? "") < now() - GRACE;
+      if (holders.has(address.key) || !isPastGrace || !isOurs(address)) continue;
       await storage.update(addresses, address.key, (current) =>
         current?.revision === address.revision ? { delete: true } : { keep: true },
       );

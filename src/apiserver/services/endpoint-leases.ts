@@ -74,10 +74,10 @@ export class EndpointLeases {
       await registry.storage.update(this.#watchCache, address, (current) => (current ? { delete: true } : { keep: true }));
       await this.#publish();
     };
-    const left = release().catch((error: unknown) =>
+    const released = release().catch((error: unknown) =>
       log.warn("Failed to remove this API server from the kubernetes service endpoints; its lease will expire", { err: error as Error }),
     );
-    await waitAtMost(left, RELEASE_TIMEOUT);
+    await waitAtMost(released, RELEASE_TIMEOUT);
   }
 
   #schedule(delay: number): void {
@@ -134,9 +134,9 @@ export class EndpointLeases {
 
   /** The addresses that hold a lease, and this one's while it runs, in order. */
   #addresses(): string[] {
-    const held = this.#watchCache.all().flatMap(({ object }) => (object as Leased).subsets?.[0]?.addresses?.[0]?.ip ?? []);
+    const leased = this.#watchCache.all().flatMap(({ object }) => (object as Leased).subsets?.[0]?.addresses?.[0]?.ip ?? []);
     const own = this.#stopped ? [] : [this.#options.address];
-    return [...new Set([...held, ...own])].sort();
+    return [...new Set([...leased, ...own])].sort();
   }
 
   async #publish(): Promise<void> {

@@ -19,18 +19,18 @@ const keepsFamilies = (spec: Spec, before: Spec): boolean =>
   deepEqual(spec.ipFamilies, before.ipFamilies);
 
 /** Only a change to SingleStack releases the secondary address or family. */
-function release<T>(now: T[] | undefined, previous: T[] | undefined, what: string, policy: string, errors: Errors): T[] | undefined {
-  if (policy === "SingleStack") return deepEqual(now, previous) ? now?.slice(0, 1) : now;
-  if (now && now.length > 0 && now.length < (previous?.length ?? 0))
+function release<T>(current: T[] | undefined, previous: T[] | undefined, what: string, policy: string, errors: Errors): T[] | undefined {
+  if (policy === "SingleStack") return deepEqual(current, previous) ? current?.slice(0, 1) : current;
+  if (current && current.length > 0 && current.length < (previous?.length ?? 0))
     errors.invalid(POLICY, policy, `must be 'SingleStack' to release the secondary ${what}`);
-  return now;
+  return current;
 }
 
 /**
  * Sets ipFamilyPolicy and ipFamilies. Not for ExternalName Services.
- * @param known the cluster's families, the primary first
+ * @param clusterFamilies the cluster's families, the primary first
  */
-export function initIPFamilies(spec: Spec, before: Spec | undefined, known: readonly Family[], errors: Errors): void {
+export function initIPFamilies(spec: Spec, before: Spec | undefined, clusterFamilies: readonly Family[], errors: Errors): void {
   if (before && keepsFamilies(spec, before)) return;
   // A headless Service without a selector may use any family.
   const allowsAnyFamily = spec.clusterIP === "None" && Object.keys(spec.selector ?? {}).length === 0;
@@ -42,25 +42,25 @@ export function initIPFamilies(spec: Spec, before: Spec | undefined, known: read
   const isSingle = spec.ipFamilyPolicy === "SingleStack";
   const ips = clusterIPsOf(spec);
   const families = [...(spec.ipFamilies ?? [])];
-  const pair = "must be 'RequireDualStack' or 'PreferDualStack' when multiple";
-  if (isSingle && ips.length > 1) errors.invalid(POLICY, spec.ipFamilyPolicy, `${pair} cluster IPs are specified`);
-  if (isSingle && families.length > 1) errors.invalid(POLICY, spec.ipFamilyPolicy, `${pair} IP families are specified`);
+  const messagePrefix = "must be 'RequireDualStack' or 'PreferDualStack' when multiple";
+  if (isSingle && ips.length > 1) errors.invalid(POLICY, spec.ipFamilyPolicy, `${messagePrefix} cluster IPs are specified`);
+  if (isSingle && families.length > 1) errors.invalid(POLICY, spec.ipFamilyPolicy, `${messagePrefix} IP families are specified`);
   for (const [i, ip] of ips.entries()) {
     if (i < families.length) continue;
     const { family } = parseAddress(ip)!;
-    if (known.includes(family)) families.push(family);
+    if (clusterFamilies.includes(family)) families.push(family);
     else errors.invalid(`spec.clusterIPs[${i}]`, ips, `${family} is not configured on this cluster`);
   }
   if (errors.list.length > 0) return;
   if (!allowsAnyFamily) {
-    if (spec.ipFamilyPolicy === "RequireDualStack" && known.length < 2)
+    if (spec.ipFamilyPolicy === "RequireDualStack" && clusterFamilies.length < 2)
       errors.invalid(POLICY, spec.ipFamilyPolicy, "this cluster is not configured for dual-stack services");
     for (const [i, family] of families.entries())
-      if (!known.includes(family as Family)) errors.invalid(`spec.ipFamilies[${i}]`, family, "not configured on this cluster");
+      if (!clusterFamilies.includes(family as Family)) errors.invalid(`spec.ipFamilies[${i}]`, family, "not configured on this cluster");
   }
-  const first = families[0] ?? known[0]!;
+  const first = families[0] ?? clusterFamilies[0]!;
   spec.ipFamilies =
-    families.length < 2 && !isSingle && (allowsAnyFamily || known.length === 2)
+    families.length < 2 && !isSingle && (allowsAnyFamily || clusterFamilies.length === 2)
       ? [first, otherFamily(first)]
       : [first, ...families.slice(1)];
 }

@@ -31,7 +31,7 @@ export async function ensure(
   const resource = registry.resources.mustFind(group, "v1", plural);
   const desiredFrom = (stored?: KubeObject) => (typeof wanted === "function" ? wanted(stored as Wanted) : structuredClone(wanted));
   const { namespace, name } = desiredFrom().metadata;
-  const once = async () => {
+  const attempt = async () => {
     try {
       const found = (await get(resource, namespace, name!)).object as Wanted;
       const next = desiredFrom(found);
@@ -45,7 +45,7 @@ export async function ensure(
       await create(registry, resource, context, namespace, desiredFrom() as MutableObject);
     }
   };
-  await retry(once, {
+  await retry(attempt, {
     interval: () => 20 + Math.random() * 80,
     timeout: RETRY_TIMEOUT,
     // Another API server that is starting writes the same objects.

@@ -91,21 +91,21 @@ export class NodePorts {
     return taken;
   }
 
-  async #update(change: (taken: PortBitmap) => PortBitmap, otherRange = false): Promise<void> {
+  async #update(change: (taken: PortBitmap) => PortBitmap, allowsRangeChange = false): Promise<void> {
     const { storage, range } = this.#options;
     await storage.update(this.#watchCache, KEY, async (current) => {
-      const before = await this.#read(current, otherRange);
+      const before = await this.#read(current, allowsRangeChange);
       const after = change(before.copy());
       if (current && rangeOf(current) === rangeText(range) && after.equals(before)) return { keep: true };
       return { put: { kind: "RangeAllocation", apiVersion: "v1", metadata: {}, ...after.encode() } as KubeObject };
     });
   }
 
-  async #read(current: Entry | undefined, otherRange: boolean): Promise<PortBitmap> {
+  async #read(current: Entry | undefined, allowsRangeChange: boolean): Promise<PortBitmap> {
     const { storage, range, used } = this.#options;
     if (current) {
       // As upstream, only repair changes the range, so that differently configured servers do not overwrite each other.
-      if (rangeOf(current) !== rangeText(range) && !otherRange)
+      if (rangeOf(current) !== rangeText(range) && !allowsRangeChange)
         throw new AllocationError("the provided range does not match the current range");
       return PortBitmap.decode(range, current.object as unknown as core.RangeAllocation);
     }
@@ -124,17 +124,17 @@ export class NodePorts {
     if (!stored && used().size === 0) return;
     await storage.waitUntilFresh();
     const leaks = new Map<number, number>();
-    const unknown = new Set<number>();
+    const unallocated = new Set<number>();
     await this.#update((taken) => {
       leaks.clear();
-      unknown.clear();
-      const own = used();
-      for (const port of own) {
-        if (!taken.has(port)) unknown.add(port);
+      unallocated.clear();
+      const inUse = used();
+      for (const port of inUse) {
+        if (!taken.has(port)) unallocated.add(port);
         taken.set(port);
       }
       for (const port of taken.ports()) {
-        if (own.has(port)) continue;
+        if (inUse.has(port)) continue;
         const left = (this.#leaks.get(port) ?? LEAK_REPAIRS) - 1;
         if (left > 0) leaks.set(port, left);
         else taken.clear(port);
@@ -142,7 +142,7 @@ export class NodePorts {
       return taken;
     }, true);
     this.#leaks = leaks;
-    if (unknown.size > 0) log.warn("Node ports in use by services were not allocated; repaired", { ports: [...unknown] });
+    if (unallocated.size > 0) log.warn("Node ports in use by services were not allocated; repaired", { ports: [...unallocated] });
   }
 }
 

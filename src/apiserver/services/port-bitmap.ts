@@ -32,18 +32,18 @@ export class PortBitmap {
   }
 
   has(port: number): boolean {
-    const n = this.#at(port);
+    const n = this.#bitIndex(port);
     return n >= 0 && ((this.#bits[n >> 3]! >> (n & 7)) & 1) === 1;
   }
 
   /** Ports outside the range are left alone. */
   set(port: number): void {
-    const n = this.#at(port);
+    const n = this.#bitIndex(port);
     if (n >= 0) this.#bits[n >> 3]! |= 1 << (n & 7);
   }
 
   clear(port: number): void {
-    const n = this.#at(port);
+    const n = this.#bitIndex(port);
     if (n >= 0) this.#bits[n >> 3]! &= ~(1 << (n & 7));
   }
 
@@ -60,7 +60,7 @@ export class PortBitmap {
     return Buffer.compare(this.#bits, other.#bits) === 0;
   }
 
-  #at(port: number): number {
+  #bitIndex(port: number): number {
     return port > this.range.to ? -1 : port - this.range.from;
   }
 }

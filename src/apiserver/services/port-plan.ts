@@ -34,19 +34,19 @@ export interface PortPlan {
 
 /** Whether any port has to be allocated. */
 export function needsPlan(spec: Spec, before: Spec | undefined): boolean {
-  const held = nodePortsOf(before);
-  const open = (spec.ports ?? []).some((p) => (p.nodePort ? !held.has(p.nodePort) : wantsPorts(spec)));
-  return open || (wantsHealthPort(spec) && !held.has(spec.healthCheckNodePort ?? 0));
+  const ownedPorts = nodePortsOf(before);
+  const hasUnallocated = (spec.ports ?? []).some((p) => (p.nodePort ? !ownedPorts.has(p.nodePort) : wantsPorts(spec)));
+  return hasUnallocated || (wantsHealthPort(spec) && !ownedPorts.has(spec.healthCheckNodePort ?? 0));
 }
 
 /** Allocates the ports that a Service lacks. After an AllocationError, the bitmap must be discarded. */
 export function planPorts(spec: Spec, before: Spec | undefined, taken: PortBitmap, random?: () => number): PortPlan {
-  const held = nodePortsOf(before);
-  const wanted = spec.ports ?? [];
-  const ports = wanted.map((p) => p.nodePort || undefined);
-  const take = (field: string, port: number) => {
+  const ownedPorts = nodePortsOf(before);
+  const servicePorts = spec.ports ?? [];
+  const ports = servicePorts.map((p) => p.nodePort || undefined);
+  const allocateRequested = (field: string, port: number) => {
     // One number may serve TCP and UDP of one Service, never two Services.
-    if (held.has(port)) return;
+    if (ownedPorts.has(port)) return;
     try {
       checkPort(taken.range, port);
       if (taken.has(port)) throw new AllocationError("provided port is already allocated");
@@ -54,24 +54,24 @@ export function planPorts(spec: Spec, before: Spec | undefined, taken: PortBitma
       throw error instanceof AllocationError ? new PortRefused(field, port, error.message) : error;
     }
     taken.set(port);
-    held.add(port);
+    ownedPorts.add(port);
   };
-  const free = () => {
-    const port = freePort(taken.range, (n) => taken.has(n) || held.has(n), random);
+  const allocateFree = () => {
+    const port = freePort(taken.range, (n) => taken.has(n) || ownedPorts.has(n), random);
     taken.set(port);
-    held.add(port);
+    ownedPorts.add(port);
     return port;
   };
   // Allocate requested ports first, so that random allocation cannot take them.
-  for (const [i, port] of ports.entries()) if (port) take(`spec.ports[${i}].nodePort`, port);
-  if (wantsHealthPort(spec) && spec.healthCheckNodePort) take("spec.healthCheckNodePort", spec.healthCheckNodePort);
+  for (const [i, port] of ports.entries()) if (port) allocateRequested(`spec.ports[${i}].nodePort`, port);
+  if (wantsHealthPort(spec) && spec.healthCheckNodePort) allocateRequested("spec.healthCheckNodePort", spec.healthCheckNodePort);
   if (wantsPorts(spec))
-    for (const [i, p] of wanted.entries()) {
+    for (const [i, p] of servicePorts.entries()) {
       // TCP and UDP on the same port, as for DNS, share a node port.
-      const sharedPort = ports.find((port, k) => k !== i && port !== undefined && sharesNumber(wanted[k]!, p));
-      ports[i] ??= sharedPort ?? free();
+      const sharedPort = ports.find((port, k) => k !== i && port !== undefined && sharesNumber(servicePorts[k]!, p));
+      ports[i] ??= sharedPort ?? allocateFree();
     }
-  return { ports, health: wantsHealthPort(spec) ? spec.healthCheckNodePort || free() : undefined };
+  return { ports, health: wantsHealthPort(spec) ? spec.healthCheckNodePort || allocateFree() : undefined };
 }
 
 const sharesNumber = (a: core.ServicePort, b: core.ServicePort): boolean =>

@@ -65,7 +65,7 @@ export class ServiceAllocation implements Hook<core.Service> {
   async #reserve(service: core.Service, before: Spec | undefined): Promise<Reservation> {
     const spec = service.spec;
     const { txnPart, end } = await this.#addresses.assign(service, before);
-    const held = nodePortsOf(before);
+    const oldPorts = nodePortsOf(before);
     try {
       await this.#assignPorts(service, spec, before);
     } catch (error) {
@@ -78,8 +78,8 @@ export class ServiceAllocation implements Hook<core.Service> {
       settle: async (stored) => {
         end();
         // If the outcome is unknown, keep both sets and leave them to repair.
-        if (stored === true) await this.#release(held.difference(ports));
-        if (stored === false) await this.#release(ports.difference(held));
+        if (stored === true) await this.#release(oldPorts.difference(ports));
+        if (stored === false) await this.#release(ports.difference(oldPorts));
       },
     };
   }

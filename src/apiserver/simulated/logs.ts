@@ -37,11 +37,11 @@ export function simulatedLog(
   const run = previous ? lastState.terminated : (state.running ?? state.terminated ?? lastState.terminated);
   if (!run)
     throw badRequest(previous ? `previous terminated ${where} not found` : `${where} is waiting to start: ${state.waiting?.reason}`);
-  const printed = Date.parse(run.startedAt ?? "") || 0;
+  const printedAt = Date.parse(run.startedAt ?? "") || 0;
   const since = sinceSeconds === undefined ? Date.parse(sinceTime ?? "") : now - sinceSeconds * 1000;
   const text = annotations[annotationFor("logs", container)] ?? annotations[annotationFor("logs")] ?? "";
-  const lines = text === "" || printed < since ? [] : text.replace(/\n$/, "").split("\n");
-  const prefix = timestamps ? `${new Date(printed).toISOString().slice(0, -1)}000000Z ` : "";
+  const lines = text === "" || printedAt < since ? [] : text.replace(/\n$/, "").split("\n");
+  const prefix = timestamps ? `${new Date(printedAt).toISOString().slice(0, -1)}000000Z ` : "";
   const shown = lines.slice(Math.max(0, lines.length - (tailLines ?? lines.length))).map((line) => `${prefix}${line}\n`);
   const all = Buffer.from(shown.join(""));
   if (!follow || run !== state.running || all.length >= (limitBytes ?? Number.POSITIVE_INFINITY)) return all.subarray(0, limitBytes);

@@ -39,23 +39,23 @@ const variables = { pod: dynType, node: dynType, container: dynType };
 
 /** KWOK's functions. Quantities are doubles here. */
 function functionsAt(now: number, created: (object: Value) => number): Functions {
-  const both = (id: string, argument: types.Type, call: (argument: never) => number) => [
+  const globalAndMethod = (id: string, argument: types.Type, call: (argument: never) => number) => [
     global(id, [argument], doubleType, call),
     method(`${id}_member`, [argument], doubleType, call),
   ];
-  const mixed = (id: string, operate: (a: number, b: number) => number) => [
+  const doubleIntOverload = (id: string, operate: (a: number, b: number) => number) => [
     global(`${id}_double_int`, [doubleType, intType], doubleType, (a: number, b: bigint) => operate(a, Number(b))),
   ];
   return {
     Now: [global("now", [], timestampType, () => new Timestamp(BigInt(now) * 1_000_000n))],
     Rand: [global("rand", [], doubleType, Math.random)],
-    Quantity: both("quantity_double", stringType, (text: string) => toNumber(text)),
-    SinceSecond: both("since_second", dynType, (object: Value) => (now - created(object)) / 1000),
-    UnixSecond: both("unix_second", dynType, (time: Value) =>
+    Quantity: globalAndMethod("quantity_double", stringType, (text: string) => toNumber(text)),
+    SinceSecond: globalAndMethod("since_second", dynType, (object: Value) => (now - created(object)) / 1000),
+    UnixSecond: globalAndMethod("unix_second", dynType, (time: Value) =>
       time instanceof Timestamp ? Number(time.nanos) / 1e9 : Date.parse(String(time)) / 1000,
     ),
-    "_*_": mixed("multiply", (a, b) => a * b),
-    "_/_": mixed("divide", (a, b) => a / b),
+    "_*_": doubleIntOverload("multiply", (a, b) => a * b),
+    "_/_": doubleIntOverload("divide", (a, b) => a / b),
   };
 }
 
@@ -66,8 +66,8 @@ export class SimulatedUsage {
   readonly #resources: Resources;
   readonly #span: Pick<Usage, "time" | "window">;
   #podsByNode: ReadonlyMap<string | undefined, core.Pod[]> | undefined;
-  readonly #own: ReadonlyMap<string, UsageObject>;
-  readonly #shared: readonly UsageObject[];
+  readonly #podUsages: ReadonlyMap<string, UsageObject>;
+  readonly #clusterUsages: readonly UsageObject[];
   readonly #functions: Functions;
   readonly #compiled = new Map<string, Compiled | { error: string }>();
   /** The creation times of the objects that expressions get. */
@@ -78,8 +78,8 @@ export class SimulatedUsage {
     this.#resources = resources;
     this.#span = { time: now, window: WINDOW };
     const all = (plural: string) => resources.find("kwok.x-k8s.io", "v1alpha1", plural)?.watchCache.all() ?? [];
-    this.#own = new Map(all("resourceusages").map(({ key, object }) => [key, object]));
-    this.#shared = all("clusterresourceusages").map(({ object }) => object);
+    this.#podUsages = new Map(all("resourceusages").map(({ key, object }) => [key, object]));
+    this.#clusterUsages = all("clusterresourceusages").map(({ object }) => object);
     this.#functions = functionsAt(now, (object) => {
       if (!this.#created.has(object)) throw new CelError("SinceSecond takes the pod or the node");
       return this.#created.get(object)!;
@@ -125,7 +125,7 @@ export class SimulatedUsage {
     const { namespace, name, annotations } = pod.metadata;
     const selects = ({ spec }: UsageObject) =>
       includes(spec?.selector?.matchNamespaces, namespace) && includes(spec?.selector?.matchNames, name);
-    const groups = [this.#own.get(`${namespace}/${name}`), ...this.#shared.filter(selects)].flatMap((each) => {
+    const groups = [this.#podUsages.get(`${namespace}/${name}`), ...this.#clusterUsages.filter(selects)].flatMap((each) => {
       const usages = (each?.spec?.usages ?? []).filter(({ containers }) => includes(containers, container.name));
       return usages.find(({ containers }) => containers?.length) ?? usages[0] ?? [];
     });

@@ -37,7 +37,7 @@ export class Collections {
   /** Collections that were added after the first load began, until the watch reaches their snapshot. */
   readonly #joining = new Map<WatchCache, { events: Joining; done: Promise<void> }>();
   /** This process's in-flight writes, by key below #prefix. Their events need no decoding. */
-  readonly #sent = new Map<string, Uint8Array>();
+  readonly #inFlightWrites = new Map<string, Uint8Array>();
   #loaded: Promise<number> | undefined;
   #lastEviction = 0;
 
@@ -107,10 +107,10 @@ export class Collections {
     for (const watchCache of found.keys()) watchCache.unreadable.clear();
     const undecrypted: Undecrypted[] = [];
     const revision = await this.#source.visit(this.#prefix, (kv) => {
-      const at = this.#locate(this.#pathOf(kv.key));
-      if (at && decryptionErrorOf(kv)) return void undecrypted.push({ ...at, kv });
-      const object = at && this.#read(at.watchCache, at.key, kv);
-      if (object) found.get(at.watchCache)?.push(new Entry(at.key, kv.modRevision, object));
+      const location = this.#locate(this.#pathOf(kv.key));
+      if (location && decryptionErrorOf(kv)) return void undecrypted.push({ ...location, kv });
+      const object = location && this.#read(location.watchCache, location.key, kv);
+      if (object) found.get(location.watchCache)?.push(new Entry(location.key, kv.modRevision, object));
     });
     for (const [watchCache, entries] of found) {
       watchCache.reset(entries, revision);
@@ -174,9 +174,9 @@ export class Collections {
   /** Registers an in-flight write. Returns a function to call after its event or its failure. */
   trackWrite({ prefix }: WatchCache, key: string, value: Uint8Array): () => void {
     const path = `${prefix}/${key}`;
-    this.#sent.set(path, value);
+    this.#inFlightWrites.set(path, value);
     return () => {
-      if (this.#sent.get(path) === value) this.#sent.delete(path);
+      if (this.#inFlightWrites.get(path) === value) this.#inFlightWrites.delete(path);
     };
   }
 
@@ -198,9 +198,9 @@ export class Collections {
     const now = performance.now();
     for (const event of events) {
       const path = this.#pathOf(event.kv.key);
-      const at = this.#locate(path);
-      if (!at || this.#joining.get(at.watchCache)?.events.shouldApply(event) === false) continue;
-      const { watchCache, key } = at;
+      const location = this.#locate(path);
+      if (!location || this.#joining.get(location.watchCache)?.events.shouldApply(event) === false) continue;
+      const { watchCache, key } = location;
       watchCache.unreadable.delete(key);
       if (event.type === "put" && decryptionErrorOf(event.kv)) {
         this.#markUndecrypted({ watchCache, key, kv: event.kv });
@@ -210,15 +210,15 @@ export class Collections {
       watchCache.apply(
         key,
         event.kv.modRevision,
-        event.type === "put" ? this.#read(watchCache, key, this.#own(path, event.kv)) : undefined,
+        event.type === "put" ? this.#read(watchCache, key, this.#withOriginalBuffer(path, event.kv)) : undefined,
         now,
       );
     }
   }
 
   /** For this process's own write, substitutes the original buffer, which the codec need not parse. */
-  #own(path: string, kv: KeyValue): KeyValue {
-    const sent = this.#sent.get(path);
+  #withOriginalBuffer(path: string, kv: KeyValue): KeyValue {
+    const sent = this.#inFlightWrites.get(path);
     return sent && sent !== kv.value && Buffer.compare(sent, kv.value) === 0 ? withValue(kv, sent) : kv;
   }
 

@@ -9,7 +9,7 @@ const key = Buffer.from("compact_rev_key");
 const timeKey = Buffer.from("kubun_compact_time");
 const DEFAULT_INTERVAL = 300_000;
 /** Milliseconds for watchers to catch up after a start, before any history is compacted. */
-const SETTLE = 20_000;
+const STARTUP_DELAY = 20_000;
 
 export class Compactor {
   readonly #client: StoreClient;
@@ -31,7 +31,7 @@ export class Compactor {
       }, delay);
       this.#timer.unref?.();
     };
-    after(Math.min(SETTLE, interval), () => this.resume(interval));
+    after(Math.min(STARTUP_DELAY, interval), () => this.resume(interval));
   }
 
   stop(): void {
@@ -46,12 +46,12 @@ export class Compactor {
     const [last] = (await this.#client.range(key)).kvs;
     const [time] = (await this.#client.range(timeKey)).kvs;
     // The time of a round is unknown if upstream or an earlier release ran it.
-    const isDated = time !== undefined && time.modRevision === last?.modRevision;
-    const age = isDated ? Date.now() - Number(Buffer.from(time.value).toString()) : Number.POSITIVE_INFINITY;
+    const hasRoundTime = time !== undefined && time.modRevision === last?.modRevision;
+    const age = hasRoundTime ? Date.now() - Number(Buffer.from(time.value).toString()) : Number.POSITIVE_INFINITY;
     // A time far in the future means that the clock has since been set back.
     if (Math.abs(age) < interval) return;
     this.#round = last?.version ?? 0;
-    this.#revision = isDated ? time.modRevision : 0;
+    this.#revision = hasRoundTime ? time.modRevision : 0;
     await this.run();
   }
 

@@ -37,7 +37,7 @@ export class ConsistentReader {
   #revision = 0;
   #ended = false;
   #waiters: Waiter[] = [];
-  #read: Promise<number> | undefined;
+  #pendingRevisionRead: Promise<number> | undefined;
   readonly #changeQueries = new Map<string, CoalescedTask<RangeResult>>();
 
   /** @param everything has the first key of the cached range */
@@ -94,10 +94,10 @@ export class ConsistentReader {
    * synchronous. `direct` reads from the store instead, if that is cheaper than waiting for the cache.
    */
   async consistentRead<T>(part: CachedRange, read: () => T, direct?: () => Promise<T>): Promise<T> {
-    const now = await this.#storeRevision();
-    if (this.#revision >= now) return read();
+    const storeRevision = await this.#storeRevision();
+    if (this.#revision >= storeRevision) return read();
     if (this.#feed.hasImmediateProgress) {
-      await this.waitForRevision(now);
+      await this.waitForRevision(storeRevision);
       return read();
     }
     return direct ? direct() : this.#readByComparison(part, read);
@@ -110,11 +110,11 @@ export class ConsistentReader {
 
   /** The store's revision. Calls of one tick share a read: it begins after each of them. */
   #storeRevision(): Promise<number> {
-    this.#read ??= Promise.resolve().then(async () => {
-      this.#read = undefined;
+    this.#pendingRevisionRead ??= Promise.resolve().then(async () => {
+      this.#pendingRevisionRead = undefined;
       return (await this.#feed.range(this.#everything.key, { limit: 1, keysOnly: true })).revision;
     });
-    return this.#read;
+    return this.#pendingRevisionRead;
   }
 
   /**
@@ -126,19 +126,19 @@ export class ConsistentReader {
   async #readByComparison<T>(part: CachedRange, read: () => T): Promise<T> {
     const { revision, kvs, count } = await this.#changes(part);
     const newest = kvs.reduce((max, kv) => Math.max(max, kv.modRevision), 0);
-    const same = () => this.#revision >= revision || (this.#revision >= newest && this.#revision > 0 && part.size() === count);
-    if (same()) return read();
+    const matchesStore = () => this.#revision >= revision || (this.#revision >= newest && this.#revision > 0 && part.size() === count);
+    if (matchesStore()) return read();
     const timer = setTimeout(() => this.#feed.requestProgress(), PROGRESS_REQUEST_DELAY);
-    let taken: { value: T } | undefined;
+    let result: { value: T } | undefined;
     try {
       // Read in the same turn: the next event may bring a key that was deleted before this call.
-      await this.#wait(revision, same, () => {
-        taken = { value: read() };
+      await this.#wait(revision, matchesStore, () => {
+        result = { value: read() };
       });
     } finally {
       clearTimeout(timer);
     }
-    return taken ? taken.value : read();
+    return result ? result.value : read();
   }
 
   /** Queries the keys that changed since the cache's revision. Concurrent callers share a query. */

@@ -4,11 +4,11 @@ import type { WatchEvent } from "../../client/etcd.ts";
 export class Joining {
   /** Events that arrived before the snapshot; undefined afterwards. */
   #buffered: WatchEvent[] | undefined = [];
-  #read = 0;
+  #snapshotRevision = 0;
 
   /** Whether an event of the watch is to be applied now. */
   shouldApply(event: WatchEvent): boolean {
-    if (!this.#buffered) return event.kv.modRevision > this.#read;
+    if (!this.#buffered) return event.kv.modRevision > this.#snapshotRevision;
     this.#buffered.push(event);
     return false;
   }
@@ -17,7 +17,7 @@ export class Joining {
   onSnapshot(revision: number): WatchEvent[] {
     const early = this.#buffered ?? [];
     this.#buffered = undefined;
-    this.#read = revision;
+    this.#snapshotRevision = revision;
     return early.filter((e) => e.kv.modRevision > revision);
   }
 }

@@ -60,11 +60,11 @@ export class Storage {
   #watch: Watch | undefined;
   #stopped = false;
   #ready = false;
-  readonly #progress = new Set<(revision: number) => void>();
-  readonly #resets = new Set<() => void>();
+  readonly #progressListeners = new Set<(revision: number) => void>();
+  readonly #resetListeners = new Set<() => void>();
   readonly #leases: Leases;
   readonly #authorKey: Uint8Array | undefined;
-  readonly #undecrypted = new Set<(watchCache: WatchCache) => void>();
+  readonly #undecryptedListeners = new Set<(watchCache: WatchCache) => void>();
   #isDecrypting = false;
   readonly #backoff = new Backoff({ initial: 100, max: 10_000 });
 
@@ -131,29 +131,29 @@ export class Storage {
     this.#stopped = true;
     this.#watch?.cancel();
     this.#freshness.end();
-    for (const reset of this.#resets) reset();
+    for (const reset of this.#resetListeners) reset();
   }
 
   /** Called after each batch of changes with the cache's revision. */
   onProgress(listener: (revision: number) => void): () => void {
-    this.#progress.add(listener);
-    return () => this.#progress.delete(listener);
+    this.#progressListeners.add(listener);
+    return () => this.#progressListeners.delete(listener);
   }
 
   /** Called when history was lost, and every watch has to restart. */
   onReset(listener: () => void): () => void {
-    this.#resets.add(listener);
-    return () => this.#resets.delete(listener);
+    this.#resetListeners.add(listener);
+    return () => this.#resetListeners.delete(listener);
   }
 
   /** Called when a collection gets a value that cannot be decrypted, and its listeners therefore miss a change. */
   onUndecrypted(listener: (watchCache: WatchCache) => void): () => void {
-    this.#undecrypted.add(listener);
-    return () => this.#undecrypted.delete(listener);
+    this.#undecryptedListeners.add(listener);
+    return () => this.#undecryptedListeners.delete(listener);
   }
 
   #foundUndecrypted(watchCache: WatchCache): void {
-    for (const listener of this.#undecrypted) listener(watchCache);
+    for (const listener of this.#undecryptedListeners) listener(watchCache);
     if (!this.#isDecrypting && "decrypt" in this.client) void this.#keepDecrypting(this.client as TransformingStore);
   }
 
@@ -183,7 +183,7 @@ export class Storage {
         },
         events: (events, revision) => this.#apply(events, revision),
         progress: (revision) => this.#advance(revision),
-        closed: (reason) => this.#lost(reason),
+        closed: (reason) => this.#onWatchClosed(reason),
       },
     );
   }
@@ -196,11 +196,11 @@ export class Storage {
   #advance(revision: number): void {
     if (revision <= this.revision) return;
     this.#freshness.advance(revision);
-    for (const listener of this.#progress) listener(revision);
+    for (const listener of this.#progressListeners) listener(revision);
     this.#collections.evictHistory();
   }
 
-  #lost(reason: { error?: Error; compacted?: number }): void {
+  #onWatchClosed(reason: { error?: Error; compacted?: number }): void {
     if (this.#stopped) return;
     log.warn("Watch on etcd closed; restarting it", { compacted: reason.compacted, err: reason.error });
     const delay = this.#backoff.next();
@@ -214,10 +214,10 @@ export class Storage {
         this.#freshness.reset();
         this.#advance(await this.#collections.load());
       } catch (error) {
-        this.#lost({ compacted: 0, error: error as Error });
+        this.#onWatchClosed({ compacted: 0, error: error as Error });
         return;
       }
-      for (const reset of this.#resets) reset();
+      for (const reset of this.#resetListeners) reset();
     }
     this.#follow();
   }
@@ -306,10 +306,10 @@ export class Storage {
   }
 
   /** Part of a collection as it was at a revision, ordered by key. `from` is the first key, inclusive. */
-  async rangeAt(watchCache: WatchCache, below: string, from: string, revision: number, limit: number) {
+  async rangeAt(watchCache: WatchCache, keyPrefix: string, from: string, revision: number, limit: number) {
     const start = `${this.#prefix}${watchCache.prefix}/`;
     const result = await this.#call(
-      this.client.range(Buffer.from(start + from), { end: prefixEnd(start + below), revision, ...(limit ? { limit } : {}) }),
+      this.client.range(Buffer.from(start + from), { end: prefixEnd(start + keyPrefix), revision, ...(limit ? { limit } : {}) }),
     );
     const entries = result.kvs.map((kv) => this.#entry(watchCache, Buffer.from(kv.key).toString("utf8", start.length), kv));
     return { entries, count: result.count, more: result.more, revision: result.revision };
@@ -347,7 +347,7 @@ export class Storage {
     const storeKey = this.key(watchCache, key);
     const value = this.#codec.encode(object);
     const lease = ttl ? await this.#leases.of(ttl) : undefined;
-    const sent = this.#collections.trackWrite(watchCache, key, value);
+    const untrack = this.#collections.trackWrite(watchCache, key, value);
     try {
       const result = await this.#call(
         this.client.txn(
@@ -360,9 +360,9 @@ export class Storage {
       if (!result.succeeded && existing?.type === "range" && existing.count === 0) throw new TxnPartConflict();
       if (!result.succeeded) return undefined;
       await this.#waitForEvent(result.revision);
-      return this.#written(watchCache, key, value, result.revision);
+      return this.#entryAfterWrite(watchCache, key, value, result.revision);
     } finally {
-      sent();
+      untrack();
     }
   }
 
@@ -373,7 +373,7 @@ export class Storage {
       const part = objects
         .slice(i, i + 100)
         .map((o) => ({ ...o, storeKey: this.key(o.watchCache, o.key), value: this.#codec.encode(o.object) }));
-      const sent = part.map((o) => this.#collections.trackWrite(o.watchCache, o.key, o.value));
+      const untrack = part.map((o) => this.#collections.trackWrite(o.watchCache, o.key, o.value));
       try {
         const result = await this.#call(
           this.client.txn(
@@ -386,7 +386,7 @@ export class Storage {
           continue;
         }
       } finally {
-        for (const end of sent) end();
+        for (const end of untrack) end();
       }
       for (const o of part) await this.create(o.watchCache, o.key, o.object);
     }
@@ -409,27 +409,27 @@ export class Storage {
   ): Promise<{ entry: Entry | undefined; changed: boolean; deleted: boolean }> {
     const storeKey = this.key(watchCache, key);
     let current = watchCache.get(key);
-    let certain = false;
+    let isFromStore = false;
     if (!current) {
       current = await this.get(watchCache, key);
-      certain = true;
+      isFromStore = true;
     }
     for (;;) {
       let next: Change;
       try {
         next = await change(current);
       } catch (error) {
-        if (certain) throw error;
+        if (isFromStore) throw error;
         const latest = await this.get(watchCache, key);
-        certain = true;
+        isFromStore = true;
         if (latest?.revision === current?.revision) throw error;
         current = latest;
         continue;
       }
       if ("keep" in next) {
-        if (certain) return { entry: current, changed: false, deleted: false };
+        if (isFromStore) return { entry: current, changed: false, deleted: false };
         const latest = await this.get(watchCache, key);
-        certain = true;
+        isFromStore = true;
         if (latest?.revision === current?.revision) return { entry: current, changed: false, deleted: false };
         current = latest;
         continue;
@@ -438,7 +438,7 @@ export class Storage {
       const value = "put" in next ? this.#codec.encode(next.put) : undefined;
       const lease = "put" in next && next.ttl ? await this.#leases.of(next.ttl) : undefined;
       const { txnPart = noPart } = next;
-      const sent = value && this.#collections.trackWrite(watchCache, key, value);
+      const untrack = value && this.#collections.trackWrite(watchCache, key, value);
       const op: Op = value ? { type: "put", key: storeKey, value, ...(lease ? { lease } : {}) } : { type: "delete", key: storeKey };
       let result: TxnResult;
       try {
@@ -451,10 +451,10 @@ export class Storage {
         );
         if (result.succeeded) await this.#waitForEvent(result.revision);
       } finally {
-        sent?.();
+        untrack?.();
       }
       if (result.succeeded) {
-        if (value) return { entry: this.#written(watchCache, key, value, result.revision), changed: true, deleted: false };
+        if (value) return { entry: this.#entryAfterWrite(watchCache, key, value, result.revision), changed: true, deleted: false };
         const last = { ...current!.object, metadata: { ...current!.object.metadata, resourceVersion: String(result.revision) } };
         return { entry: new Entry(key, result.revision, Object.freeze(last)), changed: true, deleted: true };
       }
@@ -463,12 +463,12 @@ export class Storage {
       // The key is unchanged, so a comparison in `txnPart` failed. Let the cache catch up before retrying.
       if (txnPart !== noPart && kv?.modRevision === current?.revision) await this.waitUntilFresh();
       current = kv && this.#entry(watchCache, key, kv);
-      certain = true;
+      isFromStore = true;
     }
   }
 
   /** Prefers the cache's entry, so that the writer and the watchers share one encoding. */
-  #written(watchCache: WatchCache, key: string, value: Uint8Array, revision: number): Entry {
+  #entryAfterWrite(watchCache: WatchCache, key: string, value: Uint8Array, revision: number): Entry {
     const cached = watchCache.get(key);
     return cached?.revision === revision ? cached : new Entry(key, revision, this.#codec.decode({ value, modRevision: revision }));
   }

@@ -51,7 +51,7 @@ export class WatchCache {
   #generation = 0;
   #scanned = 0;
   #now = 0;
-  #aged = 0;
+  #lastEncodingSweep = 0;
 
   /** @param indexes the permanent indexes */
   constructor(prefix: string, indexes: Record<string, Index> = {}) {
@@ -197,8 +197,8 @@ export class WatchCache {
   }
 
   /** Subscribes to matching changes. Returns a function that unsubscribes. */
-  listen(listener: Listener, concern: ChangeFilter = {}): () => void {
-    return this.#listeners.add(listener, concern);
+  listen(listener: Listener, filter: ChangeFilter = {}): () => void {
+    return this.#listeners.add(listener, filter);
   }
 
   #put(entry: Entry): Row {
@@ -273,8 +273,8 @@ export class WatchCache {
       if (this.get(entry.key) !== entry) entry.dropCaches();
       before?.dropCaches();
     }
-    if (now - this.#aged < UNREAD_MILLISECONDS) return;
-    this.#aged = now;
+    if (now - this.#lastEncodingSweep < UNREAD_MILLISECONDS) return;
+    this.#lastEncodingSweep = now;
     for (const { entry } of this.#rows.values()) entry?.dropUnreadEncodings();
   }
 }

@@ -17,7 +17,7 @@ type Entries = readonly ManagedFieldsEntry[] | undefined;
 
 const managersOf = (entries: Entries): Managers => decodeManagers(entries) ?? new Map<string, Manager>();
 
-const inScale = setOf(["spec", "replicas"]);
+const scaleReplicas = setOf(["spec", "replicas"]);
 const ownersOf = (set: FieldSet, entries: Entries) => [...managersOf(entries)].filter(([, manager]) => intersects(manager.set, set));
 
 /** The managers of an object's Scale. */
@@ -26,7 +26,7 @@ export function managersOfScale(object: KubeObject, path: readonly string[]): Ma
     new Map(
       ownersOf(setOf(path), object.metadata.managedFields).map(([id, manager]) => [
         id,
-        { ...manager, apiVersion: "autoscaling/v1", set: inScale },
+        { ...manager, apiVersion: "autoscaling/v1", set: scaleReplicas },
       ]),
     ),
   );
@@ -34,12 +34,14 @@ export function managersOfScale(object: KubeObject, path: readonly string[]): Ma
 
 /** The managers of an object after a write to its Scale. */
 export function managersAfterScale(object: KubeObject, path: readonly string[], scale: Entries): ManagedFieldsEntry[] | undefined {
-  const [managers, own] = [managersOf(object.metadata.managedFields), setOf(path)];
-  const [before, scaleManagers] = [new Map(ownersOf(own, object.metadata.managedFields)), managersOf(scale)];
+  const [managers, objectReplicas] = [managersOf(object.metadata.managedFields), setOf(path)];
+  const [before, scaleManagers] = [new Map(ownersOf(objectReplicas, object.metadata.managedFields)), managersOf(scale)];
   // An update's version is part of its manager's identity. So, as upstream, only appliers stay, and the others get a new entry without a time.
-  for (const [id, manager] of before) if (!scaleManagers.has(id)) managers.set(id, { ...manager, set: difference(manager.set, own) });
-  for (const [id, manager] of ownersOf(inScale, scale))
-    if (!before.has(id)) managers.set(id, { ...manager, apiVersion: object.apiVersion!, time: managers.get(id)?.time, set: own });
+  for (const [id, manager] of before)
+    if (!scaleManagers.has(id)) managers.set(id, { ...manager, set: difference(manager.set, objectReplicas) });
+  for (const [id, manager] of ownersOf(scaleReplicas, scale))
+    if (!before.has(id))
+      managers.set(id, { ...manager, apiVersion: object.apiVersion!, time: managers.get(id)?.time, set: objectReplicas });
   const entries = encodeManagers(managers);
   return entries.length > 0 ? withSharedFields(entries) : undefined;
 }

@@ -89,7 +89,7 @@ export const token: Subresource<authn.TokenRequest> = {
         creationTimestamp: timestamp(registry.now()),
       },
     };
-    const answer = { ...filled, spec: { ...spec, audiences: tokens.audiencesOf(spec) }, status };
-    return new Entry("", 0, answer as unknown as KubeObject);
+    const response = { ...filled, spec: { ...spec, audiences: tokens.audiencesOf(spec) }, status };
+    return new Entry("", 0, response as unknown as KubeObject);
   },
 };

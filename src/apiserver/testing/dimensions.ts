@@ -27,10 +27,10 @@ for (const line of readFileSync(join(import.meta.dir, "../../api/validation/test
 }
 
 /** The paths of all lists, maps and strings of a message. Pods stand for the templates of other kinds. */
-function dimensions(schema: MessageSchema, above: readonly FieldSchema[] = []): FieldSchema[][] {
+function dimensions(schema: MessageSchema, ancestors: readonly FieldSchema[] = []): FieldSchema[][] {
   return schema.jsonFields.flatMap((field) => {
-    if (field.json === "status" || /^(job)?template$/i.test(field.json) || above.includes(field)) return [];
-    const path = [...above, field];
+    if (field.json === "status" || /^(job)?template$/i.test(field.json) || ancestors.includes(field)) return [];
+    const path = [...ancestors, field];
     const own = field.list || field.map || field.type === "string" ? [path] : [];
     return field.message?.json === "OBJECT" && !field.map ? [...own, ...dimensions(field.message, path)] : own;
   });
@@ -52,7 +52,7 @@ function sample(field: FieldSchema, i: number, version: number): unknown {
 /** How items differ, or what a string repeats. */
 export const shapes = { distinct: "1", equal: "a.", reversed: "-" } as const;
 
-function grown(field: FieldSchema, shape: keyof typeof shapes, n: number, version: number): unknown {
+function valueOfSize(field: FieldSchema, shape: keyof typeof shapes, n: number, version: number): unknown {
   const index = (i: number) => (shape === "equal" ? 0 : shape === "reversed" && version === 2 ? n - 1 - i : i);
   if (field.list) return times(n, (i) => sample(field, index(i), version));
   return field.map ? keys(n, (i) => sample(field, index(i) + version, version)) : `${shapes[shape].repeat(4 * n)}!`;
@@ -73,7 +73,7 @@ export function builtin(kind: Kind, path: readonly FieldSchema[], shape: keyof t
       put(
         { ...examples.get(kind), apiVersion: apiVersion(kind), kind: kind.kind, metadata: { name } },
         path,
-        grown(path.at(-1)!, shape, n, version),
+        valueOfSize(path.at(-1)!, shape, n, version),
       ),
   };
 }

@@ -16,19 +16,19 @@ const fields: Readonly<Record<string, "cpu" | "memory" | "start">> = {
 export function readPoints(text: string, now: number): Points {
   const found = new Map<string, Partial<Record<keyof Point, number>>>();
   for (const row of text.split("\n")) {
-    const [, family = "", inside = "", value = "", time] = LINE.exec(row) ?? [];
+    const [, family = "", labelText = "", value = "", time] = LINE.exec(row) ?? [];
     const field = fields[family];
     if (!field) continue;
-    const named = Object.fromEntries([...inside.matchAll(LABELS)].map(([, name, text]) => [name, text]));
-    const key = family.startsWith("node_") ? "" : `${named.namespace}/${named.pod}/${named.container}`;
+    const labels = Object.fromEntries([...labelText.matchAll(LABELS)].map(([, name, text]) => [name, text]));
+    const key = family.startsWith("node_") ? "" : `${labels.namespace}/${labels.pod}/${labels.container}`;
     const point = found.get(key) ?? {};
     found.set(key, point);
     point[field] = field === "start" ? Number(value) * 1000 : Number(value);
     // The CPU sample's timestamp determines the rate. Memory may have been sampled later.
     if (field === "cpu") point.time = time === undefined ? now : Number(time);
   }
-  return new Map([...found].filter((entry): entry is [string, Point] => isWhole(entry[1])));
+  return new Map([...found].filter((entry): entry is [string, Point] => isComplete(entry[1])));
 }
 
-const isWhole = ({ time, cpu, memory }: Partial<Point>): boolean =>
+const isComplete = ({ time, cpu, memory }: Partial<Point>): boolean =>
   [time, cpu, memory].every((value) => value !== undefined && Number.isFinite(value));

@@ -38,19 +38,19 @@ const FRESH_CONTAINER_AGE = 60_000;
 const MIN_WINDOW = 500;
 
 /** Adds a scrape to a node's history. */
-export function advance(known: History | undefined, points: Points): History {
+export function advance(previous: History | undefined, points: Points): History {
   const next = new Map<string, Span>();
-  for (const [key, last] of points) next.set(key, { last, before: windowStart(known?.get(key), last) });
+  for (const [key, last] of points) next.set(key, { last, before: windowStart(previous?.get(key), last) });
   return next;
 }
 
-function windowStart(known: Span | undefined, last: Point): Point | undefined {
+function windowStart(previous: Span | undefined, last: Point): Point | undefined {
   const { start } = last;
   if (start !== undefined && last.time - start < MIN_CONTAINER_AGE) return undefined;
   // A container that was started again counts from zero.
-  if (known && known.last.start === start && known.last.cpu <= last.cpu) {
+  if (previous && previous.last.start === start && previous.last.cpu <= last.cpu) {
     // Some runtimes update their counters less often than they are scraped.
-    const before = last.time - known.last.time >= MIN_WINDOW ? known.last : known.before;
+    const before = last.time - previous.last.time >= MIN_WINDOW ? previous.last : previous.before;
     if (before) return before;
   }
   return start !== undefined && last.time - start <= FRESH_CONTAINER_AGE ? { ...last, time: start, cpu: 0 } : undefined;

@@ -78,7 +78,7 @@ export function usage(resources: Resources, tls: TlsClientOptions, now: () => nu
     instance ??= new Scraper(reader(resources, tls));
     return instance;
   };
-  const listed = async (plural: string, options: ListOptions, namespace?: string) => {
+  const listEntries = async (plural: string, options: ListOptions, namespace?: string) => {
     checkFields(options);
     const { labelSelector, fieldSelector } = options;
     return (await list(resources.mustFind("", "v1", plural), namespace, { labelSelector, fieldSelector, resourceVersion: CACHED })).entries;
@@ -91,12 +91,12 @@ export function usage(resources: Resources, tls: TlsClientOptions, now: () => nu
   const simulatedUsage = async (nodes: readonly string[]) =>
     nodes.some(isSimulated) ? new (await import("../simulated/usage.ts")).SimulatedUsage(resources, now()) : undefined;
 
-  const ofNodes = async (entries: readonly Entry[], apiVersion: ApiVersion): Promise<Entry[]> => {
+  const nodeMetricsOf = async (entries: readonly Entry[], apiVersion: ApiVersion): Promise<Entry[]> => {
     const simulated = await simulatedUsage(entries.map(({ key }) => key));
     const found = await Promise.all(
       entries.map(async ({ key, object }) => {
-        const own = isSimulated(key) ? undefined : (await scraper().of(key))?.get("");
-        const used = own ? usageOf(own) : simulated?.ofNode(key);
+        const samples = isSimulated(key) ? undefined : (await scraper().of(key))?.get("");
+        const used = samples ? usageOf(samples) : simulated?.ofNode(key);
         if (!used) return [];
         const node: InAnyVersion<metrics.NodeMetrics> = {
           apiVersion,
@@ -111,14 +111,14 @@ export function usage(resources: Resources, tls: TlsClientOptions, now: () => nu
     return found.flat();
   };
 
-  const ofPods = async (entries: readonly Entry[], apiVersion: ApiVersion): Promise<Entry[]> => {
+  const podMetricsOf = async (entries: readonly Entry[], apiVersion: ApiVersion): Promise<Entry[]> => {
     const nodeOf = (e: Entry) => (e.object as core.Pod).spec.nodeName;
     const nodes = [...new Set(entries.map(nodeOf))].filter((name) => name !== undefined && name !== "") as string[];
     const simulated = await simulatedUsage(nodes);
     const real = nodes.filter((name) => !isSimulated(name));
-    const known = new Map(await Promise.all(real.map(async (n) => [n, podUsages((await scraper().of(n)) ?? new Map())] as const)));
+    const usageByNode = new Map(await Promise.all(real.map(async (n) => [n, podUsages((await scraper().of(n)) ?? new Map())] as const)));
     return entries.flatMap((entry) => {
-      const containers = [...(known.get(nodeOf(entry) ?? "")?.get(entry.key) ?? simulated?.ofPod(entry.object as core.Pod) ?? [])];
+      const containers = [...(usageByNode.get(nodeOf(entry) ?? "")?.get(entry.key) ?? simulated?.ofPod(entry.object as core.Pod) ?? [])];
       if (containers.length === 0) return [];
       const earliest = containers.map(([, u]) => u).reduce((a, b) => (b.time < a.time ? b : a));
       const pod: InAnyVersion<metrics.PodMetrics> = {
@@ -132,17 +132,22 @@ export function usage(resources: Resources, tls: TlsClientOptions, now: () => nu
     });
   };
 
-  const resource = (apiVersion: ApiVersion, name: "NodeMetrics" | "PodMetrics", plural: string, of: typeof ofNodes): VirtualResource => ({
+  const resource = (
+    apiVersion: ApiVersion,
+    name: "NodeMetrics" | "PodMetrics",
+    plural: string,
+    metricsOf: typeof nodeMetricsOf,
+  ): VirtualResource => ({
     info: kindNamed(`${apiVersion}/${name}`),
     list: async (options, { namespace }) => ({
-      entries: await of(await listed(plural, options, namespace), apiVersion),
+      entries: await metricsOf(await listEntries(plural, options, namespace), apiVersion),
       resourceVersion: "",
     }),
-    async get({ namespace, name: wanted }: Target & { name: string }) {
-      const [found] = await of([await get(resources.mustFind("", "v1", plural), namespace, wanted, CACHED)], apiVersion);
-      if (!found) throw notFound({ group: "metrics.k8s.io", resource: name.toLowerCase() }, objectKey(namespace, wanted));
+    async get({ namespace, name: objectName }: Target & { name: string }) {
+      const [found] = await metricsOf([await get(resources.mustFind("", "v1", plural), namespace, objectName, CACHED)], apiVersion);
+      if (!found) throw notFound({ group: "metrics.k8s.io", resource: name.toLowerCase() }, objectKey(namespace, objectName));
       return found;
     },
   });
-  return apiVersions.flatMap((v) => [resource(v, "NodeMetrics", "nodes", ofNodes), resource(v, "PodMetrics", "pods", ofPods)]);
+  return apiVersions.flatMap((v) => [resource(v, "NodeMetrics", "nodes", nodeMetricsOf), resource(v, "PodMetrics", "pods", podMetricsOf)]);
 }

@@ -46,14 +46,14 @@ export class DirectTransport implements ApiTransport {
   }
 
   async get<T = KubeObject>(target: Named, options: { resourceVersion?: string } = {}): Promise<T> {
-    const other = this.#aggregatedTransport(target);
-    if (other) return other.get<T>(target, options);
+    const aggregated = this.#aggregatedTransport(target);
+    if (aggregated) return aggregated.get<T>(target, options);
     return (await this.#api.get(this.#context(), target, options.resourceVersion)).object as T;
   }
 
   async list<T = KubeObject>(target: Target, options: ListOptions = {}): Promise<KubeList<T>> {
-    const other = this.#aggregatedTransport(target);
-    if (other) return other.list<T>(target, options);
+    const aggregated = this.#aggregatedTransport(target);
+    if (aggregated) return aggregated.list<T>(target, options);
     const found = await this.#api.list(this.#context(), target, options);
     const { listKind } = this.#api.listKind(target);
     return Object.freeze({
@@ -69,39 +69,39 @@ export class DirectTransport implements ApiTransport {
   }
 
   async create<T = KubeObject>(target: Target, object: object, options?: WriteOptions): Promise<T> {
-    const other = this.#aggregatedTransport(target);
-    if (other) return other.create<T>(target, object, options);
+    const aggregated = this.#aggregatedTransport(target);
+    if (aggregated) return aggregated.create<T>(target, object, options);
     return deepFreeze((await this.#api.create(this.#context(options), target, { value: object })).entry.object) as T;
   }
 
   async update<T = KubeObject>(target: Named, object: object, options?: WriteOptions): Promise<T> {
-    const other = this.#aggregatedTransport(target);
-    if (other) return other.update<T>(target, object, options);
+    const aggregated = this.#aggregatedTransport(target);
+    if (aggregated) return aggregated.update<T>(target, object, options);
     return deepFreeze((await this.#api.update(this.#context(options), target, { value: object })).entry.object) as T;
   }
 
   async patch<T = KubeObject>(target: Named, type: PatchType, patch: unknown, options?: WriteOptions): Promise<T> {
-    const other = this.#aggregatedTransport(target);
-    if (other) return other.patch<T>(target, type, patch, options);
+    const aggregated = this.#aggregatedTransport(target);
+    if (aggregated) return aggregated.patch<T>(target, type, patch, options);
     return deepFreeze((await this.#api.patch(this.#context(options), target, type, { value: patch })).entry.object) as T;
   }
 
   async delete<T = KubeObject>(target: Named, options: DeleteOptions = {}): Promise<T> {
-    const other = this.#aggregatedTransport(target);
-    if (other) return other.delete<T>(target, options);
+    const aggregated = this.#aggregatedTransport(target);
+    if (aggregated) return aggregated.delete<T>(target, options);
     return (await this.#api.delete(this.#context(), target, options)).entry.object as T;
   }
 
   async deleteCollection(target: Target, options: DeleteOptions & ListOptions = {}): Promise<void> {
-    const other = this.#aggregatedTransport(target);
-    if (other) return other.deleteCollection(target, options);
+    const aggregated = this.#aggregatedTransport(target);
+    if (aggregated) return aggregated.deleteCollection(target, options);
     await this.#api.deleteCollection(this.#context(), target, options, options);
   }
 
   async *watch<T = KubeObject>(target: Target, options: WatchOptions, signal: AbortSignal): AsyncIterable<WatchEvent<T>> {
     if (signal.aborted) return;
-    const other = this.#aggregatedTransport(target);
-    if (other) return yield* other.watch<T>(target, options, signal);
+    const aggregated = this.#aggregatedTransport(target);
+    if (aggregated) return yield* aggregated.watch<T>(target, options, signal);
     const watcher = await this.#api.watch(this.#context(), target, options);
     const stop = () => watcher.close();
     signal.addEventListener("abort", stop, { once: true });

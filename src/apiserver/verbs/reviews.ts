@@ -45,7 +45,7 @@ const row = <N extends keyof Kinds>(name: N, answer: (options: ReviewOptions) =>
 const AUTHZ = "authorization.k8s.io";
 
 /** A selector has either rawSelector or requirements. */
-function selector(s: authz.LabelSelectorAttributes | authz.FieldSelectorAttributes | undefined, field: string, errors: Errors): void {
+function checkSelector(s: authz.LabelSelectorAttributes | authz.FieldSelectorAttributes | undefined, field: string, errors: Errors): void {
   if (!s) return;
   const both = s.rawSelector && s.requirements?.length;
   if (both) errors.invalid(`${field}.rawSelector`, s.rawSelector, "may not specified at the same time as requirements");
@@ -60,7 +60,7 @@ function requirements(
   s: authz.LabelSelectorAttributes | authz.FieldSelectorAttributes | undefined,
   field: string,
   errors: Errors,
-  ofLabels: boolean,
+  isLabelSelector: boolean,
 ): void {
   s?.requirements?.forEach(({ key, operator, values = [] }, i) => {
     const at = `${field}.requirements[${i}]`;
@@ -68,7 +68,7 @@ function requirements(
     if (takesValues && values.length === 0) errors.required(`${at}.values`, "must be specified when `operator` is 'In' or 'NotIn'");
     if (!takesValues && operators.includes(operator) && values.length > 0)
       errors.forbidden(`${at}.values`, "may not be specified when `operator` is 'Exists' or 'DoesNotExist'");
-    if (ofLabels) {
+    if (isLabelSelector) {
       errors.names(`${at}.key`, key, qualifiedName(key));
       values.forEach((value, j) => errors.names(`${at}.values[${j}]`, value, labelValue(value)));
     } else if (!key) errors.required(`${at}.key`, "must be specified");
@@ -76,15 +76,16 @@ function requirements(
 }
 
 /** Validates the spec of an access review (pkg/apis/authorization/validation). */
-function check(spec: authz.SubjectAccessReviewSpec, errors: Errors, ofSubject: boolean): void {
+function check(spec: authz.SubjectAccessReviewSpec, errors: Errors, requiresSubject: boolean): void {
   const { resourceAttributes: r, nonResourceAttributes: n } = spec;
   const exactlyOne = "exactly one of nonResourceAttributes or resourceAttributes must be specified";
   if (!r === !n && errors.gates.has("AccessReviewUnionError")) errors.invalid("spec", n ?? null, exactlyOne);
   else if (r && n) errors.invalid("spec.nonResourceAttributes", n, "cannot be specified in combination with resourceAttributes");
   else if (!r && !n) errors.invalid("spec.resourceAttributes", null, exactlyOne);
-  if (ofSubject && !spec.user && !spec.groups?.length) errors.invalid("spec.user", "", "at least one of user or group must be specified");
-  selector(r?.fieldSelector, "spec.resourceAttributes.fieldSelector", errors);
-  selector(r?.labelSelector, "spec.resourceAttributes.labelSelector", errors);
+  if (requiresSubject && !spec.user && !spec.groups?.length)
+    errors.invalid("spec.user", "", "at least one of user or group must be specified");
+  checkSelector(r?.fieldSelector, "spec.resourceAttributes.fieldSelector", errors);
+  checkSelector(r?.labelSelector, "spec.resourceAttributes.labelSelector", errors);
   requirements(r?.fieldSelector, "spec.resourceAttributes.fieldSelector", errors, false);
   requirements(r?.labelSelector, "spec.resourceAttributes.labelSelector", errors, true);
 }
@@ -99,7 +100,7 @@ function noMetadata({ metadata }: KubeObject, errors: Errors, ...except: string[
 /** Server-set metadata, which is ignored in a review. */
 const ignored = new Set(["managedFields", "creationTimestamp", "uid", "resourceVersion", "generation", "selfLink"]);
 
-function refuse(kind: string, errors: Errors): void {
+function throwIfInvalid(kind: string, errors: Errors): void {
   if (errors.list.length) throw invalid({ group: AUTHZ, kind }, "", errors.list);
 }
 
@@ -171,8 +172,8 @@ function ignoredSelectors({ fieldSelector: fields, labelSelector: labels }: auth
     labelSelector: labels?.requirements?.some(({ operator }) => operators.includes(operator)),
   };
   return Object.entries(ignored)
-    .flatMap(([name, is]) =>
-      is ? [`spec.resourceAttributes.${name} ${isPartlyUsed[name] ? "partially " : ""}ignored due to parse error`] : [],
+    .flatMap(([name, isIgnored]) =>
+      isIgnored ? [`spec.resourceAttributes.${name} ${isPartlyUsed[name] ? "partially " : ""}ignored due to parse error`] : [],
     )
     .join("; ");
 }
@@ -192,14 +193,14 @@ const rows: readonly Row[] = [
     const errors = new Errors(o.gates);
     check(r.spec, errors, true);
     noMetadata(r, errors);
-    refuse("SubjectAccessReview", errors);
+    throwIfInvalid("SubjectAccessReview", errors);
     return decide(o, r.spec, subject(r.spec));
   }),
   row("authorization.k8s.io/v1/SelfSubjectAccessReview", (o) => (r, context) => {
     const errors = new Errors(o.gates);
     check(r.spec, errors, false);
     noMetadata(r, errors);
-    refuse("SelfSubjectAccessReview", errors);
+    throwIfInvalid("SelfSubjectAccessReview", errors);
     return decide(o, r.spec, context.user);
   }),
   row("authorization.k8s.io/v1/LocalSubjectAccessReview", (o) => (r, _context, namespace) => {
@@ -212,7 +213,7 @@ const rows: readonly Row[] = [
     const { namespace: specNamespace = "" } = spec.resourceAttributes ?? {};
     if (spec.resourceAttributes && specNamespace !== namespace)
       errors.invalid("spec.resourceAttributes.namespace", specNamespace, "must match metadata.namespace");
-    refuse("LocalSubjectAccessReview", errors);
+    throwIfInvalid("LocalSubjectAccessReview", errors);
     return decide(o, spec, subject(spec));
   }),
   row("authorization.k8s.io/v1/SelfSubjectRulesReview", ({ authorizer }) => (r, context) => {
@@ -224,9 +225,13 @@ const rows: readonly Row[] = [
   row("authentication.k8s.io/v1/TokenReview", ({ authenticator }) => async (r) => {
     const { token, audiences = [] } = r.spec;
     if (!token) throw badRequest("token is required for TokenReview in authentication");
-    const known = await authenticator.review(token, audiences);
-    if (!known) return { user: {}, error: "invalid bearer token" };
-    return { authenticated: true, user: userInfo(known.user), ...(known.audiences.length ? { audiences: [...known.audiences] } : {}) };
+    const identity = await authenticator.review(token, audiences);
+    if (!identity) return { user: {}, error: "invalid bearer token" };
+    return {
+      authenticated: true,
+      user: userInfo(identity.user),
+      ...(identity.audiences.length ? { audiences: [...identity.audiences] } : {}),
+    };
   }),
 ];
 
@@ -244,9 +249,9 @@ export const reviews = (options: ReviewOptions): VirtualResource[] =>
         if (info.namespaced) metadata.namespace ||= target.namespace;
         const status = await answer({ ...object, spec }, context, target.namespace);
         if (managedFields) metadata.managedFields = managedFields;
-        const answered = { ...rest, spec: object.spec, kind: info.kind, apiVersion: apiVersion(info), metadata, status };
-        if (info.kind === "SelfSubjectReview") answered.metadata = { creationTimestamp: timestamp(Date.now()) };
-        return new Entry("", 0, Object.freeze(answered));
+        const response = { ...rest, spec: object.spec, kind: info.kind, apiVersion: apiVersion(info), metadata, status };
+        if (info.kind === "SelfSubjectReview") response.metadata = { creationTimestamp: timestamp(Date.now()) };
+        return new Entry("", 0, Object.freeze(response));
       },
     };
   });

@@ -36,10 +36,10 @@ export interface Endpoint {
  */
 export async function callWebhook(collections: Collections, address: WebhookAddress, body: object, seconds: number): Promise<unknown> {
   const { url, service, caBundle = "" } = address;
-  const named = url ?? `https://${service!.name}.${service!.namespace}.svc:${service!.port ?? 443}${withSlash(service!.path)}`;
+  const webhookUrl = url ?? `https://${service!.name}.${service!.namespace}.svc:${service!.port ?? 443}${withSlash(service!.path)}`;
   const ca = Buffer.from(caBundle, "base64").toString().trim();
-  const shown = `Post "${named}${named.includes("?") ? "&" : "?"}timeout=${seconds}s"`;
-  const requestUrl = new URL(named);
+  const errorPrefix = `Post "${webhookUrl}${webhookUrl.includes("?") ? "&" : "?"}timeout=${seconds}s"`;
+  const requestUrl = new URL(webhookUrl);
   requestUrl.searchParams.set("timeout", `${seconds}s`);
   const endpoint = service && (await endpointOf(collections, service));
   const target = endpoint ? endpoint.origin + requestUrl.pathname + requestUrl.search : requestUrl;
@@ -56,7 +56,7 @@ export async function callWebhook(collections: Collections, address: WebhookAddr
     });
   } catch (error) {
     const { name, message } = error as Error;
-    throw new Error(`${shown}: ${name === "TimeoutError" ? "context deadline exceeded" : message}`);
+    throw new Error(`${errorPrefix}: ${name === "TimeoutError" ? "context deadline exceeded" : message}`);
   }
   const text = await response.text();
   if (!response.ok) throw new Error(refusal(response.status, text.trim() || "unknown"));
@@ -96,17 +96,17 @@ export async function endpointOf(
   const serverName = `${name}.${namespace}.svc`;
   const found = collections.mustFind("", "v1", "services").watchCache.get(objectKey(namespace, name))?.object as core.Service | undefined;
   if (!found) throw new Error(`service ${JSON.stringify(name)} not found`);
-  const wanted = found.spec.ports?.find((p) => p.port === port);
+  const servicePort = found.spec.ports?.find((p) => p.port === port);
   if (found.spec.type === "ExternalName") return { origin: `https://${found.spec.externalName}:${port}`, serverName };
-  if (!wanted) throw new Error(`no service port ${port} found for service ${JSON.stringify(name)}`);
+  if (!servicePort) throw new Error(`no service port ${port} found for service ${JSON.stringify(name)}`);
   const slices = collections.mustFind("discovery.k8s.io", "v1", "endpointslices").watchCache.inNamespace(namespace);
   const origins = slices.flatMap(({ object }) => {
     const slice = object as discovery.EndpointSlice;
-    const to = slice.ports?.find((p) => (p.name ?? "") === (wanted.name ?? ""))?.port;
-    if (serviceOf(slice) !== `${namespace}/${name}` || to === undefined) return [];
+    const targetPort = slice.ports?.find((p) => (p.name ?? "") === (servicePort.name ?? ""))?.port;
+    if (serviceOf(slice) !== `${namespace}/${name}` || targetPort === undefined) return [];
     const ready = (slice.endpoints ?? []).filter((e) => e.conditions?.ready !== false);
     return ready.flatMap(({ addresses, nodeName }) =>
-      addresses.map((ip) => ({ nodeName, origin: `https://${ip.includes(":") ? `[${ip}]` : ip}:${to}` })),
+      addresses.map((ip) => ({ nodeName, origin: `https://${ip.includes(":") ? `[${ip}]` : ip}:${targetPort}` })),
     );
   });
   if (origins.length === 0) throw new Error(`no endpoints available for service ${JSON.stringify(name)}`);

@@ -42,11 +42,11 @@ class Check extends AuthzValue {
   readonly type;
   readonly by: Authorizer;
   readonly attributes: Omit<Attributes, "user" | "verb">;
-  constructor(kind: typeof pathType, by: Authorizer, about: Omit<Attributes, "user" | "verb">) {
+  constructor(kind: typeof pathType, by: Authorizer, attributes: Omit<Attributes, "user" | "verb">) {
     super();
     this.type = kind;
     this.by = by;
-    this.attributes = about;
+    this.attributes = attributes;
   }
   /** A copy of this check with more attributes. */
   of(more: Partial<NonNullable<Attributes["resource"]>>): Check {

@@ -1,4 +1,4 @@
-// CEL is evaluated synchronously, and an authorization webhook answers later. So an
+// CEL is evaluated synchronously, but authorization webhooks are asynchronous. An
 // expression that needs a decision from one is evaluated again once it has arrived.
 import type { Allowed, Attributes } from "../../model/request.ts";
 
@@ -12,7 +12,7 @@ class Pending extends Error {
 
 export class Decisions {
   readonly #authorize: Allowed;
-  readonly #known = new Map<string, boolean>();
+  readonly #cache = new Map<string, boolean>();
 
   constructor(authorize: Allowed) {
     this.#authorize = authorize;
@@ -21,8 +21,8 @@ export class Decisions {
   /** Backs the CEL variable `authorizer`. It may only be called within {@link evaluate}. */
   readonly allowed = (attributes: Attributes): boolean => {
     const key = JSON.stringify(attributes);
-    const decision = this.#known.get(key) ?? this.#authorize(attributes);
-    if (decision instanceof Promise) throw new Pending(decision.then((allowed) => this.#known.set(key, allowed)));
+    const decision = this.#cache.get(key) ?? this.#authorize(attributes);
+    if (decision instanceof Promise) throw new Pending(decision.then((allowed) => this.#cache.set(key, allowed)));
     return decision;
   };
 

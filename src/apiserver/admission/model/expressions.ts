@@ -26,14 +26,14 @@ import { authorizerFunctions, authorizerTypes, authorizerValue, requestResource 
 const text: Schema = { type: "string" };
 const number: Schema = { type: "integer" };
 const time: Schema = { type: "string", format: "date-time" };
-const texts: Schema = { type: "array", items: text };
-const named = (...names: string[]): Schema => ({
+const stringList: Schema = { type: "array", items: text };
+const objectOfStrings = (...names: string[]): Schema => ({
   type: "object",
   properties: Object.fromEntries(names.map((name) => [name, text])),
   required: names,
 });
-const kind = named("group", "version", "kind");
-const resource = named("group", "version", "resource");
+const kind = objectOfStrings("group", "version", "kind");
+const resource = objectOfStrings("group", "version", "resource");
 
 const condition: Schema = {
   type: "object",
@@ -49,7 +49,7 @@ const request: Schema = {
     options: { "x-kubernetes-preserve-unknown-fields": true, type: "object" },
     userInfo: {
       type: "object",
-      properties: { username: text, uid: text, groups: texts, extra: { type: "object", additionalProperties: texts } },
+      properties: { username: text, uid: text, groups: stringList, extra: { type: "object", additionalProperties: stringList } },
     },
   },
 };
@@ -61,12 +61,12 @@ const namespace: Schema = {
     metadata: {
       type: "object",
       properties: {
-        ...{ name: text, generateName: text, namespace: text, uid: text, UID: text, resourceVersion: text, finalizers: texts },
+        ...{ name: text, generateName: text, namespace: text, uid: text, UID: text, resourceVersion: text, finalizers: stringList },
         ...{ labels: { type: "object", additionalProperties: text }, annotations: { type: "object", additionalProperties: text } },
         ...{ creationTimestamp: time, deletionTimestamp: time, deletionGracePeriodSeconds: number, generation: number },
       },
     },
-    spec: { type: "object", properties: { finalizers: texts } },
+    spec: { type: "object", properties: { finalizers: stringList } },
     status: { type: "object", properties: { phase: text, conditions: { type: "array", items: condition } } },
   },
 };
@@ -75,13 +75,13 @@ const namespace: Schema = {
 function declared(type: types.Type): types.Type {
   if (!type.fields) return type;
   const fields = [...type.fields].map(([name, field]) => {
-    const own = name === "__namespace__" ? "namespace" : name;
-    return [own, own === "options" ? types.dynType : declared(field)] as const;
+    const unescaped = name === "__namespace__" ? "namespace" : name;
+    return [unescaped, unescaped === "options" ? types.dynType : declared(field)] as const;
   });
   return { ...type, fields: new Map(fields) };
 }
 
-const always: Readonly<Record<string, types.Type>> = {
+const commonVariables: Readonly<Record<string, types.Type>> = {
   object: types.dynType,
   oldObject: types.dynType,
   request: declared(typeOfSchema(request)!),
@@ -100,7 +100,7 @@ function patchTypes(name: string): types.Type | undefined {
   return /^Object($|\.)/.test(name) ? types.object(name) : undefined;
 }
 
-const patching = { types: patchTypes, functions: { ...authorizerFunctions, ...jsonPatch } };
+const patchEnvironment = { types: patchTypes, functions: { ...authorizerFunctions, ...jsonPatch } };
 
 /** The optional parts of the environment. */
 export interface Scope {
@@ -132,7 +132,7 @@ export function compile(
   scope: Scope = {},
 ): Expression {
   const variables = {
-    ...always,
+    ...commonVariables,
     ...(!scope.withoutAuthorizer && authorizer),
     ...(scope.object && { object: scope.object, oldObject: scope.object }),
     ...(scope.hasParams && { params: scope.params ?? types.dynType }),
@@ -143,7 +143,7 @@ export function compile(
     functions: authorizerFunctions,
     isNew: scope.isNew,
     gates: scope.gates,
-    ...(scope.hasPatchTypes && patching),
+    ...(scope.hasPatchTypes && patchEnvironment),
   });
   if ("error" in compiled) return { source, compiled };
   const name = compiled.type.kind === "null" ? "null_type" : types.formatType(compiled.type);

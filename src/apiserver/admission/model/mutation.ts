@@ -37,20 +37,20 @@ export class ReinvocationContext<Mutator> {
 }
 
 /** The kind of the request's object in the version that a mutator matched. */
-export const matchedKind = (request: AdmissionRequest, as: Resource): Kind => (request.body ? kindOf(request.body)! : as.info);
+export const matchedKind = (request: AdmissionRequest, matched: Resource): Kind => (request.body ? kindOf(request.body)! : matched.info);
 
 /** Replaces the request's object with a mutator's result. Resolves with whether it changed. */
-export async function replaceObject(request: AdmissionRequest, as: Resource, shown: unknown, next: unknown): Promise<boolean> {
+export async function replaceObject(request: AdmissionRequest, matched: Resource, original: unknown, next: unknown): Promise<boolean> {
   const context = { ...request.context, fieldValidation: "Ignore" } as const;
-  const decode = (value: unknown) => decodeBody({ info: matchedKind(request, as), gates: request.gates, context }, { value });
+  const decode = (value: unknown) => decodeBody({ info: matchedKind(request, matched), gates: request.gates, context }, { value });
   const decoded = decode(next);
-  if (deepEqual(decoded, decode(shown))) return false;
+  if (deepEqual(decoded, decode(original))) return false;
   if (request.body) {
     request.object = decoded;
     return true;
   }
   const { metadata } = request.object;
-  const object = await fromMatchedVersion(decoded, as, request.resource);
+  const object = await fromMatchedVersion(decoded, matched, request.resource);
   checkNamespace(request.resource, object, metadata.namespace);
   if (request.generated) object.metadata.name ??= metadata.name;
   // The server owns these fields.

@@ -39,7 +39,7 @@ const optionsOf = ({ metadata: _, ...options }: KubeObject) => options as KubeOb
 
 export async function buildAdmissionRequest(
   request: AdmissionRequest,
-  as: Resource,
+  matched: Resource,
   isMutating: boolean,
 ): Promise<admission.AdmissionRequest> {
   const { operation, kind, resource, subresource, body, object, old, context, generated } = request;
@@ -47,13 +47,13 @@ export async function buildAdmissionRequest(
   const { name, namespace } = object.metadata;
   const isNamespace = kind.group === "" && kind.kind === "Namespace";
   const isNew = isMutating && operation === "create" && !body;
-  const show = (o: KubeObject) => (body ? o : toMatchedVersion(o, resource, as));
-  const now = operation === "delete" ? null : await show(operation === "connect" ? optionsOf(object) : object);
+  const convert = (o: KubeObject) => (body ? o : toMatchedVersion(o, resource, matched));
+  const newObject = operation === "delete" ? null : await convert(operation === "connect" ? optionsOf(object) : object);
   const action = operation[0]!.toUpperCase() + operation.slice(1);
   return {
     uid: crypto.randomUUID(),
-    kind: kindOf(body ?? as.info),
-    resource: resourceOf(as.info),
+    kind: kindOf(body ?? matched.info),
+    resource: resourceOf(matched.info),
     ...(subresource && { subResource: subresource }),
     requestKind: kindOf(body ?? kind),
     requestResource: resourceOf(kind),
@@ -62,8 +62,8 @@ export async function buildAdmissionRequest(
     ...(isNamespace ? { namespace: name } : namespace && { namespace }),
     operation: operation.toUpperCase(),
     userInfo: { username, ...(uid && { uid }), groups: [...groups], ...(extra && { extra: extra as Record<string, string[]> }) },
-    object: now && isNew ? withoutGeneratedIdentity(now, generated) : now,
-    oldObject: old ? await show(old) : null,
+    object: newObject && isNew ? withoutGeneratedIdentity(newObject, generated) : newObject,
+    oldObject: old ? await convert(old) : null,
     dryRun: context.dryRun ?? false,
     options:
       operation === "connect"

@@ -15,7 +15,7 @@ import { type NodeRequest, type Rule, refusal } from "./rule.ts";
 import { podToken } from "./tokens.ts";
 import { claimOfOwnVolume, ownVolume } from "./volumes.ts";
 
-const LEASES = "kube-node-lease";
+const LEASE_NAMESPACE = "kube-node-lease";
 const signers = ["kubernetes.io/kubelet-serving", "kubernetes.io/kube-apiserver-client-kubelet"];
 
 /** A kubelet may only update the volume expansion fields of a PVC's status. */
@@ -23,13 +23,13 @@ function claimStatus(nodeRequest: NodeRequest): void {
   const { node, request } = nodeRequest;
   if (request.subresource !== "status") throw refusal(nodeRequest, "may only update PVC status");
   if (request.operation !== "update") throw refusal(nodeRequest, `unexpected operation ${JSON.stringify(request.operation.toUpperCase())}`);
-  const rest = (claim: unknown) => {
+  const withoutExpansionFields = (claim: unknown) => {
     const { metadata, status, ...others } = copy(claim) as core.PersistentVolumeClaim;
-    const { resourceVersion: _, managedFields: _m, ...named } = metadata;
+    const { resourceVersion: _, managedFields: _m, ...otherMetadata } = metadata;
     const { capacity: _c, conditions: _o, allocatedResources: _a, allocatedResourceStatuses: _s, ...otherStatus } = status ?? {};
-    return { ...others, metadata: named, status: otherStatus };
+    return { ...others, metadata: otherMetadata, status: otherStatus };
   };
-  if (!deepEqual(rest(request.object), rest(request.old)))
+  if (!deepEqual(withoutExpansionFields(request.object), withoutExpansionFields(request.old)))
     throw refusal(
       nodeRequest,
       `node ${JSON.stringify(node)} is not allowed to update fields other than status.quantity and status.conditions`,
@@ -38,7 +38,8 @@ function claimStatus(nodeRequest: NodeRequest): void {
 
 function ownLease(nodeRequest: NodeRequest): void {
   const { namespace, name } = nodeRequest.request.object.metadata;
-  if (namespace !== LEASES) throw refusal(nodeRequest, `can only access leases in the ${JSON.stringify(LEASES)} system namespace`);
+  if (namespace !== LEASE_NAMESPACE)
+    throw refusal(nodeRequest, `can only access leases in the ${JSON.stringify(LEASE_NAMESPACE)} system namespace`);
   if (name !== nodeRequest.node) throw refusal(nodeRequest, "can only access node lease with the same name as the requesting node");
 }
 

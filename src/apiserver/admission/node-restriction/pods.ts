@@ -11,19 +11,19 @@ export async function ownPod(nodeRequest: NodeRequest): Promise<void> {
   const { operation, subresource = "" } = request;
   const who = `node ${JSON.stringify(node)}`;
   const refuse = (why: string) => refusal(nodeRequest, why);
-  const word = operation.toUpperCase();
+  const operationName = operation.toUpperCase();
   switch (subresource) {
     case "":
       if (operation === "create") return mirrorPod(nodeRequest);
       if (operation !== "delete")
-        throw refuse(`unexpected operation ${JSON.stringify(word)}, ${who} can only create and delete mirror pods`);
+        throw refuse(`unexpected operation ${JSON.stringify(operationName)}, ${who} can only create and delete mirror pods`);
       if ((request.old as core.Pod).spec.nodeName !== node) throw refuse(`${who} can only delete pods with spec.nodeName set to itself`);
       return;
     case "status":
-      if (operation !== "update") throw refuse(`unexpected operation ${JSON.stringify(word)}`);
+      if (operation !== "update") throw refuse(`unexpected operation ${JSON.stringify(operationName)}`);
       return podStatus(nodeRequest);
     case "eviction": {
-      if (operation !== "create") throw refuse(`unexpected operation ${word}`);
+      if (operation !== "create") throw refuse(`unexpected operation ${operationName}`);
       const { namespace, name = "" } = request.object.metadata;
       const pod = await mustGet<core.Pod>(nodeRequest.source, "pods", namespace, name);
       if (pod.spec.nodeName !== node) throw refuse(`node ${node} can only evict pods with spec.nodeName set to itself`);

@@ -23,7 +23,7 @@ export async function podToken(nodeRequest: NodeRequest): Promise<void> {
   if (!source.gates.enabled("ServiceAccountNodeAudienceRestriction")) return;
   const [audience = "", ...others] = spec.audiences ?? [];
   if (others.length > 0) throw refuse("node may only request 0 or 1 audiences");
-  if (await isNeeded(source, pod, audience)) return;
+  if (await podUsesAudience(source, pod, audience)) return;
   const { user } = request.context;
   const { name, namespace } = metadata;
   // An administrator can authorize more audiences (KEP-4412). The audience is checked as the resource.
@@ -34,7 +34,7 @@ export async function podToken(nodeRequest: NodeRequest): Promise<void> {
   );
 }
 
-async function isNeeded(source: AdmissionSource, pod: core.Pod, audience: string): Promise<boolean> {
+async function podUsesAudience(source: AdmissionSource, pod: core.Pod, audience: string): Promise<boolean> {
   for (const volume of pod.spec.volumes ?? []) {
     if (volume.projected?.sources?.some((s) => s.serviceAccountToken && (s.serviceAccountToken.audience ?? "") === audience)) return true;
     const name = await driverOf(source, pod, volume);

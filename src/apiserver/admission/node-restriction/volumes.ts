@@ -15,8 +15,8 @@ export async function ownVolume(nodeRequest: NodeRequest): Promise<void> {
   const volume = request.object as core.PersistentVolume;
   checkLocal(nodeRequest, volume);
   if (request.operation === "update") {
-    const fixed = ({ spec: { capacity: _, ...spec } }: core.PersistentVolume) => spec;
-    if (!deepEqual(fixed(volume), fixed(request.old as core.PersistentVolume)))
+    const specWithoutCapacity = ({ spec: { capacity: _, ...spec } }: core.PersistentVolume) => spec;
+    if (!deepEqual(specWithoutCapacity(volume), specWithoutCapacity(request.old as core.PersistentVolume)))
       throw refusal(nodeRequest, "can only change a volume's capacity");
   }
   if (request.operation !== "create") return;

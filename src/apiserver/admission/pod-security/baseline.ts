@@ -19,10 +19,10 @@ const appArmor: Check = (pod) => {
     .map(([key, value]) => `${key}=${JSON.stringify(value)}`);
   const all = [...sorted(values), ...sorted(annotations)];
   if (!all.length) return undefined;
-  const everyone = [who, annotations.length ? pluralize("annotation", annotations.length) : ""].filter(Boolean);
+  const offenders = [who, annotations.length ? pluralize("annotation", annotations.length) : ""].filter(Boolean);
   return {
     reason: pluralize("forbidden AppArmor profile", all.length),
-    detail: `${everyone.join(" and ")} must not set AppArmor profile type to ${quoted(all)}`,
+    detail: `${offenders.join(" and ")} must not set AppArmor profile type to ${quoted(all)}`,
   };
 };
 

@@ -12,7 +12,8 @@ export const sorted = (values: Iterable<string>): string[] => [...new Set(values
 export const named = (kind: string, names: readonly string[]): string => `${pluralize(kind, names.length)} ${quoted(names)}`;
 
 /** The names of the containers that match a predicate. */
-export const namesOf = (pod: Subject, holds: (c: Container) => boolean): string[] => pod.containers.filter(holds).map((c) => c.name);
+export const namesOf = (pod: Subject, predicate: (c: Container) => boolean): string[] =>
+  pod.containers.filter(predicate).map((c) => c.name);
 
 /** The securityContext fields that pods and containers share. */
 export type Settings = Pick<
@@ -37,8 +38,8 @@ export function setters<T>(pod: Subject, pick: (s: Settings) => T | undefined, i
 
 /** Builds a check that forbids certain values of a securityContext field. */
 export const forbiddenSetting =
-  <T>(pick: (s: Settings) => T | undefined, isBad: (value: T) => boolean, say: (who: string, values: T[]) => Violation): Check =>
+  <T>(pick: (s: Settings) => T | undefined, isBad: (value: T) => boolean, toViolation: (who: string, values: T[]) => Violation): Check =>
   (pod) => {
     const { who, values } = setters(pod, pick, isBad);
-    return values.length ? say(who, values) : undefined;
+    return values.length ? toViolation(who, values) : undefined;
   };

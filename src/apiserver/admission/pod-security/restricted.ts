@@ -15,13 +15,13 @@ const escalation: Check = (pod) => {
 const capabilities: Check = (pod) => {
   const added = (c: (typeof pod.containers)[number]) =>
     (c.securityContext?.capabilities?.add ?? []).filter((n) => n !== "NET_BIND_SERVICE");
-  const keeping = namesOf(pod, (c) => !c.securityContext?.capabilities?.drop?.includes("ALL"));
-  const adding = namesOf(pod, (c) => added(c).length > 0);
+  const missingDropAll = namesOf(pod, (c) => !c.securityContext?.capabilities?.drop?.includes("ALL"));
+  const addingForbidden = namesOf(pod, (c) => added(c).length > 0);
   const details = [
-    ...(keeping.length ? [`${named("container", keeping)} must set securityContext.capabilities.drop=["ALL"]`] : []),
-    ...(adding.length
+    ...(missingDropAll.length ? [`${named("container", missingDropAll)} must set securityContext.capabilities.drop=["ALL"]`] : []),
+    ...(addingForbidden.length
       ? [
-          `${named("container", adding)} must not include ${quoted(sorted(pod.containers.flatMap(added)))} in securityContext.capabilities.add`,
+          `${named("container", addingForbidden)} must not include ${quoted(sorted(pod.containers.flatMap(added)))} in securityContext.capabilities.add`,
         ]
       : []),
   ];

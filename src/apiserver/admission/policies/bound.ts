@@ -33,8 +33,8 @@ export interface PolicySet {
 export const withBindings = <B extends Binding>(sets: readonly PolicySet[]): [Policy, B[]][] =>
   sets.flatMap(({ policies, bindings }) =>
     policies.toSorted(byName).flatMap((object): [Policy, B[]][] => {
-      const own = (bindings as readonly B[]).filter(({ spec }) => spec.policyName === object.metadata.name).sort(byName);
-      return own.length > 0 ? [[policyOf(object as PolicyObject), own]] : [];
+      const policyBindings = (bindings as readonly B[]).filter(({ spec }) => spec.policyName === object.metadata.name).sort(byName);
+      return policyBindings.length > 0 ? [[policyOf(object as PolicyObject), policyBindings]] : [];
     }),
   );
 
@@ -51,7 +51,7 @@ export async function matchPolicy<B extends Binding>(
   reportError: ReportError<B>,
 ): Promise<{ as: Resource; uses: Use<B>[] } | undefined> {
   /** A configuration error denies the request, unless failurePolicy is Ignore. */
-  const configured = async <T>(run: () => Promise<T> | T, binding?: B): Promise<T | undefined> => {
+  const catchConfigError = async <T>(run: () => Promise<T> | T, binding?: B): Promise<T | undefined> => {
     try {
       return await run();
     } catch (error) {
@@ -60,16 +60,16 @@ export async function matchPolicy<B extends Binding>(
       return undefined;
     }
   };
-  const as = await configured(() => versionFor(criteria, request, source));
+  const as = await catchConfigError(() => versionFor(criteria, request, source));
   if (!as) return undefined;
-  const params = spec.paramKind && (await configured(() => paramResource(spec.paramKind!, source)));
+  const params = spec.paramKind && (await catchConfigError(() => paramResource(spec.paramKind!, source)));
   if (spec.paramKind && !params) return undefined;
   const { kind, object } = request;
   const namespace = kind.group === "" && kind.kind === "Namespace" ? object.metadata.name : object.metadata.namespace;
   const uses: Use<B>[] = [];
   for (const binding of bindings) {
     const { matchResources: match, paramRef } = binding.spec;
-    const found = await configured(async () => {
+    const found = await catchConfigError(async () => {
       const rules = match?.resourceRules?.length ? match.resourceRules : undefined;
       if (match && !(await versionFor(criteriaOf(match, rules), request, source))) return [];
       return paramsOf(params, paramRef, namespace);

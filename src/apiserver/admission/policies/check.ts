@@ -38,8 +38,8 @@ function checkCommon(spec: PolicySpec, old: PolicySpec | undefined, errors: Erro
     if (!matchConstraints.resourceRules?.length) errors.required("spec.matchConstraints.resourceRules");
     if (isMutating) checkMutable(matchConstraints, errors, "spec.matchConstraints");
   }
-  const isKept = old && deepEqual(old.paramKind, paramKind) && deepEqual(old.matchConditions, spec.matchConditions);
-  if (!isKept) checkConditions(matchConditions, errors, "spec.matchConditions", paramKind !== undefined);
+  const conditionsUnchanged = old && deepEqual(old.paramKind, paramKind) && deepEqual(old.matchConditions, spec.matchConditions);
+  if (!conditionsUnchanged) checkConditions(matchConditions, errors, "spec.matchConditions", paramKind !== undefined);
   const { scope, variables } = composed(spec, { gates: errors.gates });
   for (const [i, { name, expression }] of (spec.variables ?? []).entries()) {
     const at = `spec.variables[${i}]`;
@@ -141,20 +141,20 @@ function checkValidation(validation: Validation, scope: Scope, errors: Errors, a
 function checkParamKind({ apiVersion = "", kind = "" }: ParamKind, errors: Errors, at: string): void {
   const parts = apiVersion.split("/");
   const [version = "", group = ""] = [...parts].reverse();
-  const wrong = (text: string, sentences: readonly string[]) => {
-    if (sentences.length > 0) errors.invalid(`${at}.apiVersion`, text, sentences.join(","));
+  const reportInvalid = (text: string, messages: readonly string[]) => {
+    if (messages.length > 0) errors.invalid(`${at}.apiVersion`, text, messages.join(","));
   };
   if (!apiVersion) errors.required(`${at}.apiVersion`);
   else if (parts.length > 2) errors.invalid(`${at}.apiVersion`, apiVersion, `unexpected GroupVersion string: ${apiVersion}`);
   else {
-    if (group) wrong(group, dns1123Subdomain(group));
+    if (group) reportInvalid(group, dns1123Subdomain(group));
     if (!version) errors.invalid(`${at}.apiVersion`, apiVersion, "version must be specified");
-    else wrong(version, dns1035Label(version));
+    else reportInvalid(version, dns1035Label(version));
   }
-  const sentences = dns1035Label(kind.toLowerCase());
+  const messages = dns1035Label(kind.toLowerCase());
   if (!kind) errors.required(`${at}.kind`);
-  else if (sentences.length > 0)
-    errors.invalid(`${at}.kind`, kind, `may have mixed case, but should otherwise match: ${sentences.join(",")}`);
+  else if (messages.length > 0)
+    errors.invalid(`${at}.kind`, kind, `may have mixed case, but should otherwise match: ${messages.join(",")}`);
 }
 
 function checkMatch(match: MatchResources, errors: Errors, at: string): void {
@@ -174,7 +174,7 @@ function checkMatch(match: MatchResources, errors: Errors, at: string): void {
 }
 
 /** Validates the fields that both binding kinds share. */
-function checkBound({ policyName = "", paramRef, matchResources }: MutatingAdmissionPolicyBinding["spec"]): Errors {
+function checkBindingSpec({ policyName = "", paramRef, matchResources }: MutatingAdmissionPolicyBinding["spec"]): Errors {
   const errors = new Errors();
   if (!policyName) errors.required("spec.policyName");
   else errors.names("spec.policyName", policyName, dns1123Subdomain(policyName));
@@ -184,13 +184,13 @@ function checkBound({ policyName = "", paramRef, matchResources }: MutatingAdmis
 }
 
 export function checkMutatingBinding({ spec }: MutatingAdmissionPolicyBinding): readonly FieldError[] {
-  const errors = checkBound(spec);
+  const errors = checkBindingSpec(spec);
   checkMutable(spec.matchResources ?? {}, errors, "spec.matchResources");
   return errors.list;
 }
 
 export function checkBinding({ spec }: ValidatingAdmissionPolicyBinding): readonly FieldError[] {
-  const errors = checkBound(spec);
+  const errors = checkBindingSpec(spec);
   const { validationActions: actions = [] } = spec;
   const at = "spec.validationActions";
   for (const [i, action] of actions.entries()) {

@@ -33,8 +33,8 @@ function refusal({ kind, object }: AdmissionRequest, message: string, reason = "
 /** Throws the first denial after evaluating all policies, since later ones may add warnings. */
 export async function evaluate(request: AdmissionRequest, sets: readonly PolicySet[], source: AdmissionSource): Promise<void> {
   const denied: StatusError[] = [];
-  for (const [policy, own] of withBindings<ValidatingAdmissionPolicyBinding>(sets))
-    denied.push(...(await denialsOf(policy, own, request, source)));
+  for (const [policy, bindings] of withBindings<ValidatingAdmissionPolicyBinding>(sets))
+    denied.push(...(await denialsOf(policy, bindings, request, source)));
   if (denied[0]) throw denied[0];
 }
 
@@ -58,23 +58,23 @@ async function denialsOf(
   const annotations = new Map<string, Set<string>>();
   for (const { binding, param } of found.uses) {
     const { validationActions: actions = [] } = binding.spec;
-    const bound = binding.metadata.name;
+    const bindingName = binding.metadata.name;
     const variables = variablesOf(admissionRequest, request.context.user, decisions.allowed, { params: param, namespace });
     const started = performance.now();
     const result = await decisions.evaluate(() => evaluatePolicy(policy, variables));
     for (const { message, reason, index, errorType } of result.failures) {
       const isIgnored = errorType && policy.spec.failurePolicy === "Ignore";
-      const labels = { error_type: errorType ?? "no_error", policy: name, policy_binding: bound! };
+      const labels = { error_type: errorType ?? "no_error", policy: name, policy_binding: bindingName! };
       for (const action of isIgnored ? ["allow"] : actions)
         source.metrics.policyCheck(started, { enforcement_action: action.toLowerCase(), ...labels });
       if (isIgnored) continue;
       if (actions.includes("Deny")) deny(message, binding, reason);
       if (actions.includes("Audit")) {
-        const failure = { message, policy: name, binding: bound, expressionIndex: index, validationActions: actions };
+        const failure = { message, policy: name, binding: bindingName, expressionIndex: index, validationActions: actions };
         request.context.audit?.annotate("validation.policy.admission.k8s.io/validation_failure", JSON.stringify([failure]));
       }
       if (actions.includes("Warn"))
-        request.context.warn?.(`Validation failed for ValidatingAdmissionPolicy '${name}' with binding '${bound}': ${message}`);
+        request.context.warn?.(`Validation failed for ValidatingAdmissionPolicy '${name}' with binding '${bindingName}': ${message}`);
     }
     for (const [key, value] of result.annotations) annotations.set(key, (annotations.get(key) ?? new Set()).add(value));
     for (const message of result.annotationErrors) deny(message, binding);

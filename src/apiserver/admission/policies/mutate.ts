@@ -49,8 +49,8 @@ export async function mutate(request: AdmissionRequest, sets: readonly PolicySet
   const failures: Failure[] = [];
   // Policies are matched against the object before any mutation.
   const invocations: Invocation[] = [];
-  for (const [policy, own] of withBindings<MutatingAdmissionPolicyBinding>(sets)) {
-    const found = await matchPolicy(policy, own, request, source, (why, binding) => failures.push(failure(policy, binding, why)));
+  for (const [policy, bindings] of withBindings<MutatingAdmissionPolicyBinding>(sets)) {
+    const found = await matchPolicy(policy, bindings, request, source, (why, binding) => failures.push(failure(policy, binding, why)));
     for (const use of found?.uses ?? []) invocations.push({ ...use, policy, as: found!.as });
   }
   let needsReinvocation = false;
@@ -78,26 +78,26 @@ async function invoke({ policy, as, param }: Invocation, request: AdmissionReque
     const review = await buildAdmissionRequest(request, as, true);
     return { object: review.object, variables: variablesOf(review, request.context.user, decisions.allowed, { params: param, namespace }) };
   };
-  let seen = await buildVariables();
-  const met = await decisions.evaluate(() => evaluateMatchConditions(policy.conditions, seen.variables, policy.spec.failurePolicy));
+  let inputs = await buildVariables();
+  const met = await decisions.evaluate(() => evaluateMatchConditions(policy.conditions, inputs.variables, policy.spec.failurePolicy));
   const outcome = {
     isMet: met === true && shouldMutate,
     isApplied: false,
     changed: false,
     errors: typeof met === "object" ? [met.error] : [],
   };
-  for (const { type, patch } of outcome.isMet && seen.object ? policy.mutations : []) {
+  for (const { type, patch } of outcome.isMet && inputs.object ? policy.mutations : []) {
     try {
       const result = await decisions.evaluate(() => {
         const budget = new Budget(POLICY_BUDGET);
-        return budget.evaluate(patch, withComposed(policy, seen.variables, budget));
+        return budget.evaluate(patch, withComposed(policy, inputs.variables, budget));
       });
       if ("error" in result) throw new MutationError(result.error);
-      const next = (type === "JSONPatch" ? patched : applied)(matchedKind(request, as), seen.object!, result.value);
+      const next = (type === "JSONPatch" ? patched : applied)(matchedKind(request, as), inputs.object!, result.value);
       outcome.isApplied = true;
-      if (!(await replaceObject(request, as, seen.object, next))) continue;
+      if (!(await replaceObject(request, as, inputs.object, next))) continue;
       outcome.changed = true;
-      seen = await buildVariables();
+      inputs = await buildVariables();
     } catch (error) {
       if (!(error instanceof MutationError || error instanceof OutOfBudget)) throw error;
       outcome.errors.push(error.message);

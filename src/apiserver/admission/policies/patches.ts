@@ -18,23 +18,29 @@ export class MutationError extends Error {
 /** @param typeName the required CEL type name, such as "Object.spec"; undefined allows any */
 function toJson(value: Value, typeName?: string): unknown {
   if (typeof value === "bigint" || value instanceof Uint) {
-    const whole = value instanceof Uint ? value.value : value;
-    if (!Number.isSafeInteger(Number(whole))) throw new MutationError(`the number ${whole} is too large`);
-    return Number(whole);
+    const integer = value instanceof Uint ? value.value : value;
+    if (!Number.isSafeInteger(Number(integer))) throw new MutationError(`the number ${integer} is too large`);
+    return Number(integer);
   }
   if (typeof value !== "object" || value === null) return value;
   if (value instanceof Uint8Array) return Buffer.from(value).toString("base64");
   if (value instanceof List) return value.items.map((item) => toJson(item, typeName));
   if (!isMap(value)) throw new MutationError(`a value of the type ${runtimeType(value).name} could not marshal to JSON`);
-  const own = value instanceof Entries ? value.typeName : undefined;
-  if (own !== undefined && typeName !== undefined && own !== typeName)
+  const actualType = value instanceof Entries ? value.typeName : undefined;
+  if (actualType !== undefined && typeName !== undefined && actualType !== typeName)
     throw new MutationError(
-      `type mismatch: unexpected type name "${own}", expected "${typeName}", which matches field name path from root Object type`,
+      `type mismatch: unexpected type name "${actualType}", expected "${typeName}", which matches field name path from root Object type`,
     );
   return Object.fromEntries(
     value.keys().map((key) => {
       if (typeof key !== "string") throw new MutationError(`a map's key is of the type ${runtimeType(key).name}, not string`);
-      return [key, toJson(value.get(key) ?? null, own === undefined ? typeName : own === "JSONPatch" ? undefined : `${own}.${key}`)];
+      return [
+        key,
+        toJson(
+          value.get(key) ?? null,
+          actualType === undefined ? typeName : actualType === "JSONPatch" ? undefined : `${actualType}.${key}`,
+        ),
+      ];
     }),
   );
 }
@@ -48,14 +54,14 @@ function atomicsIn(type: MergeType | undefined, value: unknown, path: string): s
   if (type?.kind !== "list" || !Array.isArray(value)) return [];
   return value.flatMap((item, i) => {
     if (keyOf(type, item) === undefined)
-      throw untyped(
+      throw conversionError(
         `${path}: element ${i}: associative list with keys has an element that omits key field "${type.keys[0]}" (and doesn't have default value)`,
       );
     return atomicsIn(type.element, item, `${path}[${i}]`);
   });
 }
 
-const untyped = (why: string) => new MutationError(`error applying patch: failed to convert patch object to typed object: ${why}`);
+const conversionError = (why: string) => new MutationError(`error applying patch: failed to convert patch object to typed object: ${why}`);
 
 /** Lists the fields of a value that the kind's schema lacks. Throws a DecodeError for a field of the wrong type. */
 const unknownIn = ({ schema }: Kind, value: unknown) => decodeJson(schema, value).unknown;
@@ -65,9 +71,9 @@ export function applied(kind: Kind, object: object, value: Value): unknown {
   const config = toJson(value, "Object");
   try {
     const [unknown] = unknownIn(kind, config);
-    if (unknown) throw untyped(`.${/"(.*)"/.exec(unknown)?.[1]}: field not declared in schema`);
+    if (unknown) throw conversionError(`.${/"(.*)"/.exec(unknown)?.[1]}: field not declared in schema`);
   } catch (error) {
-    throw error instanceof DecodeError ? untyped(error.message) : error;
+    throw error instanceof DecodeError ? conversionError(error.message) : error;
   }
   const type = mergeTypeOf(kind.schema);
   const atomics = atomicsIn(type, config, "");

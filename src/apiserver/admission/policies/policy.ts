@@ -27,13 +27,13 @@ export interface Policy {
   readonly mutations: readonly { readonly type: Mutation["patchType"]; readonly patch: Expression }[];
 }
 
-const known = new WeakMap<PolicyObject, Policy>();
+const compiledPolicies = new WeakMap<PolicyObject, Policy>();
 
 export function policyOf(policy: PolicyObject): Policy {
-  let found = known.get(policy);
+  let found = compiledPolicies.get(policy);
   if (!found) {
     found = compiled(policy);
-    known.set(policy, found);
+    compiledPolicies.set(policy, found);
   }
   return found;
 }
@@ -41,7 +41,7 @@ export function policyOf(policy: PolicyObject): Policy {
 /** Compiles variables in their order: each sees those before it. */
 export function composed(
   spec: PolicySpec,
-  known: Pick<Scope, "object" | "params" | "gates"> = {},
+  baseScope: Pick<Scope, "object" | "params" | "gates"> = {},
 ): {
   scope: Scope;
   variables: readonly Expression[];
@@ -50,11 +50,11 @@ export function composed(
   const variables: Expression[] = [];
   const hasParams = spec.paramKind !== undefined;
   for (const { name, expression } of spec.variables ?? []) {
-    const variable = compile(expression, "", { hasParams, composed: new Map(fields), ...known });
+    const variable = compile(expression, "", { hasParams, composed: new Map(fields), ...baseScope });
     variables.push(variable);
     if (expression.trim()) fields.set(name, "error" in variable.compiled ? dynType : variable.compiled.type);
   }
-  return { scope: { hasParams, ...known, ...(fields.size > 0 && { composed: fields }) }, variables };
+  return { scope: { hasParams, ...baseScope, ...(fields.size > 0 && { composed: fields }) }, variables };
 }
 
 function compiled(policy: PolicyObject): Policy {

@@ -20,11 +20,11 @@ export class PolicyStatus {
   /** The cache must be loaded. */
   start(): void {
     const { watchCache, storage } = this.#policies;
-    const all = () => {
+    const enqueueAll = () => {
       for (const { key } of watchCache.all()) this.#queue.add(key);
     };
-    this.#undo = [watchCache.listen(({ entry }) => this.#queue.add(entry.key)), storage.onReset(all)];
-    all();
+    this.#undo = [watchCache.listen(({ entry }) => this.#queue.add(entry.key)), storage.onReset(enqueueAll)];
+    enqueueAll();
     this.#queue.start();
   }
 

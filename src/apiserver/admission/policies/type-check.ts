@@ -20,21 +20,21 @@ const withoutWildcards = (list: readonly string[] = []) => (list.some((name) => 
 export function expressionWarnings({ spec }: ValidatingAdmissionPolicy, resources: Resources): ExpressionWarning[] {
   const { apiVersion: version, kind: name } = spec.paramKind ?? {};
   const params = name && [...resources.all()].find(({ info }) => info.kind === name && apiVersion(info) === version)?.info;
-  const known = params ? { params: typeOf(params, resources) } : {};
+  const paramScope = params ? { params: typeOf(params, resources) } : {};
   const scopes = kindsOf(spec, resources).map((kind) => ({
     kind,
-    scope: composed(spec, { ...known, object: typeOf(kind, resources) }).scope,
+    scope: composed(spec, { ...paramScope, object: typeOf(kind, resources) }).scope,
   }));
   return (spec.validations ?? []).flatMap((validation, i) =>
     (["expression", "messageExpression"] as const).flatMap((field) => {
       const source = validation[field];
       if (!source) return [];
-      const wrong = scopes.flatMap(({ kind, scope }) => {
+      const errors = scopes.flatMap(({ kind, scope }) => {
         const { compiled } = compile(source, "", scope);
         if (!("error" in compiled)) return [];
         return [`${apiVersion(kind)}, Kind=${kind.kind}: ${compiled.error.replace(/^compilation failed: /, "")}\n`];
       });
-      return wrong.length ? [{ fieldRef: `spec.validations[${i}].${field}`, warning: wrong.join("\n") }] : [];
+      return errors.length ? [{ fieldRef: `spec.validations[${i}].${field}`, warning: errors.join("\n") }] : [];
     }),
   );
 }
@@ -56,6 +56,6 @@ function kindsOf({ matchConstraints }: ValidatingAdmissionPolicy["spec"], resour
 function typeOf(kind: Kind, resources: Resources) {
   const definitions = resources.mustFind("apiextensions.k8s.io", "v1", "customresourcedefinitions").watchCache;
   const definition = definitions.get(`${kind.plural}.${kind.group}`)?.object as apiextensions.CustomResourceDefinition | undefined;
-  const own = definition?.spec.versions.find((v) => v.name === kind.version)?.schema?.openAPIV3Schema as Schema | undefined;
-  return typeOfKind(kind.schema, messageSchema("k8s.io.apimachinery.pkg.apis.meta.v1.ObjectMeta"), own);
+  const crdSchema = definition?.spec.versions.find((v) => v.name === kind.version)?.schema?.openAPIV3Schema as Schema | undefined;
+  return typeOfKind(kind.schema, messageSchema("k8s.io.apimachinery.pkg.apis.meta.v1.ObjectMeta"), crdSchema);
 }

@@ -23,7 +23,7 @@ export class QuotaExceeded extends Error {
 const formatUsage = (names: readonly string[], value: (name: string) => string): string =>
   names.map((name) => `${name}=${value(name)}`).join(",");
 
-/** The usage including the write, or undefined if the quota does not apply. Throws Exceeded. */
+/** The usage including the write, or undefined if the quota does not apply. Throws QuotaExceeded. */
 export function charge({ metadata, spec, status }: core.ResourceQuota, write: QuotaRequest): Record<string, string> | undefined {
   const { evaluator, object, old, subresource, now } = write;
   const { hard = {}, used = {} } = status ?? {};

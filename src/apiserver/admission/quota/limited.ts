@@ -31,6 +31,6 @@ export function uncovered(
   if (missing.length) return `insufficient quota to consume: ${missing.join(",")}`;
   const scopes = limited.flatMap(({ matchScopes = [] }) => matchScopes).filter((scope) => evaluator.matchesScope?.(scope, object));
   const covered = quotas.flatMap(scopesOf);
-  const open = scopes.filter((scope) => !covered.some((c) => deepEqual(c, scope)));
-  return open.length ? `insufficient quota to match these scopes: [${open.map(formatScope).join(" ")}]` : undefined;
+  const uncoveredScopes = scopes.filter((scope) => !covered.some((c) => deepEqual(c, scope)));
+  return uncoveredScopes.length ? `insufficient quota to match these scopes: [${uncoveredScopes.map(formatScope).join(" ")}]` : undefined;
 }

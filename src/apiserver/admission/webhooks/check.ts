@@ -82,9 +82,9 @@ function checkWebhook(webhook: Webhook, options: ValidationOptions, errors: Erro
 }
 
 function checkName(name: string, errors: Errors, at: string): void {
-  const wrong = name ? dns1123Subdomain(name) : [];
+  const messages = name ? dns1123Subdomain(name) : [];
   if (!name) errors.required(at);
-  else if (wrong.length > 0) errors.invalid(at, name, wrong.join(","));
+  else if (messages.length > 0) errors.invalid(at, name, messages.join(","));
   else if (name.split(".").length < 3) errors.invalid(at, name, "should be a domain with at least three segments separated by dots");
 }
 

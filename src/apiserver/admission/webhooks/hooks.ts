@@ -17,12 +17,12 @@ export interface Hook {
   readonly conditions: readonly Expression[];
 }
 
-const known = new WeakMap<KubeObject, readonly Hook[]>();
+const hookCache = new WeakMap<KubeObject, readonly Hook[]>();
 
-export const hooksOf = (configurations: readonly KubeObject[]): Hook[] => configurations.flatMap(compiled);
+export const hooksOf = (configurations: readonly KubeObject[]): Hook[] => configurations.flatMap(compileHooks);
 
-function compiled(configuration: KubeObject): readonly Hook[] {
-  let hooks = known.get(configuration);
+function compileHooks(configuration: KubeObject): readonly Hook[] {
+  let hooks = hookCache.get(configuration);
   if (!hooks) {
     hooks = ((configuration as MutatingWebhookConfiguration).webhooks ?? []).map((webhook) => ({
       configuration: configuration.metadata.name ?? "",
@@ -30,7 +30,7 @@ function compiled(configuration: KubeObject): readonly Hook[] {
       criteria: criteriaOf(webhook, webhook.rules ?? []),
       conditions: (webhook.matchConditions ?? []).map(({ expression }) => compile(expression, "bool")),
     }));
-    known.set(configuration, hooks);
+    hookCache.set(configuration, hooks);
   }
   return hooks;
 }

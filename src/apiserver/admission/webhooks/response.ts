@@ -2,11 +2,11 @@
 import type { AdmissionResponse, AdmissionReview } from "../../../api/gen/admission/v1.ts";
 import { type Status, StatusError } from "../../../api/status.ts";
 
-const known = ["v1", "v1beta1"];
+const supportedVersions = ["v1", "v1beta1"];
 
 /** The first supported version in a webhook's admissionReviewVersions. */
 export function reviewVersion(versions: readonly string[]): string {
-  const found = versions.find((v) => known.includes(v));
+  const found = versions.find((v) => supportedVersions.includes(v));
   if (!found) throw new Error("could not create admission objects: webhook does not accept known AdmissionReview versions (v1, v1beta1)");
   return `admission.k8s.io/${found}`;
 }

@@ -33,8 +33,8 @@ export function bootstrapTokens(secret: (name: string) => KubeObject | undefined
       const why = rejectionReason(found, id, tokenSecret, now());
       if (why) throw new Error(`bootstrap token ${id}: ${why}`);
       const groups = bootstrapField(found, "auth-extra-groups").split(",").filter(Boolean);
-      const wrong = groups.find((group) => !GROUP.test(group));
-      if (wrong !== undefined) throw new Error(`bootstrap token ${id}: bootstrap group ${JSON.stringify(wrong)} is invalid`);
+      const invalidGroup = groups.find((group) => !GROUP.test(group));
+      if (invalidGroup !== undefined) throw new Error(`bootstrap token ${id}: bootstrap group ${JSON.stringify(invalidGroup)} is invalid`);
       return { user: { name: `system:bootstrap:${id}`, groups: [...new Set([DEFAULT_GROUP, ...groups])] } };
     },
   };

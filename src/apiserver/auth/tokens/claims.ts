@@ -49,7 +49,7 @@ function claimValue(json: unknown): Value {
   };
 }
 
-function textsOf(value: Value): string[] {
+function stringsOf(value: Value): string[] {
   const list = value instanceof List ? value.items : [value];
   if (value === null) return [];
   if (!list.every((v) => typeof v === "string")) throw new Error("expression must return a string or a list of strings");
@@ -67,12 +67,12 @@ export function claimReader(config: JwtConfig, at: string, errors: Errors): Clai
     return undefined;
   };
   const { username, groups, uid, extra = [] } = config.claimMappings ?? {};
-  const maps = "claimMappings";
-  const name = compile(username?.expression, `${maps}.username.expression`, "claims");
-  const groupList = compile(groups?.expression, `${maps}.groups.expression`, "claims");
-  const id = compile(uid?.expression, `${maps}.uid.expression`, "claims");
+  const mappingsPath = "claimMappings";
+  const name = compile(username?.expression, `${mappingsPath}.username.expression`, "claims");
+  const groupList = compile(groups?.expression, `${mappingsPath}.groups.expression`, "claims");
+  const id = compile(uid?.expression, `${mappingsPath}.uid.expression`, "claims");
   const extraMappings = extra.flatMap(({ key, valueExpression }, i) => {
-    const compiled = compile(valueExpression, `${maps}.extra[${i}].valueExpression`, "claims");
+    const compiled = compile(valueExpression, `${mappingsPath}.extra[${i}].valueExpression`, "claims");
     return compiled ? [{ key, compiled }] : [];
   });
   const rules = (
@@ -89,28 +89,32 @@ export function claimReader(config: JwtConfig, at: string, errors: Errors): Clai
   return {
     userOf(claims) {
       const value = claimValue(claims);
-      const known: UserInfo = {
+      const baseUser: UserInfo = {
         name: name ? nameFrom(run(name, "claims", value)) : nameOf(claims, username!),
-        groups: groupList ? textsOf(run(groupList, "claims", value)) : groupsOf(claims, groups),
+        groups: groupList ? stringsOf(run(groupList, "claims", value)) : groupsOf(claims, groups),
       };
       const mappedUid = id ? run(id, "claims", value) : uid?.claim ? textClaim(claims, uid.claim) : "";
       if (typeof mappedUid !== "string") throw new Error("uid claim expression must return a string");
       const mappedExtra: Record<string, string[]> = {};
       if (typeof claims.jti === "string" && claims.jti) mappedExtra[CREDENTIAL_ID_KEY] = [`JTI=${claims.jti}`];
       for (const { key, compiled } of extraMappings) {
-        const texts = textsOf(run(compiled, "claims", value));
+        const texts = stringsOf(run(compiled, "claims", value));
         if (texts.length > 0) mappedExtra[key] = texts;
       }
       for (const { claim, requiredValue = "" } of config.claimValidationRules ?? [])
         if (claim && textClaim(claims, claim) !== requiredValue)
           throw new Error(`required claim ${claim} value does not match. Got = ${claims[claim]}, want = ${requiredValue}`);
       enforceRules(claimRules, "claims", value);
-      const whole = { ...known, ...(mappedUid && { uid: mappedUid }), ...(Object.keys(mappedExtra).length > 0 && { extra: mappedExtra }) };
+      const mappedUser = {
+        ...baseUser,
+        ...(mappedUid && { uid: mappedUid }),
+        ...(Object.keys(mappedExtra).length > 0 && { extra: mappedExtra }),
+      };
       if (userRules.length > 0) {
-        const { name: shown, groups: list, uid: userUid = "", extra: userExtra = {} } = whole as UserInfo;
-        enforceRules(userRules, "user", claimValue({ username: shown, uid: userUid, groups: list, extra: userExtra }));
+        const { name: userName, groups: list, uid: userUid = "", extra: userExtra = {} } = mappedUser as UserInfo;
+        enforceRules(userRules, "user", claimValue({ username: userName, uid: userUid, groups: list, extra: userExtra }));
       }
-      return whole;
+      return mappedUser;
     },
   };
 }

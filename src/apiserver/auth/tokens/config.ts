@@ -84,15 +84,15 @@ const kind: ConfigKind = {
 
 /**
  * Parses and validates the file. Throws an Error that lists all problems.
- * @param own this server's service account issuers
+ * @param serviceAccountIssuers this server's service account issuers
  */
-export function parseAuthenticationConfig(text: string, own: readonly string[]): AuthenticationConfig {
+export function parseAuthenticationConfig(text: string, serviceAccountIssuers: readonly string[]): AuthenticationConfig {
   const config = readConfig<AuthenticationConfig>(text, kind);
   const errors = new Errors();
   const seen = new Set<string>();
   for (const [i, authenticator] of (config.jwt ?? []).entries()) {
     const at = `jwt[${i}]`;
-    checkJwt(authenticator, at, own, errors);
+    checkJwt(authenticator, at, serviceAccountIssuers, errors);
     const url = authenticator.issuer?.url;
     if (url && seen.has(url)) errors.duplicate(`${at}.issuer.url`, url);
     seen.add(url);
@@ -105,8 +105,8 @@ export function parseAuthenticationConfig(text: string, own: readonly string[]):
 }
 
 export function refuse(errors: Errors): void {
-  const wrong = errors.list.map(({ field, message }) => `${field}: ${message}`);
-  if (wrong.length > 0) throw new Error(aggregated(wrong));
+  const messages = errors.list.map(({ field, message }) => `${field}: ${message}`);
+  if (messages.length > 0) throw new Error(aggregated(messages));
 }
 
 function checkUrl(text: string, at: string, errors: Errors): void {
@@ -117,11 +117,12 @@ function checkUrl(text: string, at: string, errors: Errors): void {
   if (url?.hash) errors.invalid(at, text, "URL must not contain a fragment");
 }
 
-function checkIssuer(issuer: Issuer | undefined, at: string, own: readonly string[], errors: Errors): void {
+function checkIssuer(issuer: Issuer | undefined, at: string, serviceAccountIssuers: readonly string[], errors: Errors): void {
   const { url, discoveryURL, audiences = [], audienceMatchPolicy: policy = "", certificateAuthority, egressSelectorType } = issuer ?? {};
   if (!url) errors.required(`${at}.url`);
   else {
-    if (own.includes(url)) errors.invalid(`${at}.url`, url, `URL must not overlap with disallowed issuers: [${own.join(" ")}]`);
+    if (serviceAccountIssuers.includes(url))
+      errors.invalid(`${at}.url`, url, `URL must not overlap with disallowed issuers: [${serviceAccountIssuers.join(" ")}]`);
     checkUrl(url, `${at}.url`, errors);
   }
   if (discoveryURL) {
@@ -160,18 +161,18 @@ function checkMapping(m: ClaimOrExpression | undefined, at: string, isRequired: 
 }
 
 /** Whether an expression reads a claim, in one of the two ways to write that. */
-const reads = (expression: string | undefined, claim: string) =>
+const usesClaim = (expression: string | undefined, claim: string) =>
   new RegExp(`\\bclaims\\s*\\.\\s*\\??\\s*${claim}\\b(?!\\s*\\()`).test(expression ?? "");
 
-export function checkJwt(config: JwtConfig, at: string, own: readonly string[], errors: Errors): void {
-  checkIssuer(config.issuer, `${at}.issuer`, own, errors);
+export function checkJwt(config: JwtConfig, at: string, serviceAccountIssuers: readonly string[], errors: Errors): void {
+  checkIssuer(config.issuer, `${at}.issuer`, serviceAccountIssuers, errors);
   const { username, groups, uid, extra = [] } = config.claimMappings ?? {};
-  const maps = `${at}.claimMappings`;
-  checkMapping(username, `${maps}.username`, true, errors);
-  checkMapping(groups, `${maps}.groups`, false, errors);
-  if (uid?.claim && uid.expression) errors.invalid(`${maps}.uid`, "", "claim and expression can't both be set");
+  const mappingsPath = `${at}.claimMappings`;
+  checkMapping(username, `${mappingsPath}.username`, true, errors);
+  checkMapping(groups, `${mappingsPath}.groups`, false, errors);
+  if (uid?.claim && uid.expression) errors.invalid(`${mappingsPath}.uid`, "", "claim and expression can't both be set");
   for (const [i, { key = "", valueExpression }] of extra.entries()) {
-    const where = `${maps}.extra[${i}]`;
+    const where = `${mappingsPath}.extra[${i}]`;
     const domain = key.includes("/") ? key.split("/")[0]! : undefined;
     if (!domain) errors.invalid(`${where}.key`, key, 'must be a domain-prefixed path (such as "acme.io/foo")');
     if (key !== key.toLowerCase()) errors.invalid(`${where}.key`, key, "must be lowercase");
@@ -192,11 +193,11 @@ export function checkJwt(config: JwtConfig, at: string, own: readonly string[], 
   }
   for (const [i, { expression }] of (config.userValidationRules ?? []).entries())
     if (!expression) errors.required(`${at}.userValidationRules[${i}].expression`);
-  const others = [username?.expression, ...extra.map((e) => e.valueExpression), ...rules.map((r) => r.expression)];
+  const expressions = [username?.expression, ...extra.map((e) => e.valueExpression), ...rules.map((r) => r.expression)];
   // An unverified email address would let a user claim any identity.
-  if (reads(username?.expression, "email") && !others.some((e) => reads(e, "email_verified")))
+  if (usesClaim(username?.expression, "email") && !expressions.some((e) => usesClaim(e, "email_verified")))
     errors.invalid(
-      `${maps}.username.expression`,
+      `${mappingsPath}.username.expression`,
       username!.expression,
       "claims.email_verified must be used in claimMappings.username.expression or claimMappings.extra[*].valueExpression or claimValidationRules[*].expression when claims.email is used in claimMappings.username.expression",
     );

@@ -34,10 +34,11 @@ export function timeClaim(claims: Claims, name: "exp" | "nbf" | "iat"): number {
 
 /** Throws unless the token is valid at `now` for one of the audiences. */
 export function checkClaims(claims: Claims, audiences: readonly string[], now: number): void {
-  const given: unknown[] = [claims.aud].flat();
-  if ([claims.sub, claims.nonce, claims.at_hash, ...given].some((value) => typeof (value ?? "") !== "string"))
+  const tokenAudiences: unknown[] = [claims.aud].flat();
+  if ([claims.sub, claims.nonce, claims.at_hash, ...tokenAudiences].some((value) => typeof (value ?? "") !== "string"))
     throw new Error("oidc: the claims sub, nonce, at_hash and aud must be strings");
-  if (!audiences.some((audience) => given.includes(audience))) throw new Error(`oidc: expected audience in ${JSON.stringify(audiences)}`);
+  if (!audiences.some((audience) => tokenAudiences.includes(audience)))
+    throw new Error(`oidc: expected audience in ${JSON.stringify(audiences)}`);
   timeClaim(claims, "iat");
   if (timeClaim(claims, "exp") < now) throw new Error("oidc: token is expired");
   if (timeClaim(claims, "nbf") > now + NOT_BEFORE_LEEWAY) throw new Error("oidc: current time is before the nbf (not before) time");

@@ -24,7 +24,7 @@ export class JwtAuthenticator implements TokenSource {
   readonly #reader: ClaimReader;
   readonly #clock: Clock;
   readonly #latency: Histogram;
-  readonly #known = new Map<string, { identity: TokenIdentity; until: number }>();
+  readonly #cache = new Map<string, { identity: TokenIdentity; until: number }>();
   /** The other issuers that sign distributed claims, by URL. */
   readonly #claimIssuers = new LruCache<IssuerClient>(MAX_CACHED);
 
@@ -42,16 +42,16 @@ export class JwtAuthenticator implements TokenSource {
   async authenticateToken(text: string): Promise<TokenIdentity | undefined> {
     const began = this.#clock.elapsed();
     const key = sha256(text);
-    const known = this.#known.get(key);
-    if (known && known.until > began) return known.identity;
+    const cached = this.#cache.get(key);
+    if (cached && cached.until > began) return cached.identity;
     const token = parseToken(text);
     if (token?.issuer !== this.#config.issuer.url) return undefined;
     let result = "failure";
     try {
       const claims = await this.#withGroups(await this.#verify(token));
       const identity = { user: this.#reader.userOf(claims) };
-      if (this.#known.size >= MAX_CACHED) this.#known.clear();
-      this.#known.set(key, { identity, until: began + Math.min(CACHE_TTL, timeClaim(claims, "exp") - this.#clock.now()) });
+      if (this.#cache.size >= MAX_CACHED) this.#cache.clear();
+      this.#cache.set(key, { identity, until: began + Math.min(CACHE_TTL, timeClaim(claims, "exp") - this.#clock.now()) });
       result = "success";
       return identity;
     } finally {

@@ -63,8 +63,8 @@ export function parseAuthorizationConfig(text: string): readonly AuthorizerConfi
     else if (a.type === "Webhook" && !a.webhook) errors.required(`${at}.webhook`, "required when type=Webhook");
     else if (a.webhook) checkWebhook(a.webhook, at, errors);
   }
-  const wrong = errors.list.map(({ field, message }) => `${field}: ${message}`);
-  if (wrong.length > 0) throw new Error(aggregated(wrong));
+  const messages = errors.list.map(({ field, message }) => `${field}: ${message}`);
+  if (messages.length > 0) throw new Error(aggregated(messages));
   return authorizers;
 }
 

@@ -68,8 +68,8 @@ export class AuthorizationWebhook {
       return this.#failed(error as Error);
     }
     const key = JSON.stringify(spec);
-    const known = this.#cache.get(key);
-    if (known && known.until > now()) return known.decision;
+    const cached = this.#cache.get(key);
+    if (cached && cached.until > now()) return cached.decision;
     const decision = this.#review(spec).then((found) => {
       this.#cache.set(key, found);
       return found.decision;

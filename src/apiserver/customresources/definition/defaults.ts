@@ -19,36 +19,36 @@ function pruned(value: Json, schema: JSONSchemaProps): Json {
 export const isUnpruned = (schema: JSONSchemaProps): boolean =>
   schema.default !== undefined && schema.default !== null && !deepEqual(pruned(schema.default as Json, schema), schema.default);
 
-/** @param unpruned whether defaults may contain fields that are not in the schema */
-export function checkDefaults(schema: JSONSchemaProps, errors: Errors, at: string, unpruned: boolean): void {
-  check(schema, errors, at, unpruned, false, true);
+/** @param allowsUnpruned whether defaults may contain fields that are not in the schema */
+export function checkDefaults(schema: JSONSchemaProps, errors: Errors, at: string, allowsUnpruned: boolean): void {
+  check(schema, errors, at, allowsUnpruned, false, true);
 }
 
-function check(schema: JSONSchemaProps, errors: Errors, at: string, unpruned: boolean, inMeta: boolean, isRoot: boolean): void {
+function check(schema: JSONSchemaProps, errors: Errors, at: string, allowsUnpruned: boolean, inMeta: boolean, isRoot: boolean): void {
   const isResource = isRoot || schema["x-kubernetes-embedded-resource"] === true;
   if (schema.default !== undefined && schema.default !== null) {
-    if (!inMeta && !unpruned && isUnpruned(schema)) errors.invalid(`${at}.default`, schema.default, "must not have unknown fields");
+    if (!inMeta && !allowsUnpruned && isUnpruned(schema)) errors.invalid(`${at}.default`, schema.default, "must not have unknown fields");
     checkValue(schema.default as Json, schema, errors, `${at}.default`, isResource);
   }
   const items = itemsOf(schema);
-  if (items) check(items, errors, `${at}.items`, unpruned, inMeta && !isResource, false);
+  if (items) check(items, errors, `${at}.items`, allowsUnpruned, inMeta && !isResource, false);
   for (const [name, property] of Object.entries(schema.properties ?? {})) {
     const meta = isResource ? metaFields.has(name) : inMeta;
-    check(property, errors, `${at}.properties[${name}]`, unpruned, meta, false);
+    check(property, errors, `${at}.properties[${name}]`, allowsUnpruned, meta, false);
   }
 }
 
 /** Reports only the first class of errors, since the others follow from it. */
 function checkValue(value: Json, schema: JSONSchemaProps, errors: Errors, at: string, isResource: boolean): void {
-  const own = new Errors(errors.gates);
-  checkEmbedded(value, { ...schema, "x-kubernetes-embedded-resource": isResource }, own, "");
-  if (own.list.length === 0) checkSchema(value, schema, own);
-  if (own.list.length === 0) {
+  const valueErrors = new Errors(errors.gates);
+  checkEmbedded(value, { ...schema, "x-kubernetes-embedded-resource": isResource }, valueErrors, "");
+  if (valueErrors.list.length === 0) checkSchema(value, schema, valueErrors);
+  if (valueErrors.list.length === 0) {
     const rules = compileRules(schema, isResource);
     const asUpdate = checkRules(value, rules, value).errors;
-    own.list.push(...(asUpdate.length > 0 ? asUpdate : checkRules(value, rules).errors));
+    valueErrors.list.push(...(asUpdate.length > 0 ? asUpdate : checkRules(value, rules).errors));
   }
-  for (const { reason, field, message } of own.list) {
+  for (const { reason, field, message } of valueErrors.list) {
     const path = field.replace(/^\./, "");
     errors.list.push({ reason, field: path === "" || path === "<nil>" ? at : `${at}${path.startsWith("[") ? "" : "."}${path}`, message });
   }

@@ -62,7 +62,7 @@ export class Scope {
   readonly #schema: JSONSchemaProps;
   readonly #parent: Scope | undefined;
   /** Derives this node's type from its parent's. */
-  readonly #from: ((parent: types.Type) => types.Type | undefined) | undefined;
+  readonly #typeFromParent: ((parent: types.Type) => types.Type | undefined) | undefined;
   readonly #total: TotalCost;
   readonly #gates: FeatureGates;
   /** The node's maximum cardinality, or undefined if it is unbounded. */
@@ -77,14 +77,14 @@ export class Scope {
     gates: FeatureGates,
     cardinality: number | undefined,
     parent?: Scope,
-    from?: (parent: types.Type) => types.Type | undefined,
+    typeFromParent?: (parent: types.Type) => types.Type | undefined,
   ) {
     this.#schema = schema;
     this.#total = total;
     this.#gates = gates;
     this.#maxCardinality = cardinality;
     this.#parent = parent;
-    this.#from = from;
+    this.#typeFromParent = typeFromParent;
     this.hasRules = (schema["x-kubernetes-validations"]?.length ?? 0) > 0 || (parent?.hasRules ?? false);
   }
 
@@ -93,29 +93,29 @@ export class Scope {
   }
 
   property(schema: JSONSchemaProps, name: string): Scope {
-    return this.#below(schema, (parent) => {
+    return this.#child(schema, (parent) => {
       const escaped = escapeName(name);
       return escaped === undefined ? undefined : parent.fields?.get(escaped);
     });
   }
-  items = (schema: JSONSchemaProps): Scope => this.#below(schema, (parent) => parent.params[0]);
-  values = (schema: JSONSchemaProps): Scope => this.#below(schema, (parent) => parent.params[1]);
+  items = (schema: JSONSchemaProps): Scope => this.#child(schema, (parent) => parent.params[0]);
+  values = (schema: JSONSchemaProps): Scope => this.#child(schema, (parent) => parent.params[1]);
 
-  #below(schema: JSONSchemaProps, from: (parent: types.Type) => types.Type | undefined): Scope {
+  #child(schema: JSONSchemaProps, typeFromParent: (parent: types.Type) => types.Type | undefined): Scope {
     const max = maxElements(this.#schema);
     const cardinality =
       this.#maxCardinality === undefined || max === undefined ? undefined : Math.min(this.#maxCardinality * max, MAX_COST);
-    return new Scope(schema, this.#total, this.#gates, cardinality, this, from);
+    return new Scope(schema, this.#total, this.#gates, cardinality, this, typeFromParent);
   }
 
   get type(): types.Type | undefined {
     if (!this.#type) {
-      const outer = this.#parent?.hasRules ? this.#parent.type : undefined;
+      const parentType = this.#parent?.hasRules ? this.#parent.type : undefined;
       const isResource = !this.#parent || this.#schema["x-kubernetes-embedded-resource"] === true;
       const schema = this.#schema as Schema;
-      const own = () =>
+      const typeFromSchema = () =>
         isResource && this.#gates.has("CELBoundedNames") ? typeOfSchema(withBoundedNames(schema), false) : typeOfSchema(schema, isResource);
-      this.#type = { found: (outer && this.#from!(outer)) ?? own() };
+      this.#type = { found: (parentType && this.#typeFromParent!(parentType)) ?? typeFromSchema() };
     }
     return this.#type.found;
   }

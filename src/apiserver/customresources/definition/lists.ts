@@ -46,20 +46,20 @@ export function checkListTypes(schema: JSONSchemaProps, errors: Errors, at: stri
   const mapType = schema["x-kubernetes-map-type"];
   const listType = schema["x-kubernetes-list-type"];
   const keys = schema["x-kubernetes-list-map-keys"] ?? [];
-  const needs = (wanted: string, why: string) => {
+  const requireType = (wanted: string, why: string) => {
     if (type === "") errors.required(`${at}.type`, why);
     else if (type !== wanted) errors.invalid(`${at}.type`, type, why);
   };
   if (mapType !== undefined) {
-    needs("object", "must be object if x-kubernetes-map-type is specified");
+    requireType("object", "must be object if x-kubernetes-map-type is specified");
     if (mapType !== "atomic" && mapType !== "granular") errors.notSupported(`${at}.x-kubernetes-map-type`, mapType, ["atomic", "granular"]);
   }
   if (listType !== undefined) {
-    needs("array", "must be array if x-kubernetes-list-type is specified");
-    const loose = type === "array" && !lenient.looseSets && listType === "set" ? notAtomic(itemsOf(schema)) : undefined;
-    if (loose)
+    requireType("array", "must be array if x-kubernetes-list-type is specified");
+    const nonAtomicExtension = type === "array" && !lenient.looseSets && listType === "set" ? notAtomic(itemsOf(schema)) : undefined;
+    if (nonAtomicExtension)
       errors.invalid(
-        `${at}.items.${loose}`,
+        `${at}.items.${nonAtomicExtension}`,
         itemsOf(schema)!["x-kubernetes-list-type"],
         "must be atomic as item of a list with x-kubernetes-list-type=set",
       );

@@ -15,7 +15,7 @@ export function acceptNames({ spec, status }: CustomResourceDefinition, others: 
   const taken = others.flatMap(({ status: s }) => s?.acceptedNames ?? []);
   const resources = new Set(taken.flatMap(({ plural, singular = "", shortNames = [] }) => [plural, singular, ...shortNames]));
   const kinds = new Set(taken.flatMap(({ kind, listKind = "" }) => [kind, listKind]));
-  const wanted = spec.names;
+  const requested = spec.names;
   const previous: Names = status?.acceptedNames ?? { plural: "", kind: "" };
   const accepted: Names = { ...previous };
   let conflict: NamesVerdict["conflict"];
@@ -24,22 +24,22 @@ export function acceptNames({ spec, status }: CustomResourceDefinition, others: 
     conflict = { reason: `${what}Conflict`, message: messages.length > 1 ? `[${messages.join(", ")}]` : messages[0]! };
   };
   const requestName = (field: "plural" | "singular" | "kind" | "listKind", used: ReadonlySet<string>) => {
-    const name = wanted[field] ?? "";
+    const name = requested[field] ?? "";
     if (name !== (previous[field] ?? "") && used.has(name)) refuse(`${field[0]!.toUpperCase()}${field.slice(1)}`, [name]);
     else accepted[field] = name;
   };
   requestName("plural", resources);
   requestName("singular", resources);
-  if (!deepEqual(wanted.shortNames ?? [], previous.shortNames ?? [])) {
-    const lost = (wanted.shortNames ?? []).filter((name) => !previous.shortNames?.includes(name) && resources.has(name));
-    if (lost.length > 0) refuse("ShortNames", lost);
-    else if (wanted.shortNames?.length) accepted.shortNames = wanted.shortNames;
+  if (!deepEqual(requested.shortNames ?? [], previous.shortNames ?? [])) {
+    const conflicting = (requested.shortNames ?? []).filter((name) => !previous.shortNames?.includes(name) && resources.has(name));
+    if (conflicting.length > 0) refuse("ShortNames", conflicting);
+    else if (requested.shortNames?.length) accepted.shortNames = requested.shortNames;
     else delete accepted.shortNames;
   }
   requestName("kind", kinds);
   requestName("listKind", kinds);
   const { plural, singular, shortNames, kind, listKind } = accepted;
-  const { categories } = wanted;
+  const { categories } = requested;
   return {
     accepted: { plural, singular, ...(shortNames ? { shortNames } : {}), kind, listKind, ...(categories?.length ? { categories } : {}) },
     ...(conflict ? { conflict } : {}),

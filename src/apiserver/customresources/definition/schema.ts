@@ -33,13 +33,13 @@ const unsupported = {
 const isEmpty = (value: unknown) =>
   value === undefined || value === "" || (typeof value === "object" && value !== null && Object.keys(value).length === 0);
 
-const withoutStructure = ["id", "$schema", "$ref", "patternProperties", "dependencies", "definitions"] as const;
+const unconvertibleFields = ["id", "$schema", "$ref", "patternProperties", "dependencies", "definitions"] as const;
 
 /** Why upstream cannot convert a schema to its structural form, if it cannot. */
 export function unconvertible(schema: JSONSchemaProps): string | undefined {
   let why: string | undefined;
   someSchema(schema, (s) => {
-    const field = withoutStructure.find((name) => s[name] !== undefined && !isEmpty(s[name]));
+    const field = unconvertibleFields.find((name) => s[name] !== undefined && !isEmpty(s[name]));
     if (field) why = `OpenAPIV3Schema '${field === "$schema" ? "schema" : field}' is not supported`;
     else if (s.additionalItems !== undefined) why = "OpenAPIV3Schema 'additionalItems' is not supported";
     else if (Array.isArray(s.items) && s.items.length > 0) why = "OpenAPIV3Schema 'items' must be a schema, but is an array";
@@ -78,7 +78,7 @@ const allowedAtRoot: ReadonlySet<string> = new Set(
       name[0]!.toLowerCase() + name.slice(1),
   ),
 );
-const beforeType: ReadonlySet<string> = new Set(["id", "$schema", "$ref"]);
+const fieldsCheckedBeforeType: ReadonlySet<string> = new Set(["id", "$schema", "$ref"]);
 /** Fields that are pointers in Go, so that "" and false count as set. */
 const SET_WHEN_EMPTY = /^(additional\w+|default|\$ref|x-kubernetes-(list|map)-type)$/;
 
@@ -88,7 +88,7 @@ function checkRoot(schema: JSONSchemaProps, errors: Errors, at: string): void {
   );
   const disallowed = setFields.map(([name]) => name).filter((name) => !allowedAtRoot.has(name));
   const { type = "" } = schema;
-  if (type !== "" && type !== "object" && !disallowed.some((name) => beforeType.has(name)))
+  if (type !== "" && type !== "object" && !disallowed.some((name) => fieldsCheckedBeforeType.has(name)))
     errors.invalid(
       `${at}.type`,
       type,
@@ -113,23 +113,23 @@ export function checkValidation(
   const schema = validation?.openAPIV3Schema;
   if (!schema) return;
   const path = `${at}.openAPIV3Schema`;
-  const own = new Errors(errors.gates);
-  if (hasStatus) checkRoot(schema, own, path);
-  if (schema.nullable) own.forbidden(`${path}.nullable`, "nullable cannot be true at the root");
+  const schemaErrors = new Errors(errors.gates);
+  if (hasStatus) checkRoot(schema, schemaErrors, path);
+  if (schema.nullable) schemaErrors.forbidden(`${path}.nullable`, "nullable cannot be true at the root");
   const reason = structural ? unconvertible(schema) : undefined;
   let scope: Scope | undefined;
   if (structural && !reason) {
-    const before = own.list.length;
-    checkStructural(schema, own, path);
-    if (own.list.length === before) checkDefaults(schema, own, path, lenient.unprunedDefaults);
+    const before = schemaErrors.list.length;
+    checkStructural(schema, schemaErrors, path);
+    if (schemaErrors.list.length === before) checkDefaults(schema, schemaErrors, path, lenient.unprunedDefaults);
     // CEL types exist only for structural schemas.
-    if (own.list.length === before) scope = Scope.root(schema, errors.gates);
+    if (schemaErrors.list.length === before) scope = Scope.root(schema, errors.gates);
   }
   const found = new Checker(lenient).check(schema, path, { isRoot: true, inMeta: false, scope });
-  own.list.push(...found.schema.list, ...found.rules.list);
-  if (own.list.length === 0 && reason) own.invalid(path, "", reason);
-  scope?.reportTotalCost(own, path);
-  errors.list.push(...own.list);
+  schemaErrors.list.push(...found.schema.list, ...found.rules.list);
+  if (schemaErrors.list.length === 0 && reason) schemaErrors.invalid(path, "", reason);
+  scope?.reportTotalCost(schemaErrors, path);
+  errors.list.push(...schemaErrors.list);
 }
 
 interface NodeContext {
@@ -158,23 +158,23 @@ class Checker {
     const found: Findings = { schema: new Errors(), rules: new Errors() };
     const errors = found.schema;
     this.#fields(schema, errors, at, context);
-    const below = (nested: JSONSchemaProps, path: string, within: NodeContext) => {
-      const { schema: s, rules } = this.check(nested, path, { ...within, isRoot: false });
+    const checkChild = (nested: JSONSchemaProps, path: string, childContext: NodeContext) => {
+      const { schema: s, rules } = this.check(nested, path, { ...childContext, isRoot: false });
       errors.list.push(...s.list);
       found.rules.list.push(...rules.list);
     };
-    this.#structure(schema, at, context, below);
+    this.#structure(schema, at, context, checkChild);
     const withoutScope = { ...context, scope: undefined };
-    if (schema.not) below(schema.not, `${at}.not`, withoutScope);
+    if (schema.not) checkChild(schema.not, `${at}.not`, withoutScope);
     for (const name of ["allOf", "oneOf", "anyOf"] as const)
-      for (const [i, nested] of (schema[name] ?? []).entries()) below(nested, `${at}.${name}[${i}]`, withoutScope);
+      for (const [i, nested] of (schema[name] ?? []).entries()) checkChild(nested, `${at}.${name}[${i}]`, withoutScope);
     for (const name of ["definitions", "dependencies"] as const)
       for (const [key, nested] of Object.entries(schema[name] ?? {}))
-        if (!Array.isArray(nested)) below(nested as JSONSchemaProps, `${at}.${name}[${key}]`, withoutScope);
+        if (!Array.isArray(nested)) checkChild(nested as JSONSchemaProps, `${at}.${name}[${key}]`, withoutScope);
     if (schema["x-kubernetes-preserve-unknown-fields"] === false)
       errors.invalid(`${at}.x-kubernetes-preserve-unknown-fields`, false, "must be true or undefined");
     checkListTypes(schema, errors, at, this.#lenient);
-    checkTexts(schema, errors, at);
+    checkRuleFields(schema, errors, at);
     if (errors.list.length === 0) context.scope?.check(found.rules, at, context.uncorrelated, this.#lenient.costs);
     return found;
   }
@@ -206,12 +206,12 @@ class Checker {
     schema: JSONSchemaProps,
     at: string,
     context: NodeContext,
-    below: (schema: JSONSchemaProps, at: string, context: NodeContext) => void,
+    checkChild: (schema: JSONSchemaProps, at: string, context: NodeContext) => void,
   ): void {
     const { additionalProperties, properties = {} } = schema;
     const { scope, isRoot } = context;
     if (typeof additionalProperties === "object")
-      below(additionalProperties, `${at}.additionalProperties`, {
+      checkChild(additionalProperties, `${at}.additionalProperties`, {
         ...context,
         ...(context.inMeta ? { noDefaults: "inside additionalProperties applying to object metadata" } : {}),
         scope: scope?.values(additionalProperties),
@@ -220,41 +220,41 @@ class Checker {
     const { "x-kubernetes-map-type": mapType = "granular" } = schema;
     for (const [name, property] of Object.entries(properties)) {
       const meta = (isRoot || schema["x-kubernetes-embedded-resource"]) && metaFields.has(name);
-      below(property, `${at}.properties[${name}]`, {
+      checkChild(property, `${at}.properties[${name}]`, {
         ...context,
         ...(mapType !== "granular" && mapType !== "atomic" ? asUncorrelated : {}),
         ...(meta ? { inMeta: true, ...(isRoot ? { noDefaults: `in top-level ${name}` } : {}) } : {}),
         scope: scope?.property(property, name),
       });
     }
-    const listed = { ...context, ...(schema["x-kubernetes-list-type"] === "map" ? {} : asUncorrelated) };
+    const itemContext = { ...context, ...(schema["x-kubernetes-list-type"] === "map" ? {} : asUncorrelated) };
     const items = itemsOf(schema);
-    if (items) below(items, `${at}.items`, { ...listed, scope: scope?.items(items) });
+    if (items) checkChild(items, `${at}.items`, { ...itemContext, scope: scope?.items(items) });
     else if (Array.isArray(schema.items))
-      for (const [i, item] of schema.items.entries()) below(item, `${at}.items[${i}]`, { ...listed, scope: undefined });
+      for (const [i, item] of schema.items.entries()) checkChild(item, `${at}.items[${i}]`, { ...itemContext, scope: undefined });
   }
 }
 
 const reasons = ["FieldValueRequired", "FieldValueForbidden", "FieldValueInvalid", "FieldValueDuplicate"];
-const hasLines = (text: string) => /[\n\r]/.test(text);
+const hasLineBreaks = (text: string) => /[\n\r]/.test(text);
 
 /** Validates a rule's fields other than its expressions. */
-function checkTexts(schema: JSONSchemaProps, errors: Errors, path: string): void {
+function checkRuleFields(schema: JSONSchemaProps, errors: Errors, path: string): void {
   for (const [i, given] of (schema["x-kubernetes-validations"] ?? []).entries()) {
     const { rule, message = "", messageExpression = "", reason, fieldPath = "" } = given;
     const at = `${path}.x-kubernetes-validations[${i}]`;
     const trimmedMessage = message.trim();
     if (rule.trim() === "") errors.required(`${at}.rule`, "rule is not specified");
     else if (message !== "" && trimmedMessage === "") errors.invalid(`${at}.message`, message, "must be non-empty if specified");
-    else if (hasLines(trimmedMessage)) errors.invalid(`${at}.message`, message, "must not contain line breaks");
-    else if (hasLines(rule.trim()) && trimmedMessage === "")
+    else if (hasLineBreaks(trimmedMessage)) errors.invalid(`${at}.message`, message, "must not contain line breaks");
+    else if (hasLineBreaks(rule.trim()) && trimmedMessage === "")
       errors.required(`${at}.message`, "message must be specified if rule contains line breaks");
     if (messageExpression !== "" && messageExpression.trim() === "")
       errors.required(`${at}.messageExpression`, "messageExpression must be non-empty if specified");
     if (reason !== undefined && !reasons.includes(reason)) errors.notSupported(`${at}.reason`, reason, reasons);
     if (fieldPath === "") continue;
     if (fieldPath.trim() === "") errors.invalid(`${at}.fieldPath`, fieldPath, "must be non-empty if specified");
-    if (hasLines(fieldPath)) errors.invalid(`${at}.fieldPath`, fieldPath, "must not contain line breaks");
+    if (hasLineBreaks(fieldPath)) errors.invalid(`${at}.fieldPath`, fieldPath, "must not contain line breaks");
     if (unconvertible(schema) === undefined && "error" in findField(fieldPath, schema))
       errors.invalid(`${at}.fieldPath`, fieldPath, "must be a valid path");
   }

@@ -91,12 +91,14 @@ function leniencyFor(definition: CustomResourceDefinition, old: CustomResourceDe
   const schemas = schemasOf(before);
   const some = (predicate: (schema: JSONSchemaProps) => boolean) => schemas.some((schema) => someSchema(schema, predicate));
   const versions = new Map(old.spec.versions.map((v) => [v.name, v]));
-  const same = definition.spec.versions.filter((v) => versions.has(v.name) && deepEqual(v.schema, versions.get(v.name)!.schema));
+  const unchangedVersions = definition.spec.versions.filter(
+    (v) => versions.has(v.name) && deepEqual(v.schema, versions.get(v.name)!.schema),
+  );
   const now = unify(definition.spec);
-  const many = (next: readonly SelectableField[] = [], last: readonly SelectableField[] = []) =>
+  const keepsTooManyFields = (next: readonly SelectableField[] = [], last: readonly SelectableField[] = []) =>
     last.length > MAX_SELECTABLE_FIELDS && deepEqual(next, last);
   const manySelectable = now.versions.filter((v) =>
-    many(v.selectableFields, before.versions.find((b) => b.name === v.name)?.selectableFields),
+    keepsTooManyFields(v.selectableFields, before.versions.find((b) => b.name === v.name)?.selectableFields),
   );
   const { strategy, webhook } = old.spec.conversion ?? {};
   const bundle = webhook?.clientConfig?.caBundle;
@@ -111,24 +113,24 @@ function leniencyFor(definition: CustomResourceDefinition, old: CustomResourceDe
     noSchema: !before.common.schema?.openAPIV3Schema && before.versions.some((v) => !v.schema?.openAPIV3Schema),
     reviewVersions: strategy !== undefined && reviews.length > 0 && !reviews.some((v) => reviewVersions.includes(v)),
     caBundle: !isTrue(old, "Established") || (bundle ? !hasCertificates(bundle) : false),
-    unchanged: new Set(same.map((v) => v.name)),
+    unchanged: new Set(unchangedVersions.map((v) => v.name)),
     manySelectable: new Set([
       ...manySelectable.map((v) => v.name),
-      ...(many(now.common.selectableFields, before.common.selectableFields) ? [""] : []),
+      ...(keepsTooManyFields(now.common.selectableFields, before.common.selectableFields) ? [""] : []),
     ]),
   };
 }
 
 function checkChanges({ spec }: CustomResourceDefinition, old: CustomResourceDefinition, errors: Errors): void {
-  const fixed = (field: string, value: unknown, before: unknown) => {
+  const checkImmutable = (field: string, value: unknown, before: unknown) => {
     if (value !== before) errors.invalid(`spec.${field}`, value, IMMUTABLE);
   };
   if (isTrue(old, "Established")) {
-    fixed("scope", spec.scope, old.spec.scope);
-    fixed("names.kind", spec.names.kind, old.spec.names.kind);
+    checkImmutable("scope", spec.scope, old.spec.scope);
+    checkImmutable("names.kind", spec.names.kind, old.spec.names.kind);
   }
-  fixed("group", spec.group, old.spec.group);
-  fixed("names.plural", spec.names.plural, old.spec.names.plural);
+  checkImmutable("group", spec.group, old.spec.group);
+  checkImmutable("names.plural", spec.names.plural, old.spec.names.plural);
 }
 
 function checkStored(stored: readonly string[], versions: readonly CustomResourceDefinitionVersion[], errors: Errors): void {
@@ -161,7 +163,7 @@ function checkSpec(spec: Unified, errors: Errors, lenient: Leniency): void {
     errors.invalid("spec.preserveUnknownFields", true, "must be false in order to use defaults in the schema");
   const structural = !preservesUnknown || !lenient.notStructural || some(hasDefaultOrExtension);
   /** `name` is undefined for the shared fields, whose schema has another path. */
-  const contents = (version: Unified["common"], name: string | undefined, at: string, hasStatus: boolean) => {
+  const checkVersionFields = (version: Unified["common"], name: string | undefined, at: string, hasStatus: boolean) => {
     const unchanged = { ...lenient, costs: lenient.unchanged.has(name ?? versions[0]?.name ?? "") };
     checkValidation(version.schema, errors, name === undefined ? `${at}validation` : `${at}schema`, hasStatus, structural, unchanged);
     if (version.subresources) checkSubresources(version.subresources, errors, `${at}subresources`);
@@ -175,11 +177,11 @@ function checkSpec(spec: Unified, errors: Errors, lenient: Leniency): void {
     const at = `spec.versions[${i}]`;
     repeated ||= seen.has(version.name);
     seen.add(version.name);
-    const wrong = dns1035Label(version.name);
-    if (wrong.length > 0) errors.invalid(`${at}.name`, version.name, wrong.join(","));
+    const messages = dns1035Label(version.name);
+    if (messages.length > 0) errors.invalid(`${at}.name`, version.name, messages.join(","));
     checkDeprecation(version, errors, `${at}.deprecationWarning`);
     const { status } = (versions.some((v) => v.subresources) ? version.subresources : common.subresources) ?? {};
-    contents(version, version.name, `${at}.`, status !== undefined);
+    checkVersionFields(version, version.name, `${at}.`, status !== undefined);
   }
   if (repeated) errors.invalid("spec.versions", versions, "must contain unique version names");
   if (versions.filter((v) => v.storage).length !== 1)
@@ -188,7 +190,7 @@ function checkSpec(spec: Unified, errors: Errors, lenient: Leniency): void {
   if (first?.name && dns1035Label(first.name).length > 0) errors.invalid("spec.version", first.name, dns1035Label(first.name).join(","));
   for (const field of ["plural", "singular", "kind", "listKind"] as const) if (!names[field]) errors.required(`spec.names.${field}`);
   checkNames(names, errors, "spec.names");
-  contents(
+  checkVersionFields(
     common,
     undefined,
     "spec.",
@@ -230,24 +232,24 @@ function checkDeprecation({ deprecated, deprecationWarning: text }: CustomResour
 
 export function checkNames(names: CustomResourceDefinitionNames, errors: Errors, at: string): void {
   const { plural, singular = "", kind, listKind = "", shortNames = [], categories = [] } = names;
-  const label = (field: string, name: string, mixed = false) => {
-    const wrong = name === "" ? [] : dns1035Label(mixed ? name.toLowerCase() : name);
-    const prefix = mixed ? "may have mixed case, but should otherwise match: " : "";
-    if (wrong.length > 0) errors.invalid(`${at}.${field}`, name, prefix + wrong.join(","));
+  const label = (field: string, name: string, allowsMixedCase = false) => {
+    const messages = name === "" ? [] : dns1035Label(allowsMixedCase ? name.toLowerCase() : name);
+    const prefix = allowsMixedCase ? "may have mixed case, but should otherwise match: " : "";
+    if (messages.length > 0) errors.invalid(`${at}.${field}`, name, prefix + messages.join(","));
   };
   label("plural", plural);
   label("singular", singular);
   label("kind", kind, true);
   label("listKind", listKind, true);
-  const listed = (field: string, list: readonly string[]) => {
+  const checkLabels = (field: string, list: readonly string[]) => {
     for (const [i, name] of list.entries()) {
-      const wrong = dns1035Label(name);
-      if (wrong.length > 0) errors.invalid(`${at}.${field}[${i}]`, name, wrong.join(","));
+      const messages = dns1035Label(name);
+      if (messages.length > 0) errors.invalid(`${at}.${field}[${i}]`, name, messages.join(","));
     }
   };
-  listed("shortNames", shortNames);
+  checkLabels("shortNames", shortNames);
   if (kind !== "" && kind === listKind) errors.invalid(`${at}.listKind`, listKind, "kind and listKind may not be the same");
-  listed("categories", categories);
+  checkLabels("categories", categories);
 }
 
 const COLUMN_TYPES = "boolean,date,integer,number,string";
@@ -272,25 +274,25 @@ function checkPath(path: string | undefined, errors: Errors, at: string): boolea
 function checkSubresources({ scale }: CustomResourceSubresources, errors: Errors, at: string): void {
   if (!scale) return;
   const { specReplicasPath, statusReplicasPath, labelSelectorPath } = scale;
-  const within = (field: string, path: string, places: readonly string[], where: string) => {
-    if (checkPath(path, errors, `${at}.${field}`) && !places.some((place) => path.startsWith(place)))
+  const checkPathUnder = (field: string, path: string, prefixes: readonly string[], where: string) => {
+    if (checkPath(path, errors, `${at}.${field}`) && !prefixes.some((pathPrefix) => path.startsWith(pathPrefix)))
       errors.invalid(`${at}.${field}`, path, `should be a json path under ${where}`);
   };
-  within("scale.specReplicasPath", specReplicasPath, [".spec."], ".spec");
-  within("scale.statusReplicasPath", statusReplicasPath, [".status."], ".status");
-  if (labelSelectorPath) within("scale.labelSelectorPath", labelSelectorPath, [".spec.", ".status."], "either .spec or .status");
+  checkPathUnder("scale.specReplicasPath", specReplicasPath, [".spec."], ".spec");
+  checkPathUnder("scale.statusReplicasPath", statusReplicasPath, [".status."], ".status");
+  if (labelSelectorPath) checkPathUnder("scale.labelSelectorPath", labelSelectorPath, [".spec.", ".status."], "either .spec or .status");
 }
 
 function checkSelectable(
   fields: readonly SelectableField[],
   validation: CustomResourceValidation | undefined,
   errors: Errors,
-  place: string,
+  pathPrefix: string,
   isCommon: boolean,
-  many: boolean,
+  keepsTooManyFields: boolean,
 ): void {
   if (fields.length === 0) return;
-  const at = `${place}selectableFields`;
+  const at = `${pathPrefix}selectableFields`;
   const schema = validation?.openAPIV3Schema;
   if (!schema && (!isCommon || !validation)) {
     const why = isCommon
@@ -299,7 +301,7 @@ function checkSelectable(
     return errors.invalid(at, "", why);
   }
   const problem = schema && unconvertible(schema);
-  if (problem) errors.invalid(`${place}schema.openAPIV3Schema`, "", problem);
+  if (problem) errors.invalid(`${pathPrefix}schema.openAPIV3Schema`, "", problem);
   const seen = new Set<string>();
   for (const [i, { jsonPath }] of fields.entries()) {
     const field = `${at}[${i}].jsonPath`;
@@ -320,7 +322,7 @@ function checkSelectable(
     if (seen.has(found.path)) errors.duplicate(field, jsonPath);
     seen.add(found.path);
   }
-  if (seen.size > MAX_SELECTABLE_FIELDS && !many) errors.tooMany(at, seen.size, MAX_SELECTABLE_FIELDS);
+  if (seen.size > MAX_SELECTABLE_FIELDS && !keepsTooManyFields) errors.tooMany(at, seen.size, MAX_SELECTABLE_FIELDS);
 }
 
 /** The decoder sets a missing required list to null. */
@@ -360,12 +362,12 @@ function checkConversion(
   checkReviews(reviews, errors, `${at}.conversionReviewVersions`, lenient.reviewVersions);
 }
 
-function checkReviews(versions: readonly string[], errors: Errors, at: string, any: boolean): void {
+function checkReviews(versions: readonly string[], errors: Errors, at: string, allowsUnknownVersions: boolean): void {
   if (versions.length === 0) return errors.required(at);
   for (const [i, version] of versions.entries()) {
     if (versions.indexOf(version) < i) errors.invalid(`${at}[${i}]`, version, "duplicate version");
     else for (const why of dns1035Label(version)) errors.invalid(`${at}[${i}]`, version, why);
   }
-  if (!any && !versions.some((v) => reviewVersions.includes(v)))
+  if (!allowsUnknownVersions && !versions.some((v) => reviewVersions.includes(v)))
     errors.invalid(at, versions, `must include at least one of ${reviewVersions.join(", ")}`);
 }

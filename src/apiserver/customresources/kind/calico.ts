@@ -53,7 +53,7 @@ function prepare(object: KubeObject): void {
 export function sharedStrategy(definition: CustomResourceDefinition, schema: JSONSchemaProps | undefined): Strategy {
   const { group } = definition.spec;
   const convertLocally = (stored: KubeObject): KubeObject => {
-    // Objects from before the groups were joined still have their labels packed.
+    // Objects stored before the two groups shared storage still keep their labels in Calico's metadata annotation.
     const object = copy({ ...objectIn(group, stored), metadata: unpackMetadata(stored.metadata) }) as KubeObject;
     object.metadata.generation ??= 1;
     if (schema) {

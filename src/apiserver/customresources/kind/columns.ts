@@ -12,21 +12,21 @@ const ageColumn: CustomResourceColumnDefinition = {
 };
 
 export function tableOf(columns: readonly CustomResourceColumnDefinition[] = []): Printer<KubeObject> {
-  const read = readable(columns.length > 0 ? columns : [ageColumn]);
+  const parsed = parseColumns(columns.length > 0 ? columns : [ageColumn]);
   return {
-    columns: [nameColumn, ...read.map(({ column }) => columnOf(column))],
-    cells: (object) => [name(object), ...read.map(({ column, path }) => cellOf(column.type, path, object))],
+    columns: [nameColumn, ...parsed.map(({ column }) => columnOf(column))],
+    cells: (object) => [name(object), ...parsed.map(({ column, path }) => cellOf(column.type, path, object))],
   };
 }
 
-interface Readable {
+interface ParsedColumn {
   readonly column: CustomResourceColumnDefinition;
   readonly path: Path;
 }
 
 /** As upstream, stops at the first column with an invalid path. */
-function readable(columns: readonly CustomResourceColumnDefinition[]): Readable[] {
-  const found: Readable[] = [];
+function parseColumns(columns: readonly CustomResourceColumnDefinition[]): ParsedColumn[] {
+  const found: ParsedColumn[] = [];
   for (const column of columns) {
     try {
       found.push({ column, path: parsePath(column.jsonPath) });

@@ -16,9 +16,9 @@ export class Converter {
   readonly #webhook: WebhookConversion;
   readonly #sendReview: SendReview;
 
-  constructor({ spec }: CustomResourceDefinition, ask: SendReview) {
+  constructor({ spec }: CustomResourceDefinition, sendReview: SendReview) {
     this.#webhook = spec.conversion!.webhook!;
-    this.#sendReview = ask;
+    this.#sendReview = sendReview;
   }
 
   /** Converts objects, preserving their order. Rejects if the webhook fails or its response is invalid. */
@@ -48,11 +48,11 @@ export class Converter {
 /** A response's converted objects, or an error message. */
 function convertedIn(answer: ConversionReview | null, version: string, uid: string): unknown[] | string {
   const { apiVersion = "", kind = "", response } = answer ?? {};
-  const named = (v: string, k: string) => `${v}, Kind=${k}`;
+  const formatGvk = (v: string, k: string) => `${v}, Kind=${k}`;
   // A v1beta1 response need not have a kind and apiVersion.
   const strict = version.endsWith("/v1");
   if (strict && (apiVersion !== version || kind !== "ConversionReview"))
-    return `expected webhook response of ${named(version, "ConversionReview")}, got ${named(apiVersion, kind)}`;
+    return `expected webhook response of ${formatGvk(version, "ConversionReview")}, got ${formatGvk(apiVersion, kind)}`;
   if (!response) return "no response provided";
   if (strict && response.uid !== uid) return `expected response.uid=${JSON.stringify(uid)}, got ${JSON.stringify(response.uid ?? "")}`;
   const { status = "", message } = response.result ?? {};
@@ -65,18 +65,20 @@ type Reject = (why: string) => never;
 /** Validates a converted object and restores its original metadata. A webhook may change only labels and annotations. */
 function verifyConverted(original: KubeObject, converted: KubeObject, apiVersion: string, reject: Reject): KubeObject {
   if (converted?.apiVersion !== apiVersion) {
-    const shown = (text = "") => (text === "" ? "" : `${parseApiVersion(text).group}/${parseApiVersion(text).version}`);
-    return reject(`invalid groupVersion (expected ${shown(apiVersion)}, received ${shown(converted?.apiVersion)})`);
+    const formatGroupVersion = (text = "") => (text === "" ? "" : `${parseApiVersion(text).group}/${parseApiVersion(text).version}`);
+    return reject(
+      `invalid groupVersion (expected ${formatGroupVersion(apiVersion)}, received ${formatGroupVersion(converted?.apiVersion)})`,
+    );
   }
-  const same = (what: string, before = "", after = "") => {
+  const requireSame = (what: string, before = "", after = "") => {
     if (before !== after) reject(`must have the same ${what}: ${before} != ${after}`);
   };
-  same("kind", original.kind, converted.kind);
+  requireSame("kind", original.kind, converted.kind);
   const { metadata } = converted;
   if (metadata === undefined) return reject("missing metadata in converted object");
-  same("name", original.metadata.name, metadata.name);
-  same("namespace", original.metadata.namespace, metadata.namespace);
-  same("UID", original.metadata.uid, metadata.uid);
+  requireSame("name", original.metadata.name, metadata.name);
+  requireSame("namespace", original.metadata.namespace, metadata.namespace);
+  requireSame("UID", original.metadata.uid, metadata.uid);
   const next = { ...original.metadata };
   for (const [field, check] of [
     ["labels", validateLabels],

@@ -72,9 +72,9 @@ function published(schema: JSONSchemaProps, dialect: Dialect): Document {
   const { nullable, properties, additionalProperties } = schema;
   const items = itemsOf(schema);
   const preservesUnknown = schema["x-kubernetes-preserve-unknown-fields"] === true;
-  const bare = dialect === 2 && (nullable || preservesUnknown);
-  if (items && !bare) document.items = published(items, dialect);
-  if (properties && !bare && Object.keys(properties).length > 0) document.properties = convertProperties(properties, dialect);
+  const omitsSubschemas = dialect === 2 && (nullable || preservesUnknown);
+  if (items && !omitsSubschemas) document.items = published(items, dialect);
+  if (properties && !omitsSubschemas && Object.keys(properties).length > 0) document.properties = convertProperties(properties, dialect);
   if (typeof additionalProperties === "object") document.additionalProperties = published(additionalProperties, dialect);
   else if (additionalProperties !== undefined) document.additionalProperties = additionalProperties;
   if (dialect === 3) {
@@ -86,7 +86,7 @@ function published(schema: JSONSchemaProps, dialect: Dialect): Document {
   } else {
     if (nullable || (document.type === "array" && !document.items) || (preservesUnknown && document.type === "object"))
       delete document.type;
-    const required = (schema.required ?? []).filter((name) => bare || !properties?.[name]?.nullable);
+    const required = (schema.required ?? []).filter((name) => omitsSubschemas || !properties?.[name]?.nullable);
     if (required.length > 0) document.required = required;
     else delete document.required;
   }

@@ -48,16 +48,16 @@ export function kindsOf(definition: CustomResourceDefinition, host: Host): Custo
   // A CRD without served versions needs a hidden kind for cleanup when it is deleted.
   const isHidden = served.length === 0 && definition.metadata.deletionTimestamp !== undefined;
   const byVersion = new Map<string, CustomKind>();
-  const named = (name: string): CustomKind | undefined => {
+  const kindForVersion = (name: string): CustomKind | undefined => {
     const version = versions.find((v) => v.name === name);
     if (version && !byVersion.has(name))
       byVersion.set(
         name,
-        kindOf(definition, version, host, (other) => named(other)?.info),
+        kindOf(definition, version, host, (other) => kindForVersion(other)?.info),
       );
     return byVersion.get(name);
   };
-  return (isHidden ? versions.filter((v) => v.storage) : served).map(({ name }) => named(name)!);
+  return (isHidden ? versions.filter((v) => v.storage) : served).map(({ name }) => kindForVersion(name)!);
 }
 
 function kindOf(
@@ -137,13 +137,13 @@ function kindOf(
 /** Before 1.36, OpenAPI has neither the examples nor the external documentation of a schema. */
 function withoutExamples(schema: JSONSchemaProps | undefined): JSONSchemaProps | undefined {
   if (!schema || !someSchema(schema, (s) => "example" in s || "externalDocs" in s)) return schema;
-  const own = copy(schema);
-  someSchema(own, (s) => {
+  const stripped = copy(schema);
+  someSchema(stripped, (s) => {
     delete s.example;
     delete s.externalDocs;
     return false;
   });
-  return own;
+  return stripped;
 }
 
 const unqualified = (finalizer: string) =>

@@ -17,15 +17,15 @@ export function scaleOf({
   const scale = scaleBy({
     path: namesOf(path),
     read(object) {
-      const [wanted, present] = [integerAt(object, path), integerAt(object, statusReplicasPath)];
+      const [specReplicas, statusReplicas] = [integerAt(object, path), integerAt(object, statusReplicasPath)];
       const selector = labelSelectorPath ? textAt(object, labelSelectorPath) : { value: "" };
-      const error = wanted.error ?? present.error ?? selector.error;
+      const error = specReplicas.error ?? statusReplicas.error ?? selector.error;
       if (error) throw internalError(error);
-      return { wanted: wanted.missing ? UNSET : wanted.value, present: present.value, selector: selector.value };
+      return { wanted: specReplicas.missing ? UNSET : specReplicas.value, present: statusReplicas.value, selector: selector.value };
     },
-    write(object, wanted) {
-      if (wanted === UNSET) throw badRequest(`the spec replicas field ${JSON.stringify(path)} cannot be empty`);
-      setAt(object, path, wanted);
+    write(object, specReplicas) {
+      if (specReplicas === UNSET) throw badRequest(`the spec replicas field ${JSON.stringify(path)} cannot be empty`);
+      setAt(object, path, specReplicas);
     },
   });
   return {

@@ -46,15 +46,17 @@ export function checkObject(
   const errors = new Errors(gates);
   const value = object as unknown as { [name: string]: Json };
   const before = old as unknown as { [name: string]: Json } | undefined;
-  const suspect = schema && accepts(value, schema, errors.gates) ? undefined : schema;
-  if (suspect && subresource === "status") {
-    const { status } = suspect.properties ?? {};
+  // Undefined if the compiled fast path accepts the object, which skips the slower checks that report errors.
+  const schemaToCheck = schema && accepts(value, schema, errors.gates) ? undefined : schema;
+  if (schemaToCheck && subresource === "status") {
+    const { status } = schemaToCheck.properties ?? {};
     if (status && value.status !== undefined)
       checkSchema(value.status, status, errors, before?.status === undefined ? undefined : { value: before.status }, "status");
-  } else if (suspect) checkSchema(value, suspect, errors, before && { value: before });
+  } else if (schemaToCheck) checkSchema(value, schemaToCheck, errors, before && { value: before });
   if (scale) checkScale(scale, object, errors, subresource);
-  if (suspect && subresource !== "status" && !(before && fails(checkEmbedded, before, suspect))) checkEmbedded(value, suspect, errors, "");
-  if (suspect && !(before && fails(checkLists, before, suspect))) checkLists(value, suspect, errors);
+  if (schemaToCheck && subresource !== "status" && !(before && fails(checkEmbedded, before, schemaToCheck)))
+    checkEmbedded(value, schemaToCheck, errors, "");
+  if (schemaToCheck && !(before && fails(checkLists, before, schemaToCheck))) checkLists(value, schemaToCheck, errors);
   const { rules } = checks;
   if (!rules) return { errors: errors.list, warnings: [] };
   if (errors.list.some(({ reason }) => blocking.has(reason))) {

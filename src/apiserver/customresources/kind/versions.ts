@@ -8,18 +8,18 @@ import { dropNulls, fillDefaults, isNormalized, type Json, prune } from "../sche
 import { Converter, type SendReview } from "./conversion.ts";
 import { schemaOfVersion } from "./schema.ts";
 
-export function versionsOf(definition: CustomResourceDefinition, version: string, ask: SendReview): Versions {
+export function versionsOf(definition: CustomResourceDefinition, version: string, sendReview: SendReview): Versions {
   const { spec } = definition;
   const schemas = new Map(spec.versions.map((v) => [`${spec.group}/${v.name}`, schemaOfVersion(spec, v)]));
   const served = `${spec.group}/${version}`;
   const storage = `${spec.group}/${(spec.versions.find((v) => v.storage) ?? spec.versions[0]!).name}`;
   /** Prunes and defaults an object with its own version's current schema. */
-  const current = (stored: KubeObject) => {
+  const normalize = (stored: KubeObject) => {
     const schema = schemas.get(stored.apiVersion ?? "");
     if (schema && stored.metadata.generation && isNormalized(stored as unknown as Json, schema)) return stored;
     const object = copy(stored) as KubeObject;
     object.metadata.generation ??= 1;
-    fit(object, schema);
+    pruneToSchema(object, schema);
     fillDefaults(object as unknown as Json, schema);
     return object;
   };
@@ -27,19 +27,19 @@ export function versionsOf(definition: CustomResourceDefinition, version: string
   /** Adapts a converted object to its new version's schema. */
   const toVersion = (object: KubeObject, apiVersion: string): MutableObject => {
     const next = { ...(copy(object) as KubeObject), apiVersion };
-    fit(next, schemas.get(apiVersion));
+    pruneToSchema(next, schemas.get(apiVersion));
     return next;
   };
   if (spec.conversion?.strategy !== "Webhook")
     return {
-      convertLocally: (stored) => frozen(stored.apiVersion === served ? current(stored) : toVersion(current(stored), served), stored),
+      convertLocally: (stored) => frozen(stored.apiVersion === served ? normalize(stored) : toVersion(normalize(stored), served), stored),
       toStorage: (object) => (served === storage ? object : toVersion(object, storage)),
     };
-  const converter = new Converter(definition, ask);
+  const converter = new Converter(definition, sendReview);
   return {
-    convertLocally: (stored) => (stored.apiVersion === served ? frozen(current(stored), stored) : undefined),
+    convertLocally: (stored) => (stored.apiVersion === served ? frozen(normalize(stored), stored) : undefined),
     async convertByWebhook(stored) {
-      const converted = await converter.convert(stored.map(current), served);
+      const converted = await converter.convert(stored.map(normalize), served);
       return converted.map((object) => deepFreeze(toVersion(object, served)));
     },
     async convert(object, apiVersion) {
@@ -56,7 +56,7 @@ export function versionsOf(definition: CustomResourceDefinition, version: string
 }
 
 /** Prunes unknown fields and nulls. */
-function fit(object: KubeObject, schema: JSONSchemaProps | undefined): void {
+function pruneToSchema(object: KubeObject, schema: JSONSchemaProps | undefined): void {
   if (!schema) return;
   prune(object as unknown as Json, schema);
   dropNulls(object as unknown as Json, schema);

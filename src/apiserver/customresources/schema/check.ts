@@ -18,7 +18,7 @@ export interface Before {
 
 type Object = { [name: string]: Json };
 
-interface Found {
+interface SchemaError {
   /** Empty for an error without a field path. */
   readonly path: string;
   readonly message: string;
@@ -27,14 +27,14 @@ interface Found {
 
 /** A schema's errors and match count. Among alternatives, the errors of the best match are reported. */
 class Result {
-  found: Found[] = [];
+  found: SchemaError[] = [];
   matches = 0;
 
-  add(path: string, message: string, report?: Found["report"]): void {
+  add(path: string, message: string, report?: SchemaError["report"]): void {
     this.#keep({ path, message, report: report ?? ((errors, at) => errors.invalid(at, "", message)) });
   }
   /** Keeps one more error than a Status lists, so that the Status can say that it is truncated. */
-  #keep(found: Found): void {
+  #keep(found: SchemaError): void {
     if (this.found.length <= MAX_CAUSES && !this.found.some((f) => f.message === found.message)) this.found.push(found);
   }
   /** Adds an error whose path upstream includes only in the message. */
@@ -122,8 +122,8 @@ class Checker {
   #enum(value: Json, { enum: allowed }: JSONSchemaProps, path: string, result: Result): void {
     result.matches++;
     // Upstream truncates a fraction before comparing it with an integer.
-    const whole = typeof value === "number" ? Math.trunc(value) : value;
-    if (!allowed || allowed.some((v) => deepEqual(v, value) || (numeric(v as Json) && v === whole))) return;
+    const truncated = typeof value === "number" ? Math.trunc(value) : value;
+    if (!allowed || allowed.some((v) => deepEqual(v, value) || (numeric(v as Json) && v === truncated))) return;
     const values = allowed.map((v) => (typeof v === "string" ? v : JSON.stringify(v)));
     result.add(path, `${path} in body should be one of ${JSON.stringify(allowed)}`, (errors, at) =>
       errors.notSupported(at, value, values, true),
@@ -204,15 +204,15 @@ class Checker {
       );
     const old = isObject(before?.value) ? before.value : undefined;
     // kind and apiVersion do not ratchet, because conversion hides changes to them.
-    const earlier = (name: string): Before | undefined =>
+    const oldValueOf = (name: string): Before | undefined =>
       old && Object.hasOwn(old, name) && !(path === "" && (name === "kind" || name === "apiVersion")) ? { value: old[name]! } : undefined;
     if (typeof additionalProperties === "object")
       for (const name in value)
         if (!Object.hasOwn(properties, name))
-          result.merge(this.check(value[name]!, additionalProperties, `${path}.${name}`, earlier(name)));
+          result.merge(this.check(value[name]!, additionalProperties, `${path}.${name}`, oldValueOf(name)));
     for (const name in properties)
       if (Object.hasOwn(value, name))
-        result.merge(this.check(value[name]!, properties[name]!, path === "" ? name : `${path}.${name}`, earlier(name)));
+        result.merge(this.check(value[name]!, properties[name]!, path === "" ? name : `${path}.${name}`, oldValueOf(name)));
     for (const name of required)
       if (!Object.hasOwn(value, name))
         result.add(`${path}.${name}`, `${path}.${name} in body is required`, (errors, at) => errors.required(at));
@@ -227,26 +227,26 @@ class Checker {
     const name = JSON.stringify(path);
     if (anyOf.length > 0) {
       const results = anyOf.map(check);
-      const fitting = results.find((r) => r.valid);
-      if (!fitting) result.addWithoutPath(`${name} must validate at least one schema (anyOf)`);
-      result.merge(fitting ?? best(results));
+      const matching = results.find((r) => r.valid);
+      if (!matching) result.addWithoutPath(`${name} must validate at least one schema (anyOf)`);
+      result.merge(matching ?? best(results));
     }
     if (oneOf.length > 0) {
       const results = oneOf.map(check);
-      const fitting = results.filter((r) => r.valid);
-      if (fitting.length === 1) result.merge(fitting[0]!);
+      const matching = results.filter((r) => r.valid);
+      if (matching.length === 1) result.merge(matching[0]!);
       else {
-        const why = fitting.length === 0 ? "Found none valid" : `Found ${fitting.length} valid alternatives`;
+        const why = matching.length === 0 ? "Found none valid" : `Found ${matching.length} valid alternatives`;
         result.addWithoutPath(`${name} must validate one and only one schema (oneOf). ${why}`);
-        if (fitting.length === 0) result.merge(best(results));
+        if (matching.length === 0) result.merge(best(results));
       }
     }
     if (allOf.length > 0) {
       const results = allOf.map(check);
       for (const r of results) result.merge(r);
-      const fitting = results.filter((r) => r.valid).length;
-      if (fitting < results.length)
-        result.addWithoutPath(`${name} must validate all the schemas (allOf)${fitting === 0 ? ". None validated" : ""}`);
+      const matching = results.filter((r) => r.valid).length;
+      if (matching < results.length)
+        result.addWithoutPath(`${name} must validate all the schemas (allOf)${matching === 0 ? ". None validated" : ""}`);
     }
     if (not && check(not).valid) result.addWithoutPath(`${name} must not validate the schema (not)`);
     return result;
@@ -258,9 +258,9 @@ export function isUnchanged(value: Json, before: Before | undefined, schema: JSO
   if (!before || !schema) return false;
   const old = before.value;
   if (Array.isArray(value)) {
-    const earlier = earlierItems(schema, old);
-    if (!earlier) return deepEqual(value, old);
-    return value.length === (old as Json[]).length && value.every((item) => isUnchanged(item, earlier(item), itemsOf(schema)));
+    const oldValueOf = earlierItems(schema, old);
+    if (!oldValueOf) return deepEqual(value, old);
+    return value.length === (old as Json[]).length && value.every((item) => isUnchanged(item, oldValueOf(item), itemsOf(schema)));
   }
   if (!isObject(value)) return deepEqual(value, old);
   if (!isObject(old) || Object.keys(value).length !== Object.keys(old).length) return false;

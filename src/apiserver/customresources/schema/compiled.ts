@@ -19,7 +19,7 @@ type Compile = (schema: JSONSchemaProps, gates: FeatureGates) => Accepts;
 
 const compiled = new WeakMap<JSONSchemaProps, { gates: FeatureGates; accepts: Accepts }>();
 
-/** Returns true only if those three files' checks would find no error. False proves nothing. The schema must not change afterwards. */
+/** Returns true only if checkSchema, checkLists and checkEmbedded would find no error. False proves nothing. The schema must not change afterwards. */
 export function accepts(value: Json, schema: JSONSchemaProps, gates: FeatureGates): boolean {
   if (compiled.get(schema)?.gates !== gates) compiled.set(schema, { gates, accepts: compileSchema(schema, gates) });
   return compiled.get(schema)!.accepts(value);

@@ -19,8 +19,8 @@ export function checkEmbedded(value: Json, schema: JSONSchemaProps | undefined, 
   for (const name in value) {
     const field = value[name]!;
     if (typeof field !== "object") continue;
-    const named = schema.properties && Object.hasOwn(schema.properties, name);
-    checkEmbedded(field, schemaOf(schema, name), errors, named ? (at === "" ? name : `${at}.${name}`) : `${at}[${name}]`);
+    const isProperty = schema.properties && Object.hasOwn(schema.properties, name);
+    checkEmbedded(field, schemaOf(schema, name), errors, isProperty ? (at === "" ? name : `${at}.${name}`) : `${at}[${name}]`);
   }
 }
 
@@ -42,13 +42,13 @@ function checkResource(value: { [name: string]: Json }, errors: Errors, at: stri
     if (typeof kind !== "string") errors.invalid(`${at}.kind`, kind, "must be a string");
     else if (kind === "") errors.invalid(`${at}.kind`, kind, "must not be empty");
     else {
-      const wrong = dns1035Label(kind.toLowerCase());
-      if (wrong.length > 0) errors.invalid(`${at}.kind`, kind, `may have mixed case, but should otherwise match: ${wrong.join(",")}`);
+      const messages = dns1035Label(kind.toLowerCase());
+      if (messages.length > 0) errors.invalid(`${at}.kind`, kind, `may have mixed case, but should otherwise match: ${messages.join(",")}`);
     }
   }
   if (!isObject(metadata)) return;
-  const own = new Errors(errors.gates);
+  const metadataErrors = new Errors(errors.gates);
   const rules = { namespaced: !!metadata.namespace, anyFinalizer: true, nameErrors: pathSegment };
-  validateObjectMeta(rules, { ...metadata, name: (metadata.name as string) || "unnamed" }, own);
-  for (const error of own.list) errors.list.push({ ...error, field: `${at}.${error.field}` });
+  validateObjectMeta(rules, { ...metadata, name: (metadata.name as string) || "unnamed" }, metadataErrors);
+  for (const error of metadataErrors.list) errors.list.push({ ...error, field: `${at}.${error.field}` });
 }

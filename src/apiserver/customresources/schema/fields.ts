@@ -37,9 +37,9 @@ function pruneValue(value: Json, schema: JSONSchemaProps | undefined, path: stri
   if (!isObject(value)) return;
   for (const name in value) {
     if (schema?.["x-kubernetes-embedded-resource"] && metaFields.has(name)) continue;
-    const known = schemaOf(schema, name);
+    const fieldSchema = schemaOf(schema, name);
     const at = child(path, name);
-    if (known || schema?.additionalProperties === true) pruneValue(value[name]!, known, at, removed);
+    if (fieldSchema || schema?.additionalProperties === true) pruneValue(value[name]!, fieldSchema, at, removed);
     else if (!preservesUnknown) {
       delete value[name];
       if (removed.length < MAX_STRICT_ERRORS) removed.push(at);
@@ -56,9 +56,9 @@ export function dropNulls(value: Json, schema: JSONSchemaProps | undefined): voi
   else if (isObject(value))
     for (const name in value) {
       const field = value[name]!;
-      const known = schemaOf(schema, name);
-      if (isUnwantedNull(field, known) && known!.default === undefined) delete value[name];
-      else dropNulls(field, known);
+      const fieldSchema = schemaOf(schema, name);
+      if (isUnwantedNull(field, fieldSchema) && fieldSchema!.default === undefined) delete value[name];
+      else dropNulls(field, fieldSchema);
     }
 }
 
@@ -92,9 +92,9 @@ function fill(value: Json, schema: JSONSchemaProps | undefined, defaultOf: (sche
     if (!Object.hasOwn(value, name) || isUnwantedNull(value[name], property)) value[name] = defaultOf(property);
   }
   for (const name of Object.keys(value)) {
-    const known = schemaOf(schema, name);
-    if (isUnwantedNull(value[name], known) && known!.default !== undefined) value[name] = defaultOf(known!);
-    fill(value[name]!, known, defaultOf);
+    const fieldSchema = schemaOf(schema, name);
+    if (isUnwantedNull(value[name], fieldSchema) && fieldSchema!.default !== undefined) value[name] = defaultOf(fieldSchema!);
+    fill(value[name]!, fieldSchema, defaultOf);
   }
 }
 
@@ -110,10 +110,10 @@ function isValueNormalized(value: Json, schema: JSONSchemaProps | undefined, isI
   for (const name in properties) if (properties[name]!.default !== undefined && !Object.hasOwn(value, name)) return false;
   const hasMeta = isResource || schema?.["x-kubernetes-embedded-resource"] === true;
   for (const name in value) {
-    const known = schemaOf(schema, name);
+    const fieldSchema = schemaOf(schema, name);
     const isMeta = hasMeta && metaFields.has(name);
-    if (known || isMeta || schema?.additionalProperties === true) {
-      if (!isValueNormalized(value[name]!, known, isMeta)) return false;
+    if (fieldSchema || isMeta || schema?.additionalProperties === true) {
+      if (!isValueNormalized(value[name]!, fieldSchema, isMeta)) return false;
     } else if (!preservesUnknown) return false;
   }
   return true;

@@ -9,8 +9,8 @@ export function checkLists(value: Json, schema: JSONSchemaProps | undefined, err
     for (const name in value) {
       const field = value[name]!;
       if (typeof field !== "object") continue;
-      const named = schema.properties && Object.hasOwn(schema.properties, name);
-      const path = named ? (at === "" ? name : `${at}.${name}`) : `${at}[${name}]`;
+      const isProperty = schema.properties && Object.hasOwn(schema.properties, name);
+      const path = isProperty ? (at === "" ? name : `${at}.${name}`) : `${at}[${name}]`;
       checkLists(field, schemaOf(schema, name), errors, path);
     }
     return;

@@ -50,8 +50,8 @@ export function compileRules(schema: JSONSchemaProps | undefined, isRoot = false
   const own = type ? rules.map((rule) => compileRule(rule, type)) : [];
   const properties = new Map<string, Rules>();
   for (const [name, property] of Object.entries(schema.properties ?? {})) {
-    const below = compileRules(property);
-    if (below) properties.set(name, below);
+    const child = compileRules(property);
+    if (child) properties.set(name, child);
   }
   const items = compileRules(itemsOf(schema));
   const values = typeof schema.additionalProperties === "object" ? compileRules(schema.additionalProperties) : undefined;
@@ -91,7 +91,7 @@ export function checkRules(object: Json, rules: Rules | undefined, old?: Json): 
 class Run {
   readonly errors = new Errors();
   readonly warnings: string[] = [];
-  #left = OBJECT_LIMIT;
+  #remainingBudget = OBJECT_LIMIT;
 
   /** @param unchanged whether an enclosing value is unchanged */
   check(value: Json, rules: Rules, at: string, before: Before | undefined, unchanged: boolean): void {
@@ -105,21 +105,21 @@ class Run {
     }
     if (!isObject(value)) return;
     const old = isObject(before?.value) ? before.value : undefined;
-    const earlier = (name: string): Before | undefined => (old && Object.hasOwn(old, name) ? { value: old[name]! } : undefined);
+    const oldValueOf = (name: string): Before | undefined => (old && Object.hasOwn(old, name) ? { value: old[name]! } : undefined);
     if (rules.values)
-      for (const [name, field] of Object.entries(value)) this.check(field, rules.values, `${at}[${name}]`, earlier(name), same);
-    for (const [name, below] of rules.properties)
-      if (Object.hasOwn(value, name)) this.check(value[name]!, below, at === "" ? name : `${at}.${name}`, earlier(name), same);
+      for (const [name, field] of Object.entries(value)) this.check(field, rules.values, `${at}[${name}]`, oldValueOf(name), same);
+    for (const [name, child] of rules.properties)
+      if (Object.hasOwn(value, name)) this.check(value[name]!, child, at === "" ? name : `${at}.${name}`, oldValueOf(name), same);
   }
 
   #checkOwnRules(value: Json, { own, schema, isRoot }: Rules, at: string, before: Before | undefined, unchanged: boolean): void {
     if (own.length === 0) return;
     const field = at === "" ? "<nil>" : at;
     const type = schema.type ?? "";
-    const described = (isRoot ? asResource(schema as Schema) : schema) as Schema;
-    const self = lazy(() => fromJson(value, described));
+    const selfSchema = (isRoot ? asResource(schema as Schema) : schema) as Schema;
+    const self = lazy(() => fromJson(value, selfSchema));
     // A missing or null old value has no oldSelf.
-    const oldSelf = before && before.value !== null ? lazy(() => fromJson(before.value, described)) : undefined;
+    const oldSelf = before && before.value !== null ? lazy(() => fromJson(before.value, selfSchema)) : undefined;
     for (const { rule, compiled, message } of own) {
       if ("error" in compiled) {
         this.errors.invalid(field, type, `rule compile error: ${compiled.error}`);
@@ -136,9 +136,9 @@ class Run {
       const result = this.#evaluate(compiled, variables, field, type, trimmed);
       if (result === true || result === undefined) continue;
       const why = (message && this.#message(message, variables)) ?? (rule.message ? rule.message.trim() : `failed rule: ${trimmed}`);
-      const below = rule.fieldPath ? findField(rule.fieldPath, schema) : undefined;
-      const place = below && "path" in below ? `${at}${at === "" || below.path.startsWith("[") ? "" : "."}${below.path}` : field;
-      const found = failure(place, value, why, rule.reason);
+      const child = rule.fieldPath ? findField(rule.fieldPath, schema) : undefined;
+      const errorPath = child && "path" in child ? `${at}${at === "" || child.path.startsWith("[") ? "" : "."}${child.path}` : field;
+      const found = failure(errorPath, value, why, rule.reason);
       // Ratcheting: an unchanged invalid value only causes a warning.
       if (!isTransition && unchanged) this.warnings.push(`${found.field}: ${found.message}`);
       else this.errors.list.push(found);
@@ -158,7 +158,7 @@ class Run {
     type: string,
     rule: string,
   ): Value | undefined {
-    const none = "no further validation rules will be run";
+    const abortNotice = "no further validation rules will be run";
     const meter = new Meter(CALL_LIMIT);
     let result: Value | undefined;
     let error: Error | undefined;
@@ -168,11 +168,12 @@ class Run {
       if (!(e instanceof CelError || e instanceof CostExceeded)) throw e;
       error = e;
     }
-    if (meter.spent > this.#left) this.#exhausted(field, type, `validation failed due to running out of cost budget, ${none}`);
-    this.#left -= meter.spent;
+    if (meter.spent > this.#remainingBudget)
+      this.#exhausted(field, type, `validation failed due to running out of cost budget, ${abortNotice}`);
+    this.#remainingBudget -= meter.spent;
     if (!error) return result;
     if (error instanceof CostExceeded)
-      this.#exhausted(field, type, `'${error.message}': ${none} due to call cost exceeds limit for rule: ${rule}`);
+      this.#exhausted(field, type, `'${error.message}': ${abortNotice} due to call cost exceeds limit for rule: ${rule}`);
     if (error.message.startsWith("no such overload"))
       this.errors.invalid(
         field,
@@ -194,7 +195,7 @@ class Run {
       if (!(e instanceof CelError || e instanceof CostExceeded)) throw e;
       return undefined;
     } finally {
-      this.#left -= meter.spent;
+      this.#remainingBudget -= meter.spent;
     }
   }
 }

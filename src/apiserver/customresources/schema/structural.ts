@@ -31,23 +31,23 @@ function checkLevel(schema: JSONSchemaProps, errors: Errors, at: string, level: 
   const items = itemsOf(schema);
   const embedded = schema["x-kubernetes-embedded-resource"] === true;
   const preservesUnknown = schema["x-kubernetes-preserve-unknown-fields"] === true;
-  const either = schema["x-kubernetes-int-or-string"] === true;
+  const allowsIntOrString = schema["x-kubernetes-int-or-string"] === true;
   if (type === "array" && !items) errors.required(`${at}.items`, "must be specified");
   if (items) checkLevel(items, errors, `${at}.items`, "item");
   for (const [name, property] of Object.entries(properties)) checkLevel(property, errors, `${at}.properties[${name}]`, "field");
   if (additionalProperties !== undefined && level === "root")
     errors.forbidden(`${at}.additionalProperties`, "must not be used at the root");
   if (typeof additionalProperties === "object") checkLevel(additionalProperties, errors, `${at}.additionalProperties`, "field");
-  if (either && preservesUnknown)
+  if (allowsIntOrString && preservesUnknown)
     errors.invalid(`${at}.x-kubernetes-preserve-unknown-fields`, true, "must be false if x-kubernetes-int-or-string is true");
-  if (either && embedded)
+  if (allowsIntOrString && embedded)
     errors.invalid(`${at}.x-kubernetes-embedded-resource`, true, "must be false if x-kubernetes-int-or-string is true");
   checkValues(schema, errors, at, isIntOrString(schema.anyOf), isIntOrString(schema.allOf?.[0]?.anyOf));
   if (embedded && type !== "object") {
     const why = "must be object if x-kubernetes-embedded-resource is true";
     if (type === "") errors.required(`${at}.type`, why);
     else errors.invalid(`${at}.type`, type, why);
-  } else if (type === "" && !either && !preservesUnknown) errors.required(`${at}.type`, needsType[level]);
+  } else if (type === "" && !allowsIntOrString && !preservesUnknown) errors.required(`${at}.type`, needsType[level]);
   if (embedded && additionalProperties !== undefined)
     errors.forbidden(`${at}.additionalProperties`, "must not be used if x-kubernetes-embedded-resource is set");
   if (level === "root" && type !== "" && type !== "object") errors.invalid(`${at}.type`, type, "must be object at the root");
@@ -114,13 +114,13 @@ function checkNested(schema: JSONSchemaProps, errors: Errors, at: string, skipAn
   for (const [name, property] of Object.entries(schema.properties ?? {})) checkNested(property, errors, `${at}.properties[${name}]`);
   for (const [field, wanted] of Object.entries(structural)) {
     const value = schema[field as keyof typeof structural];
-    const given =
+    const isSet =
       wanted === "undefined"
         ? value !== undefined && (value !== false || field === "default")
         : Array.isArray(value)
           ? value.length > 0
           : Boolean(value);
-    if (given) errors.forbidden(`${at}.${field}`, `must be ${wanted} to be structural`);
+    if (isSet) errors.forbidden(`${at}.${field}`, `must be ${wanted} to be structural`);
   }
   if (schema.properties && Object.hasOwn(schema.properties, "metadata"))
     errors.forbidden(`${at}.properties[metadata]`, "must not be specified in a nested context");
@@ -128,21 +128,27 @@ function checkNested(schema: JSONSchemaProps, errors: Errors, at: string, skipAn
 
 /**
  * Every field inside an alternative must also be specified outside it.
- * @param place the path of `structure`
+ * @param structurePath the path of `structure`
  */
-function checkComplete(schema: JSONSchemaProps, structure: JSONSchemaProps, errors: Errors, at: string, place = at): void {
-  if (schema.not) checkWithin(schema.not, structure, errors, `${at}.not`, place);
+function checkComplete(schema: JSONSchemaProps, structure: JSONSchemaProps, errors: Errors, at: string, structurePath = at): void {
+  if (schema.not) checkWithin(schema.not, structure, errors, `${at}.not`, structurePath);
   for (const name of ["allOf", "anyOf", "oneOf"] as const)
-    for (const [i, nested] of (schema[name] ?? []).entries()) checkWithin(nested, structure, errors, `${at}.${name}[${i}]`, place);
+    for (const [i, nested] of (schema[name] ?? []).entries()) checkWithin(nested, structure, errors, `${at}.${name}[${i}]`, structurePath);
 }
 
-function checkWithin(schema: JSONSchemaProps, structure: JSONSchemaProps | undefined, errors: Errors, at: string, place: string): void {
-  if (!structure) return errors.required(place, `because it is defined in ${at}`);
-  checkComplete(schema, structure, errors, at, place);
+function checkWithin(
+  schema: JSONSchemaProps,
+  structure: JSONSchemaProps | undefined,
+  errors: Errors,
+  at: string,
+  structurePath: string,
+): void {
+  if (!structure) return errors.required(structurePath, `because it is defined in ${at}`);
+  checkComplete(schema, structure, errors, at, structurePath);
   const items = itemsOf(schema);
-  if (items) checkWithin(items, itemsOf(structure), errors, `${at}.items`, `${place}.items`);
+  if (items) checkWithin(items, itemsOf(structure), errors, `${at}.items`, `${structurePath}.items`);
   for (const [name, property] of Object.entries(schema.properties ?? {})) {
     const known = structure.properties && Object.hasOwn(structure.properties, name) ? structure.properties[name] : undefined;
-    checkWithin(property, known, errors, `${at}.properties[${name}]`, `${place}.properties[${name}]`);
+    checkWithin(property, known, errors, `${at}.properties[${name}]`, `${structurePath}.properties[${name}]`);
   }
 }

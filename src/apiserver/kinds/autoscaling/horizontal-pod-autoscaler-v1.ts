@@ -12,7 +12,7 @@ const annotationKeys = {
   behavior: "autoscaling.alpha.kubernetes.io/behavior",
 } as const;
 
-const isOfCpu = (m: v2.MetricSpec): boolean =>
+const isCpuUtilization = (m: v2.MetricSpec): boolean =>
   m.type === "Resource" && m.resource?.name === "cpu" && m.resource.target.averageUtilization !== undefined;
 
 const cpu = (averageUtilization: number): v2.MetricSpec => ({
@@ -36,14 +36,14 @@ function read<T>(text: string | undefined, as: (value: unknown) => T): T | undef
 const conversion: Conversion<v1.HorizontalPodAutoscaler, v2.HorizontalPodAutoscaler> = {
   toStored({ metadata, spec: { targetCPUUtilizationPercentage: target, ...spec }, status, ...object }) {
     const { currentCPUUtilizationPercentage: current, currentReplicas, ...rest } = status ?? { currentReplicas: 0, desiredReplicas: 0 };
-    const notes = metadata.annotations ?? {};
-    const others = Object.entries(notes).filter(([key]) => !(Object.values(annotationKeys) as string[]).includes(key));
+    const v1Annotations = metadata.annotations ?? {};
+    const others = Object.entries(v1Annotations).filter(([key]) => !(Object.values(annotationKeys) as string[]).includes(key));
     const metrics = [
-      ...(read(notes[annotationKeys.metrics], (list) => (list as v1.MetricSpec[]).map(specToV2)) ?? []),
+      ...(read(v1Annotations[annotationKeys.metrics], (list) => (list as v1.MetricSpec[]).map(specToV2)) ?? []),
       ...(target === undefined ? [] : [cpu(target)]),
     ];
-    const behavior = read(notes[annotationKeys.behavior], (value) => fromGoFieldNames(value) as v2.HorizontalPodAutoscalerBehavior);
-    const conditions = read(notes[annotationKeys.conditions], (list) => [...(list as v2.HorizontalPodAutoscalerCondition[])]);
+    const behavior = read(v1Annotations[annotationKeys.behavior], (value) => fromGoFieldNames(value) as v2.HorizontalPodAutoscalerBehavior);
+    const conditions = read(v1Annotations[annotationKeys.conditions], (list) => [...(list as v2.HorizontalPodAutoscalerCondition[])]);
     const { annotations: _, ...meta } = metadata;
     return {
       ...object,
@@ -55,7 +55,7 @@ const conversion: Conversion<v1.HorizontalPodAutoscaler, v2.HorizontalPodAutosca
         ...(currentReplicas ? { currentReplicas } : {}),
         ...rest,
         currentMetrics:
-          read(notes[annotationKeys.currentMetrics], (list) => (list as v1.MetricStatus[]).map(statusToV2)) ??
+          read(v1Annotations[annotationKeys.currentMetrics], (list) => (list as v1.MetricStatus[]).map(statusToV2)) ??
           (current === undefined
             ? (null as never)
             : [{ type: "Resource", resource: { name: "cpu", current: { averageUtilization: current } } }]),
@@ -65,10 +65,10 @@ const conversion: Conversion<v1.HorizontalPodAutoscaler, v2.HorizontalPodAutosca
   },
   fromStored({ metadata, spec: { metrics, behavior, ...spec }, status, ...object }) {
     const { currentMetrics, conditions, currentReplicas = 0, ...rest }: v2.HorizontalPodAutoscalerStatus = status ?? { desiredReplicas: 0 };
-    const target = metrics?.find(isOfCpu)?.resource?.target.averageUtilization;
+    const target = metrics?.find(isCpuUtilization)?.resource?.target.averageUtilization;
     const current = currentMetrics?.findLast((m) => m.resource?.name === "cpu" && m.resource.current.averageUtilization !== undefined);
-    const others = (metrics ?? []).filter((m) => !isOfCpu(m));
-    const notes = {
+    const others = (metrics ?? []).filter((m) => !isCpuUtilization(m));
+    const v1Annotations = {
       ...(others.length && { [annotationKeys.metrics]: JSON.stringify(others.map(specToV1)) }),
       ...(currentMetrics?.length && { [annotationKeys.currentMetrics]: JSON.stringify(currentMetrics.map(statusToV1)) }),
       ...(behavior && { [annotationKeys.behavior]: JSON.stringify(toGoFieldNames(behavior)) }),
@@ -77,7 +77,7 @@ const conversion: Conversion<v1.HorizontalPodAutoscaler, v2.HorizontalPodAutosca
     return {
       ...object,
       apiVersion: "autoscaling/v1",
-      metadata: Object.keys(notes).length ? { ...metadata, annotations: { ...metadata.annotations, ...notes } } : metadata,
+      metadata: Object.keys(v1Annotations).length ? { ...metadata, annotations: { ...metadata.annotations, ...v1Annotations } } : metadata,
       spec: { ...spec, ...(target === undefined ? {} : { targetCPUUtilizationPercentage: target }) },
       status: {
         currentReplicas,

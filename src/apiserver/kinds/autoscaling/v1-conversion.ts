@@ -17,7 +17,7 @@ const target = (averageUtilization?: number, averageValue?: string, value?: stri
 const ZERO_QUANTITY = "0";
 
 export function specToV1({ type, resource, containerResource, pods, object, external }: v2.MetricSpec): v1.MetricSpec {
-  const ofResource = ({ name, target: t }: v2.ResourceMetricSource) =>
+  const convertResource = ({ name, target: t }: v2.ResourceMetricSource) =>
     omitUndefined({ name, targetAverageUtilization: t.averageUtilization, targetAverageValue: t.averageValue });
   return omitUndefined<v1.MetricSpec>({
     type: type as v1.MetricSourceType,
@@ -37,8 +37,8 @@ export function specToV1({ type, resource, containerResource, pods, object, exte
         targetAverageValue: pods.target.averageValue ?? ZERO_QUANTITY,
         selector: pods.metric.selector,
       }),
-    resource: resource && ofResource(resource),
-    containerResource: containerResource && { ...ofResource(containerResource), container: containerResource.container },
+    resource: resource && convertResource(resource),
+    containerResource: containerResource && { ...convertResource(containerResource), container: containerResource.container },
     external:
       external &&
       omitUndefined({
@@ -51,7 +51,7 @@ export function specToV1({ type, resource, containerResource, pods, object, exte
 }
 
 export function specToV2({ type, resource, containerResource, pods, object, external }: v1.MetricSpec): v2.MetricSpec {
-  const ofResource = ({ name, targetAverageUtilization, targetAverageValue }: v1.ResourceMetricSource) => ({
+  const convertResource = ({ name, targetAverageUtilization, targetAverageValue }: v1.ResourceMetricSource) => ({
     name,
     target: target(targetAverageUtilization, targetAverageValue),
   });
@@ -66,8 +66,8 @@ export function specToV2({ type, resource, containerResource, pods, object, exte
       metric: omitUndefined({ name: pods.metricName, selector: pods.selector }),
       target: target(undefined, pods.targetAverageValue),
     },
-    resource: resource && ofResource(resource),
-    containerResource: containerResource && { ...ofResource(containerResource), container: containerResource.container },
+    resource: resource && convertResource(resource),
+    containerResource: containerResource && { ...convertResource(containerResource), container: containerResource.container },
     external: external && {
       metric: omitUndefined({ name: external.metricName, selector: external.metricSelector }),
       target: target(undefined, external.targetAverageValue, external.targetValue),
@@ -76,7 +76,7 @@ export function specToV2({ type, resource, containerResource, pods, object, exte
 }
 
 export function statusToV1({ type, resource, containerResource, pods, object, external }: v2.MetricStatus): v1.MetricStatus {
-  const ofResource = ({ name, current }: v2.ResourceMetricStatus) =>
+  const convertResource = ({ name, current }: v2.ResourceMetricStatus) =>
     omitUndefined({
       name,
       currentAverageUtilization: current.averageUtilization,
@@ -100,8 +100,8 @@ export function statusToV1({ type, resource, containerResource, pods, object, ex
         currentAverageValue: pods.current.averageValue ?? ZERO_QUANTITY,
         selector: pods.metric.selector,
       }),
-    resource: resource && ofResource(resource),
-    containerResource: containerResource && { ...ofResource(containerResource), container: containerResource.container },
+    resource: resource && convertResource(resource),
+    containerResource: containerResource && { ...convertResource(containerResource), container: containerResource.container },
     external:
       external &&
       omitUndefined({
@@ -114,7 +114,7 @@ export function statusToV1({ type, resource, containerResource, pods, object, ex
 }
 
 export function statusToV2({ type, resource, containerResource, pods, object, external }: v1.MetricStatus): v2.MetricStatus {
-  const ofResource = ({ name, currentAverageUtilization, currentAverageValue }: v1.ResourceMetricStatus) => ({
+  const convertResource = ({ name, currentAverageUtilization, currentAverageValue }: v1.ResourceMetricStatus) => ({
     name,
     current: omitUndefined({ averageValue: currentAverageValue, averageUtilization: currentAverageUtilization }),
   });
@@ -129,8 +129,8 @@ export function statusToV2({ type, resource, containerResource, pods, object, ex
       metric: omitUndefined({ name: pods.metricName, selector: pods.selector }),
       current: { averageValue: pods.currentAverageValue },
     },
-    resource: resource && ofResource(resource),
-    containerResource: containerResource && { ...ofResource(containerResource), container: containerResource.container },
+    resource: resource && convertResource(resource),
+    containerResource: containerResource && { ...convertResource(containerResource), container: containerResource.container },
     external: external && {
       metric: omitUndefined({ name: external.metricName, selector: external.metricSelector }),
       current: omitUndefined({ value: external.currentValue, averageValue: external.currentAverageValue }),

@@ -13,7 +13,7 @@ export function defaultHttpProtocols(spec: core.PodSpec | undefined): void {
   for (const action of actionsOf(spec)) if (action) action.protocol ??= DEFAULT;
 }
 
-/** Whether an update spells out the default or omits it, the pod keeps what it has. */
+/** Keeps the stored protocol if an update differs from it only by setting or omitting the default. */
 export function keepHttpProtocols(spec: core.PodSpec | undefined, old: core.PodSpec): void {
   const before = actionsOf(old);
   actionsOf(spec).forEach((action, i) => {

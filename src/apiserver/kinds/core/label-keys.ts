@@ -5,9 +5,9 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import type * as meta from "../../../api/gen/meta/v1.ts";
 import { labelOf } from "../../../api/rules/selectors.ts";
 
-type Selecting = Pick<core.PodAffinityTerm, "labelSelector" | "matchLabelKeys" | "mismatchLabelKeys">;
+type SelectorTerm = Pick<core.PodAffinityTerm, "labelSelector" | "matchLabelKeys" | "mismatchLabelKeys">;
 
-function merge(term: Selecting | undefined, labels: Record<string, string> | undefined): void {
+function merge(term: SelectorTerm | undefined, labels: Record<string, string> | undefined): void {
   // A term without a selector matches no pods, whatever its keys.
   if (!term?.labelSelector) return;
   const expressions = (keys: readonly string[] | undefined, operator: "In" | "NotIn"): meta.LabelSelectorRequirement[] =>
@@ -21,9 +21,10 @@ function merge(term: Selecting | undefined, labels: Record<string, string> | und
 }
 
 export function mergeLabelKeys({ metadata, spec }: core.Pod, gates: FeatureGates): void {
-  for (const of of [spec?.affinity?.podAffinity, spec?.affinity?.podAntiAffinity]) {
-    for (const { podAffinityTerm } of of?.preferredDuringSchedulingIgnoredDuringExecution ?? []) merge(podAffinityTerm, metadata.labels);
-    for (const term of of?.requiredDuringSchedulingIgnoredDuringExecution ?? []) merge(term, metadata.labels);
+  for (const affinity of [spec?.affinity?.podAffinity, spec?.affinity?.podAntiAffinity]) {
+    for (const { podAffinityTerm } of affinity?.preferredDuringSchedulingIgnoredDuringExecution ?? [])
+      merge(podAffinityTerm, metadata.labels);
+    for (const term of affinity?.requiredDuringSchedulingIgnoredDuringExecution ?? []) merge(term, metadata.labels);
   }
   if (gates.enabled("MatchLabelKeysInPodTopologySpreadSelectorMerge"))
     for (const constraint of spec?.topologySpreadConstraints ?? []) merge(constraint, metadata.labels);

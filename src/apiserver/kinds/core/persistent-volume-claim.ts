@@ -12,13 +12,13 @@ function normalizeDataSources(claim: core.PersistentVolumeClaim, gates: FeatureG
   // A reference that will be dropped must not affect the other field.
   dropDisabled(kindNamed("v1/PersistentVolumeClaim").schema, gates, claim, old);
   const { spec } = claim;
-  const { dataSource: older, dataSourceRef: newer } = spec ?? {};
-  if (!spec || (!older && !newer)) return;
-  if (!newer) {
-    if (!old?.spec.dataSource && !sources.has(`${older!.apiGroup ?? ""}/${older!.kind}`)) delete spec.dataSource;
-    else spec.dataSourceRef = { ...older! };
-  } else if (!older && !newer.namespace) {
-    const { namespace: _, ...rest } = newer;
+  const { dataSource, dataSourceRef } = spec ?? {};
+  if (!spec || (!dataSource && !dataSourceRef)) return;
+  if (!dataSourceRef) {
+    if (!old?.spec.dataSource && !sources.has(`${dataSource!.apiGroup ?? ""}/${dataSource!.kind}`)) delete spec.dataSource;
+    else spec.dataSourceRef = { ...dataSource! };
+  } else if (!dataSource && !dataSourceRef.namespace) {
+    const { namespace: _, ...rest } = dataSourceRef;
     spec.dataSource = rest;
   }
 }

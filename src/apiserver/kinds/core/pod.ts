@@ -33,11 +33,11 @@ function resizedSpec(next: core.PodSpec | undefined, old: core.PodSpec, gates: F
   // Validation rejects every change to volumes except to a sizeLimit.
   if (gates.enabled("InPlacePodVerticalScalingMemoryBackedVolumes") && (old.volumes || next?.volumes)) spec.volumes = next?.volumes ?? [];
   if (!gates.enabled("InPlacePodLevelResourcesVerticalScaling")) return spec;
-  const isFixed = gates.enabled("PodLevelResourcesFixDefaulting");
+  const hasDefaultingFix = gates.enabled("PodLevelResourcesFixDefaulting");
   // Keep pod-level resources that an older client omits.
   if (next?.resources) spec.resources = next.resources;
-  else if (!isFixed) delete spec.resources;
-  if (isFixed) defaultPodResources(spec, gates);
+  else if (!hasDefaultingFix) delete spec.resources;
+  if (hasDefaultingFix) defaultPodResources(spec, gates);
   return spec;
 }
 

@@ -8,7 +8,7 @@ import { wantsPorts } from "../../services/port-plan.ts";
 
 type Spec = core.ServiceSpec;
 
-const hasPorts = ({ type }: Spec) => type === "NodePort" || type === "LoadBalancer";
+const allowsNodePorts = ({ type }: Spec) => type === "NodePort" || type === "LoadBalancer";
 
 function keepAllocated(spec: Spec, before: Spec): void {
   if (spec.type !== "ExternalName" && before.type !== "ExternalName") {
@@ -25,8 +25,8 @@ function keepAllocated(spec: Spec, before: Spec): void {
   if (wantsPorts(spec) && wantsPorts(before)) {
     const used = new Set(ports.map((p) => p.nodePort).filter(Boolean));
     for (const p of ports) {
-      const same = oldPorts.find((b) => b.name === p.name);
-      if (!p.nodePort && same?.nodePort && !used.has(same.nodePort)) p.nodePort = same.nodePort;
+      const oldPort = oldPorts.find((b) => b.name === p.name);
+      if (!p.nodePort && oldPort?.nodePort && !used.has(oldPort.nodePort)) p.nodePort = oldPort.nodePort;
     }
   }
   if (hasHealthCheck(spec) && hasHealthCheck(before)) spec.healthCheckNodePort ??= before.healthCheckNodePort;
@@ -37,14 +37,14 @@ function dropTypeDependent(spec: Spec, before: Spec): void {
   const drop = (field: keyof Spec, has: (s: Spec) => boolean) => {
     if (has(before) && !has(spec) && deepEqual(spec[field], before[field])) delete spec[field];
   };
-  const balancer = (s: Spec) => s.type === "LoadBalancer";
+  const isLoadBalancer = (s: Spec) => s.type === "LoadBalancer";
   for (const field of ["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"] as const) drop(field, (s) => s.type !== "ExternalName");
   drop("externalTrafficPolicy", isExternal);
-  drop("allocateLoadBalancerNodePorts", balancer);
-  drop("loadBalancerClass", balancer);
+  drop("allocateLoadBalancerNodePorts", isLoadBalancer);
+  drop("loadBalancerClass", isLoadBalancer);
   drop("healthCheckNodePort", hasHealthCheck);
   const oldNodePorts = new Set(before.ports?.map(({ nodePort }) => nodePort));
-  if (hasPorts(before) && !hasPorts(spec) && spec.ports?.every(({ nodePort }) => !nodePort || oldNodePorts.has(nodePort)))
+  if (allowsNodePorts(before) && !allowsNodePorts(spec) && spec.ports?.every(({ nodePort }) => !nodePort || oldNodePorts.has(nodePort)))
     for (const port of spec.ports) delete port.nodePort;
 }
 

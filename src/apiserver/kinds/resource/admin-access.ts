@@ -6,12 +6,12 @@ import type { Parts } from "../../registry/hook.ts";
 
 const LABEL = "resource.kubernetes.io/admin-access";
 
-interface Owned {
+interface Namespaced {
   readonly metadata: { readonly namespace?: string };
 }
 
 /** Returns an error unless the namespace has the label. `at` is the field that requests admin access, if any. */
-function check({ metadata }: Owned, at: string | undefined, { labelsOf }: Parts): FieldError[] {
+function check({ metadata }: Namespaced, at: string | undefined, { labelsOf }: Parts): FieldError[] {
   if (at === undefined || labelsOf(metadata.namespace ?? "")?.[LABEL] === "true") return [];
   const errors = new Errors();
   errors.forbidden(at, `admin access to devices requires the \`${LABEL}: true\` label on the containing namespace`);
@@ -23,7 +23,7 @@ const adminAccessField = (list: readonly ({ adminAccess?: boolean } | undefined)
   return i < 0 ? undefined : `${field}[${i}].adminAccess`;
 };
 
-export const checkRequests = (object: Owned, devices: resource.DeviceClaim | undefined, parts: Parts): FieldError[] =>
+export const checkRequests = (object: Namespaced, devices: resource.DeviceClaim | undefined, parts: Parts): FieldError[] =>
   check(
     object,
     adminAccessField(

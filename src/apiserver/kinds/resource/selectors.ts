@@ -9,9 +9,12 @@ type Selectors = readonly resource.DeviceSelector[] | undefined;
 export type SelectorFields = readonly (readonly [list: Selectors, field: string])[];
 
 /** @param before the stored object's selectors; unchanged ones are not checked again */
-export function checkSelectors(now: SelectorFields, before: SelectorFields = []): readonly FieldError[] | Promise<readonly FieldError[]> {
-  const fresh = now.filter(([list, field]) => list?.length && !before.some(([old, at]) => at === field && deepEqual(old, list)));
-  return fresh.length ? compileAll(fresh) : [];
+export function checkSelectors(
+  current: SelectorFields,
+  before: SelectorFields = [],
+): readonly FieldError[] | Promise<readonly FieldError[]> {
+  const changed = current.filter(([list, field]) => list?.length && !before.some(([old, at]) => at === field && deepEqual(old, list)));
+  return changed.length ? compileAll(changed) : [];
 }
 
 async function compileAll(fields: SelectorFields): Promise<readonly FieldError[]> {
