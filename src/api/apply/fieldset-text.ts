@@ -33,17 +33,17 @@ function membersText(type: MergeType, empty: unknown, value: unknown): string | 
       return Array.isArray(value) && value.length > 0 ? elements(type, value) : undefined;
     default: {
       if (!isObject(value) || (empty && !isObject(empty))) return undefined;
-      let any = false;
+      let hasMembers = false;
       let parts = "";
       for (const key in value) {
         const member = value[key];
         if (member === undefined) continue;
-        any = true;
-        const of = type.kind === "struct" ? (type.field(key) ?? untyped) : type.element;
-        const text = fieldSetText(of, (empty as Json | undefined)?.[key], member);
+        hasMembers = true;
+        const memberType = type.kind === "struct" ? (type.field(key) ?? untyped) : type.element;
+        const text = fieldSetText(memberType, (empty as Json | undefined)?.[key], member);
         if (text) parts += `${parts && ","}${quoted(key)}${text}`;
       }
-      return any || (isObject(empty) && Object.keys(empty).length > 0) ? parts : undefined;
+      return hasMembers || (isObject(empty) && Object.keys(empty).length > 0) ? parts : undefined;
     }
   }
 }

@@ -67,20 +67,20 @@ export function fieldSetOf(type: MergeType, object: unknown): FieldSet {
 /** Adds each struct field on the way to a member as a member itself (upstream's EnsureNamedFieldsAreMembers). */
 export function withNamedFields(type: MergeType | undefined, set: FieldSet): FieldSet {
   const out: Record<string, FieldSet> = {};
-  let own = false;
+  let hasChildren = false;
   for (const key in set) {
     if (key === ".") {
       out[key] = set[key]!;
       continue;
     }
-    own = true;
+    hasChildren = true;
     const child = set[key]!;
     const childType = step(type, key);
     const below = withNamedFields(childType, child);
     const isField = type?.kind === "struct" && key.startsWith("f:") && childType !== undefined;
     out[key] = isField && !("." in below) && Object.keys(below).length > 0 ? { ".": {}, ...below } : below;
   }
-  return own ? out : set;
+  return hasChildren ? out : set;
 }
 
 /** Adapts a set to a schema change: a manager of part of a value that is now atomic manages all of it. */

@@ -41,12 +41,12 @@ function elements(type: ListType | SetType, live: unknown[], config: unknown[]):
   const element: MergeType = type.kind === "list" ? type.element : { kind: "leaf" };
   const liveKeys = live.map((x, i) => keyOf(type, x) ?? `i:${i}`);
   const configKeys = config.map((x, i) => keyOf(type, x) ?? `i:${i}`);
-  const byLive = new Map<string, unknown>();
+  const liveByKey = new Map<string, unknown>();
   liveKeys.forEach((key, i) => {
-    if (!byLive.has(key)) byLive.set(key, live[i]);
+    if (!liveByKey.has(key)) liveByKey.set(key, live[i]);
   });
   const inConfig = new Set(configKeys);
-  const shared = configKeys.filter((key) => byLive.has(key));
+  const shared = configKeys.filter((key) => liveByKey.has(key));
   const done = new Set<string>();
   const out: unknown[] = [];
   let next = 0;
@@ -80,7 +80,7 @@ function elements(type: ListType | SetType, live: unknown[], config: unknown[]):
     if (r < config.length) {
       const k = configKeys[r]!;
       done.add(k);
-      out.push(merge(element, byLive.get(k), config[r]));
+      out.push(merge(element, liveByKey.get(k), config[r]));
       if (shared[next] === k) next++;
       r++;
     } else if (key !== undefined && inConfig.has(key) && !done.has(key)) l++;
@@ -114,12 +114,12 @@ export function remove(type: MergeType | undefined, value: unknown, set: FieldSe
 
 function removeMembers(value: Json, set: FieldSet, typeOf: (key: string) => MergeType | undefined): Json | null {
   const out: Json = {};
-  let filled = false;
+  let hasMembers = false;
   for (const key in value) {
     const { member, below } = lookUp(set, `f:${key}`);
     if (member) continue;
-    filled = true;
+    hasMembers = true;
     setKey(out, key, below ? remove(typeOf(key), value[key], below) : value[key]);
   }
-  return filled ? out : null;
+  return hasMembers ? out : null;
 }

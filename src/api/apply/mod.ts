@@ -64,9 +64,9 @@ export interface Applied {
   changed: boolean;
 }
 
-const stripped: FieldSet = {};
+const unownedPaths: FieldSet = {};
 for (const path of [["f:apiVersion"], ["f:kind"], ["f:metadata"], ...[...unownedMetadata].map((name) => ["f:metadata", `f:${name}`])])
-  insert(stripped, path);
+  insert(unownedPaths, path);
 
 const resets = new WeakMap<readonly string[], FieldSet>();
 
@@ -151,21 +151,21 @@ type ChangesFor = (manager: Manager) => Changes;
 
 function changesIn({ resetFields }: Version, comparison: Comparison): Changes {
   const { added, modified, removed } = exclude(comparison, resetSet(resetFields));
-  const written = difference(union(added, modified), stripped);
+  const written = difference(union(added, modified), unownedPaths);
   return { written, all: union(written, removed) };
 }
 
-/** What a write changes in each manager's version, given its `own` changes. */
-function changesByVersion(live: Versioned | undefined, next: Json, own: Changes, options: ManagerOptions): ChangesFor {
-  const known = new Map([[options.apiVersion, own]]);
+/** What a write changes in each manager's version, given the changes in the request's version. */
+function changesByVersion(live: Versioned | undefined, next: Json, requestChanges: Changes, options: ManagerOptions): ChangesFor {
+  const byVersion = new Map([[options.apiVersion, requestChanges]]);
   return (manager) => {
     const version = versionOf(manager, options);
-    if (!known.has(version.apiVersion)) {
+    if (!byVersion.has(version.apiVersion)) {
       const before = withErrorContext("failed to convert old object", () => live?.in(version).value ?? emptyObject(version.schema));
       const after = withErrorContext("failed to convert new object", () => versioned(next, options).in(version).value);
-      known.set(version.apiVersion, changesIn(version, compare(mergeTypeOf(version.schema), before, after)));
+      byVersion.set(version.apiVersion, changesIn(version, compare(mergeTypeOf(version.schema), before, after)));
     }
-    return known.get(version.apiVersion)!;
+    return byVersion.get(version.apiVersion)!;
   };
 }
 
@@ -229,20 +229,20 @@ function update(managers: Managers, live: Versioned | undefined, next: Json, opt
   const { schema, resetFields } = options;
   reconcile(managers, live, options);
   const changes = changesIn(options, compare(mergeTypeOf(schema), live?.value ?? emptyObject(schema), next, resetFields));
-  const own = changes.written;
+  const written = changes.written;
   takeFrom(managers, changesByVersion(live, next, changes, options));
-  if (isEmpty(own)) return;
-  const fresh: Manager = {
+  if (isEmpty(written)) return;
+  const updater: Manager = {
     manager: options.manager,
     operation: "Update",
     apiVersion: options.apiVersion,
     subresource: options.subresource ?? "",
     time: options.time,
-    set: own,
+    set: written,
   };
-  const id = identity(fresh);
+  const id = identity(updater);
   const before = managers.get(id);
-  managers.set(id, before ? { ...fresh, set: union(before.set, own) } : fresh);
+  managers.set(id, before ? { ...updater, set: union(before.set, written) } : updater);
   capManagers(managers);
 }
 
@@ -271,7 +271,7 @@ function applyConfiguration(live: object | undefined, patch: Json, options: Appl
   }
   const ignored = resetSet(options.resetFields);
   const configured = recursiveDifference(configuredPaths(type, patch, options), ignored);
-  const set = difference(configured, stripped);
+  const set = difference(configured, unownedPaths);
   const current = versioned(base, options);
   reconcile(managers, current, options);
   const applier: Manager = {
@@ -287,12 +287,12 @@ function applyConfiguration(live: object | undefined, patch: Json, options: Appl
   const merged = merge(type, base, patch) as Json;
   const object = last ? pruned(merged, managers, last, configured, options) : merged;
 
-  const whole = compare(type, base, object);
-  const changesFor = changesByVersion(current, object, changesIn(options, whole), options);
+  const comparison = compare(type, base, object);
+  const changesFor = changesByVersion(current, object, changesIn(options, comparison), options);
   if (!options.force) refuseConflicts(type, base, managers, id, changesFor, options);
   takeFrom(managers, changesFor, id);
   // The comparison does not see a list whose elements have only changed their order.
-  const isSame = isEmpty(whole.added) && isEmpty(whole.modified) && isEmpty(whole.removed) && deepEqual(base, object);
+  const isSame = isEmpty(comparison.added) && isEmpty(comparison.modified) && isEmpty(comparison.removed) && deepEqual(base, object);
   if (isEmpty(set)) managers.delete(id);
   else managers.set(id, { ...applier, time: isSame ? last?.time : options.time });
   capManagers(managers);
@@ -375,9 +375,9 @@ export function differsOnlyInManagerTimes(a: object, b: object): boolean {
   if (!deepEqual({ ...a, metadata: undefined }, { ...b, metadata: undefined })) return false;
   if (!deepEqual({ ...x, managedFields: undefined }, { ...y, managedFields: undefined })) return false;
   const idOf = (e: ManagedFieldsEntry) => JSON.stringify([e.manager, e.operation, e.apiVersion, e.subresource]);
-  const within = (entries: typeof ours) => {
+  const isContainedIn = (entries: typeof ours) => {
     const byId = new Map(entries.map((entry) => [idOf(entry), entry]));
     return (one: ManagedFieldsEntry) => deepEqual({ ...one, time: byId.get(idOf(one))?.time }, byId.get(idOf(one)));
   };
-  return ours === theirs || (ours.every(within(theirs)) && theirs.every(within(ours)));
+  return ours === theirs || (ours.every(isContainedIn(theirs)) && theirs.every(isContainedIn(ours)));
 }

@@ -17,7 +17,7 @@ export function isEmpty(set: FieldSet): boolean {
 }
 
 /** Caches the shared sets that were validated recently. */
-const sets = new Set<object>();
+const validatedSets = new Set<object>();
 const MAX_CACHED_SETS = 2000;
 
 /**
@@ -27,19 +27,19 @@ const MAX_CACHED_SETS = 2000;
 export function readFieldSet(value: unknown): FieldSet | undefined {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return undefined;
   const given = value as FieldSet;
-  if (sets.has(given)) return given;
+  if (validatedSets.has(given)) return given;
   let set = given;
   for (const element in given) {
     const child = readFieldSet(given[element]);
     if (!child) return undefined;
-    const spelled = element.startsWith("f:") ? element : goEscaped(element);
-    if (child === given[element] && spelled === element) continue;
+    const escaped = element.startsWith("f:") ? element : goEscaped(element);
+    if (child === given[element] && escaped === element) continue;
     if (set === given) set = { ...given };
     delete (set as Record<string, FieldSet>)[element];
-    (set as Record<string, FieldSet>)[spelled] = child;
+    (set as Record<string, FieldSet>)[escaped] = child;
   }
-  if (sets.size >= MAX_CACHED_SETS) sets.clear();
-  if (set === given && isShared(given)) sets.add(given);
+  if (validatedSets.size >= MAX_CACHED_SETS) validatedSets.clear();
+  if (set === given && isShared(given)) validatedSets.add(given);
   return set;
 }
 

@@ -57,9 +57,9 @@ class Checker {
   readonly #names = new Map<number, string>();
   readonly #bindings = new Bindings();
   #scope: Scope | undefined;
-  #fresh = 0;
+  #nextTypeVariable = 0;
   /** True inside format(), whose argument list may mix types. */
-  #formatted = false;
+  #isInFormatCall = false;
 
   constructor(declarations: Declarations) {
     this.#declared = declarations;
@@ -91,7 +91,7 @@ class Checker {
   }
 
   #parameter(): Type {
-    return param(`_var${this.#fresh++}`);
+    return param(`_var${this.#nextTypeVariable++}`);
   }
 
   #typeOf(e: Expr): Type {
@@ -99,17 +99,17 @@ class Checker {
       case "literal":
         return runtimeType(e.value);
       case "ident":
-        return this.#named(e, e.name) ?? this.#undeclared(e.at, e.name);
+        return this.#resolveName(e, e.name) ?? this.#undeclared(e.at, e.name);
       case "select":
         return this.#select(e);
       case "call":
         return this.#call(e);
       case "list":
-        return list(this.#join(e.elements.map(({ value, optional: maybe }) => [value, this.#element(value, maybe)])));
+        return list(this.#join(e.elements.map(({ value, optional: isOptionalSyntax }) => [value, this.#element(value, isOptionalSyntax)])));
       case "map":
         return map(
           this.#join(e.entries.map(({ key }) => [key, this.check(key)])),
-          this.#join(e.entries.map(({ value, optional: maybe }) => [value, this.#element(value, maybe)])),
+          this.#join(e.entries.map(({ value, optional: isOptionalSyntax }) => [value, this.#element(value, isOptionalSyntax)])),
         );
       case "struct":
         return this.#struct(e);
@@ -129,14 +129,14 @@ class Checker {
   }
 
   /** A variable, or a type as a value. */
-  #named(e: Expr, written: string): Type | undefined {
-    if (!written.startsWith(".")) {
+  #resolveName(e: Expr, sourceName: string): Type | undefined {
+    if (!sourceName.startsWith(".")) {
       for (let scope = this.#scope; scope; scope = scope.outer) {
-        const local = scope.names.get(written);
+        const local = scope.names.get(sourceName);
         if (local) return local;
       }
     }
-    const name = written.replace(/^\./, "");
+    const name = sourceName.replace(/^\./, "");
     const type = this.#declared.types(name);
     const found = this.#declared.variables.get(name) ?? (type && typeOf(type));
     if (found) this.#names.set(e.id, name);
@@ -145,15 +145,15 @@ class Checker {
 
   #select(e: Select): Type {
     const path = qualifiedName(e);
-    const variable = path === undefined ? undefined : this.#named(e, path);
+    const variable = path === undefined ? undefined : this.#resolveName(e, path);
     if (variable) return variable;
     const field = this.#field(e.at, this.check(e.operand), e.field, false);
     return e.test ? boolType : field;
   }
 
-  #field(at: number, operand: Type, name: string, maybe: boolean): Type {
+  #field(at: number, operand: Type, name: string, isOptionalSyntax: boolean): Type {
     const resolved = this.#bindings.resolve(operand);
-    const wrapped = maybe || isOptional(resolved);
+    const wrapped = isOptionalSyntax || isOptional(resolved);
     const found = this.#fieldOf(at, unwrapOptional(resolved), name);
     return wrapped ? optional(found) : found;
   }
@@ -182,10 +182,10 @@ class Checker {
       this.check(field);
       return this.#field(e.at, this.check(operand), field.value as string, true);
     }
-    const outside = this.#formatted;
-    this.#formatted ||= e.name === "format" && e.target !== undefined;
+    const wasInFormatCall = this.#isInFormatCall;
+    this.#isInFormatCall ||= e.name === "format" && e.target !== undefined;
     const args = e.args.map((arg) => this.check(arg));
-    this.#formatted = outside;
+    this.#isInFormatCall = wasInFormatCall;
     const path = e.target && qualifiedName(e.target);
     const qualified = path === undefined ? undefined : `${path}.${e.name}`.replace(/^\./, "");
     if (qualified !== undefined && Object.hasOwn(this.#declared.functions, qualified)) {
@@ -232,9 +232,9 @@ class Checker {
     let result: Type | undefined;
     for (const overload of this.#declared.functions[name]!) {
       if (overload.member !== member) continue;
-      const own = new Map<string, Type>();
+      const typeVariables = new Map<string, Type>();
       const instantiate = (t: Type): Type => {
-        if (t.kind === "param") return own.get(t.name) ?? own.set(t.name, this.#parameter()).get(t.name)!;
+        if (t.kind === "param") return typeVariables.get(t.name) ?? typeVariables.set(t.name, this.#parameter()).get(t.name)!;
         return t.params.length === 0 ? t : { ...t, params: t.params.map(instantiate) };
       };
       if (!this.#bindings.accept(args, overload.args.map(instantiate))) continue;
@@ -248,9 +248,9 @@ class Checker {
     return result;
   }
 
-  #element(value: Expr, maybe: boolean): Type {
+  #element(value: Expr, isOptionalSyntax: boolean): Type {
     const found = this.#bindings.resolve(this.check(value));
-    if (!maybe) return found;
+    if (!isOptionalSyntax) return found;
     if (!isOptional(found) && found.kind !== "dyn") this.#mismatch(value.at, optional(found), found);
     return unwrapOptional(found);
   }
@@ -261,7 +261,7 @@ class Checker {
     for (const [e, t] of parts) {
       if (joined === undefined) joined = t;
       else if (this.#bindings.accept([joined], [t])) joined = moreGeneral(joined, t);
-      else joined = this.#formatted ? dynType : this.#mismatch(e.at, joined, t);
+      else joined = this.#isInFormatCall ? dynType : this.#mismatch(e.at, joined, t);
     }
     return joined ?? this.#parameter();
   }

@@ -62,7 +62,7 @@ class Estimator {
         return none;
       case "ident": {
         const local = this.#local(e.name);
-        const schema = local ? local.schema : this.#named(e);
+        const schema = local ? local.schema : this.#schemaOfName(e);
         if (schema) this.#schemas.set(e.id, schema);
         return exactly(1);
       }
@@ -89,13 +89,13 @@ class Estimator {
         const cost = add(this.cost(e.value), exactly(LIST_COST));
         const known = { schema: this.#schemas.get(e.value.id), size: this.#size(e.value), entries: this.#entriesOf(e.value) };
         const body = this.#with({ [e.name]: known }, () => this.cost(e.body));
-        this.#keep(e, this.#size(e.body), this.#entriesOf(e.body));
+        this.#recordSizes(e, this.#size(e.body), this.#entriesOf(e.body));
         return add(cost, body);
       }
     }
   }
 
-  #named(e: Expr): Type {
+  #schemaOfName(e: Expr): Type {
     const type = this.#checked.typeOf(e);
     return type.kind === "type" ? sizeless : type;
   }
@@ -111,7 +111,7 @@ class Estimator {
     return result;
   }
 
-  #keep(e: Expr, size?: Range, entries?: Entries): void {
+  #recordSizes(e: Expr, size?: Range, entries?: Entries): void {
     if (size) this.#sizes.set(e.id, size);
     if (entries) this.#entries.set(e.id, entries);
   }
@@ -144,7 +144,7 @@ class Estimator {
 
   #select(e: Expr & { kind: "select" }): Range {
     if (this.#checked.nameOf(e) !== undefined) {
-      this.#schemas.set(e.id, this.#named(e));
+      this.#schemas.set(e.id, this.#schemaOfName(e));
       return exactly(1);
     }
     const operand = this.cost(e.operand);
@@ -161,7 +161,7 @@ class Estimator {
     if (name === "dyn") {
       const [arg] = e.args as [Expr];
       const cost = add(this.cost(arg), exactly(1));
-      this.#keep(e, this.#size(arg), this.#entriesOf(arg));
+      this.#recordSizes(e, this.#size(arg), this.#entriesOf(arg));
       return cost;
     }
     const target = e.target && this.#checked.nameOf(e) === undefined ? [e.target] : [];
@@ -177,16 +177,20 @@ class Estimator {
     const estimates = this.#checked.overloadsOf(e).map((o) => o.cost.estimate(this.#sizesOf(parts)));
     const [first, ...more] = estimates;
     if (!first) return none;
-    this.#follow(e, name, parts, first);
-    const own = more.reduce((span, { cost }) => union(span, cost), first.cost);
+    this.#trackResult(e, name, parts, first);
+    const callCost = more.reduce((span, { cost }) => union(span, cost), first.cost);
     const sizes = estimates.flatMap(({ size }) => (size ? [size] : []));
     if (sizes.length > 0) this.#sizes.set(e.id, sizes.reduce(union));
-    return add(sum, own);
+    return add(sum, callCost);
   }
 
   #ternary(e: Call, [condition, yes, no]: readonly Range[]): Range {
     const [, left, right] = e.args as [Expr, Expr, Expr];
-    this.#keep(e, union(this.#size(left) ?? unknown, this.#size(right) ?? unknown), joined(this.#entriesOf(left), this.#entriesOf(right)));
+    this.#recordSizes(
+      e,
+      union(this.#size(left) ?? unknown, this.#size(right) ?? unknown),
+      joined(this.#entriesOf(left), this.#entriesOf(right)),
+    );
     return add(condition!, union(yes!, no!));
   }
 
@@ -207,15 +211,16 @@ class Estimator {
   }
 
   /** Tracks the schema and the element sizes of a call's result. */
-  #follow(e: Call, name: string, parts: readonly Expr[], { size }: Estimate): void {
+  #trackResult(e: Call, name: string, parts: readonly Expr[], { size }: Estimate): void {
     const [container, other] = parts;
     if (name === "_[_]" && container) {
       const schema = this.#schemas.get(container.id);
       const inner = schema?.kind === "map" ? schema.params[1] : schema?.params[0];
       if (inner || !schema) this.#schemas.set(e.id, inner ?? sizeless);
-      this.#keep(e, this.#entriesOf(container)?.value);
+      this.#recordSizes(e, this.#entriesOf(container)?.value);
     }
-    if (name === "_+_" && container && other && size) this.#keep(e, undefined, joined(this.#entriesOf(container), this.#entriesOf(other)));
+    if (name === "_+_" && container && other && size)
+      this.#recordSizes(e, undefined, joined(this.#entriesOf(container), this.#entriesOf(other)));
   }
 
   #loop(e: Loop): Range {
@@ -229,11 +234,11 @@ class Estimator {
     const accumulated: SizeInfo = { size: this.#size(e.init), entries: this.#entriesOf(e.init) };
     return this.#with({ [e.result]: accumulated }, () => {
       const iteration = this.#with(variables, () => add(this.cost(e.condition), this.cost(e.step)));
-      const then = this.cost(e.last);
+      const resultCost = this.cost(e.last);
       const iterations = this.#size(e.range) ?? unknown;
-      if (e.init.kind === "literal") this.#keep(e, this.#size(e.init));
-      else this.#keep(e, iterations, this.#entriesOf(e.step));
-      return add(add(before, then), multiply(iterations, iteration));
+      if (e.init.kind === "literal") this.#recordSizes(e, this.#size(e.init));
+      else this.#recordSizes(e, iterations, this.#entriesOf(e.step));
+      return add(add(before, resultCost), multiply(iterations, iteration));
     });
   }
 }

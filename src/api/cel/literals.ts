@@ -41,11 +41,11 @@ export function formatCallIssue(e: Expr, checked: Checked): Issue | undefined {
   let used = 0;
   try {
     interpolate(String(e.target.value), elements, ({ value }, verb) => {
-      const wrong = withElements(value).find((part) => !takesArgument(verb, checked.typeOf(part)));
+      const mismatched = withElements(value).find((part) => !takesArgument(verb, checked.typeOf(part)));
       used++;
-      if (!wrong) return "";
-      at = wrong.at;
-      throw wrongArgument(verb, checked.typeOf(wrong));
+      if (!mismatched) return "";
+      at = mismatched.at;
+      throw wrongArgument(verb, checked.typeOf(mismatched));
     });
   } catch (error) {
     if (error instanceof CelError) return { at, message: error.message };

@@ -57,77 +57,82 @@ interface MacroCall {
 
 const accumulator = ({ make, at }: MacroCall) => make.ident(at, ACCUMULATOR);
 
-function quantifier(use: MacroCall, operator: "_&&_" | "_||_"): Expr {
-  const { make, at, target, variables, args } = use;
+function quantifier(macroCall: MacroCall, operator: "_&&_" | "_||_"): Expr {
+  const { make, at, target, variables, args } = macroCall;
   const all = operator === "_&&_";
   return make.loop(at, target, variables, {
     init: make.literal(at, all),
-    condition: make.call(at, "@not_strictly_false", all ? accumulator(use) : make.call(at, "!_", accumulator(use))),
-    step: make.call(at, operator, accumulator(use), args[0]!),
-    last: accumulator(use),
+    condition: make.call(at, "@not_strictly_false", all ? accumulator(macroCall) : make.call(at, "!_", accumulator(macroCall))),
+    step: make.call(at, operator, accumulator(macroCall), args[0]!),
+    last: accumulator(macroCall),
   });
 }
 
-function existsOne(use: MacroCall): Expr {
-  const { make, at, target, variables, args } = use;
+function existsOne(macroCall: MacroCall): Expr {
+  const { make, at, target, variables, args } = macroCall;
   return make.loop(at, target, variables, {
     init: make.literal(at, 0n),
     condition: make.literal(at, true),
-    step: make.call(at, "_?_:_", args[0]!, make.call(at, "_+_", accumulator(use), make.literal(at, 1n)), accumulator(use)),
-    last: make.call(at, "_==_", accumulator(use), make.literal(at, 1n)),
+    step: make.call(at, "_?_:_", args[0]!, make.call(at, "_+_", accumulator(macroCall), make.literal(at, 1n)), accumulator(macroCall)),
+    last: make.call(at, "_==_", accumulator(macroCall), make.literal(at, 1n)),
   });
 }
 
 /** Accumulates the result of `add` for each element that passes the filter. */
-function gather(use: MacroCall, init: Expr, filter: Expr | undefined, add: (gathered: Expr) => Expr): Expr {
-  const { make, at, target, variables } = use;
-  const added = add(accumulator(use));
+function gather(macroCall: MacroCall, init: Expr, filter: Expr | undefined, add: (gathered: Expr) => Expr): Expr {
+  const { make, at, target, variables } = macroCall;
+  const added = add(accumulator(macroCall));
   return make.loop(at, target, variables, {
     init,
     condition: make.literal(at, true),
-    step: filter ? make.call(at, "_?_:_", filter, added, accumulator(use)) : added,
-    last: accumulator(use),
+    step: filter ? make.call(at, "_?_:_", filter, added, accumulator(macroCall)) : added,
+    last: accumulator(macroCall),
   });
 }
 
-function toList(use: MacroCall, filter: Expr | undefined, element: Expr): Expr {
-  const { make, at } = use;
-  return gather(use, make.list(at, []), filter, (list) => make.call(at, "_+_", list, make.list(at, [{ value: element, optional: false }])));
+function toList(macroCall: MacroCall, filter: Expr | undefined, element: Expr): Expr {
+  const { make, at } = macroCall;
+  return gather(macroCall, make.list(at, []), filter, (list) =>
+    make.call(at, "_+_", list, make.list(at, [{ value: element, optional: false }])),
+  );
 }
 
-const filtered = (args: readonly Expr[]) => [args.length > 1 ? args[0] : undefined, args.at(-1)!] as const;
+const filterAndValue = (args: readonly Expr[]) => [args.length > 1 ? args[0] : undefined, args.at(-1)!] as const;
 
 /** The macros, keyed by name and number of arguments. */
-const macros: Readonly<Record<string, { variables: number; expand: (use: MacroCall) => Expr }>> = {
-  "all/2": { variables: 1, expand: (use) => quantifier(use, "_&&_") },
-  "all/3": { variables: 2, expand: (use) => quantifier(use, "_&&_") },
-  "exists/2": { variables: 1, expand: (use) => quantifier(use, "_||_") },
-  "exists/3": { variables: 2, expand: (use) => quantifier(use, "_||_") },
+const macros: Readonly<Record<string, { variables: number; expand: (macroCall: MacroCall) => Expr }>> = {
+  "all/2": { variables: 1, expand: (macroCall) => quantifier(macroCall, "_&&_") },
+  "all/3": { variables: 2, expand: (macroCall) => quantifier(macroCall, "_&&_") },
+  "exists/2": { variables: 1, expand: (macroCall) => quantifier(macroCall, "_||_") },
+  "exists/3": { variables: 2, expand: (macroCall) => quantifier(macroCall, "_||_") },
   "exists_one/2": { variables: 1, expand: existsOne },
   "exists_one/3": { variables: 2, expand: existsOne },
   "existsOne/2": { variables: 1, expand: existsOne },
   "existsOne/3": { variables: 2, expand: existsOne },
-  "filter/2": { variables: 1, expand: (use) => toList(use, use.args[0], use.make.ident(use.at, use.variables[0]!)) },
-  "map/2": { variables: 1, expand: (use) => toList(use, undefined, use.args[0]!) },
-  "map/3": { variables: 1, expand: (use) => toList(use, ...filtered(use.args)) },
-  "transformList/3": { variables: 2, expand: (use) => toList(use, ...filtered(use.args)) },
-  "transformList/4": { variables: 2, expand: (use) => toList(use, ...filtered(use.args)) },
+  "filter/2": {
+    variables: 1,
+    expand: (macroCall) => toList(macroCall, macroCall.args[0], macroCall.make.ident(macroCall.at, macroCall.variables[0]!)),
+  },
+  "map/2": { variables: 1, expand: (macroCall) => toList(macroCall, undefined, macroCall.args[0]!) },
+  "map/3": { variables: 1, expand: (macroCall) => toList(macroCall, ...filterAndValue(macroCall.args)) },
+  "transformList/3": { variables: 2, expand: (macroCall) => toList(macroCall, ...filterAndValue(macroCall.args)) },
+  "transformList/4": { variables: 2, expand: (macroCall) => toList(macroCall, ...filterAndValue(macroCall.args)) },
   "transformMap/3": { variables: 2, expand: toMap },
   "transformMap/4": { variables: 2, expand: toMap },
   "transformMapEntry/3": { variables: 2, expand: toEntries },
   "transformMapEntry/4": { variables: 2, expand: toEntries },
 };
 
-function toMap(use: MacroCall): Expr {
-  const { make, at, variables } = use;
-  const [filter, value] = filtered(use.args);
-  return gather(use, make.map(at, []), filter, (map) => make.call(at, "cel.@mapInsert", map, make.ident(at, variables[0]!), value));
+function toMap(macroCall: MacroCall): Expr {
+  const { make, at, variables } = macroCall;
+  const [filter, value] = filterAndValue(macroCall.args);
+  return gather(macroCall, make.map(at, []), filter, (map) => make.call(at, "cel.@mapInsert", map, make.ident(at, variables[0]!), value));
 }
 
-function toEntries(use: MacroCall): Expr {
-  const { make, at } = use;
-  const [filter, entry] = filtered(use.args);
-  return gather(use, make.map(at, []), filter, (map) => make.call(at, "cel.@mapInsert", map, entry));
+function toEntries(macroCall: MacroCall): Expr {
+  const { make, at } = macroCall;
+  const [filter, entry] = filterAndValue(macroCall.args);
+  return gather(macroCall, make.map(at, []), filter, (map) => make.call(at, "cel.@mapInsert", map, entry));
 }
 
 /** Binds an optional's value to a variable, if it is present. */

@@ -81,7 +81,7 @@ export interface Environment {
 }
 
 /** Types that expressions compare with: type(x) == string. */
-const names: Readonly<Record<string, Type>> = Object.fromEntries(
+const builtinTypes: Readonly<Record<string, Type>> = Object.fromEntries(
   [
     boolType,
     intType,
@@ -112,15 +112,15 @@ export function compileExpression(source: string, environment: Environment): Com
   const functions = environment.gates?.has("CELIncludes") === false ? baseFunctions : environment.isNew ? latestFunctions : storedFunctions;
   const declarations: Declarations = {
     variables: new Map(Object.entries(environment.variables)),
-    types: (name) => (Object.hasOwn(names, name) ? names[name] : environment.types?.(name)),
+    types: (name) => (Object.hasOwn(builtinTypes, name) ? builtinTypes[name] : environment.types?.(name)),
     functions: environment.functions ? merge(functions, environment.functions) : functions,
   };
   const result = check(parsed.expr, declarations);
   if ("issues" in result) return failed(source, result.issues);
-  const misspelt = environment.isNew
+  const invalidLiterals = environment.isNew
     ? [...quotedNames(source), ...literalIssues(parsed.expr, result.checked)].sort((a, b) => a.at - b.at)
     : [];
-  if (misspelt.length > 0) return failed(source, misspelt);
+  if (invalidLiterals.length > 0) return failed(source, invalidLiterals);
   const { checked } = result;
   const uses = new Set<string>();
   collect(parsed.expr, checked, uses);

@@ -132,10 +132,10 @@ class Compiler {
     return names.map((name) => this.#locals.push(name) - 1);
   }
 
-  #variable(e: Expr, written: string): Node {
-    const slot = written.startsWith(".") ? -1 : this.#locals.lastIndexOf(written);
+  #variable(e: Expr, sourceName: string): Node {
+    const slot = sourceName.startsWith(".") ? -1 : this.#locals.lastIndexOf(sourceName);
     if (slot >= 0) return path((frame) => frame.locals[slot]!);
-    const name = this.#checked.nameOf(e) ?? written;
+    const name = this.#checked.nameOf(e) ?? sourceName;
     const type = this.#checked.typeOf(e);
     if (type.kind === "type") return constant(new TypeValue(type.params[0] ?? dynType));
     return path((frame) => {
@@ -241,8 +241,8 @@ class Compiler {
           },
         };
     }
-    const gathered = this.#accumulate(name, parts, args);
-    if (gathered) return { run: gathered };
+    const appendInPlace = this.#accumulate(name, parts, args);
+    if (appendInPlace) return { run: appendInPlace };
     const constantList = name === "@in" ? second.constant : undefined;
     if (constantList instanceof List)
       return {
@@ -284,7 +284,7 @@ class Compiler {
     this.#locals.length = result + 1;
     const last = this.node(e.last).run;
     this.#locals.length = result;
-    const decides = e.condition.kind !== "literal";
+    const canShortCircuit = e.condition.kind !== "literal";
     return (frame) => {
       const all = range(frame);
       const items = all instanceof List ? all.items : isMap(all) ? all.keys() : undefined;
@@ -303,7 +303,7 @@ class Compiler {
           locals[second] = all instanceof List ? item : (all as MapValue).get(item)!;
         }
         if (condition(frame) !== true) break;
-        const outcome = decides ? attempt(step, frame) : step(frame);
+        const outcome = canShortCircuit ? attempt(step, frame) : step(frame);
         if (outcome instanceof CelError) failed ??= outcome;
         else locals[result] = outcome;
       }
@@ -360,16 +360,16 @@ function attempt(run: Run, frame: Frame): Value | CelError {
 }
 
 /** "&&" and "||": if one operand decides the result, an error in the other is ignored. */
-function logic(left: Run, right: Run, decides: boolean): Run {
+function logic(left: Run, right: Run, shortCircuitValue: boolean): Run {
   return (frame) => {
     const a = attempt(left, frame);
-    if (a === decides) return decides;
+    if (a === shortCircuitValue) return shortCircuitValue;
     const b = attempt(right, frame);
-    if (b === decides) return decides;
+    if (b === shortCircuitValue) return shortCircuitValue;
     if (a instanceof CelError) throw a;
     if (b instanceof CelError) throw b;
     if (typeof a !== "boolean" || typeof b !== "boolean") throw noSuchOverload();
-    return !decides;
+    return !shortCircuitValue;
   };
 }
 

@@ -111,7 +111,7 @@ const bytes: Decode = (d, v, f) => {
 };
 
 /** Runs a parser whose RangeError carries upstream's text. */
-function refine<T>(parse: () => T): T {
+function withDecodeErrors<T>(parse: () => T): T {
   try {
     return parse();
   } catch (error) {
@@ -121,19 +121,20 @@ function refine<T>(parse: () => T): T {
 }
 const time: Decode = (d, v) => {
   if (typeof v !== "string") throw valueMismatch(d, v, "string");
-  return refine(() => canonicalTime(v));
+  return withDecodeErrors(() => canonicalTime(v));
 };
 const microTime: Decode = (d, v) => {
   if (typeof v !== "string") throw valueMismatch(d, v, "string");
-  return refine(() => canonicalMicroTime(v));
+  return withDecodeErrors(() => canonicalMicroTime(v));
 };
 const duration: Decode = (d, v) => {
   if (typeof v !== "string") throw valueMismatch(d, v, "string");
-  return refine(() => formatDuration(parseDuration(v)));
+  return withDecodeErrors(() => formatDuration(parseDuration(v)));
 };
 const quantity: Decode = (_d, v) => {
-  if (typeof v === "string" || typeof v === "number") return refine(() => canonicalQuantity(typeof v === "string" ? v.trim() : v));
-  return refine(() => canonicalQuantity(JSON.stringify(v)));
+  if (typeof v === "string" || typeof v === "number")
+    return withDecodeErrors(() => canonicalQuantity(typeof v === "string" ? v.trim() : v));
+  return withDecodeErrors(() => canonicalQuantity(JSON.stringify(v)));
 };
 const intOrString: Decode = (d, v) => {
   if (typeof v === "string") return v;
@@ -312,9 +313,9 @@ function decodeMessage(d: Decoder, value: unknown, plan: MessagePlan, go: string
       d.stack.pop();
     }
   }
-  let own = 0;
-  for (const key in input) if (input[key] !== undefined) own++;
-  if (own !== matched) reportUnknown(d, input, plan);
+  let keyCount = 0;
+  for (const key in input) if (input[key] !== undefined) keyCount++;
+  if (keyCount !== matched) reportUnknown(d, input, plan);
   d.struct = outer;
   return out;
 }
@@ -350,17 +351,17 @@ function decodeList(d: Decoder, v: unknown, f: FieldPlan): unknown[] | undefined
 function decodeMap(d: Decoder, v: unknown, f: FieldPlan): Json | undefined {
   if (typeof v !== "object" || Array.isArray(v)) throw d.mismatch(kindOfValue(v), `map[string]${f.go}`);
   const map: Json = {};
-  let filled = false;
+  let hasEntries = false;
   const nested = f.message !== undefined;
   for (const key in v as Json) {
     const item = (v as Json)[key];
     if (item === undefined) continue;
-    filled = true;
+    hasEntries = true;
     if (nested) d.stack.push(`\0${key}`);
     setKey(map, key, item === null && f.nullElement !== undefined ? f.nullElement : f.decode(d, item ?? empty, f));
     if (nested) d.stack.pop();
   }
-  return filled ? map : undefined;
+  return hasEntries ? map : undefined;
 }
 
 function reportUnknown(d: Decoder, input: Json, plan: MessagePlan): void {

@@ -85,13 +85,13 @@ class Sorter {
     for (const key in struct) {
       const given = struct[key];
       if (given === undefined) continue;
-      const place = layout.get(key);
+      const fieldInfo = layout.get(key);
       // A field of a later version has no known position.
-      if (!place) return result;
-      if (place.rank < last) isSorted = false;
-      last = place.rank;
+      if (!fieldInfo) return result;
+      if (fieldInfo.rank < last) isSorted = false;
+      last = fieldInfo.rank;
       if (!isComposite(given)) continue;
-      const member = this.value(given, place.field?.message, place.field?.map || !place.field?.message);
+      const member = this.value(given, fieldInfo.field?.message, fieldInfo.field?.map || !fieldInfo.field?.message);
       if (member === given) continue;
       if (result === struct) result = { ...struct };
       result[key] = member;

@@ -36,7 +36,7 @@ const scalarReads: Record<ScalarName, (r: Reader) => unknown> = {
 };
 
 /** The scalar fields of a small message by number. */
-function numbers(r: Reader): { seen: boolean; at: number[]; text: string } {
+function readScalars(r: Reader): { seen: boolean; at: number[]; text: string } {
   const out = { seen: false, at: [0, 0, 0, 0], text: "" };
   while (!r.done) {
     const tag = r.varint();
@@ -49,12 +49,12 @@ function numbers(r: Reader): { seen: boolean; at: number[]; text: string } {
 }
 
 const readJson = (r: Reader): unknown => {
-  const { text } = numbers(r.nested());
+  const { text } = readScalars(r.nested());
   return text === "" ? null : valueOfJson(text);
 };
 
 /** The elements of a message's repeated or optional nested fields, by number. */
-function parts(r: Reader, each: (number: number, r: Reader, wire: number) => void): void {
+function forEachField(r: Reader, each: (number: number, r: Reader, wire: number) => void): void {
   while (!r.done) {
     const tag = r.varint();
     each(tag >>> 3, r, tag % 8);
@@ -77,23 +77,23 @@ const readSchema = (r: Reader) => readFields(r.nested(), schemaProps);
 
 const formReads: Record<string, (r: Reader) => unknown> = {
   TIME: (r) => {
-    const t = numbers(r.nested());
+    const t = readScalars(r.nested());
     return t.seen ? textOf(t.at[1]!) : null;
   },
   MICRO_TIME: (r) => {
-    const t = numbers(r.nested());
+    const t = readScalars(r.nested());
     return t.seen ? formatMicroTime({ seconds: t.at[1]!, nanos: t.at[2]! }) : null;
   },
-  DURATION: (r) => formatDuration(numbers(r.nested()).at[1]!),
-  QUANTITY: (r) => numbers(r.nested()).text || "0",
+  DURATION: (r) => formatDuration(readScalars(r.nested()).at[1]!),
+  QUANTITY: (r) => readScalars(r.nested()).text || "0",
   INT_OR_STRING: (r) => {
-    const v = numbers(r.nested());
+    const v = readScalars(r.nested());
     return v.at[1] === 1 ? v.text : v.at[2]! | 0;
   },
   RAW_JSON: readJson,
   RAW_OBJECT: (r) => {
     let raw: Uint8Array | undefined;
-    parts(r.nested(), (number, x, wire) => {
+    forEachField(r.nested(), (number, x, wire) => {
       if (number === 1) raw = x.bytes();
       else x.skip(wire);
     });
@@ -102,13 +102,13 @@ const formReads: Record<string, (r: Reader) => unknown> = {
   },
   STRING_LIST: (r) => {
     const list: string[] = [];
-    parts(r.nested(), (_, x) => list.push(x.string()));
+    forEachField(r.nested(), (_, x) => list.push(x.string()));
     return list;
   },
   SCHEMA_OR_ARRAY: (r) => {
     let one: unknown;
     const list: unknown[] = [];
-    parts(r.nested(), (number, x) => {
+    forEachField(r.nested(), (number, x) => {
       if (number === 1) one = readSchema(x);
       else list.push(readSchema(x));
     });
@@ -116,7 +116,7 @@ const formReads: Record<string, (r: Reader) => unknown> = {
   },
   SCHEMA_OR_BOOL: (r) => {
     let value: unknown = false;
-    parts(r.nested(), (number, x) => {
+    forEachField(r.nested(), (number, x) => {
       if (number === 2) value = readSchema(x);
       else if (typeof value === "boolean") value = x.varint() !== 0;
       else x.varint();
@@ -126,7 +126,7 @@ const formReads: Record<string, (r: Reader) => unknown> = {
   SCHEMA_OR_STRING_ARRAY: (r) => {
     let one: unknown;
     const list: string[] = [];
-    parts(r.nested(), (number, x) => {
+    forEachField(r.nested(), (number, x) => {
       if (number === 1) one = readSchema(x);
       else list.push(x.string());
     });
@@ -204,9 +204,9 @@ function readEntry(r: Reader, f: ReadPlan, into: Json): void {
 export function unwrapMessage(bytes: Uint8Array): { apiVersion: string; kind: string; raw: Uint8Array; contentType: string } {
   if (!isProtobuf(bytes)) throw new WireError("provided data does not appear to be a protobuf message, expected prefix [107 56 115 0]");
   const out = { apiVersion: "", kind: "", raw: new Uint8Array() as Uint8Array, contentType: "" };
-  parts(new Reader(bytes, magic.length), (number, r, wire) => {
+  forEachField(new Reader(bytes, magic.length), (number, r, wire) => {
     if (number === 1)
-      parts(r.nested(), (n, t, w) => {
+      forEachField(r.nested(), (n, t, w) => {
         if (n === 1) out.apiVersion = t.string();
         else if (n === 2) out.kind = t.string();
         else t.skip(w);

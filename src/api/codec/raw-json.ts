@@ -28,7 +28,7 @@ class Plain {
 }
 
 /** An unshared field set holds its own texts. In `texts`, every garbage collection would visit one entry per pod. */
-class OwnFields extends Plain {
+class UnsharedFields extends Plain {
   readonly #texts: Texts;
 
   constructor(own: Texts) {
@@ -42,7 +42,7 @@ class OwnFields extends Plain {
 }
 
 const textsOf = (value: unknown): Texts | undefined =>
-  typeof value === "object" && value !== null ? (texts.get(value) ?? OwnFields.texts(value)) : undefined;
+  typeof value === "object" && value !== null ? (texts.get(value) ?? UnsharedFields.texts(value)) : undefined;
 
 /** A ring buffer. The JSON of an unshared field set is large, so it is cached only while its object is being written. */
 const recentTexts: Texts[] = [];
@@ -97,7 +97,7 @@ type Fields = { readonly [element: string]: Fields };
 
 /** Builds a unique field set from shared subtrees. */
 function withSharedParts(json: string, fields: Fields): Fields {
-  const own = new OwnFields(cacheBriefly({ json })) as object as Record<string, Fields>;
+  const own = new UnsharedFields(cacheBriefly({ json })) as object as Record<string, Fields>;
   for (const name in fields) own[name] = sharedFields(fields[name]!);
   return deepFreeze(own);
 }

@@ -54,7 +54,7 @@ export const toStored = ({ strategy }: Resource, object: MutableObject): Mutable
 export const fromStored = ({ strategy }: Resource, object: KubeObject): KubeObject => strategy.conversion?.fromStored(object) ?? object;
 
 /** kind and apiVersion first, as upstream writes them, and metadata next. */
-function identify(resource: Resource, object: MutableObject): MutableObject {
+function withTypeMeta(resource: Resource, object: MutableObject): MutableObject {
   const named: Record<string, unknown> = {
     kind: resource.info.kind,
     apiVersion: apiVersion(resource.info),
@@ -68,12 +68,13 @@ function identify(resource: Resource, object: MutableObject): MutableObject {
 /** Sets the namespace from the path, or clears it for a cluster-scoped kind. Throws if the body names another. */
 export function checkNamespace(resource: Resource, object: MutableObject, namespace: string | undefined): void {
   object.metadata ??= {};
-  const own = object.metadata.namespace;
+  const bodyNamespace = object.metadata.namespace;
   if (!resource.info.namespaced) {
     delete object.metadata.namespace;
     return;
   }
-  if (own && own !== namespace) throw badRequest("the namespace of the provided object does not match the namespace sent on the request");
+  if (bodyNamespace && bodyNamespace !== namespace)
+    throw badRequest("the namespace of the provided object does not match the namespace sent on the request");
   object.metadata.namespace = namespace;
 }
 
@@ -88,7 +89,7 @@ export const nameMismatch = (body: string, path: string) =>
   badRequest(`the name of the object (${body}) does not match the name on the URL (${path})`);
 
 export function identity(write: Write): void {
-  write.object = identify(write.resource, write.object);
+  write.object = withTypeMeta(write.resource, write.object);
   if (write.old) sameIdentity(write, write.old);
   else newIdentity(write);
 }
@@ -132,15 +133,15 @@ function sameIdentity(write: Write, old: Stored): void {
     ]);
   }
   if (hasOtherUid) throw invalid(resource.info, name, [immutable("metadata.uid", meta.uid)]);
-  const marks = (["deletionTimestamp", "deletionGracePeriodSeconds"] as const).filter(
+  const changedDeletionFields = (["deletionTimestamp", "deletionGracePeriodSeconds"] as const).filter(
     (field) => (meta[field] ?? undefined) !== undefined && meta[field] !== old.metadata[field],
   );
   // Only DELETE may set the deletion fields.
-  if (marks.length > 0)
+  if (changedDeletionFields.length > 0)
     throw invalid(
       resource.info,
       name,
-      marks.map((field) => immutable(`metadata.${field}`, meta[field])),
+      changedDeletionFields.map((field) => immutable(`metadata.${field}`, meta[field])),
     );
   keepSystemFields(meta, old.metadata);
 }
@@ -263,7 +264,7 @@ function prepareSpec(resource: Resource, next: MutableObject, old: Stored, conte
   strategy.prepareUpdate?.(next, old, context, gates);
 }
 
-const kept = { labels: ["labels"], metadata: ["labels", "annotations", "ownerReferences", "finalizers"] } as const;
+const metadataKeptByStatus = { labels: ["labels"], metadata: ["labels", "annotations", "ownerReferences", "finalizers"] } as const;
 
 /** A status update changes only the status and the metadata that the kind allows. */
 function prepareStatus(resource: Resource, next: MutableObject, old: Stored): void {
@@ -273,7 +274,7 @@ function prepareStatus(resource: Resource, next: MutableObject, old: Stored): vo
     else next[key] = old[key];
   }
   const { statusKeeps } = resource.info;
-  for (const key of statusKeeps ? kept[statusKeeps] : []) {
+  for (const key of statusKeeps ? metadataKeptByStatus[statusKeeps] : []) {
     if (old.metadata[key] === undefined) delete next.metadata[key];
     else (next.metadata as Record<string, unknown>)[key] = old.metadata[key];
   }

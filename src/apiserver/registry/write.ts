@@ -24,8 +24,8 @@ const NAME_ATTEMPTS = 8;
 /** A stored object in the version that its strategy works on. */
 export function inStrategyVersion(resource: Resource, entry: Entry): KubeObject | Promise<KubeObject> {
   if (!resource.strategy.versions) return entry.object;
-  const seen = loadView(resource, entry);
-  return seen instanceof Promise ? seen.then((e) => e.object) : seen.object;
+  const served = loadView(resource, entry);
+  return served instanceof Promise ? served.then((e) => e.object) : served.object;
 }
 
 /** Converts an object from its strategy's version for storage. */
@@ -159,13 +159,13 @@ export async function update(
   let attempt = new WriteAttempt();
   let created = false;
   /** The response, if it differs from the stored object. */
-  let answer: Entry | undefined;
-  let absent: MutableObject | undefined;
+  let responseEntry: Entry | undefined;
+  let objectToCreate: MutableObject | undefined;
   const result = await storage
     .updateAs(context, watchCache, key, async (current) => {
       await attempt.finish(false);
       attempt = new WriteAttempt();
-      absent = answer = undefined;
+      objectToCreate = responseEntry = undefined;
       if (!current) {
         // Upstream goes on to create a Service from a write to its status, so it reports a malformed apply or a stale UID first.
         if (options.create && options.subresource && info.createOnUpdate) {
@@ -174,7 +174,7 @@ export async function update(
         }
         if (!options.create || options.subresource) throw notFound(named(resource), name);
         await options.create();
-        absent = await transform(undefined);
+        objectToCreate = await transform(undefined);
         return { keep: true };
       }
       const old = (await inStrategyVersion(resource, current)) as Stored;
@@ -192,10 +192,10 @@ export async function update(
         old,
         name,
       };
-      const next = await advance(write);
+      const next = await nextState(write);
       if (next === "gone") {
         // The response shows the last finalizer removed, although that state is never stored.
-        answer = new Entry(key, current.revision, await toStore(resource, write.object));
+        responseEntry = new Entry(key, current.revision, await toStore(resource, write.object));
         if (context.dryRun) return { keep: true };
         const reservation = await hookOf(registry, resource)?.delete?.(old);
         if (reservation) attempt.onFinish((stored) => reservation.settle(stored));
@@ -210,7 +210,7 @@ export async function update(
       if (reservation) attempt.onFinish((stored) => reservation.settle(stored));
       if (context.dryRun) {
         await attempt.buildTxnPart();
-        answer = new Entry(key, current.revision, await toStore(resource, next));
+        responseEntry = new Entry(key, current.revision, await toStore(resource, next));
         return { keep: true };
       }
       delete next.metadata.resourceVersion;
@@ -222,17 +222,18 @@ export async function update(
       throw error;
     });
   await attempt.finish(result.changed);
-  if (absent) {
+  if (objectToCreate) {
     created = true;
-    absent.metadata ??= {};
-    if (absent.metadata.uid) throw failedPrecondition({ resource, context }, key, "UID", absent.metadata.uid);
-    if (absent.metadata.resourceVersion && absent.metadata.resourceVersion !== "0") throw conflict(named(resource), name, MODIFIED_TEXT);
-    delete absent.metadata.resourceVersion;
-    absent.metadata.name ??= name;
-    if (absent.metadata.name !== name) throw nameMismatch(absent.metadata.name, name);
+    objectToCreate.metadata ??= {};
+    if (objectToCreate.metadata.uid) throw failedPrecondition({ resource, context }, key, "UID", objectToCreate.metadata.uid);
+    if (objectToCreate.metadata.resourceVersion && objectToCreate.metadata.resourceVersion !== "0")
+      throw conflict(named(resource), name, MODIFIED_TEXT);
+    delete objectToCreate.metadata.resourceVersion;
+    objectToCreate.metadata.name ??= name;
+    if (objectToCreate.metadata.name !== name) throw nameMismatch(objectToCreate.metadata.name, name);
     try {
       return {
-        entry: await create(registry, resource, context, namespace, absent, { tracked: options.tracked, sent: options.sent, name }),
+        entry: await create(registry, resource, context, namespace, objectToCreate, { tracked: options.tracked, sent: options.sent, name }),
         created,
       };
     } catch (error) {
@@ -241,22 +242,22 @@ export async function update(
       throw error;
     }
   }
-  return { entry: await loadView(resource, answer ?? result.entry!), created };
+  return { entry: await loadView(resource, responseEntry ?? result.entry!), created };
 }
 
 /** The object to rewrite in a no-op update, if it is stored in an old version or under an old encryption key. */
-async function migrated(resource: Resource, { key, object }: Entry, seen: Stored): Promise<MutableObject | undefined> {
+async function migrated(resource: Resource, { key, object }: Entry, served: Stored): Promise<MutableObject | undefined> {
   const { strategy, storage, watchCache } = resource;
   const isOutdated = await storage.isOutdated(watchCache, key);
   if (!strategy.versions && !isOutdated) return undefined;
-  const next = copy(await toStore(resource, seen as MutableObject)) as MutableObject;
+  const next = copy(await toStore(resource, served as MutableObject)) as MutableObject;
   if (!isOutdated && deepEqual(next, object)) return undefined;
   delete next.metadata.resourceVersion;
   return next;
 }
 
 /** Returns the state to store: undefined if nothing changes, or "gone" if the last finalizer was removed. */
-async function advance(write: Write & { readonly old: Stored }): Promise<MutableObject | "gone" | undefined> {
+async function nextState(write: Write & { readonly old: Stored }): Promise<MutableObject | "gone" | undefined> {
   await run(write);
   const { resource, object, old } = write;
   const { metadata } = object;

@@ -49,10 +49,10 @@ function denialReason(budget: policy.PodDisruptionBudget): string {
   const { currentHealthy = 0, desiredHealthy = 0 } = budget.status ?? {};
   const allowed = condition(budget, DISRUPTION_ALLOWED);
   const disallowed = allowed?.status === "False" && allowed.message ? allowed : undefined;
-  const none = "does not allow evicting pods currently";
-  if (disallowed?.reason === SYNC_FAILED) return `${none} because it failed sync: ${disallowed.message}`;
+  const notAllowed = "does not allow evicting pods currently";
+  if (disallowed?.reason === SYNC_FAILED) return `${notAllowed} because it failed sync: ${disallowed.message}`;
   if (currentHealthy <= desiredHealthy) return `needs ${desiredHealthy} healthy pods and has ${currentHealthy} currently`;
-  return disallowed ? `${none} (${disallowed.reason}): ${disallowed.message}` : none;
+  return disallowed ? `${notAllowed} (${disallowed.reason}): ${disallowed.message}` : notAllowed;
 }
 
 async function checkAndDecrement(
@@ -63,7 +63,7 @@ async function checkAndDecrement(
 ): Promise<void> {
   const resource = registry.resources.mustFind("policy", "v1", "poddisruptionbudgets");
   const { name = "", namespace } = budget.metadata;
-  const broken = (why: string, cause = why): StatusError => {
+  const invalidBudget = (why: string, cause = why): StatusError => {
     const error = forbidden({ group: "policy", resource: resource.info.plural }, name, why);
     const message = `The disruption budget ${name} does not allow evicting pods currently: ${cause}`;
     if (registry.gates.has("EvictionBudgetCause"))
@@ -81,9 +81,9 @@ async function checkAndDecrement(
       const { disruptionsAllowed = 0, ...status }: Partial<policy.PodDisruptionBudgetStatus> = pdb.status ?? {};
       if ((status.observedGeneration ?? 0) < (pdb.metadata.generation ?? 0))
         throw refused(`The disruption budget ${name} is still being processed by the server.`, 10);
-      if (disruptionsAllowed < 0) throw broken("pdb disruptions allowed is negative");
+      if (disruptionsAllowed < 0) throw invalidBudget("pdb disruptions allowed is negative");
       if (Object.keys(status.disruptedPods ?? {}).length > MAX_DISRUPTED)
-        throw broken(
+        throw invalidBudget(
           "DisruptedPods map too big - too many evictions not confirmed by PDB controller",
           "too many pending evictions not confirmed by PDB controller",
         );
@@ -149,7 +149,7 @@ export const eviction: Subresource<policy.Eviction> = {
     const pod = (await get(resource, target.namespace, target.name)).object as core.Pod;
     const options: DeleteOptions = { ...object.deleteOptions };
     checkDeleteOptions(options);
-    const as = { ...context, dryRun: context.dryRun || (options.dryRun?.length ?? 0) > 0 };
+    const evictionContext = { ...context, dryRun: context.dryRun || (options.dryRun?.length ?? 0) > 0 };
     if (!canIgnoreBudget(pod)) {
       const budgets = budgetsOf(registry, pod);
       if (budgets.length > 1)
@@ -157,11 +157,13 @@ export const eviction: Subresource<policy.Eviction> = {
       const [budget] = budgets;
       const { currentHealthy = 0, desiredHealthy = 0 } = budget?.status ?? {};
       const healthy = desiredHealthy > 0 && currentHealthy >= desiredHealthy;
-      const free = !isReady(pod) && (budget?.spec?.unhealthyPodEvictionPolicy === "AlwaysAllow" || healthy);
-      if (budget && !free) await checkAndDecrement(registry, as, budget, target.name);
+      const skipsBudget = !isReady(pod) && (budget?.spec?.unhealthyPodEvictionPolicy === "AlwaysAllow" || healthy);
+      if (budget && !skipsBudget) await checkAndDecrement(registry, evictionContext, budget, target.name);
     }
-    const last = as.dryRun ? options : await addDisruptionCondition(registry, resource, as, target, options);
-    const { entry } = await remove(registry, resource, as, target.namespace, target.name, last);
+    const deleteOptions = evictionContext.dryRun
+      ? options
+      : await addDisruptionCondition(registry, resource, evictionContext, target, options);
+    const { entry } = await remove(registry, resource, evictionContext, target.namespace, target.name, deleteOptions);
     return success(201, undefined, successMeta(entry, registry.gates));
   },
 };

@@ -34,7 +34,7 @@ export interface Replicas {
   readonly path: readonly string[];
   read(object: KubeObject): { wanted?: number; present?: number; selector?: string };
   /** Changes a copy of the object. */
-  write(object: KubeObject, wanted: number): void;
+  write(object: KubeObject, desired: number): void;
 }
 
 /** A Scale's labels and annotations are not stored, but must be valid. */
@@ -48,13 +48,13 @@ function validateScale({ metadata, spec }: autoscaling.Scale): void {
 export function scaleBy(replicas: Replicas): Required<Pick<Subresource<autoscaling.Scale>, "kind" | "read" | "write">> {
   const scaleOf = (object: KubeObject): autoscaling.Scale => {
     const { name, namespace, uid, resourceVersion, creationTimestamp } = object.metadata;
-    const { wanted, present = 0, selector } = replicas.read(object);
+    const { wanted: desired, present: observed = 0, selector } = replicas.read(object);
     return deepFreeze({
       kind: "Scale",
       apiVersion: "autoscaling/v1",
       metadata: { name, namespace, uid, resourceVersion, creationTimestamp },
-      spec: wanted ? { replicas: wanted } : {},
-      status: { replicas: present, ...(selector ? { selector } : {}) },
+      spec: desired ? { replicas: desired } : {},
+      status: { replicas: observed, ...(selector ? { selector } : {}) },
     });
   };
   const read = (entry: Entry) => new Entry(entry.key, entry.revision, scaleOf(entry.object));
@@ -73,13 +73,13 @@ export function scaleBy(replicas: Replicas): Required<Pick<Subresource<autoscali
             : managedFieldsOf(info, managed, sent, context, "scale", timestamp(registry.now()));
         object.metadata.managedFields = managersAfterScale(object, replicas.path, entries);
         const attributes = { operation: "update", resource, subresource: "scale", body: info, old, context } as const;
-        const wanted = await runAdmission(registry, { ...attributes, object: sent });
+        const desired = await runAdmission(registry, { ...attributes, object: sent });
         if (!registry.gates.has("ScaleMetadataIgnored") && !resource.info.definition)
-          validateScale({ ...wanted, metadata: { ...wanted.metadata, name: target.name, namespace: target.namespace } });
-        const { resourceVersion } = wanted.metadata;
+          validateScale({ ...desired, metadata: { ...desired.metadata, name: target.name, namespace: target.namespace } });
+        const { resourceVersion } = desired.metadata;
         if (resourceVersion && resourceVersion !== object.metadata.resourceVersion)
           throw conflict(named(resource), target.name, MODIFIED_TEXT);
-        replicas.write(object, wanted.spec?.replicas ?? 0);
+        replicas.write(object, desired.spec?.replicas ?? 0);
         return object;
       };
       const options = { subresource: "scale", prepare: () => {}, tracked: true };

@@ -129,10 +129,10 @@ function flatten(items: readonly Value[], depth: bigint): Value[] {
 }
 
 function slice({ items }: List, start: bigint, end: bigint): List {
-  const wrong = (why: string) => new CelError(`cannot slice(${start}, ${end}), ${why}`);
-  if (start < 0n || end < 0n) throw wrong("negative indexes not supported");
-  if (start > end) throw wrong("start index must be less than or equal to end index");
-  if (end > items.length) throw wrong(`list is length ${items.length}`);
+  const sliceError = (why: string) => new CelError(`cannot slice(${start}, ${end}), ${why}`);
+  if (start < 0n || end < 0n) throw sliceError("negative indexes not supported");
+  if (start > end) throw sliceError("start index must be less than or equal to end index");
+  if (end > items.length) throw sliceError(`list is length ${items.length}`);
   return new List(items.slice(Number(start), Number(end)));
 }
 

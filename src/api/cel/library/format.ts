@@ -126,7 +126,7 @@ function scientific(value: number, digits: number): string {
   return `${mantissa}×10${exponent.startsWith("-") ? "⁻" : ""}${raised}`;
 }
 
-const unbounded = (value: number): string | undefined =>
+const nonFiniteText = (value: number): string | undefined =>
   Number.isFinite(value) ? undefined : Number.isNaN(value) ? "NaN" : value > 0 ? "∞" : "-∞";
 
 function clause(v: Value, verb: string, precision = FIXED_DIGITS): string {
@@ -138,11 +138,11 @@ function clause(v: Value, verb: string, precision = FIXED_DIGITS): string {
       return formatString(v);
     case "f": {
       const value = doubleOf(v, verb);
-      return unbounded(value) ?? fixed(value, precision);
+      return nonFiniteText(value) ?? fixed(value, precision);
     }
     case "e": {
       const value = doubleOf(v, verb);
-      return unbounded(value)?.padStart(precision) ?? scientific(value, precision);
+      return nonFiniteText(value)?.padStart(precision) ?? scientific(value, precision);
     }
     case "b":
       return (whole ?? Number(v)).toString(2);

@@ -94,8 +94,8 @@ const containsIp = (outer: Cidr, ip: Ip) => within(outer, ip.address);
 const containsCidr = (outer: Cidr, inner: Cidr) =>
   outer.address.family === inner.address.family && outer.prefix <= inner.prefix && within(outer, inner.address);
 
-const inRange = (four: string, six: string) => {
-  const networks = [four, six].map((text) => toCidr(text));
+const inRange = (ipv4Cidr: string, ipv6Cidr: string) => {
+  const networks = [ipv4Cidr, ipv6Cidr].map((text) => toCidr(text));
   return ({ address }: Ip) => networks.some((n) => n.address.family === address.family && within(n, address));
 };
 const isUnspecified = ({ address }: Ip) => address.value === 0n;
@@ -118,7 +118,7 @@ const containsCost = (more: Range, text: boolean) =>
     (s) => ({ cost: add(add(addressComparisonCost, more), text ? scale(s.of(1), STRING_COST_FACTOR) : exactly(0)) }),
     ([, other]) => Math.ceil(2 * STRING_COST_FACTOR) + more.min + (text ? Math.ceil((other as string).length * STRING_COST_FACTOR) : 0),
   );
-const masked = add(scale(addressLength, STRING_COST_FACTOR), exactly(1));
+const maskingCost = add(scale(addressLength, STRING_COST_FACTOR), exactly(1));
 
 class Url extends Opaque {
   readonly type = urlType;
@@ -184,9 +184,9 @@ export const net: Functions = {
       [cidrType, stringType],
       boolType,
       (c: Cidr, other: string) => containsCidr(c, toCidr(other)),
-      containsCost(masked, true),
+      containsCost(maskingCost, true),
     ),
-    method("cidr_contains_cidr", [cidrType, cidrType], boolType, containsCidr, containsCost(masked, false)),
+    method("cidr_contains_cidr", [cidrType, cidrType], boolType, containsCidr, containsCost(maskingCost, false)),
   ],
   prefixLength: [method("cidr_prefix_length", [cidrType], intType, ({ prefix }: Cidr) => BigInt(prefix))],
   masked: [
