@@ -47,11 +47,18 @@ export function isServed(kind: Kind, gates: FeatureGates, config: RuntimeConfig)
   return isAvailable(kind, gates) && (settings.find((isOn) => isOn !== undefined) ?? byDefault);
 }
 
+const kindsOfKey = (key: string, kinds: readonly Kind[], gates: FeatureGates): Kind[] =>
+  kinds.filter((kind) => existsIn(gates.version, kind) && keysOf(kind).includes(key));
+
+/** The keys that enable a version or resource that this server does not have. */
+export const missingApis = (config: RuntimeConfig, kinds: readonly Kind[], gates: FeatureGates): string[] =>
+  Object.keys(config).filter((key) => config[key] && !stages.has(key) && kindsOfKey(key, kinds, gates).length === 0);
+
 /** Warnings for keys that have no effect. */
 export function runtimeConfigWarnings(config: RuntimeConfig, kinds: readonly Kind[], gates: FeatureGates): string[] {
   return Object.entries(config).flatMap(([key, isOn]) => {
     if (stages.has(key)) return [];
-    const matching = kinds.filter((kind) => existsIn(gates.version, kind) && keysOf(kind).includes(key));
+    const matching = kindsOfKey(key, kinds, gates);
     if (matching.length === 0) return [`--runtime-config ${key}=${isOn} is ignored: this server has no such version or resource`];
     return isOn && !matching.some((kind) => isAvailable(kind, gates))
       ? [`--runtime-config ${key}=true needs --feature-gates ${matching[0]!.gate}=true`]

@@ -2,7 +2,7 @@ import type { SettingKey, SpecValues } from "../../model/spec.ts";
 import { specSettings } from "../../model/spec.ts";
 import { at, type Warn } from "./field-error.ts";
 
-type ListKey = { [K in SettingKey]: NonNullable<SpecValues[K]> extends readonly unknown[] ? K : never }[SettingKey];
+type ItemOf<List> = List extends readonly (infer Item)[] ? Item : never;
 
 /** The settings that a kind configuration has been translated to so far. Each value passes through its row's parser. */
 export class Draft {
@@ -22,9 +22,9 @@ export class Draft {
     this.sources.set(key, [place]);
   }
 
-  add<K extends ListKey>(key: K, item: NonNullable<SpecValues[K]>[number], place: string): void {
+  add<K extends SettingKey>(key: K, item: ItemOf<SpecValues[K]>, place: string): void {
     const items = this.#parse(key, typeof item === "string" ? item : [item], place) as unknown[];
-    Object.assign(this.values, { [key]: [...(this.values[key] ?? []), ...items] });
+    Object.assign(this.values, { [key]: [this.values[key] ?? [], items].flat() });
     this.sources.set(key, [...(this.sources.get(key) ?? []), place]);
   }
 

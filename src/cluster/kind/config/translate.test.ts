@@ -162,6 +162,8 @@ test.each([
   ["nodes: [{extraPortMappings: [{containerPort: 1, hostPort: 70000}]}]", "nodes[0].extraPortMappings[0].hostPort: must be a port"],
   ["networking: {podSubnet: 'fd00::/56'}", "networking.podSubnet: must be one CIDR"],
   ["networking: {ipFamily: dual, podSubnet: 'fd00::/56,10.1.0.0/16'}", "networking.podSubnet: IPv4 is the primary"],
+  ["featureGates: {CoordinatedLeaderElection: true}", "featureGates: kubun does not implement CoordinatedLeaderElection"],
+  ["runtimeConfig: {batch/v2alpha1: true, api/beta: true}", "runtimeConfig: kubun does not serve batch/v2alpha1 in"],
   ["featureGates: {Missing: true}", "featureGates: unrecognized feature gate"],
   [apiServer("extraArgs: {tracing-config-file: /a}"), "kubeadmConfigPatches[0]: apiServer.extraArgs.tracing-config-file: "],
   [apiServer("extraArgs: {token-auth-file: /etc/tokens}"), "token-auth-file: /etc/tokens does not come from the extraMounts"],

@@ -1,10 +1,8 @@
 // Translates kind's configuration to the settings of a cluster. It does no I/O.
-import { gatesOf } from "../../../api/features/gates.ts";
 import type { KubernetesVersion } from "../../../api/version.ts";
-import { runtimeConfig } from "../../../apiserver/model/runtime-config.ts";
 import type { SettingKey, SpecValues } from "../../model/spec.ts";
 import { Draft } from "./draft.ts";
-import { at } from "./field-error.ts";
+import { translateFeatures } from "./features.ts";
 import { versionOfImages } from "./image.ts";
 import { translateNetworking } from "./networking.ts";
 import { namedNodes, type Registration, translateMount, translatePortMapping, withRole } from "./nodes.ts";
@@ -42,21 +40,6 @@ const likeKind: SpecValues = {
 const hasKubeadmPatches = (owner: KubeadmPatches): boolean =>
   Boolean(owner.kubeadmConfigPatches?.length || owner.kubeadmConfigPatchesJSON6902?.length);
 
-function translateFeatures({ featureGates = {}, runtimeConfig: apis = {} }: KindConfig, draft: Draft): void {
-  const pairs = (map: object): string =>
-    Object.entries(map)
-      .map((pair) => pair.join("="))
-      .join();
-  if (pairs(featureGates)) {
-    draft.set("featureGates", pairs(featureGates), "featureGates");
-    at("featureGates", () => gatesOf(draft.values));
-  }
-  if (pairs(apis)) {
-    at("runtimeConfig", () => runtimeConfig.parse(pairs(apis)));
-    draft.add("apiServerArgs", `runtime-config=${pairs(apis)}`, "runtimeConfig");
-  }
-}
-
 function translateNodes(config: KindConfig, nodes: ReadonlyMap<NamedNode, Registration>, cwd: string, draft: Draft): void {
   draft.set("nodes", nodes.size, "nodes");
   draft.set("controlPlanes", [...nodes.keys()].filter(({ role }) => role !== "worker").length, "nodes: the number of control planes");
@@ -76,7 +59,7 @@ export async function translate(config: KindConfig, { name, image, substitute, c
   const ownImages = named.flatMap((node) => (node.image ? { image: node.image, place: `${node.place}.image` } : []));
   const { version, tagged } = versionOfImages(image ? [{ image, place: "--image" }] : ownImages, substitute, draft.warn);
   draft.values.kubernetesVersion = version;
-  translateFeatures(config, draft);
+  await translateFeatures(config, draft);
   translateNetworking(config.networking ?? {}, draft);
   const nodes = new Map<NamedNode, Registration>(
     named.map((node) => [node, { name: node.name, labels: { ...node.labels }, kubeletArgs: [] }]),

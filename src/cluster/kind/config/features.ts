@@ -1,0 +1,36 @@
+// Translates `featureGates` and `runtimeConfig`. `up` only warns of a feature that kubun lacks, but a test that asks for one needs it.
+import { gatesOf } from "../../../api/features/gates.ts";
+import type { GivenGates } from "../../../api/features/option.ts";
+import { unimplemented } from "../../../api/features/table.ts";
+import { missingApis, runtimeConfig } from "../../../apiserver/model/runtime-config.ts";
+import type { Draft } from "./draft.ts";
+import { at } from "./field-error.ts";
+import type { KindConfig } from "./types.ts";
+
+const pairs = (map: object): string =>
+  Object.entries(map)
+    .map((pair) => pair.join("="))
+    .join();
+
+export function checkGates(given: GivenGates, { values }: Draft): void {
+  const { changed } = gatesOf({ ...values, featureGates: { ...values.featureGates, ...given } });
+  const missing = changed.filter((gate) => given[gate] && unimplemented.has(gate));
+  if (missing.length > 0) throw new Error(`kubun does not implement ${missing.join(", ")}`);
+}
+
+export async function checkApis(text: string, { values }: Draft): Promise<void> {
+  const { resourceKinds } = await import("../../../api/kinds/mod.ts");
+  const missing = missingApis(runtimeConfig.parse(text), resourceKinds, gatesOf(values));
+  if (missing.length > 0) throw new Error(`kubun does not serve ${missing.join(", ")} in Kubernetes ${values.kubernetesVersion}`);
+}
+
+export async function translateFeatures({ featureGates = {}, runtimeConfig: apis = {} }: KindConfig, draft: Draft): Promise<void> {
+  if (pairs(featureGates)) {
+    at("featureGates", () => checkGates(featureGates, draft));
+    draft.set("featureGates", pairs(featureGates), "featureGates");
+  }
+  if (pairs(apis)) {
+    await at("runtimeConfig", () => checkApis(pairs(apis), draft));
+    draft.add("apiServerArgs", `runtime-config=${pairs(apis)}`, "runtimeConfig");
+  }
+}
