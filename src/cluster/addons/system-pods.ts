@@ -5,7 +5,7 @@ import type { ComponentLogs } from "../../kubelet/mod.ts";
 import type { Component } from "../../platform/component.ts";
 import { nodeLogFile, planeLogFile } from "../logs/files.ts";
 import { nodeName } from "../model/node-layout.ts";
-import type { NetworkChoice } from "../model/spec.ts";
+import type { ClusterSpec } from "../model/spec.ts";
 import { collectRows } from "../processes/status-socket.ts";
 import { systemPodLogs } from "../system-pods/logs.ts";
 import { SystemPodPublisher } from "../system-pods/publisher.ts";
@@ -29,10 +29,10 @@ export async function publishControlPlane({ api, cluster, shown, keep }: PlaneCo
 export function nodeSystemPods(
   { kubelet, nodeName }: { kubelet: ApiTransport; nodeName: string },
   { dataDir, index, address }: { dataDir: string; index: number; address: string },
-  network: NetworkChoice | undefined,
+  cluster: Pick<ClusterSpec, "network" | "disable">,
   components: () => readonly Component[],
 ): { publisher: Component; logs: ComponentLogs } {
-  const templates = nodePods(network);
+  const templates = nodePods(cluster);
   const fileOf = (host: string): string | undefined => {
     if (host === nodeName) return join(dataDir, nodeLogFile(index));
     const replica = /^control-plane-(\d+)$/.exec(host)?.[1];

@@ -159,7 +159,7 @@ async function startComponents(
   const members = (): Component[] => [...group.members, ...background.members];
   const systemPods =
     cluster.systemPods && isEnabled(cluster, "system-pods")
-      ? (await import("../addons/system-pods.ts")).nodeSystemPods(credentials, host, cluster.network, members)
+      ? (await import("../addons/system-pods.ts")).nodeSystemPods(credentials, host, cluster, members)
       : undefined;
   const nodeLabels = { ...overrides?.kubelet.options.nodeLabels, ...settings.labels };
   const kubelet: InstanceType<typeof Kubelet> = new Kubelet({

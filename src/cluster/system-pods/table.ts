@@ -1,5 +1,5 @@
 // The pods in kube-system that stand for kubun's components, with the names and labels of kubeadm and kind.
-import type { NetworkChoice } from "../model/spec.ts";
+import { type ClusterSpec, isEnabled, type NetworkChoice } from "../model/spec.ts";
 
 export const NAMESPACE = "kube-system";
 
@@ -46,5 +46,5 @@ const networkPods: Readonly<Partial<Record<NetworkChoice["name"], SystemPod>>> =
   calico: { prefix: "calico-node", container: "calico-node", labels: { "k8s-app": "calico-node" }, components: ["calico-node", "felix"] },
 };
 
-export const nodePods = (network: NetworkChoice | undefined): SystemPod[] =>
-  [proxyPod].concat(networkPods[network?.name ?? "bridge"] ?? []);
+export const nodePods = (cluster: Pick<ClusterSpec, "network" | "disable">): SystemPod[] =>
+  (isEnabled(cluster, "kube-proxy") ? [proxyPod] : []).concat(networkPods[cluster.network?.name ?? "bridge"] ?? []);
