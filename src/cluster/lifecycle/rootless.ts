@@ -14,7 +14,7 @@ import { alreadyStarting } from "../model/data-dir.ts";
 import { nodeHomes } from "../model/node-layout.ts";
 import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
 import { needsRoot } from "../model/sudo.ts";
-import { isRoot } from "../model/user.ts";
+import { isRoot, type Owner, sudoUser } from "../model/user.ts";
 import { cancelRestart } from "../processes/supervisor.ts";
 import { canUseNamespaces, createNamespaces, hasNamespaces, removeNamespaces, runInNamespaces } from "../rootless/namespaces.ts";
 import { reserve } from "./allocate.ts";
@@ -39,10 +39,17 @@ function checkRootless(spec: ResolvedSpec, stored: ClusterFile | undefined): voi
 }
 
 /** Chooses the CIDRs and the port outside the namespaces, where the machine's are visible. Returns the port. */
-async function prepare(dir: DataDir, stored: ClusterFile | undefined, spec: ResolvedSpec, request: SpecValues): Promise<number> {
+async function prepare(
+  dir: DataDir,
+  stored: ClusterFile | undefined,
+  spec: ResolvedSpec,
+  request: SpecValues,
+  owner?: Owner,
+): Promise<number> {
   if (stored?.rootless || stored?.namespaces) await removeNamespaces(dir, stored);
   else if (stored) await cancelRestart(dir, stored);
-  return reserve(dir, dir.read(), { bindAddress: LOCAL, ...spec, port: spec.port || (await freePort("127.0.0.1", 0)) }, request).port;
+  return reserve(dir, dir.read(), { bindAddress: LOCAL, ...spec, port: spec.port || (await freePort("127.0.0.1", 0)) }, request, owner)
+    .port;
 }
 
 /** What a start does to the whole machine, and so cannot do or undo in the namespaces. */
@@ -75,7 +82,7 @@ export async function upInNamespaces(dir: DataDir, spec: ResolvedSpec, request: 
   const creates = !stored || !canUseNamespaces(stored);
   using locks = new DisposableStack();
   if (creates && stored) locks.use(lockCreation(dir));
-  const inside = creates ? { ...request, port: await prepare(dir, stored, spec, request) } : request;
+  const inside = creates ? { ...request, port: await prepare(dir, stored, spec, request, options.owner ?? sudoUser()) } : request;
   if (!stored) locks.use(lockCreation(dir));
   let code: number | undefined;
   try {
