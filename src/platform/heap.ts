@@ -49,9 +49,9 @@ export class Heap<T> {
   #siftUp(index: number, item: T): void {
     while (index > 0) {
       const parent = (index - 1) >> 1;
-      const above = this.#items[parent]!;
-      if (!this.#before(item, above)) break;
-      this.#set(index, above);
+      const parentItem = this.#items[parent]!;
+      if (!this.#before(item, parentItem)) break;
+      this.#set(index, parentItem);
       index = parent;
     }
     this.#set(index, item);
@@ -61,9 +61,9 @@ export class Heap<T> {
     const { length } = this.#items;
     for (let next = 2 * index + 1; next < length; next = 2 * index + 1) {
       if (next + 1 < length && this.#before(this.#items[next + 1]!, this.#items[next]!)) next++;
-      const below = this.#items[next]!;
-      if (!this.#before(below, item)) break;
-      this.#set(index, below);
+      const childItem = this.#items[next]!;
+      if (!this.#before(childItem, item)) break;
+      this.#set(index, childItem);
       index = next;
     }
     this.#set(index, item);

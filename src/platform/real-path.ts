@@ -16,7 +16,7 @@ function linkTarget(path: string): string | undefined {
   }
 }
 
-function real(path: string, links: number): string {
+function resolveLinks(path: string, links: number): string {
   try {
     return realpathSync(path);
   } catch (error) {
@@ -24,20 +24,20 @@ function real(path: string, links: number): string {
   }
   // The last component is missing, or is a dangling link.
   const target = linkTarget(path);
-  const parent = real(dirname(path), links);
+  const parent = resolveLinks(dirname(path), links);
   if (target === undefined) {
     // Invalid UTF-8 is decoded to U+FFFD, so we would create a different name.
     if (basename(path).includes("\uFFFD")) throw new Error(`the name of ${path} is not UTF-8: rename it, or choose another directory`);
     return join(parent, basename(path));
   }
   if (links === MAX_LINKS) throw new Error(`${path}: too many symbolic links`);
-  return real(resolve(parent, target), links + 1);
+  return resolveLinks(resolve(parent, target), links + 1);
 }
 
 /** Resolves symbolic links, even in a path that does not exist yet. Throws for a link loop, an empty path or invalid UTF-8. */
 export function realPath(path: string): string {
   if (path === "") throw new Error("the path is empty");
-  return real(resolve(path), 0);
+  return resolveLinks(resolve(path), 0);
 }
 
 /** Whether two paths refer to the same file. A path that cannot be resolved equals only itself. */

@@ -50,7 +50,7 @@ class Remover {
   readonly errors: Error[] = [];
 
   /** Deletes a file or link. Returns true for a directory, which it leaves. */
-  async #file(directory: OpenDirectory, name: Buffer): Promise<boolean> {
+  async #unlink(directory: OpenDirectory, name: Buffer): Promise<boolean> {
     try {
       await unlink(entry(directory, name));
     } catch (error) {
@@ -67,13 +67,13 @@ class Remover {
     const directories: Buffer[] = [];
     for (let i = 0; i < names.length; i += BATCH) {
       const batch = names.slice(i, i + BATCH);
-      const kept = await Promise.all(batch.map((name) => this.#file(directory, name)));
-      directories.push(...batch.filter((_, n) => kept[n]));
+      const isDirectory = await Promise.all(batch.map((name) => this.#unlink(directory, name)));
+      directories.push(...batch.filter((_, n) => isDirectory[n]));
     }
-    for (const name of directories) await this.#directory(directory, name);
+    for (const name of directories) await this.#removeDirectory(directory, name);
   }
 
-  async #directory(parent: OpenDirectory, name: Buffer): Promise<void> {
+  async #removeDirectory(parent: OpenDirectory, name: Buffer): Promise<void> {
     const path = `${parent.path}/${name}`;
     const before = this.errors.length;
     try {

@@ -10,7 +10,7 @@ const encodings: readonly [firstBytes: RegExp, Encoding][] = [
   [/^(feff|00..)/, "utf-16be"],
 ];
 
-const lineEndings = (text: string): string => text.replace(/\r\n?/g, "\n");
+const normalizeLineEndings = (text: string): string => text.replace(/\r\n?/g, "\n");
 
 /** An error with a `code`, like the errors of reading a file. */
 const encodingError = (problem: string): Error => Object.assign(new Error(`${problem}; save the file as UTF-8`), { code: "EILSEQ" });
@@ -24,9 +24,9 @@ export function decodeText(bytes: Uint8Array): string {
   const encoding = encodings.find(([firstBytes]) => firstBytes.test(start))?.[1] ?? "utf-8";
   if (encoding === "utf-32") throw encodingError("the file is binary or UTF-32");
   try {
-    return lineEndings(new TextDecoder(encoding, { fatal: true }).decode(bytes));
+    return normalizeLineEndings(new TextDecoder(encoding, { fatal: true }).decode(bytes));
   } catch {
-    const text = lineEndings(new TextDecoder(encoding).decode(bytes));
+    const text = normalizeLineEndings(new TextDecoder(encoding).decode(bytes));
     const invalid = text.split("\n").findIndex((line) => line.includes("\ufffd") && !/^([^"'\ufffd]*\s)?#/.test(line));
     if (invalid >= 0) throw encodingError(`line ${invalid + 1} is not valid ${encoding.toUpperCase()}`);
     return text;

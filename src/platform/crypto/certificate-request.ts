@@ -62,8 +62,9 @@ function parseDer(bytes: Uint8Array) {
  */
 export function newRequest(name: Subject, hosts: readonly string[] = []): { request: string; key: string } {
   const { publicKey, privateKey } = newKeys();
-  const wanted = () => sequence(oid(EXTENSION_REQUEST), der(Tag.set, sequence(extensions.subjectAlternativeName(hostNames(hosts)))));
-  const attributes = der(constructedTag(0), ...(hosts.length > 0 ? [wanted()] : []));
+  const extensionRequest = () =>
+    sequence(oid(EXTENSION_REQUEST), der(Tag.set, sequence(extensions.subjectAlternativeName(hostNames(hosts)))));
+  const attributes = der(constructedTag(0), ...(hosts.length > 0 ? [extensionRequest()] : []));
   const info = sequence(der(Tag.integer, Uint8Array.of(0)), encodeSubject(name), spkiOf(publicKey), attributes);
   return { request: signedPem("CERTIFICATE REQUEST", info, signerOf(privateKey)), key: privatePem(privateKey) };
 }

@@ -28,19 +28,20 @@ function fail(errno: number): number {
   return -1;
 }
 
-function translated(result: number): number {
+function withLinuxErrno(result: number): number {
   if (result !== -1) return result;
   const errno = darwinErrno();
   return fail(linuxErrnos.get(errno) ?? errno);
 }
 
 const calls = {
-  dup2: (from: number, to: number) => translated(libSystem().dup2(from, to)),
-  flock: (fd: number, operation: number) => translated(libSystem().flock(fd, operation)),
+  dup2: (from: number, to: number) => withLinuxErrno(libSystem().dup2(from, to)),
+  flock: (fd: number, operation: number) => withLinuxErrno(libSystem().flock(fd, operation)),
   // Only for CLOCK_BOOTTIME.
-  clock_gettime: (_clock: number, time: Pointer) => translated(libSystem().clock_gettime(CLOCK_MONOTONIC, time)),
+  clock_gettime: (_clock: number, time: Pointer) => withLinuxErrno(libSystem().clock_gettime(CLOCK_MONOTONIC, time)),
   // Only relative to the working directory, and without following a link.
-  utimensat: (_dir: number, path: Pointer, times: Pointer) => translated(libSystem().utimensat(AT_FDCWD, path, times, AT_SYMLINK_NOFOLLOW)),
+  utimensat: (_dir: number, path: Pointer, times: Pointer) =>
+    withLinuxErrno(libSystem().utimensat(AT_FDCWD, path, times, AT_SYMLINK_NOFOLLOW)),
   syncfs(fd: number) {
     libSystem().sync();
     flushDrive(fd);

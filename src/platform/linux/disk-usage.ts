@@ -34,7 +34,7 @@ async function namesOf(dir: Buffer, { size }: BigIntStats): Promise<Buffer[]> {
  */
 export async function diskUsage(path: string): Promise<DiskUsage> {
   const total = { bytes: 0, inodes: 0 };
-  const linked = new Set<bigint>();
+  const seenInodes = new Set<bigint>();
   const todo: { prefix: Buffer; names: Buffer[] }[] = [{ prefix: Buffer.alloc(0), names: [Buffer.from(path)] }];
   let device: bigint | undefined;
   let since = performance.now();
@@ -52,12 +52,12 @@ export async function diskUsage(path: string): Promise<DiskUsage> {
     const file = Buffer.concat([prefix, name]);
     if (isRemoteMountPoint(file)) continue;
     try {
-      const found = lstatSync(file, { bigint: true });
-      device ??= found.dev;
-      if (found.dev !== device || linked.has(found.ino)) continue;
-      if (found.isDirectory()) todo.push({ prefix: Buffer.concat([file, slash]), names: await namesOf(file, found) });
-      else if (found.nlink > 1n) linked.add(found.ino);
-      total.bytes += Number(found.blocks) * 512;
+      const stats = lstatSync(file, { bigint: true });
+      device ??= stats.dev;
+      if (stats.dev !== device || seenInodes.has(stats.ino)) continue;
+      if (stats.isDirectory()) todo.push({ prefix: Buffer.concat([file, slash]), names: await namesOf(file, stats) });
+      else if (stats.nlink > 1n) seenInodes.add(stats.ino);
+      total.bytes += Number(stats.blocks) * 512;
       total.inodes++;
     } catch (error) {
       ignoreMissing(error);

@@ -8,18 +8,18 @@ const SOL_SOCKET = 1;
 const SO_ATTACH_FILTER = 26;
 /** SKF_NET_OFF as an unsigned number: the offset of the IP header in a socket filter. */
 const IP_HEADER = 0x1_0000_0000 - 0x10_0000;
-const at = { version: IP_HEADER, ttl: IP_HEADER + 8, hopLimit: IP_HEADER + 7 } as const;
+const offsets = { version: IP_HEADER, ttl: IP_HEADER + 8, hopLimit: IP_HEADER + 7 } as const;
 const MAX_TTL = 255;
 
 /** Classic BPF opcodes. */
 const Bpf = { loadByte: 0x30, and: 0x54, jumpIfEqual: 0x15, return: 0x06 } as const;
 const ttlFilter: readonly (readonly [code: number, ifTrue: number, ifFalse: number, operand: number])[] = [
-  [Bpf.loadByte, 0, 0, at.version],
+  [Bpf.loadByte, 0, 0, offsets.version],
   [Bpf.and, 0, 0, 0xf0],
   [Bpf.jumpIfEqual, 0, 2, 0x40],
-  [Bpf.loadByte, 0, 0, at.ttl],
+  [Bpf.loadByte, 0, 0, offsets.ttl],
   [Bpf.jumpIfEqual, 2, 3, MAX_TTL],
-  [Bpf.loadByte, 0, 0, at.hopLimit],
+  [Bpf.loadByte, 0, 0, offsets.hopLimit],
   [Bpf.jumpIfEqual, 0, 1, MAX_TTL],
   [Bpf.return, 0, 0, 0xffff],
   [Bpf.return, 0, 0, 0],
@@ -42,11 +42,11 @@ export async function bindGtsmUdp(at: HostPort, handler: UdpHandler): Promise<Ud
   const { fd } = socket as UdpSocket & { fd: number };
   const program = filterProgram();
   // struct sock_fprog
-  const reference = Buffer.alloc(16);
-  reference.writeUInt16LE(ttlFilter.length, 0);
-  reference.writeBigUInt64LE(BigInt(ptr(program)), 8);
+  const fprog = Buffer.alloc(16);
+  fprog.writeUInt16LE(ttlFilter.length, 0);
+  fprog.writeBigUInt64LE(BigInt(ptr(program)), 8);
   try {
-    check(libc().setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, ptr(reference), reference.length), "SO_ATTACH_FILTER");
+    check(libc().setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, ptr(fprog), fprog.length), "SO_ATTACH_FILTER");
     sendWithMaxTtl({ fd }, at.host.includes(":") ? 16 : 4);
     return socket;
   } catch (error) {

@@ -42,19 +42,19 @@ function sockets(): number[] {
 
 /** Shuts down this process's connections whose local address is gone, and returns their number. */
 export function closeLostConnections(): number {
-  const own = new BlockList();
-  own.addSubnet("127.0.0.0", 8, "ipv4");
+  const localAddresses = new BlockList();
+  localAddresses.addSubnet("127.0.0.0", 8, "ipv4");
   for (const { address, family } of Object.values(networkInterfaces()).flatMap((list) => list ?? []))
-    own.addAddress(address, family === "IPv6" ? "ipv6" : "ipv4");
+    localAddresses.addAddress(address, family === "IPv6" ? "ipv6" : "ipv4");
   const lost = sockets().filter((fd) => {
     const local = socketAddressOf(fd, "getpeername") && socketAddressOf(fd, "getsockname");
-    return local !== undefined && !own.check(local.ip, familyOf(local.ip));
+    return local !== undefined && !localAddresses.check(local.ip, familyOf(local.ip));
   });
   for (const fd of lost) libc().shutdown(fd, SHUT_RDWR);
   return lost.length;
 }
 
-/** Ends this process' connections to a server that has lost them, as in a power cut. */
+/** Shuts down this process's connections to a server. They are half-open after the server loses power, for example. */
 export function closeConnectionsTo(ips: readonly string[], port: number): void {
   const server = new BlockList();
   for (const ip of ips) server.addAddress(ip, familyOf(ip));

@@ -34,7 +34,10 @@ export function mountTable(mountinfo: string = readFileSync("/proc/self/mountinf
 
 /** The mount that a path is on. @param path without links */
 export function mountOf(path: string, table: readonly MountInfo[] = mountTable()): MountInfo | undefined {
-  const above = table.filter(({ mountPoint: p }) => p === "/" || path === p || path.startsWith(`${p}/`));
+  const ancestors = table.filter(({ mountPoint: p }) => p === "/" || path === p || path.startsWith(`${p}/`));
   // A later mount on the same mount point hides earlier ones.
-  return above.reduce<MountInfo | undefined>((found, m) => (m.mountPoint.length >= (found?.mountPoint.length ?? 0) ? m : found), undefined);
+  return ancestors.reduce<MountInfo | undefined>(
+    (found, m) => (m.mountPoint.length >= (found?.mountPoint.length ?? 0) ? m : found),
+    undefined,
+  );
 }

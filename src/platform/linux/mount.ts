@@ -55,7 +55,7 @@ export function makeReadOnly(target: string): void {
 }
 
 /** A path that needs no escaping in overlayfs options. */
-const PLAIN = /^[^\\,:]+$/;
+const NEEDS_NO_ESCAPING = /^[^\\,:]+$/;
 /** Mount options fill one page at most; the kernel cuts the rest off silently. */
 const MAX_OPTIONS_BYTES = 4095;
 /** OVL_MAX_STACK. */
@@ -71,26 +71,33 @@ export function mountOverlay(target: string, lower: readonly string[], upper: st
     `lowerdir=${layers.join(":")},upperdir=${top},workdir=${scratch}${isInUserNamespace() ? ",userxattr" : ""}`;
   const paths = [...lower, upper, work];
   const direct = options(lower, upper, work);
-  if (paths.every((path) => PLAIN.test(path)) && Buffer.byteLength(direct) <= MAX_OPTIONS_BYTES)
+  if (paths.every((path) => NEEDS_NO_ESCAPING.test(path)) && Buffer.byteLength(direct) <= MAX_OPTIONS_BYTES)
     return mount("overlay", target, "overlay", 0, direct);
-  const open: number[] = [];
+  const fds: number[] = [];
   try {
-    for (const path of paths) open.push(openSync(path, O_PATH));
-    const named = (prefix: string) =>
+    for (const path of paths) fds.push(openSync(path, O_PATH));
+    const optionsWithFdPrefix = (prefix: string) =>
       options(
-        open.slice(0, -2).map((fd) => prefix + fd),
-        prefix + open.at(-2),
-        prefix + open.at(-1),
+        fds.slice(0, -2).map((fd) => prefix + fd),
+        prefix + fds.at(-2),
+        prefix + fds.at(-1),
       );
-    const short = named("/proc/self/fd/");
-    if (short.length <= MAX_OPTIONS_BYTES) return mount("overlay", target, "overlay", 0, short);
+    const fdOptions = optionsWithFdPrefix("/proc/self/fd/");
+    if (fdOptions.length <= MAX_OPTIONS_BYTES) return mount("overlay", target, "overlay", 0, fdOptions);
     // Only relative names are short enough, and the working directory is shared by all threads: so a child process mounts.
     // util-linux 2.39 and newer would use fsconfig(2), which takes 256 bytes per option.
     const script = 'cd "$0" && LIBMOUNT_FORCE_MOUNT2=always exec mount --no-canonicalize -t overlay -o "$1" overlay "$2"';
-    const { code, stderr } = runSync(["sh", "-c", script, `/proc/${readlinkSync("/proc/self")}/fd`, named(""), resolve(target)]);
+    const { code, stderr } = runSync([
+      "sh",
+      "-c",
+      script,
+      `/proc/${readlinkSync("/proc/self")}/fd`,
+      optionsWithFdPrefix(""),
+      resolve(target),
+    ]);
     if (code !== 0) throw new Error(`failed to mount an overlay of ${lower.length} layers: ${stderr.trim()}`);
   } finally {
-    for (const fd of open) closeSync(fd);
+    for (const fd of fds) closeSync(fd);
   }
 }
 
@@ -153,9 +160,9 @@ function detachTree(point: string): boolean {
  */
 export function detachAllUnder(path: string): number {
   const found = pointsUnder(path);
-  for (let left = found; left.length > 0; left = pointsUnder(path)) {
+  for (let remaining = found; remaining.length > 0; remaining = pointsUnder(path)) {
     // Only the outermost mounts need unmounting, which takes their submounts along.
-    const outermost = [...new Set(left)]
+    const outermost = [...new Set(remaining)]
       .sort((a, b) => a.length - b.length)
       .filter((p, i, all) => !all.slice(0, i).some((q) => p.startsWith(`${q}/`)));
     // Remaining mounts are reported when the caller deletes the directory.

@@ -11,7 +11,7 @@ import { checkSysctls, sysctlFile } from "./sysctl.ts";
 const flags = { net: 0x40000000, ipc: 0x08000000, uts: 0x04000000 } as const;
 export type NamespaceKind = keyof typeof flags;
 
-const own = (kind: NamespaceKind) => `/proc/thread-self/ns/${kind}`;
+const currentNamespacePath = (kind: NamespaceKind) => `/proc/thread-self/ns/${kind}`;
 
 /** Returns to the original namespace. Aborts the process on failure, because continuing in the wrong namespace is unsafe. */
 function restoreNamespace(fd: number, kind: NamespaceKind): void {
@@ -26,7 +26,7 @@ function restoreNamespace(fd: number, kind: NamespaceKind): void {
  */
 export function createNamespaces(pins: Partial<Record<NamespaceKind, string>>, inside?: (own: ReadonlySet<NamespaceKind>) => void): void {
   const kinds = (Object.keys(flags) as NamespaceKind[]).filter((k) => pins[k] !== undefined);
-  const before = kinds.map((kind) => [kind, openSync(own(kind), "r")] as const);
+  const original = kinds.map((kind) => [kind, openSync(currentNamespacePath(kind), "r")] as const);
   const created: string[] = [];
   try {
     check(libc().unshare(kinds.reduce((bits, k) => bits | flags[k], 0)), "unshare");
@@ -36,17 +36,17 @@ export function createNamespaces(pins: Partial<Record<NamespaceKind, string>>, i
         const pin = pins[kind]!;
         mkdirSync(dirname(pin), { recursive: true });
         writeFileSync(pin, "");
-        bindMount(own(kind), pin);
+        bindMount(currentNamespacePath(kind), pin);
         created.push(pin);
       }
     } finally {
-      for (const [kind, fd] of before) restoreNamespace(fd, kind);
+      for (const [kind, fd] of original) restoreNamespace(fd, kind);
     }
   } catch (error) {
     for (const pin of created) removeNamespace(pin);
     throw error;
   } finally {
-    for (const [, fd] of before) closeSync(fd);
+    for (const [, fd] of original) closeSync(fd);
   }
 }
 
@@ -58,7 +58,7 @@ export function removeNamespace(pin: string): void {
 
 /** Runs a synchronous function inside a pinned namespace. */
 export function inNamespace<R>(kind: NamespaceKind, pin: string, visit: () => R): R {
-  const before = openSync(own(kind), "r");
+  const original = openSync(currentNamespacePath(kind), "r");
   try {
     const target = openSync(pin, "r");
     try {
@@ -69,10 +69,10 @@ export function inNamespace<R>(kind: NamespaceKind, pin: string, visit: () => R)
     try {
       return visit();
     } finally {
-      restoreNamespace(before, kind);
+      restoreNamespace(original, kind);
     }
   } finally {
-    closeSync(before);
+    closeSync(original);
   }
 }
 

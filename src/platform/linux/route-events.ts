@@ -34,14 +34,14 @@ function isRelevant(message: Buffer): boolean {
 export class RouteEvents implements Disposable {
   readonly #fd: number;
   readonly #buffer = Buffer.alloc(65_536);
-  readonly #own: number | undefined;
+  readonly #ignoredPortId: number | undefined;
 
   /**
    * Listens in the calling thread's network namespace.
    * @param own the port ID of a netlink socket whose changes are ignored
    */
   constructor(own?: number) {
-    this.#own = own;
+    this.#ignoredPortId = own;
     this.#fd = check(libc().socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_ROUTE), "socket");
     const address = Buffer.alloc(12);
     address.writeUInt16LE(AF_NETLINK, 0);
@@ -70,7 +70,7 @@ export class RouteEvents implements Disposable {
       }
       for (let at = 0; at + 16 <= length && !found; ) {
         const size = this.#buffer.readUInt32LE(at);
-        found = this.#buffer.readUInt32LE(at + 12) !== this.#own && isRelevant(this.#buffer.subarray(at, at + size));
+        found = this.#buffer.readUInt32LE(at + 12) !== this.#ignoredPortId && isRelevant(this.#buffer.subarray(at, at + size));
         at += Math.max(16, (size + 3) & ~3);
       }
     }

@@ -53,10 +53,11 @@ export class PathHandle implements Disposable {
 const names = (path: string) => path.split("/").filter((name) => name !== "" && name !== ".");
 
 /** Resolves a path to its components below `top`. Throws if it does not exist or lies outside. */
-function resolved(top: string, path: string): string[] {
-  const real = realpathSync(join(top, path));
-  if (real !== top && !real.startsWith(top === "/" ? top : `${top}/`)) throw new Error(`path ${real} is outside of allowed base ${top}`);
-  return names(real.slice(top.length));
+function resolveBelow(realRoot: string, path: string): string[] {
+  const real = realpathSync(join(realRoot, path));
+  if (real !== realRoot && !real.startsWith(realRoot === "/" ? realRoot : `${realRoot}/`))
+    throw new Error(`path ${real} is outside of allowed base ${realRoot}`);
+  return names(real.slice(realRoot.length));
 }
 
 /** Walks the components. The caller closes the result. */
@@ -69,7 +70,7 @@ function descend(start: PathHandle, steps: readonly string[], step: (at: PathHan
   return at;
 }
 
-const walk = (top: string, steps: readonly string[]) => descend(new PathHandle(top), steps, (at, name) => at.child(name));
+const walk = (realRoot: string, steps: readonly string[]) => descend(new PathHandle(realRoot), steps, (at, name) => at.child(name));
 
 /** Opens an absolute path. Throws if any part of it is a symbolic link. */
 export const openWithoutLinks = (path: string): PathHandle => walk("/", names(path));
@@ -79,25 +80,25 @@ export const openWithoutLinks = (path: string): PathHandle => walk("/", names(pa
  * the path does not exist or leads outside `root`.
  */
 export async function withPathInside<R>(root: string, path: string, use: (path: string) => Promise<R>): Promise<R> {
-  const top = realpathSync(root);
-  using found = walk(top, resolved(top, path));
+  const realRoot = realpathSync(root);
+  using found = walk(realRoot, resolveBelow(realRoot, path));
   return await use(found.path);
 }
 
 /** Creates the missing directories of `path` below `root`, with the mode of `root`. Throws like `withPathInside`. */
 export function mkdirInside(root: string, path: string): void {
-  const top = realpathSync(root);
+  const realRoot = realpathSync(root);
   const all = names(path);
   if (all.includes("..")) throw new Error(`path ${path} must not contain '..'`);
   let existing = all.length;
   let steps: string[] | undefined;
   while (steps === undefined) {
     try {
-      steps = resolved(top, all.slice(0, existing).join("/"));
+      steps = resolveBelow(realRoot, all.slice(0, existing).join("/"));
     } catch (error) {
       if (code(error) !== "ENOENT" || existing-- === 0) throw error;
     }
   }
-  const mode = statSync(top).mode & 0o7777;
-  descend(walk(top, steps), all.slice(existing), (at, name) => at.ensureDirectory(name, mode))[Symbol.dispose]();
+  const mode = statSync(realRoot).mode & 0o7777;
+  descend(walk(realRoot, steps), all.slice(existing), (at, name) => at.ensureDirectory(name, mode))[Symbol.dispose]();
 }

@@ -82,17 +82,17 @@ export function mountIdMapped(source: string, target: string, userNamespace: str
   const { syscall } = libc();
   const clone = OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_RECURSIVE;
   const tree = check(Number(syscall(SYS_OPEN_TREE, AT_FDCWD, ptr(from), clone, null, 0)), `open_tree ${source}`);
-  const users = openSync(userNamespace, "r");
+  const userNsFd = openSync(userNamespace, "r");
   try {
     // struct mount_attr: what to set, what to clear, propagation, the namespace.
     const attributes = Buffer.alloc(32);
     attributes.writeBigUInt64LE(MOUNT_ATTR_IDMAP, 0);
-    attributes.writeBigUInt64LE(BigInt(users), 24);
+    attributes.writeBigUInt64LE(BigInt(userNsFd), 24);
     const set = syscall(SYS_MOUNT_SETATTR, tree, ptr(emptyPath), AT_EMPTY_PATH, ptr(attributes), attributes.length);
     check(Number(set), `map the users of ${source}`);
     check(Number(syscall(SYS_MOVE_MOUNT, tree, ptr(emptyPath), AT_FDCWD, ptr(to), MOVE_MOUNT_F_EMPTY_PATH)), `move_mount to ${target}`);
   } finally {
-    closeSync(users);
+    closeSync(userNsFd);
     closeSync(tree);
   }
 }

@@ -14,17 +14,17 @@ export async function acquireDialSlot(server: string, signal: AbortSignal | null
   if (queue.dialing < MAX_DIALING) queue.dialing++;
   else
     await new Promise<void>((resolve, reject) => {
-      const leave = (): void => {
+      const onAbort = (): void => {
         queue.waiting.delete(start);
         reject(signal?.reason);
       };
       const start = (): void => {
         queue.waiting.delete(start);
-        signal?.removeEventListener("abort", leave);
+        signal?.removeEventListener("abort", onAbort);
         resolve();
       };
       queue.waiting.add(start);
-      signal?.addEventListener("abort", leave, { once: true });
+      signal?.addEventListener("abort", onAbort, { once: true });
     });
   return () => {
     const [next] = queue.waiting;

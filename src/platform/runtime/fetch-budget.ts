@@ -6,10 +6,10 @@ import { unlessAborted } from "../time/wait.ts";
 /** The budget for long-running requests. All other requests share a second one of this size. */
 export const FETCH_BUDGET = 100;
 
-const inFetch = { longRunning: 0, other: 0 };
+const inFlight = { longRunning: 0, other: 0 };
 
 /** The same body, with a call of `ended` when it is read to its end, fails, is canceled or aborted. */
-function observed(body: ReadableStream<Uint8Array>, ended: () => void, signal?: AbortSignal | null): ReadableStream<Uint8Array> {
+function withEndCallback(body: ReadableStream<Uint8Array>, ended: () => void, signal?: AbortSignal | null): ReadableStream<Uint8Array> {
   const reader = body.getReader();
   unlessAborted(reader.closed, signal).then(ended, ended);
   return new ReadableStream(
@@ -31,16 +31,16 @@ function observed(body: ReadableStream<Uint8Array>, ended: () => void, signal?: 
  */
 export async function fetchUnqueued(input: string | URL, init: BunFetchRequestInit): Promise<Response> {
   const pool = init.timeout === false ? "longRunning" : "other";
-  if (inFetch[pool] >= FETCH_BUDGET) return (await import("./node-fetch.ts")).nodeFetch(input, init);
-  inFetch[pool]++;
-  const release = (): void => void inFetch[pool]--;
+  if (inFlight[pool] >= FETCH_BUDGET) return (await import("./node-fetch.ts")).nodeFetch(input, init);
+  inFlight[pool]++;
+  const release = (): void => void inFlight[pool]--;
   // Callers set their own deadlines. Bun's would end any request after five idle minutes.
   // biome-ignore lint/style/noRestrictedGlobals: the options say which proxy, or none
   const response = await fetch(input, { ...init, timeout: false }).catch((error: unknown) => {
     release();
     throw error;
   });
-  if (init.timeout !== true && response.body) return new Response(observed(response.body, release, init.signal), response);
+  if (init.timeout !== true && response.body) return new Response(withEndCallback(response.body, release, init.signal), response);
   release();
   return response;
 }

@@ -88,7 +88,7 @@ export const lookup: LookupFunction = (name, options, done) => {
 };
 
 /** The address that accepts a connection first, or the preferred one if none does. */
-async function fastest(addresses: readonly string[], port: number): Promise<string> {
+async function firstToConnect(addresses: readonly string[], port: number): Promise<string> {
   if (addresses.length === 1) return addresses[0]!;
   const attempts: Promise<string>[] = [];
   for (const host of addresses) {
@@ -101,17 +101,17 @@ async function fastest(addresses: readonly string[], port: number): Promise<stri
   return await Promise.any(attempts).catch(() => addresses[0]!);
 }
 
-const chosen = new Map<string, Promise<string>>();
+const addressCache = new Map<string, Promise<string>>();
 
 /** For `fetch` and `Bun.connect`, which have no option `lookup`: calls `use` with the address to connect to. */
 export function withAddress<T>(host: string, port: number, use: (address: string) => Promise<T>): Promise<T> {
   if (!needsLookup(host)) return use(host);
   const key = `${host}:${port}`;
-  const known = chosen.get(key);
-  const address = known ?? addressesOf(host).then((addresses) => fastest(addresses, port));
-  const forget = (): void => void (chosen.get(key) === address && chosen.delete(key));
+  const known = addressCache.get(key);
+  const address = known ?? addressesOf(host).then((addresses) => firstToConnect(addresses, port));
+  const forget = (): void => void (addressCache.get(key) === address && addressCache.delete(key));
   if (!known) {
-    chosen.set(key, address);
+    addressCache.set(key, address);
     setTimeout(forget, ADDRESS_LIFETIME).unref();
   }
   return address.then(use).catch((error: unknown) => {

@@ -32,13 +32,13 @@ export const hostNames = (hosts: readonly string[]): Buffer[] =>
 /** Parses a subjectAltName. `known` has the DER of the names of supported types. */
 export function readAltNames(value: Uint8Array): AltNames & { known: Uint8Array[] } {
   const all = parts(elements(value)[0]!);
-  const of = (kind: keyof typeof kinds) => all.filter(({ tag }) => tag === primitiveTag(kinds[kind]));
-  const texts = (kind: keyof typeof kinds) => of(kind).map(({ content }) => Buffer.from(content).toString("latin1"));
+  const ofKind = (kind: keyof typeof kinds) => all.filter(({ tag }) => tag === primitiveTag(kinds[kind]));
+  const texts = (kind: keyof typeof kinds) => ofKind(kind).map(({ content }) => Buffer.from(content).toString("latin1"));
   return {
     emailAddresses: texts("emailAddresses"),
     dnsNames: texts("dnsNames"),
     uris: texts("uris"),
-    ipAddresses: of("ipAddresses").map(({ content }) => ipOf(content)),
+    ipAddresses: ofKind("ipAddresses").map(({ content }) => ipOf(content)),
     known: all.filter(({ tag }) => Object.values(kinds).some((n) => tag === primitiveTag(n))).map(({ whole }) => whole),
   };
 }

@@ -28,7 +28,7 @@ interface Attribute {
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const latin1 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
 
-function restricted(text: string, allowed: RegExp, type: string): string {
+function checkCharset(text: string, allowed: RegExp, type: string): string {
   if (!allowed.test(text)) throw new Error(`invalid ${type}`);
   return text;
 }
@@ -36,30 +36,30 @@ function restricted(text: string, allowed: RegExp, type: string): string {
 function bmpString(bytes: Uint8Array): string {
   if (bytes.length % 2 !== 0) throw new Error("invalid BMPString");
   const text = Buffer.from(bytes).swap16().toString("utf16le");
-  return restricted(text.endsWith("\0") ? text.slice(0, -1) : text, /^[^\ud800-\udfff\ufdd0-\ufdef\ufffe\uffff]*$/, "BMPString");
+  return checkCharset(text.endsWith("\0") ? text.slice(0, -1) : text, /^[^\ud800-\udfff\ufdd0-\ufdef\ufffe\uffff]*$/, "BMPString");
 }
 
 const stringTypes: Readonly<Record<number, (bytes: Uint8Array) => string>> = {
   [Tag.utf8]: (bytes) => utf8.decode(bytes),
-  [Tag.numeric]: (bytes) => restricted(latin1(bytes), /^[0-9 ]*$/, "NumericString"),
+  [Tag.numeric]: (bytes) => checkCharset(latin1(bytes), /^[0-9 ]*$/, "NumericString"),
   // "*" and "&" are not in X.680's alphabet, but Go accepts them because CAs have issued them.
-  [Tag.printable]: (bytes) => restricted(latin1(bytes), /^[A-Za-z0-9 '()+,\-./:=?*&]*$/, "PrintableString"),
+  [Tag.printable]: (bytes) => checkCharset(latin1(bytes), /^[A-Za-z0-9 '()+,\-./:=?*&]*$/, "PrintableString"),
   [Tag.t61]: latin1,
-  [Tag.ia5]: (bytes) => restricted(latin1(bytes), /^[^\x80-\xff]*$/, "IA5String"),
+  [Tag.ia5]: (bytes) => checkCharset(latin1(bytes), /^[^\x80-\xff]*$/, "IA5String"),
   [Tag.bmp]: bmpString,
 };
 
-function tagged(element: Element, tag: number): Element {
+function expectTag(element: Element, tag: number): Element {
   if (element.tag !== tag) throw new Error("invalid RDNSequence");
   return element;
 }
 
 /** All attributes in order, including those of multi-valued RDNs. */
 function attributesOf(name: Element): Attribute[] {
-  return parts(tagged(name, Tag.sequence))
-    .flatMap((rdn) => parts(tagged(rdn, Tag.set)))
+  return parts(expectTag(name, Tag.sequence))
+    .flatMap((rdn) => parts(expectTag(rdn, Tag.set)))
     .map((pair) => {
-      const [type, value] = parts(tagged(pair, Tag.sequence), 2) as [Element, Element];
+      const [type, value] = parts(expectTag(pair, Tag.sequence), 2) as [Element, Element];
       const decode = stringTypes[value.tag];
       if (!decode) throw new Error(`invalid RDNSequence: unsupported string type ${value.tag}`);
       return { type: oidOf(type), value: decode(value.content) };

@@ -71,7 +71,7 @@ export interface Received extends Message {
 
 export class Bus implements Disposable {
   readonly #fd: number;
-  #rest = Buffer.alloc(0);
+  #readBuffer = Buffer.alloc(0);
   #files: number[] = [];
   readonly #signals: Received[] = [];
   #serial = 0;
@@ -89,9 +89,9 @@ export class Bus implements Disposable {
       check(libc().connect(fd, ptr(address), address.length), `connect ${path}`);
       const user = Buffer.from(String(process.getuid?.() ?? 0)).toString("hex");
       bus.#write(Buffer.from(`\0AUTH EXTERNAL ${user}\r\n`));
-      await bus.#line("OK");
+      await bus.#expectLine("OK");
       bus.#write(Buffer.from("NEGOTIATE_UNIX_FD\r\n"));
-      await bus.#line("AGREE_UNIX_FD");
+      await bus.#expectLine("AGREE_UNIX_FD");
       bus.#write(Buffer.from("BEGIN\r\n"));
       await bus.call({ destination: BUS, path: "/org/freedesktop/DBus", interface: BUS, member: "Hello" });
       return bus;
@@ -101,11 +101,11 @@ export class Bus implements Disposable {
     }
   }
 
-  async #line(expected: string): Promise<void> {
-    await this.#until(() => this.#rest.includes("\r\n") || undefined);
-    const end = this.#rest.indexOf("\r\n");
-    const line = this.#rest.toString("utf8", 0, end);
-    this.#rest = this.#rest.subarray(end + 2);
+  async #expectLine(expected: string): Promise<void> {
+    await this.#pollUntil(() => this.#readBuffer.includes("\r\n") || undefined);
+    const end = this.#readBuffer.indexOf("\r\n");
+    const line = this.#readBuffer.toString("utf8", 0, end);
+    this.#readBuffer = this.#readBuffer.subarray(end + 2);
     if (!line.startsWith(expected)) throw new Error(`the message bus rejected authentication: ${line}`);
   }
 
@@ -125,11 +125,11 @@ export class Bus implements Disposable {
       }
       this.#files.push(...envelope.files);
       if (envelope.received.length === 0) throw new Error("the message bus has closed the connection");
-      this.#rest = Buffer.concat([this.#rest, envelope.received]);
+      this.#readBuffer = Buffer.concat([this.#readBuffer, envelope.received]);
     }
   }
 
-  async #until<T>(find: () => T | undefined): Promise<T> {
+  async #pollUntil<T>(find: () => T | undefined): Promise<T> {
     const poll = () => {
       this.#read();
       return find();
@@ -141,9 +141,9 @@ export class Bus implements Disposable {
 
   /** The next complete message. */
   #next(): Received | undefined {
-    const found = decode(this.#rest);
+    const found = decode(this.#readBuffer);
     if (!found) return undefined;
-    this.#rest = this.#rest.subarray(found.length);
+    this.#readBuffer = this.#readBuffer.subarray(found.length);
     return { ...found.message, opened: this.#files.splice(0, found.message.files) };
   }
 
@@ -157,7 +157,7 @@ export class Bus implements Disposable {
   /** Calls a method and returns the reply's values, or its file descriptors if it has any. Rejects on an error reply. */
   async call(call: Call): Promise<Value[]> {
     const serial = this.send({ type: "call", ...call });
-    const reply = await this.#until(() => {
+    const reply = await this.#pollUntil(() => {
       for (let message = this.#next(); message; message = this.#next()) {
         if (message.replySerial === serial) return message;
         this.#signals.push(message);
