@@ -52,8 +52,8 @@ export class DelegatedAuth {
    * @param authorization the Authorization header
    */
   async authenticate(certificate: Uint8Array | undefined, authorization: string | undefined): Promise<User | undefined> {
-    const known = certificate && userOf(certificate);
-    if (known) return known;
+    const certificateUser = certificate && userOf(certificate);
+    if (certificateUser) return certificateUser;
     const token = /^Bearer (\S+)$/.exec(authorization ?? "")?.[1];
     if (!token) return undefined;
     const review = await this.#tokenReviews.create<authenticationV1.TokenReview>(
@@ -76,8 +76,8 @@ export class DelegatedAuth {
   async allows(user: User, access: Access): Promise<boolean> {
     if (user.groups.includes("system:masters")) return true;
     const key = JSON.stringify([user, access]);
-    const known = this.#decisions.get(key);
-    if (known !== undefined) return known;
+    const cached = this.#decisions.get(key);
+    if (cached !== undefined) return cached;
     const review = await this.#transport.create<authorizationV1.SubjectAccessReview>(
       { group: "authorization.k8s.io", version: "v1", resource: "subjectaccessreviews" },
       {

@@ -84,14 +84,14 @@ export class Endpoints {
     let renewed = false;
     for (let attempt = 1; ; attempt++) {
       const { channel } = this;
-      const left = () => Math.min(attemptTimeout, Math.max(1, end - performance.now()));
+      const remainingTime = () => Math.min(attemptTimeout, Math.max(1, end - performance.now()));
       try {
-        if (this.#login?.needsFirstToken) await this.#login.renew(channel, left());
-        return await call(channel, left());
+        if (this.#login?.needsFirstToken) await this.#login.renew(channel, remainingTime());
+        return await call(channel, remainingTime());
       } catch (error) {
         if (this.#login && !renewed && Login.isTokenError(error)) {
           renewed = true;
-          await this.#login.renew(channel, left());
+          await this.#login.renew(channel, remainingTime());
           continue;
         }
         const timedOut = error instanceof RpcError && error.code === Code.DeadlineExceeded;

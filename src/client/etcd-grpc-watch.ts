@@ -269,8 +269,8 @@ export class WatchMux {
   }
 
   /** @param more whether further fragments follow */
-  #deliver(watch: RemoteWatch, found: WatchEvent[], more: boolean): void {
-    const events = watch.fragments.length > 0 ? watch.fragments.concat(found) : found;
+  #deliver(watch: RemoteWatch, received: WatchEvent[], more: boolean): void {
+    const events = watch.fragments.length > 0 ? watch.fragments.concat(received) : received;
     watch.fragments = more ? events : [];
     if (more) return;
     // Do not use the header's revision, which may be ahead of the events sent.

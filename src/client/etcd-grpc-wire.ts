@@ -159,15 +159,15 @@ export interface WatchEvents {
 export const decodeEvents = (bytes: Uint8Array): WatchEvents | undefined => readCommon(bytes, 0, readEvents);
 
 function readEvents(r: Reader): WatchEvents | undefined {
-  const found = { watchId: 0, revision: 0, fragment: false, events: [] as WatchEvent[] };
+  const response = { watchId: 0, revision: 0, fragment: false, events: [] as WatchEvent[] };
   for (let field = r.next(); field !== 0; field = r.next()) {
-    if (field === 1) found.revision = readHeader(r.nested());
-    else if (field === 2) found.watchId = r.uint();
-    else if (field === 7) found.fragment = r.bool();
-    else if (field === 11) found.events.push(readEvent(r.nested()));
+    if (field === 1) response.revision = readHeader(r.nested());
+    else if (field === 2) response.watchId = r.uint();
+    else if (field === 7) response.fragment = r.bool();
+    else if (field === 11) response.events.push(readEvent(r.nested()));
     else return undefined;
   }
-  return found.events.length === 0 ? undefined : found;
+  return response.events.length === 0 ? undefined : response;
 }
 
 const eventTypes = ["put", "delete"] as const;

@@ -68,7 +68,7 @@ export class EtcdClient implements StoreClient {
   }
 
   async txn(compare: Compare[], success: Op[], failure: Op[] = []): Promise<TxnResult> {
-    const reads = success.every((op) => op.type === "range") && failure.every((op) => op.type === "range");
+    const isReadOnly = success.every((op) => op.type === "range") && failure.every((op) => op.type === "range");
     const request =
       encodeTxn(compare, success, failure) ??
       toBinary(
@@ -79,7 +79,7 @@ export class EtcdClient implements StoreClient {
           failure: failure.map(requestOp),
         }),
       );
-    return this.#call(reads, (channel, timeout) => callWith(channel, KV.method.txn, request, { timeout }, txnResult));
+    return this.#call(isReadOnly, (channel, timeout) => callWith(channel, KV.method.txn, request, { timeout }, txnResult));
   }
 
   watch(key: Uint8Array, options: WatchOptions, handler: WatchHandler): Watch {

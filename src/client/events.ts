@@ -150,7 +150,7 @@ function laneOf(id: string): number {
   return (hash >>> 0) % LANES;
 }
 
-/** Distinct messages of one reason about one object after which they become one event. */
+/** Events for the same object and reason are combined once they have more than this many distinct messages. */
 const AGGREGATE_AFTER = 10;
 const AGGREGATE_INTERVAL = 600_000;
 const CACHE_SIZE = 4096;
@@ -241,8 +241,8 @@ export class SeriesRecorder extends Writer implements EventSink {
     const { component } = this.options;
     const instance = this.options.host ?? `${component}-${hostname()}`;
     const action = details.action ?? reason;
-    const { resourceVersion: _, ...same } = regarding;
-    const key = JSON.stringify([type, action, reason, component, instance, same, details.related ?? null]);
+    const { resourceVersion: _, ...unversioned } = regarding;
+    const key = JSON.stringify([type, action, reason, component, instance, unversioned, details.related ?? null]);
     const namespace = regarding.namespace ?? "default";
     const name = `${regarding.name}.${(BigInt(now) * 1_000_000n + (this.#sequence++ % 1_000_000n)).toString(16)}`;
     this.enqueue(regarding, async () => {

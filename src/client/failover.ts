@@ -100,10 +100,13 @@ export class ServerPool implements Disposable {
     this.#schedule();
     for (let attempt = 1; ; attempt++) {
       const session = this.#session;
-      const left = (isRead ? session.reads : session.writes).signal;
+      const failoverSignal = (isRead ? session.reads : session.writes).signal;
       try {
         if (session.isRefused) await this.#probe(session.server);
-        return await this.#send(session.server, path, { ...init, signal: init.signal ? AbortSignal.any([init.signal, left]) : left });
+        return await this.#send(session.server, path, {
+          ...init,
+          signal: init.signal ? AbortSignal.any([init.signal, failoverSignal]) : failoverSignal,
+        });
       } catch (error) {
         if (init.signal?.aborted) throw error;
         if (session === this.#session) await this.#check();

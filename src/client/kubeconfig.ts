@@ -115,7 +115,7 @@ export async function readKubeconfig(text: string, file: string): Promise<Kubeco
   return config;
 }
 
-/** JSON is the common case for files that programs write, and spares loading the YAML parser. Undefined for anything else. */
+/** Returns undefined if the text is not JSON. Generated kubeconfigs usually are, so this avoids loading the YAML parser. */
 function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);
@@ -125,9 +125,9 @@ function parseJson(text: string): unknown {
 }
 
 function resolve(config: Kubeconfig, file: string, options: KubeconfigOptions): RestConfig {
-  const wanted = options.context ?? config["current-context"];
-  const context = wanted ? config.contexts?.find((c) => c.name === wanted)?.context : undefined;
-  if (wanted && !context) throw new Error(`context ${JSON.stringify(wanted)} does not exist in kubeconfig ${file}`);
+  const contextName = options.context ?? config["current-context"];
+  const context = contextName ? config.contexts?.find((c) => c.name === contextName)?.context : undefined;
+  if (contextName && !context) throw new Error(`context ${JSON.stringify(contextName)} does not exist in kubeconfig ${file}`);
   const cluster = context
     ? config.clusters?.find((c) => c.name === context.cluster)?.cluster
     : config.clusters?.length === 1
@@ -154,23 +154,23 @@ function resolve(config: Kubeconfig, file: string, options: KubeconfigOptions): 
   if (user?.["auth-provider"])
     throw new Error(`auth-provider ${JSON.stringify(user["auth-provider"].name ?? "")} in kubeconfig ${file} is not supported`);
 
-  const at = (path: string) => (isAbsolute(path) ? path : join(dirname(file), path));
+  const resolvePath = (path: string) => (isAbsolute(path) ? path : join(dirname(file), path));
   const pem = (data: string | undefined, path: string | undefined, what: string): string | undefined => {
     if (data) return Buffer.from(data, "base64").toString("utf8");
     if (!path) return undefined;
     try {
-      return readFileSync(at(path), "utf8");
+      return readFileSync(resolvePath(path), "utf8");
     } catch (error) {
-      throw new Error(`cannot read ${what} ${at(path)} of kubeconfig ${file}: ${(error as Error).message}`, { cause: error });
+      throw new Error(`cannot read ${what} ${resolvePath(path)} of kubeconfig ${file}: ${(error as Error).message}`, { cause: error });
     }
   };
-  const given: RestConfig = {
+  const restConfig: RestConfig = {
     server,
     ca: pem(cluster?.["certificate-authority-data"], cluster?.["certificate-authority"], "certificate-authority"),
     cert: pem(user?.["client-certificate-data"], user?.["client-certificate"], "client-certificate"),
     key: pem(user?.["client-key-data"], user?.["client-key"], "client-key"),
     token: user?.token,
-    tokenFile: user?.tokenFile ? at(user.tokenFile) : undefined,
+    tokenFile: user?.tokenFile ? resolvePath(user.tokenFile) : undefined,
     username: user?.username,
     password: user?.password,
     insecureSkipTlsVerify: cluster?.["insecure-skip-tls-verify"],
@@ -179,7 +179,7 @@ function resolve(config: Kubeconfig, file: string, options: KubeconfigOptions): 
     impersonate: user?.as ? { user: user.as, groups: user["as-groups"], uid: user["as-uid"] } : undefined,
     namespace: context?.namespace,
   };
-  return Object.fromEntries(Object.entries(given).filter(([, v]) => v !== undefined)) as unknown as RestConfig;
+  return Object.fromEntries(Object.entries(restConfig).filter(([, v]) => v !== undefined)) as unknown as RestConfig;
 }
 
 /** Reads a pod's service account mount and environment. Throws outside a pod. */

@@ -1,5 +1,5 @@
-// Keeps what a process's informers have seen on disk, and gives it to them at a start while the API server is down.
-// So a node restores its routes, Services and policies without any of its components knowing of the outage.
+// Saves the informers' objects to disk, and serves them from there if the process starts while the API server is down.
+// This lets a node restore its routes, Services and policies without its components having to handle the outage.
 import { createHash } from "node:crypto";
 import { mkdirSync } from "node:fs";
 import { rm } from "node:fs/promises";

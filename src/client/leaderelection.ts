@@ -129,24 +129,24 @@ export class LeaderElector {
       leaseTransitions: 0,
     };
     try {
-      let held: coordinationV1.Lease;
+      let current: coordinationV1.Lease;
       try {
         // The leader updates its last written version, and reads only after a conflict.
-        held = this.isLeader ? this.#observed.lease! : await this.#transport.get<coordinationV1.Lease>({ ...leases, namespace, name });
+        current = this.isLeader ? this.#observed.lease! : await this.#transport.get<coordinationV1.Lease>({ ...leases, namespace, name });
       } catch (error) {
         if (!isNotFound(error)) throw error;
         const created = { apiVersion: "coordination.k8s.io/v1", kind: "Lease", metadata: { namespace, name }, spec };
         this.#observe(await this.#transport.create<coordinationV1.Lease>({ ...leases, namespace }, created));
         return true;
       }
-      this.#observe(held);
-      const holder = held.spec.holderIdentity ?? "";
+      this.#observe(current);
+      const holder = current.spec.holderIdentity ?? "";
       const isHolder = holder === identity;
-      const duration = (held.spec.leaseDurationSeconds ?? 0) * 1000;
+      const duration = (current.spec.leaseDurationSeconds ?? 0) * 1000;
       if (!isHolder && holder !== "" && this.#observed.at + Math.max(duration, 1) > this.#clock.elapsed()) return false;
-      spec.acquireTime = isHolder ? held.spec.acquireTime : spec.acquireTime;
-      spec.leaseTransitions = (held.spec.leaseTransitions ?? 0) + (isHolder ? 0 : 1);
-      const next = { ...held, spec: { ...held.spec, ...spec } };
+      spec.acquireTime = isHolder ? current.spec.acquireTime : spec.acquireTime;
+      spec.leaseTransitions = (current.spec.leaseTransitions ?? 0) + (isHolder ? 0 : 1);
+      const next = { ...current, spec: { ...current.spec, ...spec } };
       try {
         this.#observe(await this.#transport.update<coordinationV1.Lease>({ ...leases, namespace, name }, next));
         return true;

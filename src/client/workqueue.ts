@@ -104,7 +104,7 @@ export class WorkQueue {
   /** Keys that need work: those waiting, and those changed while being worked on. */
   readonly #dirty = new Set<string>();
   readonly #active = new Set<string>();
-  readonly #since = new Map<string, number>();
+  readonly #enqueuedAt = new Map<string, number>();
   readonly #delayed = new Map<string, { due: number; timer: Timer }>();
   #queue: string[] = [];
   #scheduled = false;
@@ -195,7 +195,7 @@ export class WorkQueue {
 
   #enqueue(key: string): void {
     this.#queue.push(key);
-    this.#since.set(key, this.#clock.elapsed());
+    this.#enqueuedAt.set(key, this.#clock.elapsed());
     this.#metrics.depth?.(this.name, this.#queue.length);
     this.#schedule();
   }
@@ -213,8 +213,8 @@ export class WorkQueue {
   async #work(key: string): Promise<void> {
     const startedAt = this.#clock.elapsed();
     this.#metrics.depth?.(this.name, this.#queue.length);
-    this.#metrics.latency?.(this.name, startedAt - (this.#since.get(key) ?? startedAt));
-    this.#since.delete(key);
+    this.#metrics.latency?.(this.name, startedAt - (this.#enqueuedAt.get(key) ?? startedAt));
+    this.#enqueuedAt.delete(key);
     this.#active.add(key);
     this.#dirty.delete(key);
     try {

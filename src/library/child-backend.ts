@@ -34,10 +34,10 @@ async function* watch(connection: Connection, call: Call, opened: WatchOptions["
   const abort = () => end.abort();
   signal.addEventListener("abort", abort);
   let events: WatchEvent[] = [];
-  let isOver = false;
+  let hasEnded = false;
   let wake = () => {};
   const finish = () => {
-    isOver = true;
+    hasEnded = true;
     wake();
   };
   const ended = connection.call(
@@ -51,7 +51,7 @@ async function* watch(connection: Connection, call: Call, opened: WatchOptions["
   );
   ended.then(finish, finish);
   try {
-    while (!isOver || events.length > 0) {
+    while (!hasEnded || events.length > 0) {
       if (events.length === 0) await new Promise<void>((resolve) => (wake = resolve));
       const batch = events;
       events = [];

@@ -42,18 +42,18 @@ export const decodeError = ({ name, message, status }: EncodedError): Error =>
 // a string that begins with NUL, and a string that begins with NUL gets a second one.
 const MARK = "\0";
 
-function marked(this: Record<string, unknown>, key: string, value: unknown): unknown {
-  // The field is not named `value`, which is the result of BigInt.prototype.toJSON where there is one.
+function encodeBigInts(this: Record<string, unknown>, key: string, value: unknown): unknown {
+  // Read `this[key]`, because `value` has already passed through BigInt.prototype.toJSON if a program defines it.
   if (typeof this[key] === "bigint") return `${MARK}${this[key]}`;
   return typeof value === "string" && value.startsWith(MARK) ? MARK + value : value;
 }
 
-function unmarked(_key: string, value: unknown): unknown {
+function decodeBigInts(_key: string, value: unknown): unknown {
   if (typeof value !== "string" || !value.startsWith(MARK)) return value;
   return value.startsWith(MARK, 1) ? value.slice(1) : BigInt(value.slice(1));
 }
 
-export const encode = (message: Request | Reply): string => `${JSON.stringify(message, marked)}\n`;
+export const encode = (message: Request | Reply): string => `${JSON.stringify(message, encodeBigInts)}\n`;
 
 /** Calls `receive` with each message of a stream. Not node:readline, which also splits at U+2028. */
 export function readMessages<T extends Request | Reply>(stream: NodeJS.ReadableStream, receive: (message: T) => void): void {
@@ -62,6 +62,6 @@ export function readMessages<T extends Request | Reply>(stream: NodeJS.ReadableS
     const lines = chunk.split("\n");
     lines[0] = rest + lines[0];
     rest = lines.pop()!;
-    for (const line of lines) receive(JSON.parse(line, line.includes("\\u0000") ? unmarked : undefined) as T);
+    for (const line of lines) receive(JSON.parse(line, line.includes("\\u0000") ? decodeBigInts : undefined) as T);
   });
 }

@@ -43,7 +43,7 @@ export async function startControlPlane(
   const group = new ComponentGroup();
   group.adopt({ name: "etcd", start: async () => {}, notReady: () => undefined, stop: async () => store.stop() });
   const faults = new FaultInjector();
-  const place: Placement = {
+  const placement: Placement = {
     group,
     dataDir,
     listen: [],
@@ -52,7 +52,7 @@ export async function startControlPlane(
     issuer: "https://kubernetes.default.svc",
     usesAccounts: true,
   };
-  const { transport } = await group.rollBackOnError(() => controlPlane(spec, pki, store.client(), place));
+  const { transport } = await group.rollBackOnError(() => controlPlane(spec, pki, store.client(), placement));
   return {
     ca: pki.ca,
     faults,
@@ -60,7 +60,10 @@ export async function startControlPlane(
     stop: () => group.stop(),
     async serve(current) {
       const serving = { current, onRenewed() {} };
-      const api = await createApiServer(spec, { ...pki, serving }, store.client(), { ...place, listen: [{ host: "127.0.0.1", port: 0 }] });
+      const api = await createApiServer(spec, { ...pki, serving }, store.client(), {
+        ...placement,
+        listen: [{ host: "127.0.0.1", port: 0 }],
+      });
       return { address: (await group.start(api)).address! };
     },
   };

@@ -107,20 +107,27 @@ async function start(from: Start, clock: OffsetClock): Promise<Backend> {
   return backend;
 }
 
-async function originOf(from: string | undefined, described: SpecOptions): Promise<Origin> {
-  if (from === undefined) return { spec: specOf(described), store: new MemoryStore(), simulatedNodes: 0, hadRealNodes: false };
-  const [other] = Object.entries(described).find(([, value]) => value !== undefined) ?? [];
+async function originOf(from: string | undefined, specOptions: SpecOptions): Promise<Origin> {
+  if (from === undefined) return { spec: specOf(specOptions), store: new MemoryStore(), simulatedNodes: 0, hadRealNodes: false };
+  const [other] = Object.entries(specOptions).find(([, value]) => value !== undefined) ?? [];
   if (other) throw new RangeError(`${other} can't be used with from: a clone has the settings of its source`);
   return (await import("./snapshot.ts")).readOrigin(from);
 }
 
 /** Resolves when the cluster is ready. Throws a RangeError for invalid options. */
-export async function startBackend({ nodes: count = 0, simulated, stages, strict, from, ...described }: ClusterOptions): Promise<Backend> {
+export async function startBackend({
+  nodes: count = 0,
+  simulated,
+  stages,
+  strict,
+  from,
+  ...specOptions
+}: ClusterOptions): Promise<Backend> {
   if (!Number.isInteger(count) || count < 0) throw new RangeError(`nodes must be a non-negative integer: got ${count}`);
   if (count > 0 && !simulated)
     throw new RangeError("the library supports only simulated nodes: set `simulated: true`, or start real ones with `kubun up`");
   if (stages && count === 0) throw new RangeError("stages require simulated nodes: set how many with `nodes`");
   if (strict && count === 0) throw new RangeError("strict requires simulated nodes: set how many with `nodes`");
-  const origin = await originOf(from, described);
+  const origin = await originOf(from, specOptions);
   return start({ ...origin, simulatedNodes: count || origin.simulatedNodes, stages, strict }, new OffsetClock());
 }

@@ -93,7 +93,7 @@ export const elementCommands = (changes: readonly SetChange[]): string =>
     ),
   );
 
-const isGone = (c: Change) => c.after === undefined;
+const isDeleted = (c: Change) => c.after === undefined;
 const isNew = (c: Change) => c.before === undefined;
 
 /** Adds sets, then chains, then rules, so that references resolve. */
@@ -115,14 +115,14 @@ const removals = (t: string, sets: readonly Change[], chains: readonly Change[])
 
 /** Groups element changes by set. */
 export function setChanges(table: NftTableId, { sets, elements }: Changes, definitionOf: (set: string) => string): SetChange[] {
-  const goneSets = new Set(sets.filter(isGone).map((c) => c.name));
+  const deletedSets = new Set(sets.filter(isDeleted).map((c) => c.name));
   const grouped = (verb: SetChange["verb"], selected: readonly Change[]): SetChange[] => {
     const bySet = new Map<string, [string, string][]>();
     for (const { name, after } of selected) {
       const set = setOf(name);
-      const others = bySet.get(set);
+      const existing = bySet.get(set);
       const element: [string, string] = [name.slice(set.length + 1), verb === "add" ? after! : ""];
-      if (others) others.push(element);
+      if (existing) existing.push(element);
       else bySet.set(set, [element]);
     }
     return Array.from(bySet, ([set, all]) => ({ verb, table, set, definition: definitionOf(set), elements: all }));
@@ -131,11 +131,11 @@ export function setChanges(table: NftTableId, { sets, elements }: Changes, defin
     // Deleting a set also deletes its elements.
     ...grouped(
       "delete",
-      elements.filter((c) => !isNew(c) && !goneSets.has(setOf(c.name))),
+      elements.filter((c) => !isNew(c) && !deletedSets.has(setOf(c.name))),
     ),
     ...grouped(
       "add",
-      elements.filter((c) => !isGone(c)),
+      elements.filter((c) => !isDeleted(c)),
     ),
   ];
 }
@@ -143,8 +143,10 @@ export function setChanges(table: NftTableId, { sets, elements }: Changes, defin
 /** Renders all changes as one transaction. */
 export function commandsOf(table: NftTableId, { sets, chains }: Changes, elements: readonly SetChange[]): string {
   const t = nameOf(table);
-  const desired = (changes: readonly Change[]) => changes.filter((c) => !isGone(c));
-  return additions(t, desired(sets), desired(chains)) + elementCommands(elements) + removals(t, sets.filter(isGone), chains.filter(isGone));
+  const desired = (changes: readonly Change[]) => changes.filter((c) => !isDeleted(c));
+  return (
+    additions(t, desired(sets), desired(chains)) + elementCommands(elements) + removals(t, sets.filter(isDeleted), chains.filter(isDeleted))
+  );
 }
 
 /**
@@ -159,15 +161,15 @@ export function stagesOf(
 ): NftStages | undefined {
   const t = nameOf(table);
   const [newSets, newChains] = [sets.filter(isNew), chains.filter(isNew)];
-  const changed = chains.filter((c) => !isNew(c) && !isGone(c));
-  const unseen = new Set(newSets.map((c) => c.name));
-  if (!nonAtomic && changed.length > 0 && elements.some((c) => !unseen.has(c.set))) return undefined;
+  const changed = chains.filter((c) => !isNew(c) && !isDeleted(c));
+  const newSetNames = new Set(newSets.map((c) => c.name));
+  if (!nonAtomic && changed.length > 0 && elements.some((c) => !newSetNames.has(c.set))) return undefined;
   return {
     fresh: false,
     before: additions(t, newSets, newChains),
-    filling: elements.filter((c) => unseen.has(c.set)),
-    elements: elements.filter((c) => !unseen.has(c.set)),
-    after: additions(t, [], changed) + removals(t, sets.filter(isGone), chains.filter(isGone)),
+    filling: elements.filter((c) => newSetNames.has(c.set)),
+    elements: elements.filter((c) => !newSetNames.has(c.set)),
+    after: additions(t, [], changed) + removals(t, sets.filter(isDeleted), chains.filter(isDeleted)),
   };
 }
 

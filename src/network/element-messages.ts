@@ -134,14 +134,14 @@ export function elementMessages(changes: readonly SetChange[]): ElementMessage[]
       attributes.text(List.table, table.name);
       attributes.text(List.set, set);
       const starts: number[] = [];
-      let known = true;
+      let isSupported = true;
       attributes.nest(List.elements, () => {
         for (const [key, value] of elements.slice(from, from + ELEMENTS_PER_MESSAGE)) {
           starts.push(attributes.length);
-          known &&= writeElement(attributes, type, key, value);
+          isSupported &&= writeElement(attributes, type, key, value);
         }
       });
-      if (!known) return undefined;
+      if (!isSupported) return undefined;
       messages.push({
         change,
         from,

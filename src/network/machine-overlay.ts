@@ -27,10 +27,10 @@ const gatewayOf = ({ family, base }: Network): string => formatAddress({ family,
 
 /** The kernel entries that are needed to reach these machines. */
 export function overlayEntries(dev: string, peers: readonly PeerMachine[]): { vteps: Vtep[]; routes: Route[] } {
-  const ends = peers.flatMap((peer) => peer.podCidrs.map((cidr) => ({ peer, podCidr: parseNetwork(cidr) })));
+  const peerCidrs = peers.flatMap((peer) => peer.podCidrs.map((cidr) => ({ peer, podCidr: parseNetwork(cidr) })));
   return {
-    vteps: ends.map(({ peer, podCidr }) => ({ gateway: gatewayOf(podCidr), mac: macOf(peer.name), host: peer.address })),
-    routes: ends.flatMap(({ peer, podCidr }) =>
+    vteps: peerCidrs.map(({ peer, podCidr }) => ({ gateway: gatewayOf(podCidr), mac: macOf(peer.name), host: peer.address })),
+    routes: peerCidrs.flatMap(({ peer, podCidr }) =>
       [podCidr, ...peer.behind.map(parseNetwork).filter(({ family }) => family === podCidr.family)].map((subnet) => ({
         subnet,
         via: gatewayOf(podCidr),

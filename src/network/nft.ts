@@ -52,8 +52,8 @@ export class Nft {
     const stages = scripts.flatMap((s) => s.stages ?? []);
     const [filling, elements] = [stages.flatMap((p) => p.filling), stages.flatMap((p) => p.elements)];
     const applyAtomically = () => this.apply(scripts.map((s) => s.text).join(""));
-    const isKnown = [...filling, ...elements].every((c) => setTypeOf(c.definition) !== undefined);
-    if (stages.length < scripts.length || this.#namespace === undefined || !isKnown) return await applyAtomically();
+    const canUseNetlink = [...filling, ...elements].every((c) => setTypeOf(c.definition) !== undefined);
+    if (stages.length < scripts.length || this.#namespace === undefined || !canUseNetlink) return await applyAtomically();
     const [before, after] = [stages.map((p) => p.before).join(""), stages.map((p) => p.after).join("")];
     try {
       if (before) await this.apply(before);

@@ -55,11 +55,11 @@ export class PortClaims {
     const refused = new Map<PortClaim, string>();
     if (desired.length === 0) this.release(holder);
     if (desired.length === 0 || !existsSync(join(this.#root, this.#clusterId))) return refused;
-    const held = new Set(readJson<PortClaim[]>(this.#fileOf(holder))?.map(describeClaim));
-    const fresh = desired.filter((claim) => !held.has(describeClaim(claim)));
+    const alreadyClaimed = new Set(readJson<PortClaim[]>(this.#fileOf(holder))?.map(describeClaim));
+    const newClaims = desired.filter((claim) => !alreadyClaimed.has(describeClaim(claim)));
     const refuseTaken = (): void => {
       const taken = Map.groupBy(this.#claimsOfOtherClusters(), ({ protocol, port }) => `${port}/${protocol}`);
-      for (const claim of fresh) {
+      for (const claim of newClaims) {
         const other = taken.get(`${claim.port}/${claim.protocol}`)?.find((o) => overlap(o, claim));
         if (other) refused.set(claim, other.cluster);
       }
@@ -69,9 +69,9 @@ export class PortClaims {
     refuseTaken();
     write();
     // This check replaces a lock: of two clusters that claim a port at the same moment, at least one now sees the other.
-    const known = refused.size;
+    const refusedBefore = refused.size;
     refuseTaken();
-    if (refused.size > known) write();
+    if (refused.size > refusedBefore) write();
     return refused;
   }
 

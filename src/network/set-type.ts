@@ -118,14 +118,14 @@ export function setTypeOf(definition: string): SetType | undefined {
 const padded = (length: number) => (length + 3) & ~3;
 
 /** Each field of a concatenation is aligned to four bytes. */
-export function encodeFields(of: readonly Field[], text: string): Uint8Array | undefined {
-  if (of.length === 1) return of[0]!.encode(text);
+export function encodeFields(fields: readonly Field[], text: string): Uint8Array | undefined {
+  if (fields.length === 1) return fields[0]!.encode(text);
   const texts = text.split(" . ");
-  if (texts.length !== of.length) return undefined;
-  const bytes = new Uint8Array(of.reduce((sum, field) => sum + padded(field.length), 0));
+  if (texts.length !== fields.length) return undefined;
+  const bytes = new Uint8Array(fields.reduce((sum, field) => sum + padded(field.length), 0));
   let at = 0;
-  for (let i = 0; i < of.length; i++) {
-    const field = of[i]!.encode(texts[i]!);
+  for (let i = 0; i < fields.length; i++) {
+    const field = fields[i]!.encode(texts[i]!);
     if (!field) return undefined;
     bytes.set(field, at);
     at += padded(field.length);

@@ -24,7 +24,7 @@ export class StaticTables {
   /** Recreates the tables that have drifted, and names them. */
   async ensure(): Promise<string[]> {
     const before = this.#generation();
-    const done: string[] = [];
+    const recreated: string[] = [];
     for (const entry of this.#tables) {
       const { table } = entry;
       if (entry.listing !== undefined && !this.#nft.isFlushed(table) && (await this.#nft.list(table.id)) === entry.listing) continue;
@@ -34,10 +34,10 @@ export class StaticTables {
       script.commit();
       const listing = await this.#nft.list(table.id);
       if (listing !== undefined) entry.listing = listing;
-      done.push(`table ${table.id.family} ${table.id.name}`);
+      recreated.push(`table ${table.id.family} ${table.id.name}`);
     }
     // A repair changes the generation, so check again next time.
-    this.#checkedGeneration = done.length > 0 ? undefined : before;
-    return done;
+    this.#checkedGeneration = recreated.length > 0 ? undefined : before;
+    return recreated;
   }
 }

@@ -117,8 +117,8 @@ export class NftTable {
   }
 
   #disown(kind: Kind, name: string, owner: string): void {
-    const left = this.#owners[kind].get(name)!.filter((o) => o !== owner);
-    if (left.length > 0) this.#owners[kind].set(name, left);
+    const remainingOwners = this.#owners[kind].get(name)!.filter((o) => o !== owner);
+    if (remainingOwners.length > 0) this.#owners[kind].set(name, remainingOwners);
     else this.#owners[kind].delete(name);
   }
 
@@ -188,7 +188,7 @@ export class NftTable {
   }
 
   #changes(): PerKind<Change[]> {
-    const of = (kind: Kind): Change[] => {
+    const changesOf = (kind: Kind): Change[] => {
       const applied = this.#applied?.[kind];
       const names = applied ? this.#touched[kind] : this.#owners[kind].keys();
       return [...names].flatMap((name) => {
@@ -198,6 +198,6 @@ export class NftTable {
         return before === after ? [] : [{ name, before, after }];
       });
     };
-    return { sets: of("sets"), chains: of("chains"), elements: of("elements") };
+    return { sets: changesOf("sets"), chains: changesOf("chains"), elements: changesOf("elements") };
   }
 }

@@ -74,11 +74,11 @@ export function watchNetwork(listener: Listener): () => Promise<void> {
 /** Restores the links and routes of `wiring` that other programs remove, until the returned function is called. */
 export const keepWiring = (wiring: () => Wiring): (() => Promise<void>) =>
   watchNetwork(async (state) => {
-    const wanted = wiring();
-    if (wiringChanges(wanted, state).length === 0) return;
+    const desired = wiring();
+    if (wiringChanges(desired, state).length === 0) return;
     const errors: string[] = [];
     // The shared state may be older than the wiring, or than an earlier listener's repair.
-    const done = await runCommands(new IpRoute(), "ip", wiringChanges(wanted, await readNetwork()), errors);
+    const done = await runCommands(new IpRoute(), "ip", wiringChanges(desired, await readNetwork()), errors);
     if (done.length > 0) log.info("Restored links and routes that another program changed", { commands: done.join("; ") });
     if (errors.length > 0) throw new Error(errors.join("; "));
   });

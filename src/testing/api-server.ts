@@ -80,7 +80,7 @@ export async function startApiServer({
   };
   const kubeconfig = write("admin", admin);
   /** Adds apiVersion and kind to a custom resource that lacks them. The kind comes from its CRD. */
-  async function typed(path: string, body: unknown): Promise<unknown> {
+  async function withTypeMeta(path: string, body: unknown): Promise<unknown> {
     const [, group = "", version, plural] = /^\/apis\/([^/]+)\/([^/]+)\/(?:namespaces\/[^/]+\/)?([^/?]+)/.exec(path) ?? [];
     if (!isObject(body) || (body.kind && body.apiVersion) || path.includes("/scale") || resourceKinds.some((kind) => kind.group === group))
       return body;
@@ -91,7 +91,7 @@ export async function startApiServer({
     const response = await fetch(server + path, {
       method,
       headers: { "content-type": type },
-      body: body === undefined ? undefined : JSON.stringify(method === "POST" || method === "PUT" ? await typed(path, body) : body),
+      body: body === undefined ? undefined : JSON.stringify(method === "POST" || method === "PUT" ? await withTypeMeta(path, body) : body),
       tls: { ca: pki.ca.cert, cert: admin.cert, key: admin.key },
     });
     const isText = response.status === 404 && response.headers.get("content-type")?.startsWith("text/plain");

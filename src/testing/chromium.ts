@@ -86,10 +86,13 @@ export async function openPage(url: string, flags: readonly string[] = [], certi
   try {
     const file = join(dir, "DevToolsActivePort");
     const port = () => (existsSync(file) ? readFileSync(file, "utf8").split("\n")[0] : undefined);
-    const at = await waitFor(port, 30_000, () => "Chromium has not started");
+    const debugPort = await waitFor(port, 30_000, () => "Chromium has not started");
     const address = await waitFor(
       async () => {
-        const targets = (await (await fetch(`http://127.0.0.1:${at}/json`)).json()) as { type: string; webSocketDebuggerUrl: string }[];
+        const targets = (await (await fetch(`http://127.0.0.1:${debugPort}/json`)).json()) as {
+          type: string;
+          webSocketDebuggerUrl: string;
+        }[];
         return targets.find(({ type }) => type === "page")?.webSocketDebuggerUrl;
       },
       10_000,
@@ -125,11 +128,11 @@ async function connectTo(address: string, end: () => Promise<void>): Promise<Bro
     socket.onopen = resolve;
     socket.onerror = () => reject(new Error(`no connection to ${address}`));
   });
-  let last = 0;
+  let lastId = 0;
   const send = (method: string, params: object = {}) =>
     new Promise<Record<string, unknown>>((resolve, reject) => {
-      calls.set(++last, { resolve, reject });
-      socket.send(JSON.stringify({ id: last, method, params }));
+      calls.set(++lastId, { resolve, reject });
+      socket.send(JSON.stringify({ id: lastId, method, params }));
     });
   const evaluate = async <T>(expression: string): Promise<T> => {
     const { result, exceptionDetails } = (await send("Runtime.evaluate", { expression, awaitPromise: true, returnByValue: true })) as {

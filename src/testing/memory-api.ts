@@ -195,14 +195,14 @@ export class MemoryApi implements ApiTransport {
     const finalizers = next.metadata.finalizers?.length || (next.spec as { finalizers?: string[] } | undefined)?.finalizers?.length;
     if (current.metadata.deletionTimestamp && !finalizers && !current.metadata.deletionGracePeriodSeconds)
       return this.#drop(target, current);
-    const same = deepEqual(
+    const isUnchanged = deepEqual(
       { ...next, metadata: { ...next.metadata, resourceVersion: "" } },
       {
         ...before,
         metadata: { ...before.metadata, resourceVersion: "" },
       },
     );
-    if (same) return current;
+    if (isUnchanged) return current;
     const stored = this.#store(target, next, "MODIFIED");
     this.writes.push({ verb, target, object: stored });
     return stored;
@@ -262,7 +262,7 @@ function merge(current: Json, patch: Json, strategic: boolean): Json {
 }
 
 function mergeOwners(current: Json[], patch: Json[]): Json[] {
-  const gone = new Set(patch.filter((p) => p.$patch === "delete").map((p) => p.uid));
+  const deletedUids = new Set(patch.filter((p) => p.$patch === "delete").map((p) => p.uid));
   const added = patch.filter((p) => p.$patch !== "delete");
-  return [...current.filter((o) => !gone.has(o.uid) && !added.some((a) => a.uid === o.uid)), ...added];
+  return [...current.filter((o) => !deletedUids.has(o.uid) && !added.some((a) => a.uid === o.uid)), ...added];
 }

@@ -112,12 +112,12 @@ export interface Change {
  * undefined if no change is needed.
  */
 export function changeOf(chain: FirewallChain, peers: readonly string[]): Change | undefined {
-  const stop = chain.rules.findIndex((r) => r.stops && r.ours === undefined);
-  if (stop < 0 && !chain.drops) return undefined;
+  const blockingIndex = chain.rules.findIndex((r) => r.stops && r.ours === undefined);
+  if (blockingIndex < 0 && !chain.drops) return undefined;
   const desired = matches(peers, chain);
-  const early = chain.rules.slice(0, stop < 0 ? undefined : stop).map((r) => r.ours);
-  if (desired.every((m) => early.includes(textOf(m)))) return undefined;
-  const before = chain.rules[stop];
+  const reachableMatches = chain.rules.slice(0, blockingIndex < 0 ? undefined : blockingIndex).map((r) => r.ours);
+  if (desired.every((m) => reachableMatches.includes(textOf(m)))) return undefined;
+  const before = chain.rules[blockingIndex];
   return { remove: chain.rules.filter((r) => r.ours !== undefined), add: desired, ...(before ? { before } : {}) };
 }
 

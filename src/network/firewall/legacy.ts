@@ -24,12 +24,12 @@ const CONDITION = /^(!|-[sdiopf]|--(source|destination|in-interface|out-interfac
 /** Whether the rule matches only some packets. */
 function hasCondition(words: readonly string[], hook: Hook): boolean {
   // Every packet in the input hook has a local destination, so that match is no condition.
-  const forMachine = words.findIndex((_, i) => words.slice(i, i + 4).join(" ") === "-m addrtype --dst-type LOCAL");
-  const args = hook === "input" && forMachine >= 0 ? words.toSpliced(forMachine, 4) : words;
+  const localMatchIndex = words.findIndex((_, i) => words.slice(i, i + 4).join(" ") === "-m addrtype --dst-type LOCAL");
+  const args = hook === "input" && localMatchIndex >= 0 ? words.toSpliced(localMatchIndex, 4) : words;
   return args.some((word, i) => CONDITION.test(word) || (word === "-m" && args[i + 1] !== "comment"));
 }
 
-const after = (words: readonly string[], ...options: string[]): string | undefined => {
+const optionValue = (words: readonly string[], ...options: string[]): string | undefined => {
   const i = words.findIndex((w) => options.includes(w));
   return i < 0 ? undefined : words[i + 1];
 };
@@ -39,14 +39,15 @@ export function parseChains(printed: string, tag: string, family: Family = "IPv4
   const lines = printed.split("\n").map((line) => (line.match(/"(?:\\.|[^"])*"|\S+/g) ?? []).map((word) => word.replace(/^"(.*)"$/, "$1")));
   const rules: Line[] = lines.filter(([verb]) => verb === "-A").map(([, chain = "", ...words]) => ({ chain, words }));
   const verdictOf = ({ words }: Line, hook: Hook): Verdict | undefined => {
-    const target = after(words, "-j", "-g");
+    const target = optionValue(words, "-j", "-g");
     if (target === undefined || hasCondition(words, hook)) return undefined;
     if (target === "DROP" || target === "REJECT") return "stops";
     return target === "RETURN" || target === "ACCEPT" ? "leaves" : { chain: target };
   };
-  const ours = ({ words }: Line): { ours?: string } => {
-    const [comment, from] = [after(words, "--comment"), after(words, "-i", "-s")];
-    const text = comment === tag ? (from ? `in ${from}` : `out ${after(words, "-o", "-d")}`).replace(/\+$/, "*") : textIn(comment, tag);
+  const ownMatchOf = ({ words }: Line): { ours?: string } => {
+    const [comment, from] = [optionValue(words, "--comment"), optionValue(words, "-i", "-s")];
+    const text =
+      comment === tag ? (from ? `in ${from}` : `out ${optionValue(words, "-o", "-d")}`).replace(/\+$/, "*") : textIn(comment, tag);
     return text === undefined ? {} : { ours: text };
   };
   return lines.flatMap(([verb, name = "", policy]) => {
@@ -63,7 +64,7 @@ export function parseChains(printed: string, tag: string, family: Family = "IPv4
         rules: chainRules.map((r, i) => ({
           at: i + 1,
           stops: blocksAll(verdictOf(r, hook), verdicts, [name]),
-          ...ours(r),
+          ...ownMatchOf(r),
         })),
       },
     ];

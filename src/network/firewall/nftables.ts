@@ -57,7 +57,7 @@ export function firewallTables({ nftables }: Listing): TableId[] {
 
 const isFilter = ({ family, type, hook }: ListedChain): boolean => family in families && type === "filter" && hooks.includes(hook as Hook);
 
-const neutral = new Set(["counter", "log", "comment"]);
+const nonMatchingKeys = new Set(["counter", "log", "comment"]);
 /** Non-terminating iptables targets. */
 const nonTerminating = new Set(["LOG", "NFLOG", "MARK", "CONNMARK", "TRACE", "CT", "SET", "TCPMSS"]);
 
@@ -91,7 +91,7 @@ export function chainsOf({ nftables }: Listing, tag: string): FirewallChain[] {
   );
   const verdictOf = ({ expr }: ListedRule, hook: Hook): Verdict | undefined => {
     const expressions = expr.filter(
-      (e) => !Object.keys(e).every((key) => neutral.has(key)) && !(hook === "input" && isLocalDestination(e)),
+      (e) => !Object.keys(e).every((key) => nonMatchingKeys.has(key)) && !(hook === "input" && isLocalDestination(e)),
     );
     const [verdict] = expressions;
     // A rule with a condition affects only some packets.

@@ -33,7 +33,7 @@ export class FirewallReconciler implements Component {
   readonly #tables: FirewallReconcilerOptions["tables"];
   readonly #clock: Clock;
   #timer: Timer | undefined;
-  #busy: Promise<void> | undefined;
+  #syncing: Promise<void> | undefined;
   #stopped = false;
   readonly #wiring: Wiring | undefined;
   #unwatch: (() => Promise<void>) | undefined;
@@ -54,8 +54,8 @@ export class FirewallReconciler implements Component {
   async start(): Promise<void> {
     const wiring = this.#wiring;
     this.#unwatch ??= wiring && keepWiring(() => wiring);
-    this.#busy = this.#sync();
-    await this.#busy;
+    this.#syncing = this.#sync();
+    await this.#syncing;
     if (!this.#stopped) this.#timer = this.#clock.after(CHECK_PERIOD, () => void this.start());
   }
 
@@ -67,7 +67,7 @@ export class FirewallReconciler implements Component {
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#timer?.cancel();
-    await Promise.all([this.#busy, this.#unwatch?.()]);
+    await Promise.all([this.#syncing, this.#unwatch?.()]);
   }
 
   async #sync(): Promise<void> {

@@ -66,16 +66,16 @@ export function routeChanges(
   const changes: string[] = [];
   for (const { subnet, via, dev, onlink } of desired) {
     const key = formatNetwork(subnet);
-    const same = (bySubnet.get(key) ?? []).filter(({ listed }) => (listed.metric ?? 0) === defaultMetric(subnet));
+    const sameMetric = (bySubnet.get(key) ?? []).filter(({ listed }) => (listed.metric ?? 0) === defaultMetric(subnet));
     bySubnet.delete(key);
-    const matching = same.find(
+    const matching = sameMetric.find(
       ({ listed: l }) =>
         l.dev === dev && l.gateway === via && l.flags.includes("onlink") === onlink && (devices.includes(dev) || l.protocol === protocol),
     );
     // In IPv6, another route to the subnet could remain next to the new one, or make the kernel reject its gateway.
-    const stays = ({ listed: l }: { listed: ListedRoute }) => l.gateway !== via || l.dev !== dev;
-    const others = subnet.family === "IPv6" ? same.filter(stays) : [];
-    for (const { listed } of others) changes.push(`route delete ${formatRoute(subnet, listed)}`);
+    const hasOtherNextHop = ({ listed: l }: { listed: ListedRoute }) => l.gateway !== via || l.dev !== dev;
+    const conflicting = subnet.family === "IPv6" ? sameMetric.filter(hasOtherNextHop) : [];
+    for (const { listed } of conflicting) changes.push(`route delete ${formatRoute(subnet, listed)}`);
     if (matching) continue;
     changes.push(`route replace ${key}${via === undefined ? "" : ` via ${via}`} dev ${dev}${onlink ? " onlink" : ""} protocol ${protocol}`);
   }

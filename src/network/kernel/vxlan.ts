@@ -29,15 +29,15 @@ export interface ListedDevice extends ListedAddresses {
 
 /** Describes a difference that requires recreating the device, or returns undefined. */
 function incompatible(desired: Device, { linkinfo }: ListedDevice): string | undefined {
-  const { info_kind: kind, info_data: has = {} } = linkinfo ?? {};
+  const { info_kind: kind, info_data: current = {} } = linkinfo ?? {};
   if (kind !== "vxlan") return `type: vxlan vs ${kind ?? "none"}`;
   const pairs = {
-    vni: [desired.vni, has.id],
-    port: [desired.port, has.port],
-    gbp: [desired.gbp, has.gbp ?? false],
-    learning: [desired.learning, has.learning ?? false],
-    "external interface": [desired.link, has.link],
-    "external IP": [desired.local, has.local ?? has.local6],
+    vni: [desired.vni, current.id],
+    port: [desired.port, current.port],
+    gbp: [desired.gbp, current.gbp ?? false],
+    learning: [desired.learning, current.learning ?? false],
+    "external interface": [desired.link, current.link],
+    "external IP": [desired.local, current.local ?? current.local6],
   };
   const [name, values] = Object.entries(pairs).find(([, [a, b]]) => a !== b) ?? [];
   return values && `${name}: ${values.join(" vs ")}`;
@@ -58,13 +58,13 @@ export interface DeviceChanges {
  */
 export function deviceChanges(desired: Device, subnet: Network, found: ListedDevice | undefined): DeviceChanges {
   const replaced = found && incompatible(desired, found);
-  const kept = replaced === undefined ? found : undefined;
+  const reusable = replaced === undefined ? found : undefined;
   const commands: string[] = [];
   if (replaced !== undefined) commands.push(`link delete ${desired.name}`);
-  if (!kept) commands.push(addCommand(desired));
-  if (kept && kept.address !== desired.mac) commands.push(`link set ${desired.name} address ${desired.mac}`);
-  if (kept && kept.mtu !== desired.mtu) commands.push(`link set ${desired.name} mtu ${desired.mtu}`);
-  commands.push(...addressChanges(desired.name, subnet, kept));
-  if (!kept?.flags.includes("UP")) commands.push(`link set ${desired.name} up`);
+  if (!reusable) commands.push(addCommand(desired));
+  if (reusable && reusable.address !== desired.mac) commands.push(`link set ${desired.name} address ${desired.mac}`);
+  if (reusable && reusable.mtu !== desired.mtu) commands.push(`link set ${desired.name} mtu ${desired.mtu}`);
+  commands.push(...addressChanges(desired.name, subnet, reusable));
+  if (!reusable?.flags.includes("UP")) commands.push(`link set ${desired.name} up`);
   return { commands, ...(replaced === undefined ? {} : { replaced }) };
 }

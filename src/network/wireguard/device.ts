@@ -46,15 +46,15 @@ export class WireGuardDevice {
     const { name } = this;
     const [listed] = await this.#ip.list<ListedDevice>("ip", [`address show dev ${name}`]);
     const [found] = listed!.rows;
-    const kept = found?.linkinfo?.info_kind === "wireguard" ? found : undefined;
-    const created = kept ? [] : [...(found ? [`link delete ${name}`] : []), `link add ${name} mtu ${desired.mtu} type wireguard`];
+    const existing = found?.linkinfo?.info_kind === "wireguard" ? found : undefined;
+    const created = existing ? [] : [...(found ? [`link delete ${name}`] : []), `link add ${name} mtu ${desired.mtu} type wireguard`];
     const failed = created.length > 0 ? (await this.#ip.apply("ip", created)).at(-1)!.failed : undefined;
     if (failed !== undefined) throw new Error(`failed to create the WireGuard device ${name} (${failed}): try 'modprobe wireguard'`);
     const configured = this.#configure(desired);
     const commands = [
-      ...(kept && kept.mtu !== desired.mtu ? [`link set ${name} mtu ${desired.mtu}`] : []),
-      ...desired.subnets.flatMap((subnet) => addressChanges(name, subnet, kept)),
-      ...(kept?.flags.includes("UP") ? [] : [`link set ${name} up`]),
+      ...(existing && existing.mtu !== desired.mtu ? [`link set ${name} mtu ${desired.mtu}`] : []),
+      ...desired.subnets.flatMap((subnet) => addressChanges(name, subnet, existing)),
+      ...(existing?.flags.includes("UP") ? [] : [`link set ${name} up`]),
     ];
     if (commands.length > 0)
       await this.#ip.must("ip", commands).catch((cause: Error) => {

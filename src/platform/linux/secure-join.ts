@@ -52,7 +52,7 @@ export class PathHandle implements Disposable {
 
 const names = (path: string) => path.split("/").filter((name) => name !== "" && name !== ".");
 
-/** Resolves a path to its components below `top`. Throws if it does not exist or lies outside. */
+/** Resolves a path to its components below `realRoot`. Throws if it does not exist or lies outside. */
 function resolveBelow(realRoot: string, path: string): string[] {
   const real = realpathSync(join(realRoot, path));
   if (real !== realRoot && !real.startsWith(realRoot === "/" ? realRoot : `${realRoot}/`))
