@@ -20,9 +20,9 @@ export const usesDevices = ({ spec }: coreV1.Pod): boolean => Boolean(spec.resou
 function pluginDeviceHealth(pod: coreV1.Pod, container: coreV1.Container, { devices }: HealthSources): coreV1.ResourceStatus[] {
   if (!usesPlugins(container)) return [];
   const byResource = Map.groupBy(devices.heldBy(pod.metadata.uid!, container.name), ({ resource }) => resource);
-  return Array.from(byResource, ([name, held]) => ({
+  return Array.from(byResource, ([name, allocated]) => ({
     name,
-    resources: held.map(({ id }) => ({ resourceID: id, health: devices.isHealthy(name, id) ? "Healthy" : "Unhealthy" })),
+    resources: allocated.map(({ id }) => ({ resourceID: id, health: devices.isHealthy(name, id) ? "Healthy" : "Unhealthy" })),
   }));
 }
 

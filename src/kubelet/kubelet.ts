@@ -171,12 +171,12 @@ export class Kubelet implements Component {
       onRuntimeError: (text) => this.#runtimeState(text),
     });
     this.#pleg = pleg;
-    const given = reservations([o.systemReserved, o.kubeReserved], o.reservedSystemCPUs);
-    const whole = capacity({ machine: this.#machine, storage: fileSystem(o.rootDir).total, maxPods: o.maxPods });
-    const memoryForPods = toBytes(unreservedCapacity(whole, given).memory!);
+    const reserved = reservations([o.systemReserved, o.kubeReserved], o.reservedSystemCPUs);
+    const nodeCapacity = capacity({ machine: this.#machine, storage: fileSystem(o.rootDir).total, maxPods: o.maxPods });
+    const memoryForPods = toBytes(unreservedCapacity(nodeCapacity, reserved).memory!);
     const isEnforced = o.enforceNodeAllocatable.length > 0;
-    const memoryLimit = isEnforced && memoryForPods < toBytes(whole.memory!) ? memoryForPods : undefined;
-    const nodeAllocatable = allocatable(whole, given, this.#thresholds);
+    const memoryLimit = isEnforced && memoryForPods < toBytes(nodeCapacity.memory!) ? memoryForPods : undefined;
+    const nodeAllocatable = allocatable(nodeCapacity, reserved, this.#thresholds);
     const context = podContext(o, {
       machine: this.#machine,
       log: this.#log,
@@ -195,7 +195,7 @@ export class Kubelet implements Component {
       serviceInformer,
       allocatable: nodeAllocatable,
       memoryLimit,
-      cpuForPods: toMilli((isEnforced ? unreservedCapacity(whole, given) : whole).cpu!),
+      cpuForPods: toMilli((isEnforced ? unreservedCapacity(nodeCapacity, reserved) : nodeCapacity).cpu!),
       cgroupDriver: await cgroupDriverOf(cri, o.cgroupDriver),
       selinux: !this.#machine.selinux ? "absent" : (await labelsContainers(cri, version.runtimeName)) ? "used" : "unused",
       topology: isManaged(o) ? await this.#topology(cri, pleg, nodeAllocatable) : undefined,
@@ -309,8 +309,8 @@ export class Kubelet implements Component {
     this.#drivers.ensureCsiNode().catch((err: unknown) => this.#log.warn("Failed to create the CSINode; will retry", { err }));
     this.#deviceDrivers.start();
     const { claims, topology } = context;
-    const holders = { devices: this.#devices, claims, topology, active: () => manager.active };
-    this.#podResources = servePodResources({ ...holders, rootDir: o.rootDir, gates: context.node.gates, log: this.#log });
+    const resourceManagers = { devices: this.#devices, claims, topology, active: () => manager.active };
+    this.#podResources = servePodResources({ ...resourceManagers, rootDir: o.rootDir, gates: context.node.gates, log: this.#log });
     if (gates.enabled("PodsAPI")) this.#podsApi = import("./pods-api.ts").then(({ servePods }) => servePods(o.rootDir, manager, this.#log));
     await Promise.all([plugins.start(), this.#devices.start(), this.#podResources, this.#podsApi]);
   }

@@ -29,38 +29,39 @@ export class MirrorPodReconciler {
 
   putStatic(pod: coreV1.Pod): void {
     this.#static.set(nameOf(pod), pod);
-    this.#compare(nameOf(pod));
+    this.#reconcile(nameOf(pod));
   }
 
   deleteStatic(pod: coreV1.Pod): void {
     this.#static.delete(nameOf(pod));
-    this.#compare(nameOf(pod));
+    this.#reconcile(nameOf(pod));
   }
 
   putMirror(pod: coreV1.Pod): void {
     if (isComponentPod(pod)) return;
     this.#mirrors.set(nameOf(pod), pod);
-    this.#compare(nameOf(pod));
+    this.#reconcile(nameOf(pod));
   }
 
   deleteMirror(pod: coreV1.Pod): void {
     this.#mirrors.delete(nameOf(pod));
-    this.#compare(nameOf(pod));
+    this.#reconcile(nameOf(pod));
   }
 
   /** Called once the API server's mirror pods have been listed. */
   synced(): void {
     this.#synced = true;
-    for (const name of new Set([...this.#static.keys(), ...this.#mirrors.keys()])) this.#compare(name);
+    for (const name of new Set([...this.#static.keys(), ...this.#mirrors.keys()])) this.#reconcile(name);
   }
 
-  #compare(name: string): void {
+  #reconcile(name: string): void {
     if (!this.#synced) return;
     const pod = this.#static.get(name);
     const mirror = this.#mirrors.get(name);
-    const fits = pod && mirror && mirror.metadata.annotations?.[MIRROR_ANNOTATION] === pod.metadata.annotations?.[CONFIG_HASH_ANNOTATION];
-    if (pod) this.#statuses.mirrored(pod, fits && !mirror.metadata.deletionTimestamp ? mirror : undefined);
-    if (mirror && (!fits || mirror.metadata.deletionTimestamp)) void this.#retryOnFailure(name, this.#api.delete(mirror));
+    const hashMatches =
+      pod && mirror && mirror.metadata.annotations?.[MIRROR_ANNOTATION] === pod.metadata.annotations?.[CONFIG_HASH_ANNOTATION];
+    if (pod) this.#statuses.mirrored(pod, hashMatches && !mirror.metadata.deletionTimestamp ? mirror : undefined);
+    if (mirror && (!hashMatches || mirror.metadata.deletionTimestamp)) void this.#retryOnFailure(name, this.#api.delete(mirror));
     else if (pod && !mirror) void this.#retryOnFailure(name, this.#api.create(pod, this.#nodeName));
   }
 
@@ -76,7 +77,7 @@ export class MirrorPodReconciler {
     clearTimeout(this.#timers.get(name));
     this.#timers.set(
       name,
-      setTimeout(() => this.#compare(name), backoff.next()),
+      setTimeout(() => this.#reconcile(name), backoff.next()),
     );
   }
 

@@ -101,7 +101,7 @@ const pairs = (
 });
 
 const THRESHOLDS = "SIGNAL<QUANTITY,…";
-const hard = (name: string, text: string) => void thresholdsOf({ ...noThresholds, evictionHard: { [name]: text } });
+const validateThreshold = (name: string, text: string) => void thresholdsOf({ ...noThresholds, evictionHard: { [name]: text } });
 const noThresholds: ThresholdSettings = { evictionHard: {}, evictionSoft: {}, evictionSoftGracePeriod: {}, evictionMinimumReclaim: {} };
 
 const reserved = (targets: string) =>
@@ -193,9 +193,9 @@ export const kubeletOptions = {
       "imagefs.inodesFree": "5%",
     },
     "hard eviction thresholds, which evict pods immediately",
-    hard,
+    validateThreshold,
   ),
-  evictionSoft: pairs(THRESHOLDS, {}, "soft eviction thresholds, which evict pods after --eviction-soft-grace-period", hard),
+  evictionSoft: pairs(THRESHOLDS, {}, "soft eviction thresholds, which evict pods after --eviction-soft-grace-period", validateThreshold),
   evictionSoftGracePeriod: pairs(
     "SIGNAL=DURATION,…",
     {},

@@ -58,31 +58,31 @@ export async function terminatePods(options: TerminatePodsOptions): Promise<void
       events: { event: () => {} },
       handlesStopSignal: (id: string) => handlesStopSignal(cri, id, log),
     };
-    const left = new Map<string, GracePeriod>();
+    const pending = new Map<string, GracePeriod>();
     const terminations = pods.map(async (rt) => {
       const pod = restoredPod(rt);
       const name = `${rt.namespace}/${rt.name}`;
       const grace = new GracePeriod(Math.min(limit, gracePeriod(pod)));
-      left.set(name, grace);
+      pending.set(name, grace);
       try {
         await killContainers(context, pod, rt, grace);
       } catch (error) {
         log.warn("Failed to stop pod", { pod: name, err: rpcMessage(error) });
       }
-      left.delete(name);
+      pending.delete(name);
     });
     const shortenGracePeriods = () => {
-      for (const grace of left.values()) grace.shorten(0);
+      for (const grace of pending.values()) grace.shorten(0);
     };
     if (skipWait?.aborted) shortenGracePeriods();
     skipWait?.addEventListener("abort", shortenGracePeriods, { once: true });
     const reportProgress = () => {
       // Pods whose grace period has expired are already being killed.
-      const waited = [...left].filter(([, grace]) => grace.left > 0);
-      if (waited.length > 0)
+      const withinGrace = [...pending].filter(([, grace]) => grace.left > 0);
+      if (withinGrace.length > 0)
         waiting?.(
-          waited.map(([name]) => name),
-          Math.ceil(Math.max(...waited.map(([, grace]) => grace.left))),
+          withinGrace.map(([name]) => name),
+          Math.ceil(Math.max(...withinGrace.map(([, grace]) => grace.left))),
         );
     };
     const timer = setTimeout(reportProgress, PROGRESS_DELAY);

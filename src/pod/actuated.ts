@@ -40,7 +40,7 @@ export class ActuatedResources {
   /** By container ID. */
   readonly #actuated = new Map<string, AppliedResources>();
 
-  /** The spec whose totals the pod's cgroup has. Undefined until the worker's first sync. */
+  /** The spec last applied to the pod's cgroup. Undefined until the worker's first sync. */
   podSpec: coreV1.PodSpec | undefined;
 
   /** By name, the last container that was stopped for a resize. */
@@ -49,12 +49,13 @@ export class ActuatedResources {
   /** Returns a running container's actual resources for its status, if known. */
   resourcesOf({ id, resources, podLimits, state }: RuntimeContainer): Resources | undefined {
     if (state !== "running") return undefined;
-    const given = this.#actuated.get(id) ?? (resources && { own: resources, podLimits });
-    if (!given) return undefined;
-    // Upstream reads the cgroup's values only into the lists that the container has. Its CPU weight follows an inherited limit too.
-    const { limits } = effective(given);
-    const { requests } = given.own;
-    return { limits: given.own.limits && limits, requests: requests && limits?.cpu ? { cpu: limits.cpu, ...requests } : requests };
+    const actuated = this.#actuated.get(id) ?? (resources && { own: resources, podLimits });
+    if (!actuated) return undefined;
+    // Upstream reports the cgroup's limits or requests only if the container's spec has that field. Without a CPU request,
+    // cpu.shares is derived from the CPU limit, even from one that is inherited from the pod.
+    const { limits } = effective(actuated);
+    const { requests } = actuated.own;
+    return { limits: actuated.own.limits && limits, requests: requests && limits?.cpu ? { cpu: limits.cpu, ...requests } : requests };
   }
 
   /** The running containers whose resources differ from the spec. */
@@ -62,19 +63,19 @@ export class ActuatedResources {
     return initAndRegularContainers(pod.spec).flatMap((spec) => {
       const container = findContainer(rt, spec.name);
       if (container?.state !== "running") return [];
-      const wanted = desiredResources(pod, spec);
+      const desired = desiredResources(pod, spec);
       // A container without the annotation was created by another kubelet. Assume that it matches the spec.
-      const given = this.#actuated.get(container.id) ?? {
-        own: container.resources ?? wanted.own,
-        podLimits: container.podLimits ?? wanted.podLimits,
+      const actuated = this.#actuated.get(container.id) ?? {
+        own: container.resources ?? desired.own,
+        podLimits: container.podLimits ?? desired.podLimits,
       };
-      if (!container.resources || (wanted.podLimits && !container.podLimits)) this.#actuated.set(container.id, given);
-      const [before, after] = [effective(given), effective(wanted)];
-      return deepEqual(before, after) && deepEqual(given.own, wanted.own) ? [] : [{ container, spec, before, after }];
+      if (!container.resources || (desired.podLimits && !container.podLimits)) this.#actuated.set(container.id, actuated);
+      const [before, after] = [effective(actuated), effective(desired)];
+      return deepEqual(before, after) && deepEqual(actuated.own, desired.own) ? [] : [{ container, spec, before, after }];
     });
   }
 
-  /** Whether the pod's cgroup does not have the totals of the pod yet. */
+  /** Whether the pod's total requests and limits have yet to be applied to its cgroup. */
   isPodDue({ spec }: coreV1.Pod): boolean {
     return this.podSpec !== undefined && this.podSpec !== spec && !deepEqual(podTotals(this.podSpec), podTotals(spec));
   }

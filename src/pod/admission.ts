@@ -58,9 +58,9 @@ const resources = ["cpu", "memory", "ephemeral-storage"] as const;
 /** The message prefix of an admission failure for insufficient resources. */
 export const SHORTAGE = "Node didn't have enough resource";
 
-const outOf = (resource: string, want: number, used: number, capacity: number): AdmissionFailure => ({
+const outOf = (resource: string, requested: number, used: number, capacity: number): AdmissionFailure => ({
   reason: `OutOf${resource}`,
-  message: `${SHORTAGE}: ${resource}, requested: ${want}, used: ${used}, capacity: ${capacity}`,
+  message: `${SHORTAGE}: ${resource}, requested: ${requested}, used: ${used}, capacity: ${capacity}`,
 });
 
 const failed = (predicate: string, text: string): AdmissionFailure => ({
@@ -104,8 +104,8 @@ function insufficientResource(
   { allocatable, node, hasDevicePlugin }: AdmissionContext,
 ): AdmissionFailure | undefined {
   if (others.length + 1 > allocatable.pods) return outOf("pods", 1, others.length, allocatable.pods);
-  const wants = podRequests(pod.spec);
-  const held = others.map((p) => podRequests(p.spec));
+  const ownRequests = podRequests(pod.spec);
+  const otherRequests = others.map((p) => podRequests(p.spec));
   // As upstream, an extended resource that the node does not advertise is left to the scheduler.
   const extended = Object.entries(node.status?.allocatable ?? {}).filter(
     ([name]) => !isNative(name) && !hasDevicePlugin?.(name) && !comesFromClaim(pod, name),
@@ -115,11 +115,11 @@ function insufficientResource(
   );
   // Messages give CPUs in thousandths, the rest in bytes.
   for (const [name, quantity] of [...native, ...extended]) {
-    const want = wants.get(name) ?? 0;
-    if (want === 0) continue;
-    const used = held.reduce((sum, requests) => sum + (requests.get(name) ?? 0), 0);
+    const requested = ownRequests.get(name) ?? 0;
+    if (requested === 0) continue;
+    const used = otherRequests.reduce((sum, requests) => sum + (requests.get(name) ?? 0), 0);
     const capacity = amount(name, quantity);
-    if (want > capacity - used) return outOf(name, want, used, capacity);
+    if (requested > capacity - used) return outOf(name, requested, used, capacity);
   }
   return undefined;
 }
@@ -143,12 +143,12 @@ export function admissionFailure(
   admission: AdmissionContext,
 ): AdmissionFailure | undefined {
   const { node } = admission;
-  const refused =
+  const failure =
     checkPressure(pod, admission.pressure()) ??
     checkNodePredicates(pod, admission) ??
     insufficientResource(pod, others, admission) ??
     admission.closed?.();
-  if (refused) return refused;
+  if (failure) return failure;
   if (!matchesRequired(pod.spec, node)) return failed("NodeAffinity", "node(s) didn't match Pod's node affinity/selector");
   if (pod.spec.nodeName && pod.spec.nodeName !== node.metadata.name)
     return failed("NodeName", "node(s) didn't match the requested node name");

@@ -28,18 +28,18 @@ const allocationOf = ({ spec }: coreV1.Pod): PodAllocation =>
   new Map([[POD_LEVEL, spec.resources ?? {}], ...initAndRegularContainers(spec).map((c) => [c.name, c.resources ?? {}] as const)]);
 
 /** Returns the pod with its allocated resources in the spec, or the same object if they match. */
-export function withAllocation(pod: coreV1.Pod, given: PodAllocation): coreV1.Pod {
+export function withAllocation(pod: coreV1.Pod, allocation: PodAllocation): coreV1.Pod {
   const differs = (c: Pick<coreV1.Container, "name" | "resources">) =>
-    given.has(c.name) && !deepEqual(given.get(c.name), c.resources ?? {});
+    allocation.has(c.name) && !deepEqual(allocation.get(c.name), c.resources ?? {});
   const podLevelDiffers = differs({ name: POD_LEVEL, resources: pod.spec.resources });
   if (!podLevelDiffers && !initAndRegularContainers(pod.spec).some(differs)) return pod;
-  const held = (c: coreV1.Container) => (differs(c) ? { ...c, resources: given.get(c.name)! } : c);
+  const withAllocatedResources = (c: coreV1.Container) => (differs(c) ? { ...c, resources: allocation.get(c.name)! } : c);
   const { initContainers } = pod.spec;
   const spec = {
     ...pod.spec,
-    ...(podLevelDiffers ? { resources: given.get(POD_LEVEL)! } : {}),
-    containers: pod.spec.containers.map(held),
-    ...(initContainers ? { initContainers: initContainers.map(held) } : {}),
+    ...(podLevelDiffers ? { resources: allocation.get(POD_LEVEL)! } : {}),
+    containers: pod.spec.containers.map(withAllocatedResources),
+    ...(initContainers ? { initContainers: initContainers.map(withAllocatedResources) } : {}),
   };
   return { ...pod, spec };
 }
@@ -60,39 +60,39 @@ function withSizeLimits(pod: coreV1.Pod, limits: SizeLimits): coreV1.Pod {
 }
 
 /** Whether a resize would change a running container's swap limit, which is derived from its memory request. */
-function changesSwap(pod: coreV1.Pod, held: coreV1.Pod, { swaps }: AdmissionContext): boolean {
-  const before = longRunningContainers(held.spec);
+function changesSwap(pod: coreV1.Pod, allocated: coreV1.Pod, { swaps }: AdmissionContext): boolean {
+  const before = longRunningContainers(allocated.spec);
   return longRunningContainers(pod.spec).some((c, i) => {
     const restarts = c.resizePolicy?.some((p) => p.resourceName === "memory" && p.restartPolicy === "RestartContainer");
     return (
       !restarts &&
       c.resources?.requests?.memory !== before[i]!.resources?.requests?.memory &&
-      (swaps?.(pod, c) || swaps?.(held, before[i]!))
+      (swaps?.(pod, c) || swaps?.(allocated, before[i]!))
     );
   });
 }
 
 function resizeRefusal(
   pod: coreV1.Pod,
-  held: coreV1.Pod,
+  allocated: coreV1.Pod,
   others: readonly coreV1.Pod[],
   admission: AdmissionContext,
 ): PendingResize | undefined {
   if (isStaticPod(pod)) return { reason: "Infeasible", message: "In-place resize of static-pods is not supported" };
-  if (admission.noVolumeResize && resizesMemoryVolume(held.spec, pod.spec))
+  if (admission.noVolumeResize && resizesMemoryVolume(allocated.spec, pod.spec))
     return { reason: "Infeasible", message: `Memory-backed emptyDir volume resize ${admission.noVolumeResize}` };
-  if (admission.pinnedBy && podQos(pod) === "Guaranteed" && withAllocation(pod, allocationOf(held)) !== pod)
+  if (admission.pinnedBy && podQos(pod) === "Guaranteed" && withAllocation(pod, allocationOf(allocated)) !== pod)
     return { reason: "Infeasible", message: `Resize is infeasible for Guaranteed Pods alongside ${admission.pinnedBy}` };
-  if (changesSwap(pod, held, admission))
+  if (changesSwap(pod, allocated, admission))
     return { reason: "Infeasible", message: "In-place resize of containers with swap is not supported." };
-  const wants = podRequests(pod.spec);
+  const desired = podRequests(pod.spec);
   for (const name of ["memory", "cpu"] as const) {
-    const [requested, capacity] = [wants.get(name) ?? 0, amount(name, admission.allocatable[name])];
+    const [requested, capacity] = [desired.get(name) ?? 0, amount(name, admission.allocatable[name])];
     if (requested <= capacity) continue;
     return { reason: "Infeasible", message: `Node didn't have enough capacity: ${name}, requested: ${requested}, capacity: ${capacity}` };
   }
-  const refused = admissionFailure(pod, others, admission);
-  return refused && { reason: "Deferred", message: refused.message };
+  const failure = admissionFailure(pod, others, admission);
+  return failure && { reason: "Deferred", message: failure.message };
 }
 
 export interface AllocationResult {
@@ -105,7 +105,7 @@ export interface AllocationResult {
 
 export class Allocations {
   readonly #allocated = new Map<string, PodAllocation>();
-  /** For each pod, the shortage about which the scheduler was last asked again. */
+  /** By pod UID, the generation and admission message for which the kubelet last asked the scheduler to reevaluate a resize. */
   readonly #disputed = new Map<string, string>();
   readonly #sizeLimits = new Map<string, SizeLimits>();
 
@@ -113,27 +113,27 @@ export class Allocations {
   add(pod: coreV1.Pod, volumes?: { due(pod: coreV1.Pod): readonly { name: string; from: number }[] }): AllocationResult {
     const condition = pod.status?.conditions?.find((c) => c.type === PENDING);
     const statuses = [...(pod.status?.containerStatuses ?? []), ...(pod.status?.initContainerStatuses ?? [])];
-    const given = new Map(allocationOf(pod));
-    if (condition) for (const { name, resources } of statuses) if (resources && given.has(name)) given.set(name, resources);
-    if (condition && pod.spec.resources && pod.status?.resources) given.set(POD_LEVEL, pod.status.resources);
-    this.#allocated.set(pod.metadata.uid!, given);
+    const allocation = new Map(allocationOf(pod));
+    if (condition) for (const { name, resources } of statuses) if (resources && allocation.has(name)) allocation.set(name, resources);
+    if (condition && pod.spec.resources && pod.status?.resources) allocation.set(POD_LEVEL, pod.status.resources);
+    this.#allocated.set(pod.metadata.uid!, allocation);
     const limits = new Map(sizeLimitsOf(pod));
-    if (condition) for (const { name, from } of volumes?.due(withAllocation(pod, given)) ?? []) limits.set(name, String(from));
+    if (condition) for (const { name, from } of volumes?.due(withAllocation(pod, allocation)) ?? []) limits.set(name, String(from));
     this.#sizeLimits.set(pod.metadata.uid!, limits);
-    const held = this.#held(pod);
-    if (held === pod || !condition) return { pod };
+    const allocated = this.#withAllocatedResources(pod);
+    if (allocated === pod || !condition) return { pod };
     return {
-      pod: held,
+      pod: allocated,
       pending: { reason: condition.reason === "Infeasible" ? "Infeasible" : "Deferred", message: condition.message ?? "" },
     };
   }
 
   /** Allocates an updated pod's resources if they fit beside the other pods. */
   allocate(pod: coreV1.Pod, others: readonly coreV1.Pod[], admission: AdmissionContext): AllocationResult {
-    const held = this.#held(pod);
-    if (held === pod) return { pod };
-    const pending = resizeRefusal(pod, held, others, admission);
-    if (pending) return { pod: held, pending };
+    const allocated = this.#withAllocatedResources(pod);
+    if (allocated === pod) return { pod };
+    const pending = resizeRefusal(pod, allocated, others, admission);
+    if (pending) return { pod: allocated, pending };
     this.#allocated.set(pod.metadata.uid!, allocationOf(pod));
     this.#sizeLimits.set(pod.metadata.uid!, sizeLimitsOf(pod));
     return { pod, resized: true };
@@ -161,18 +161,21 @@ export class Allocations {
    */
   sortPendingResizes(waiting: Iterable<coreV1.Pod>, preempts: boolean): coreV1.Pod[] {
     const grows = (pod: coreV1.Pod) => {
-      const [wants, has] = [podRequests(pod.spec), podRequests(this.#held(pod).spec)];
-      return Number([...wants].some(([name, requested]) => requested > (has.get(name) ?? 0)));
+      const [desired, current] = [podRequests(pod.spec), podRequests(this.#withAllocatedResources(pod).spec)];
+      return Number([...desired].some(([name, requested]) => requested > (current.get(name) ?? 0)));
     };
     const guaranteed = (pod: coreV1.Pod) => Number(podQos(pod) === "Guaranteed");
-    const yields = (pod: coreV1.Pod) => Number(preempts && pod.spec.preemptionPolicy === "Never");
+    const neverPreempts = (pod: coreV1.Pod) => Number(preempts && pod.spec.preemptionPolicy === "Never");
     return [...waiting].sort(
       (a, b) =>
-        grows(a) - grows(b) || (b.spec.priority ?? 0) - (a.spec.priority ?? 0) || yields(a) - yields(b) || guaranteed(b) - guaranteed(a),
+        grows(a) - grows(b) ||
+        (b.spec.priority ?? 0) - (a.spec.priority ?? 0) ||
+        neverPreempts(a) - neverPreempts(b) ||
+        guaranteed(b) - guaranteed(a),
     );
   }
 
-  #held(pod: coreV1.Pod): coreV1.Pod {
+  #withAllocatedResources(pod: coreV1.Pod): coreV1.Pod {
     const uid = pod.metadata.uid!;
     return withSizeLimits(withAllocation(pod, this.#allocated.get(uid) ?? new Map()), this.#sizeLimits.get(uid) ?? new Map());
   }

@@ -85,11 +85,11 @@ function containerStatus(
   isPodTerminating: boolean,
 ): coreV1.ContainerStatus {
   const newest = findContainer(rt, c.name);
-  const ended = rt.containers.filter((x) => x.name === c.name && x.id !== newest?.id && x.state === "exited");
-  // A restart counts only once the container has started, because clients attribute a waiting container's last state to
-  // the counted run.
-  const isRestarting = newest?.state === "created" && ended.length > 0 && !isPodTerminating;
-  const [current, previous] = isRestarting ? ended : [newest, ended[0]];
+  const earlierRuns = rt.containers.filter((x) => x.name === c.name && x.id !== newest?.id && x.state === "exited");
+  // A restart counts only once the container has started, because clients assume that a waiting container's lastState
+  // belongs to the run that restartCount refers to.
+  const isRestarting = newest?.state === "created" && earlierRuns.length > 0 && !isPodTerminating;
+  const [current, previous] = isRestarting ? earlierRuns : [newest, earlierRuns[0]];
   const waitDefault: WaitReason = {
     reason: (pod.spec.initContainers?.length ?? 0) > 0 ? "PodInitializing" : "ContainerCreating",
     message: "",
@@ -110,7 +110,8 @@ function containerStatus(
     status.imageID = current.imageId;
     status.containerID = id(view, current);
     if (current.user) status.user = { linux: current.user };
-    // While a container waits, its last state is the current run, and not the one before. With the gate, upstream keeps even that.
+    // If the container was reported as waiting, the old lastState describes the current run instead of the previous one.
+    // Upstream carries that over only with this feature gate.
     const keepsCurrent = view.gates.enabled("RestartAllContainersOnContainerExits");
     const last = old?.restartCount === current.restartCount ? old.lastState?.terminated : undefined;
     if (previous) status.lastState = { terminated: terminated(view, previous) };
@@ -182,12 +183,12 @@ const MAX_MESSAGES = 12 * 1024;
 
 /** Truncates a container's termination messages to its share. */
 function withinLimit(status: coreV1.ContainerStatus, limit: number): coreV1.ContainerStatus {
-  const cut = (state: coreV1.ContainerState | undefined) => {
+  const truncate = (state: coreV1.ContainerState | undefined) => {
     const end = state?.terminated;
     if (!end?.message || Buffer.byteLength(end.message) <= limit) return state;
     return { terminated: { ...end, message: Buffer.from(end.message).subarray(0, limit).toString("utf8") } };
   };
-  return { ...status, state: cut(status.state), lastState: cut(status.lastState) };
+  return { ...status, state: truncate(status.state), lastState: truncate(status.lastState) };
 }
 
 export interface ContainerStatuses {
@@ -200,7 +201,7 @@ export interface ContainerStatuses {
 export function containerStatuses(pod: coreV1.Pod, rt: RuntimePod, view: ContainerView, isPodTerminating: boolean): ContainerStatuses {
   const old = pod.status;
   const find = (list: coreV1.ContainerStatus[] | undefined, name: string) => list?.find((s) => s.name === name);
-  const initStarted = (pod.spec.initContainers ?? []).findIndex((c) => !findContainer(rt, c.name));
+  const firstMissingInit = (pod.spec.initContainers ?? []).findIndex((c) => !findContainer(rt, c.name));
   const statuses: ContainerStatuses = {
     init: (pod.spec.initContainers ?? []).map((c) =>
       containerStatus(c, "init", pod, rt, find(old?.initContainerStatuses, c.name), view, isPodTerminating),
@@ -213,7 +214,7 @@ export function containerStatuses(pod: coreV1.Pod, rt: RuntimePod, view: Contain
       .sort((a, b) => (a.name < b.name ? -1 : 1)),
   };
   // Garbage-collected init containers count as succeeded once a later container exists.
-  if (initStarted >= 0 && pod.spec.containers.some((c) => findContainer(rt, c.name)) && !isRestartingAll(pod, rt)) {
+  if (firstMissingInit >= 0 && pod.spec.containers.some((c) => findContainer(rt, c.name)) && !isRestartingAll(pod, rt)) {
     for (const [i, s] of statuses.init.entries()) {
       if (isSidecar(pod.spec.initContainers![i]!)) continue;
       if (s.state?.waiting && !view.reasons.has(s.name)) s.state = { terminated: { exitCode: 0, reason: "Completed" } };
@@ -221,8 +222,8 @@ export function containerStatuses(pod: coreV1.Pod, rt: RuntimePod, view: Contain
     }
   }
   const limit = Math.floor(MAX_MESSAGES / (statuses.init.length + statuses.regular.length + statuses.ephemeral.length));
-  const all = (list: coreV1.ContainerStatus[]) => list.map((s) => withinLimit(s, limit));
-  return { init: all(statuses.init), regular: all(statuses.regular), ephemeral: all(statuses.ephemeral) };
+  const truncateAll = (list: coreV1.ContainerStatus[]) => list.map((s) => withinLimit(s, limit));
+  return { init: truncateAll(statuses.init), regular: truncateAll(statuses.regular), ephemeral: truncateAll(statuses.ephemeral) };
 }
 
 /**
@@ -235,13 +236,17 @@ export function finalStatuses(
   wasInitialized: boolean,
 ): ContainerStatuses {
   const hasRun = (s: coreV1.ContainerStatus) => !s.state?.waiting || s.lastState?.terminated !== undefined;
-  const ended = (s: coreV1.ContainerStatus) => (s.state?.terminated ? s : { ...s, state: { terminated: notLocated } });
+  const asTerminated = (s: coreV1.ContainerStatus) => (s.state?.terminated ? s : { ...s, state: { terminated: notLocated } });
   const last = init.at(-1);
   const isInitialized =
     wasInitialized ||
     !last ||
     regular.some(hasRun) ||
     (!isSidecar(pod.spec.initContainers!.at(-1)!) && last.state?.terminated?.exitCode === 0);
-  const reached = Math.max(0, init.findLastIndex(hasRun));
-  return { init: init.map((s, i) => (i <= reached ? ended(s) : s)), regular: isInitialized ? regular.map(ended) : regular, ephemeral };
+  const lastStartedInit = Math.max(0, init.findLastIndex(hasRun));
+  return {
+    init: init.map((s, i) => (i <= lastStartedInit ? asTerminated(s) : s)),
+    regular: isInitialized ? regular.map(asTerminated) : regular,
+    ephemeral,
+  };
 }

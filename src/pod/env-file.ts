@@ -21,10 +21,10 @@ export function envFileValue(text: string, name: string): string | undefined {
     }
     if (!rest.startsWith("'")) throw syntaxError(i + 1, "value must be enclosed in single quotes");
     rest = rest.slice(1);
-    const begun = i + 1;
+    const startLine = i + 1;
     // Only the newest line is searched, or a long value would take quadratic time.
     for (let part = rest; !part.includes("'"); part = lines[i]!) {
-      if (++i >= lines.length) throw syntaxError(begun, "unclosed single quote");
+      if (++i >= lines.length) throw syntaxError(startLine, "unclosed single quote");
       rest += `\n${lines[i]}`;
     }
     const end = rest.indexOf("'");

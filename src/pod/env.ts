@@ -20,7 +20,7 @@ export interface EnvSources {
 
 export const decodeBase64 = (text: string): Buffer => Buffer.from(text, "base64");
 
-async function found<T>(get: Promise<T>, optional: boolean | undefined): Promise<T | undefined> {
+async function getReferenced<T>(get: Promise<T>, optional: boolean | undefined): Promise<T | undefined> {
   try {
     return await get;
   } catch (error) {
@@ -47,14 +47,14 @@ async function refValue(
   if (from.resourceFieldRef) return resourceValue(pod, from.resourceFieldRef, container.name, sources.allocatable);
   if (from.configMapKeyRef) {
     const { name = "", key, optional } = from.configMapKeyRef;
-    const map = await found(sources.configMap(name), optional);
+    const map = await getReferenced(sources.configMap(name), optional);
     const value = map?.data?.[key];
     if (value === undefined && !optional) throw new ConfigError(`couldn't find key ${key} in ConfigMap ${pod.metadata.namespace}/${name}`);
     return value;
   }
   if (from.secretKeyRef) {
     const { name = "", key, optional } = from.secretKeyRef;
-    const secret = await found(sources.secret(name), optional);
+    const secret = await getReferenced(sources.secret(name), optional);
     const value = secret?.data?.[key];
     if (value === undefined && !optional) throw new ConfigError(`couldn't find key ${key} in Secret ${pod.metadata.namespace}/${name}`);
     return value === undefined ? undefined : secretText(value);
@@ -86,10 +86,10 @@ export async function environment(pod: coreV1.Pod, container: coreV1.Container, 
   for (const from of container.envFrom ?? []) {
     let entries: [string, string][] = [];
     if (from.configMapRef) {
-      const map = await found(sources.configMap(from.configMapRef.name ?? ""), from.configMapRef.optional);
+      const map = await getReferenced(sources.configMap(from.configMapRef.name ?? ""), from.configMapRef.optional);
       if (map) entries = configMapEntries(map);
     } else if (from.secretRef) {
-      const secret = await found(sources.secret(from.secretRef.name ?? ""), from.secretRef.optional);
+      const secret = await getReferenced(sources.secret(from.secretRef.name ?? ""), from.secretRef.optional);
       if (secret) entries = secretEntries(secret);
     }
     for (const [k, v] of entries) put(`${from.prefix ?? ""}${k}`, v);

@@ -7,7 +7,7 @@ export interface PodAddresses {
   hostIPs: string[];
 }
 
-const short: Record<string, string> = {
+const SHORT_ESCAPES: Record<string, string> = {
   '"': '\\"',
   "\\": "\\\\",
   "\x07": "\\a",
@@ -22,7 +22,7 @@ const short: Record<string, string> = {
 /** Quotes a string like Go's %q, whose escapes differ from JSON's. */
 export function goQuoted(text: string): string {
   const escaped = Array.from(text, (c) => {
-    if (short[c]) return short[c];
+    if (SHORT_ESCAPES[c]) return SHORT_ESCAPES[c];
     if (/[\p{L}\p{M}\p{N}\p{P}\p{S} ]/u.test(c)) return c;
     const code = c.codePointAt(0)!;
     // A lone surrogate.
@@ -80,7 +80,7 @@ export interface Allocatable {
   "ephemeral-storage": string;
 }
 
-/** The text of a resourceFieldRef; a limit that is not set is the pod's as a whole, or else the node's allocatable. */
+/** The text of a resourceFieldRef; an unset limit defaults to the pod-level limit, and then to node allocatable. */
 export function resourceValue(
   pod: coreV1.Pod,
   ref: coreV1.ResourceFieldSelector,

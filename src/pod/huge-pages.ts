@@ -12,7 +12,7 @@ export const hugePagesResource = (size: number): string => `hugepages-${fromValu
 /** Bytes of one page of a resource. */
 export const pageSize = (resource: string): number => toBytes(resource.slice("hugepages-".length));
 
-/** "2MB": the size in the files of the controller hugetlb. */
+/** Formats a page size as in the file names of the hugetlb cgroup controller, such as "2MB". */
 export function cgroupPageSize(resource: string): string {
   const size = pageSize(resource);
   const power = Math.min(3, Math.floor(Math.log2(size) / 10));
@@ -20,10 +20,10 @@ export function cgroupPageSize(resource: string): string {
 }
 
 /** Returns the limit for each page size that the node has. Sizes that were not requested get zero. */
-export const hugePageLimits = (node: HugePages, asked: (resource: string) => number): [size: string, bytes: number][] =>
+export const hugePageLimits = (node: HugePages, requestedBytes: (resource: string) => number): [size: string, bytes: number][] =>
   Object.keys(node)
     .filter((resource) => node[resource]! > 0)
-    .map((resource) => [cgroupPageSize(resource), asked(resource)]);
+    .map((resource) => [cgroupPageSize(resource), requestedBytes(resource)]);
 
 /** The huge page resources that any part of a pod requests. */
 export function hugePagesOf(spec: coreV1.PodSpec): string[] {

@@ -5,7 +5,7 @@ import { fromMilli, fromValue } from "../api/quantity.ts";
 import { type Amounts, podRequests } from "../api/rules/resources.ts";
 import { PAGE, podTotals, reportedLimits } from "./resources.ts";
 
-/** The kernel's minimum weight covers requests up to these milli-CPUs, so it reveals nothing about the pod. */
+/** In milli-CPUs. Requests up to this all map to the minimum cpu.shares, so they cannot be read back from the cgroup. */
 const MIN_REQUEST = 2;
 const MIN_LIMIT = 10;
 

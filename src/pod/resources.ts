@@ -29,12 +29,12 @@ const memoryRequest = ({ resources }: Pick<coreV1.Container, "resources">): numb
   bytes(resources?.requests?.memory ?? resources?.limits?.memory);
 
 /** Divides the part of the pod-level memory request that no container requests among the containers, in bytes. */
-function share(spec: coreV1.PodSpec): number {
-  const whole = spec.resources?.requests?.memory;
-  if (whole === undefined) return 0;
-  const { resources: _, overhead: __, ...parts } = spec;
+function remainingMemoryPerContainer(spec: coreV1.PodSpec): number {
+  const podLevel = spec.resources?.requests?.memory;
+  if (podLevel === undefined) return 0;
+  const { resources: _, overhead: __, ...containersOnly } = spec;
   return Math.trunc(
-    (bytes(whole) - (podRequests(parts).get("memory") ?? 0)) / (spec.containers.length + (spec.initContainers?.length ?? 0)),
+    (bytes(podLevel) - (podRequests(containersOnly).get("memory") ?? 0)) / (spec.containers.length + (spec.initContainers?.length ?? 0)),
   );
 }
 
@@ -45,7 +45,7 @@ export function oomScoreAdj(pod: coreV1.Pod, container: coreV1.Container, nodeMe
   const qos = podQos(pod);
   if (qos === "Guaranteed") return -997;
   if (qos === "BestEffort") return 1000;
-  const adjust = (request: number) => 1000 - Math.trunc((1000 * (request + share(spec))) / nodeMemory);
+  const adjust = (request: number) => 1000 - Math.trunc((1000 * (request + remainingMemoryPerContainer(spec))) / nodeMemory);
   // A sidecar must not be OOM-killed before the regular containers.
   const regularScore = isSidecar(container) ? adjust(Math.min(...spec.containers.map(memoryRequest))) : 1000;
   return Math.min(999, Math.max(3, Math.min(adjust(memoryRequest(container)), regularScore)));
@@ -67,13 +67,13 @@ export function containerResources(
 ): LinuxResources {
   const { limits, requests } = container.resources ?? {};
   // A container without a limit inherits the pod-level limit.
-  const whole = pod.spec.resources?.limits;
-  const cpuLimit = milliCpu(limits?.cpu) || milliCpu(whole?.cpu);
+  const podLevel = pod.spec.resources?.limits;
+  const cpuLimit = milliCpu(limits?.cpu) || milliCpu(podLevel?.cpu);
   return {
     cpuPeriod: BigInt(period),
     cpuQuota: BigInt(cpuQuota(cpuLimit, period)),
     cpuShares: BigInt(cpuShares(requests?.cpu === undefined ? cpuLimit : milliCpu(requests.cpu))),
-    memoryLimitInBytes: BigInt(bytes(limits?.memory) || bytes(whole?.memory)),
+    memoryLimitInBytes: BigInt(bytes(limits?.memory) || bytes(podLevel?.memory)),
     oomScoreAdj: BigInt(oomScoreAdj(pod, container, nodeMemory)),
   };
 }

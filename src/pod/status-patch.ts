@@ -50,13 +50,14 @@ export function statusPatch(
 
 /**
  * A permanently terminated container can run again, in a new sandbox or on a node that lost its containers. The
- * apiserver would refuse the whole status.
+ * API server would reject the whole status, so such containers keep the terminated state that was last sent.
  */
-export function preserveTerminatedStates(spec: coreV1.PodSpec, sent: coreV1.PodStatus, wanted: coreV1.PodStatus): coreV1.PodStatus {
-  let status = wanted;
+export function preserveTerminatedStates(spec: coreV1.PodSpec, sent: coreV1.PodStatus, desired: coreV1.PodStatus): coreV1.PodStatus {
+  let status = desired;
   for (const list of statusLists) {
-    const ended = illegallyRestarted(spec, list, sent, wanted);
-    if (ended.length > 0) status = { ...status, [list]: wanted[list]!.map((now) => ended.find(({ name }) => name === now.name) ?? now) };
+    const terminated = illegallyRestarted(spec, list, sent, desired);
+    if (terminated.length > 0)
+      status = { ...status, [list]: desired[list]!.map((current) => terminated.find(({ name }) => name === current.name) ?? current) };
   }
   return status;
 }

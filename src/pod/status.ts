@@ -27,7 +27,7 @@ export interface StatusInput extends ContainerView {
   pendingResize?: PendingResize;
   /** Whether a resize is allocated but not yet applied. */
   resizing?: boolean;
-  /** The spec whose resources the pod's cgroup has; absent while that is the current one. */
+  /** The spec last applied to the pod's cgroup; undefined if it equals pod.spec. */
   podResources?: coreV1.PodSpec | undefined;
   /** The error from applying the resize. */
   failedResize?: string;
@@ -38,7 +38,7 @@ export interface StatusInput extends ContainerView {
   statusAtDeletion?: coreV1.PodStatus | undefined;
 }
 
-const runsAgain = (c: coreV1.Container, pod: coreV1.Pod, end: coreV1.ContainerStateTerminated): boolean =>
+const willRestart = (c: coreV1.Container, pod: coreV1.Pod, end: coreV1.ContainerStateTerminated): boolean =>
   end.reason === removedForRestart.reason || restartsAfter(c, pod.spec, end.exitCode);
 
 type Counts = { pendingInit: number; pendingSidecars: number; failedInit: number };
@@ -54,7 +54,7 @@ function initCounts(pod: coreV1.Pod, statuses: coreV1.ContainerStatus[]): Counts
     }
     const end = s?.state?.terminated ?? (s?.state?.waiting ? s.lastState?.terminated : undefined);
     if (!end) counts.pendingInit++;
-    else if (end.exitCode !== 0 && !runsAgain(c, pod, end)) counts.failedInit++;
+    else if (end.exitCode !== 0 && !willRestart(c, pod, end)) counts.failedInit++;
     else if (end.exitCode !== 0 && end.reason !== removedForRestart.reason) counts.pendingInit++;
   }
   return counts;
@@ -69,7 +69,7 @@ export function podPhase(
   initialized: boolean,
 ): coreV1.PodPhase {
   const counts = initCounts(pod, init);
-  let [unknown, running, waiting, stopped, final, succeeded] = [0, 0, 0, 0, 0, 0];
+  let [unknown, running, waiting, stopped, stoppedPermanently, succeeded] = [0, 0, 0, 0, 0, 0];
   for (const c of sidecarsOf(pod.spec)) {
     const s = init.find((x) => x.name === c.name);
     if (!s) unknown++;
@@ -82,7 +82,7 @@ export function podPhase(
     if (s?.state?.running) running++;
     else if (end) {
       stopped++;
-      if (!runsAgain(c, pod, end)) final++;
+      if (!willRestart(c, pod, end)) stoppedPermanently++;
       if (s?.state?.terminated && end.exitCode === 0) succeeded++;
     } else if (s?.state?.waiting) waiting++;
     else unknown++;
@@ -91,7 +91,7 @@ export function podPhase(
   if (counts.pendingInit > 0 || (counts.pendingSidecars > 0 && !initialized) || waiting > 0) return "Pending";
   if (running > 0 && unknown === 0) return "Running";
   if (running === 0 && stopped > 0 && unknown === 0) {
-    if (stopped !== final && (!terminal || isStaticPod(pod))) return "Running";
+    if (stopped !== stoppedPermanently && (!terminal || isStaticPod(pod))) return "Running";
     return stopped === succeeded ? "Succeeded" : "Failed";
   }
   return "Pending";
@@ -99,8 +99,13 @@ export function podPhase(
 
 type Draft = Pick<coreV1.PodCondition, "type" | "status" | "reason" | "message">;
 
-const ok = (type: string): Draft => ({ type, status: "True" });
-const no = (type: string, reason: string, message?: string): Draft => ({ type, status: "False", reason, ...(message ? { message } : {}) });
+const trueCondition = (type: string): Draft => ({ type, status: "True" });
+const falseCondition = (type: string, reason: string, message?: string): Draft => ({
+  type,
+  status: "False",
+  reason,
+  ...(message ? { message } : {}),
+});
 
 function initializedCondition(
   pod: coreV1.Pod,
@@ -110,15 +115,19 @@ function initializedCondition(
   staysTrue: boolean,
 ): Draft {
   const specs = pod.spec.initContainers ?? [];
-  if (phase === "Succeeded") return { ...ok("Initialized"), reason: "PodCompleted" };
+  if (phase === "Succeeded") return { ...trueCondition("Initialized"), reason: "PodCompleted" };
   const incomplete = specs.filter((c) => {
     const s = init.find((x) => x.name === c.name);
     return isSidecar(c) ? !s?.started : !s?.ready;
   });
   // The pod stays Initialized when a sidecar restarts later, and during a restart of all containers.
-  const begun = regular.some((s) => s.state?.running || s.state?.terminated || s.lastState?.terminated);
-  if (incomplete.length === 0 || begun || staysTrue) return ok("Initialized");
-  return no("Initialized", "ContainersNotInitialized", `containers with incomplete status: [${incomplete.map((c) => c.name).join(" ")}]`);
+  const hasRegularStarted = regular.some((s) => s.state?.running || s.state?.terminated || s.lastState?.terminated);
+  if (incomplete.length === 0 || hasRegularStarted || staysTrue) return trueCondition("Initialized");
+  return falseCondition(
+    "Initialized",
+    "ContainersNotInitialized",
+    `containers with incomplete status: [${incomplete.map((c) => c.name).join(" ")}]`,
+  );
 }
 
 /** Whether the last init container is a sidecar that has started, which allows the regular containers to start. */
@@ -129,39 +138,44 @@ function lastSidecarRan({ spec }: coreV1.Pod, status: coreV1.PodStatus | undefin
 
 function containersReady(pod: coreV1.Pod, statuses: coreV1.ContainerStatus[], phase: string): Draft {
   const type = "ContainersReady";
-  if (phase === "Succeeded") return no(type, "PodCompleted");
-  if (phase === "Failed") return no(type, "PodFailed");
+  if (phase === "Succeeded") return falseCondition(type, "PodCompleted");
+  if (phase === "Failed") return falseCondition(type, "PodFailed");
   const specs = longRunningContainers(pod.spec);
   const unknown = specs.filter((c) => !statuses.some((s) => s.name === c.name)).map((c) => c.name);
   const unready = specs.filter((c) => statuses.some((s) => s.name === c.name && !s.ready)).map((c) => c.name);
-  const texts: string[] = [];
-  if (unknown.length > 0) texts.push(`containers with unknown status: [${unknown.join(" ")}]`);
-  if (unready.length > 0) texts.push(`containers with unready status: [${unready.join(" ")}]`);
-  return texts.length === 0 ? ok(type) : no(type, "ContainersNotReady", texts.join(", "));
+  const messages: string[] = [];
+  if (unknown.length > 0) messages.push(`containers with unknown status: [${unknown.join(" ")}]`);
+  if (unready.length > 0) messages.push(`containers with unready status: [${unready.join(" ")}]`);
+  return messages.length === 0 ? trueCondition(type) : falseCondition(type, "ContainersNotReady", messages.join(", "));
 }
 
 function readyCondition(pod: coreV1.Pod, containers: Draft): Draft {
   if (containers.status !== "True") return { ...containers, type: "Ready" };
-  const texts: string[] = [];
+  const messages: string[] = [];
   for (const gate of pod.spec.readinessGates ?? []) {
     const condition = pod.status?.conditions?.find((c) => c.type === gate.conditionType);
-    if (!condition) texts.push(`corresponding condition of pod readiness gate "${gate.conditionType}" does not exist.`);
+    if (!condition) messages.push(`corresponding condition of pod readiness gate "${gate.conditionType}" does not exist.`);
     else if (condition.status !== "True")
-      texts.push(`the status of pod readiness gate "${gate.conditionType}" is not "True", but ${condition.status}`);
+      messages.push(`the status of pod readiness gate "${gate.conditionType}" is not "True", but ${condition.status}`);
   }
-  return texts.length === 0 ? ok("Ready") : no("Ready", "ReadinessGatesNotReady", texts.join(", "));
+  return messages.length === 0 ? trueCondition("Ready") : falseCondition("Ready", "ReadinessGatesNotReady", messages.join(", "));
 }
 
 function restartingCondition(phase: string, isRestarting: boolean): Draft {
-  if (isTerminalPhase(phase as coreV1.PodPhase)) return no(RESTARTING_CONDITION, phase === "Failed" ? "PodFailed" : "PodCompleted");
+  if (isTerminalPhase(phase as coreV1.PodPhase))
+    return falseCondition(RESTARTING_CONDITION, phase === "Failed" ? "PodFailed" : "PodCompleted");
   if (!isRestarting) return { type: RESTARTING_CONDITION, status: "False" };
-  return { ...ok(RESTARTING_CONDITION), reason: "RestartAllContainersStarted", message: "container exited with restart policy rule" };
+  return {
+    ...trueCondition(RESTARTING_CONDITION),
+    reason: "RestartAllContainersStarted",
+    message: "container exited with restart policy rule",
+  };
 }
 
 function sandboxCondition(problem: string | undefined, gates: FeatureGates): Draft {
   const type = "PodReadyToStartContainers";
-  if (!problem) return ok(type);
-  return gates.has("SandboxConditionReason") ? no(type, "PodSandboxNotReady", problem) : { type, status: "False" };
+  if (!problem) return trueCondition(type);
+  return gates.has("SandboxConditionReason") ? falseCondition(type, "PodSandboxNotReady", problem) : { type, status: "False" };
 }
 
 const PENDING = "PodResizePending";
@@ -241,15 +255,17 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
     initializedCondition(pod, statuses.init, statuses.regular, phase, wasInitialized),
     readyCondition(pod, ready),
     ready,
-    ok("PodScheduled"),
+    trueCondition("PodScheduled"),
     ...(canRestartAll(pod.spec) ? [restartingCondition(phase, isRestarting)] : []),
-    ...(input.pendingResize ? [{ ...ok(PENDING), ...input.pendingResize }] : []),
+    ...(input.pendingResize ? [{ ...trueCondition(PENDING), ...input.pendingResize }] : []),
     ...(input.failedResize
-      ? [{ ...ok(IN_PROGRESS), reason: "Error", message: input.failedResize }]
+      ? [{ ...trueCondition(IN_PROGRESS), reason: "Error", message: input.failedResize }]
       : input.resizing
-        ? [ok(IN_PROGRESS)]
+        ? [trueCondition(IN_PROGRESS)]
         : []),
-    ...(input.termination?.disruption ? [{ ...ok("DisruptionTarget"), reason: BY_KUBELET, message: input.termination.message }] : []),
+    ...(input.termination?.disruption
+      ? [{ ...trueCondition("DisruptionTarget"), reason: BY_KUBELET, message: input.termination.message }]
+      : []),
   ];
   const before = old.conditions ?? [];
   const conditions = [

@@ -41,14 +41,14 @@ export class SysctlAllowlist {
   /** `patterns` are the allowed unsafe sysctls; a trailing "*" matches a prefix. Throws upstream's message for an invalid pattern. */
   constructor(patterns: readonly string[] = [], gates: FeatureGates = defaultGates) {
     const namespaceOf = gates.enabled("DefaultPodSysctls") ? sysctlNamespace : ipcOrNet;
-    for (const given of [...safe, ...(gates.has("MoreSafeSysctls") ? safeSince137 : []), ...patterns]) {
-      if (given.length > MAX_LENGTH || !allowedPattern.test(given))
-        throw new Error(`sysctl ${JSON.stringify(given)} must have at most ${MAX_LENGTH} characters and match regex ${PATTERN_FORMAT}`);
-      const pattern = dottedSysctl(given);
+    for (const raw of [...safe, ...(gates.has("MoreSafeSysctls") ? safeSince137 : []), ...patterns]) {
+      if (raw.length > MAX_LENGTH || !allowedPattern.test(raw))
+        throw new Error(`sysctl ${JSON.stringify(raw)} must have at most ${MAX_LENGTH} characters and match regex ${PATTERN_FORMAT}`);
+      const pattern = dottedSysctl(raw);
       const name = pattern.replace(/\*$/, "");
       if (namespaceOf(name) === undefined) {
         const what = name === pattern ? "the sysctl" : "the sysctls";
-        throw new Error(`${what} ${JSON.stringify(given)} are not known to be namespaced`);
+        throw new Error(`${what} ${JSON.stringify(raw)} are not known to be namespaced`);
       }
       if (name === pattern) this.#names.add(name);
       else this.#prefixes.push(name);
@@ -58,14 +58,14 @@ export class SysctlAllowlist {
   /** Returns why the pod's sysctls are forbidden, if they are. */
   refusal(spec: coreV1.PodSpec): string | undefined {
     const host = hostNamespaces(spec);
-    for (const { name: given } of spec.securityContext?.sysctls ?? []) {
-      const name = dottedSysctl(given);
-      const allowed = namePattern.test(given) && (this.#names.has(name) || this.#prefixes.some((prefix) => name.startsWith(prefix)));
-      if (!allowed) return `forbidden sysctl: ${JSON.stringify(given)} not allowlisted`;
+    for (const { name: raw } of spec.securityContext?.sysctls ?? []) {
+      const name = dottedSysctl(raw);
+      const allowed = namePattern.test(raw) && (this.#names.has(name) || this.#prefixes.some((prefix) => name.startsWith(prefix)));
+      if (!allowed) return `forbidden sysctl: ${JSON.stringify(raw)} not allowlisted`;
       const namespace = sysctlNamespace(name)!;
       // As upstream, the runtime, and not the kubelet, rejects sysctls in the host's UTS namespace.
       if (host[namespace] && namespace !== "uts")
-        return `forbidden sysctl: ${JSON.stringify(given)} not allowed with host ${namespace} enabled`;
+        return `forbidden sysctl: ${JSON.stringify(raw)} not allowed with host ${namespace} enabled`;
     }
     return undefined;
   }
@@ -76,10 +76,10 @@ export function parseDefaultSysctls(text: string): Record<string, string> {
   const values: Record<string, string> = {};
   // A value can be a list, as that of net.ipv4.ip_local_reserved_ports.
   for (const pair of text.split(/,(?=[^,=]*=)/).filter(Boolean)) {
-    const [, given = "", value = ""] = /^([^=]*)=(.*)$/.exec(pair) ?? [];
-    if (given.length > MAX_LENGTH || !namePattern.test(given)) throw new Error(`${JSON.stringify(pair)} is not a sysctl name with a value`);
-    const name = dottedSysctl(given);
-    if (!sysctlNamespace(name)) throw new Error(`${JSON.stringify(given)} is not a sysctl that is known to be namespaced`);
+    const [, raw = "", value = ""] = /^([^=]*)=(.*)$/.exec(pair) ?? [];
+    if (raw.length > MAX_LENGTH || !namePattern.test(raw)) throw new Error(`${JSON.stringify(pair)} is not a sysctl name with a value`);
+    const name = dottedSysctl(raw);
+    if (!sysctlNamespace(name)) throw new Error(`${JSON.stringify(raw)} is not a sysctl that is known to be namespaced`);
     if (name in values) throw new Error(`duplicate sysctl ${JSON.stringify(name)}`);
     values[name] = value;
   }

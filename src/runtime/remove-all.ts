@@ -90,9 +90,9 @@ async function leaveNetwork(
 }
 
 /** host-local's default data directory. */
-const ADDRESSES = "/var/lib/cni/networks";
+const HOST_LOCAL_DIR = "/var/lib/cni/networks";
 /** host-local's files that are not IP allocations. */
-const IPAM_OWN = /^(lock|last_reserved_ip\.\d+)$/;
+const IPAM_METADATA_FILE = /^(lock|last_reserved_ip\.\d+)$/;
 
 /** Releases the host-local IPs of our sandboxes, identified by each file's first line. Other runtimes may share the network. */
 function freeAddresses(confDir: string | undefined, sandboxes: ReadonlySet<string>): void {
@@ -101,15 +101,15 @@ function freeAddresses(confDir: string | undefined, sandboxes: ReadonlySet<strin
     const config = loadConfig(confDir);
     for (const { ipam } of config.plugins) {
       if (ipam?.type !== "host-local") continue;
-      const home = ipam.dataDir ?? ADDRESSES;
-      const dir = join(home, config.name);
-      const files = entries(dir).filter((name) => !IPAM_OWN.test(name));
+      const dataDir = ipam.dataDir ?? HOST_LOCAL_DIR;
+      const dir = join(dataDir, config.name);
+      const files = entries(dir).filter((name) => !IPAM_METADATA_FILE.test(name));
       const ours = files.filter((name) => sandboxes.has((readText(join(dir, name)) ?? "").split(/\r?\n/)[0]!.trim()));
       for (const name of ours) rmSync(join(dir, name), { force: true });
       if (ours.length < files.length || !existsSync(dir)) continue;
       for (const name of entries(dir)) rmSync(join(dir, name), { force: true });
       rmdirSync(dir);
-      if (ipam.dataDir === undefined) for (const directory of [home, dirname(home)]) removeEmpty(directory);
+      if (ipam.dataDir === undefined) for (const directory of [dataDir, dirname(dataDir)]) removeEmpty(directory);
     }
   } catch (error) {
     log.warn("Failed to release pod IP addresses", { err: message(error) });
@@ -120,17 +120,20 @@ function freeAddresses(confDir: string | undefined, sandboxes: ReadonlySet<strin
  * Removes all of a cluster's containers and sandboxes, with their resources. Idempotent. Throws if something cannot be
  * deleted, such as a user's mount.
  */
-export async function removeAll(given: RemoveAllOptions): Promise<void> {
-  const options = { ...given, root: realPath(given.root), runDir: realPath(given.runDir) };
-  const set = storedSettings(options);
-  const parents = new Set([options.cgroupParent ?? `/kubun-${options.clusterId}`, ...(set.cgroupParent ? [set.cgroupParent] : [])]);
-  const binDirs = withDefaults(runtimeOptions, set).cniBinDirs;
+export async function removeAll(unresolved: RemoveAllOptions): Promise<void> {
+  const options = { ...unresolved, root: realPath(unresolved.root), runDir: realPath(unresolved.runDir) };
+  const settings = storedSettings(options);
+  const parents = new Set([
+    options.cgroupParent ?? `/kubun-${options.clusterId}`,
+    ...(settings.cgroupParent ? [settings.cgroupParent] : []),
+  ]);
+  const binDirs = withDefaults(runtimeOptions, settings).cniBinDirs;
   const conmons = monitors(options);
   for (const parent of parents) await killCgroup(parent);
-  const known = entries(layout.runcRoot(options));
-  if (known.length > 0) {
-    const oci = new OciRuntime(set.ociRuntime ?? findOciRuntime(), layout.runcRoot(options));
-    await Promise.all(known.map((id) => oci.delete(id)));
+  const ociContainers = entries(layout.runcRoot(options));
+  if (ociContainers.length > 0) {
+    const oci = new OciRuntime(settings.ociRuntime ?? findOciRuntime(), layout.runcRoot(options));
+    await Promise.all(ociContainers.map((id) => oci.delete(id)));
   }
   await killAfter(conmons, CONMON_EXIT_TIMEOUT);
   for (const id of [...entries(layout.containers(options)), ...entries(layout.sandboxes(options))]) removeExposedRoot(id);
@@ -140,7 +143,7 @@ export async function removeAll(given: RemoveAllOptions): Promise<void> {
   // In a multi-node cluster, host ports disappear with the node's network namespace.
   if (options.cgroupParent === undefined && existsSync("/usr/sbin/nft")) await removeAllHostPorts(options.clusterId);
   if (options.cgroupParent === undefined) removeProfile(profileName(options.clusterId));
-  freeAddresses(set.cniConfDir, sandboxes);
+  freeAddresses(settings.cniConfDir, sandboxes);
   for (const parent of parents) await removeCgroup(parent);
   // Images may lie on a disk that the user has mounted below the root.
   for (const dir of [layout.containers(options), layout.sandboxes(options), layout.exits(options), options.runDir]) {
@@ -150,8 +153,8 @@ export async function removeAll(given: RemoveAllOptions): Promise<void> {
 }
 
 /** Removes what `removeAll` leaves: the images, and the root directory unless it has other files. */
-export async function removeImages(given: layout.RuntimePaths): Promise<void> {
-  const paths = { ...given, root: realPath(given.root) };
+export async function removeImages(unresolved: layout.RuntimePaths): Promise<void> {
+  const paths = { ...unresolved, root: realPath(unresolved.root) };
   await removeTree(layout.images(paths));
   for (const file of [layout.settingsFile(paths), layout.lockFile(paths)]) rmSync(file, { force: true });
   removeEmpty(paths.root);

@@ -56,10 +56,10 @@ function parse(term: coreV1.PodAffinityTerm, pod: coreV1.Pod): AffinityTerm {
 export function affinityTerms(pod: coreV1.Pod): AffinityTerms | undefined {
   const { podAffinity, podAntiAffinity } = pod.spec.affinity ?? {};
   if (!podAffinity && !podAntiAffinity) return undefined;
-  const required = (of: coreV1.PodAffinity | coreV1.PodAntiAffinity | undefined) =>
-    (of?.requiredDuringSchedulingIgnoredDuringExecution ?? []).map((t) => parse(t, pod));
-  const preferred = (of: coreV1.PodAffinity | coreV1.PodAntiAffinity | undefined, sign: number) =>
-    (of?.preferredDuringSchedulingIgnoredDuringExecution ?? []).map((w) => ({
+  const required = (affinity: coreV1.PodAffinity | coreV1.PodAntiAffinity | undefined) =>
+    (affinity?.requiredDuringSchedulingIgnoredDuringExecution ?? []).map((t) => parse(t, pod));
+  const preferred = (affinity: coreV1.PodAffinity | coreV1.PodAntiAffinity | undefined, sign: number) =>
+    (affinity?.preferredDuringSchedulingIgnoredDuringExecution ?? []).map((w) => ({
       term: parse(w.podAffinityTerm, pod),
       weight: sign * w.weight,
     }));
@@ -89,8 +89,8 @@ export function affinityTerms(pod: coreV1.Pod): AffinityTerms | undefined {
 /** `namespaceLabels` are those of the pod's namespace. */
 export function termMatches(term: AffinityTerm, pod: coreV1.Pod, namespaceLabels: Labels): boolean {
   const { namespace, labels } = pod.metadata;
-  const inside = term.everyNamespace || term.namespaces.has(namespace!) || (term.inNamespace?.(namespaceLabels) ?? false);
-  return inside && term.selects(labels);
+  const matchesNamespace = term.everyNamespace || term.namespaces.has(namespace!) || (term.inNamespace?.(namespaceLabels) ?? false);
+  return matchesNamespace && term.selects(labels);
 }
 
 /** Like `termMatches`, but assumes that any namespaceSelector matches. */

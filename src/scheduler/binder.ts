@@ -35,49 +35,49 @@ export class Binder {
   }
 
   /** Whether Permit or PreBind may block. */
-  mayWait(info: PodInfo, at: coreV1.Node | undefined): boolean {
+  mayWait(info: PodInfo, node: coreV1.Node | undefined): boolean {
     const { plugins } = info.profile;
-    return plugins.permit.length + plugins.preBind.length + this.#delayedBindings(info, at).length > 0;
+    return plugins.permit.length + plugins.preBind.length + this.#delayedBindings(info, node).length > 0;
   }
 
-  #delayedBindings(info: PodInfo, at: coreV1.Node | undefined): BindingInfo[] {
-    return (at && info.hasClaims && this.#options.volumes.needs(info.pod, info.profile.on.filter)?.bindings(at)) || [];
+  #delayedBindings(info: PodInfo, node: coreV1.Node | undefined): BindingInfo[] {
+    return (node && info.hasClaims && this.#options.volumes.needs(info.pod, info.profile.on.filter)?.bindings(node)) || [];
   }
 
   /** Runs Permit and PreBind, including volume binding. Throws if a plugin rejects the pod or fails. */
-  async prepare(info: PodInfo, at: coreV1.Node | undefined, node: string, attempt: Attempt): Promise<void> {
+  async prepare(info: PodInfo, node: coreV1.Node | undefined, nodeName: string, attempt: Attempt): Promise<void> {
     const { plugins } = info.profile;
     for (const { name, plugin } of plugins.permit) {
-      const reason = await plugin.permit!(attempt, node);
+      const reason = await plugin.permit!(attempt, nodeName);
       if (reason !== undefined) throw new Rejected(name, reason);
     }
-    await runPreBindPlugin("VolumeBinding", () => this.#bindVolumes(info, at, node));
-    for (const { name, plugin } of plugins.preBind) await runPreBindPlugin(name, () => plugin.preBind!(attempt, node));
+    await runPreBindPlugin("VolumeBinding", () => this.#bindVolumes(info, node, nodeName));
+    for (const { name, plugin } of plugins.preBind) await runPreBindPlugin(name, () => plugin.preBind!(attempt, nodeName));
   }
 
-  async #bindVolumes(info: PodInfo, at: coreV1.Node | undefined, node: string): Promise<void> {
+  async #bindVolumes(info: PodInfo, node: coreV1.Node | undefined, nodeName: string): Promise<void> {
     const { volumes, volumeBinding } = this.#options;
-    const bindings = this.#delayedBindings(info, at);
+    const bindings = this.#delayedBindings(info, node);
     if (bindings.length === 0) return;
     const holder = info.pod.metadata.uid ?? info.key;
     volumes.reserve(holder, bindings);
     try {
-      await volumeBinding.bind(bindings, node, 1000 * info.profile.bindTimeout);
+      await volumeBinding.bind(bindings, nodeName, 1000 * info.profile.bindTimeout);
     } finally {
       volumes.release(holder);
     }
   }
 
-  async bind({ pod, profile }: PodInfo, node: string, attempt: Attempt | undefined, extender: Extender | undefined): Promise<void> {
-    if (extender) return extender.bind(pod, node);
-    for (const { plugin } of profile.plugins.bind) if (await plugin.bind!(attempt!, node)) return;
+  async bind({ pod, profile }: PodInfo, nodeName: string, attempt: Attempt | undefined, extender: Extender | undefined): Promise<void> {
+    if (extender) return extender.bind(pod, nodeName);
+    for (const { plugin } of profile.plugins.bind) if (await plugin.bind!(attempt!, nodeName)) return;
     const { namespace, name, uid } = pod.metadata;
     if (!profile.on.bind.has("DefaultBinder")) throw new Error(`no bind plugin has bound pod ${namespace}/${name}`);
     const binding: coreV1.Binding = {
       apiVersion: "v1",
       kind: "Binding",
       metadata: { namespace, name, uid },
-      target: { kind: "Node", name: node },
+      target: { kind: "Node", name: nodeName },
     };
     await this.#options.transport.create({ ...pods, namespace, name, subresource: "binding" }, binding);
   }

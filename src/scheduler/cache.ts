@@ -30,7 +30,7 @@ export class Cache {
   readonly #expiries = new Map<string, number>();
   /** Image name → row → bytes. */
   readonly #images = new Map<string, Map<number, number>>();
-  #present = 0;
+  #nodeCount = 0;
   /** Increases when a node is added or removed, or changes its labels, taints or declared features. Invalidates derived data. */
   generation = 0;
 
@@ -40,7 +40,7 @@ export class Cache {
 
   /** The number of Node objects. */
   get size(): number {
-    return this.#present;
+    return this.#nodeCount;
   }
   node(name: string): NodeInfo | undefined {
     return this.#nodes.get(name);
@@ -58,7 +58,7 @@ export class Cache {
 
   setNode(node: coreV1.Node): NodeInfo {
     const info = this.#nodeInfo(node.metadata.name!);
-    if (!info.node) this.#present++;
+    if (!info.node) this.#nodeCount++;
     this.#setImages(info, node);
     if (!info.node || nodeFingerprint(info.node) !== nodeFingerprint(node)) this.generation++;
     info.node = node;
@@ -78,7 +78,7 @@ export class Cache {
   removeNode(name: string): void {
     const info = this.#nodes.get(name);
     if (!info?.node) return;
-    this.#present--;
+    this.#nodeCount--;
     this.#setImages(info, undefined);
     info.node = undefined;
     this.generation++;
@@ -89,16 +89,16 @@ export class Cache {
   /** Adds or updates a pod that the informer shows as bound. */
   setPod(pod: coreV1.Pod): void {
     const key = podKey(pod);
-    const known = this.#pods.get(key);
-    if (known && known.info.pod === pod && !known.isAssumed) return;
-    if (known) this.#removePod(known);
+    const podState = this.#pods.get(key);
+    if (podState && podState.info.pod === pod && !podState.isAssumed) return;
+    if (podState) this.#removePod(podState);
     if (isTerminal(pod) || !pod.spec.nodeName) return;
     this.#addPod(podInfo(pod, this.columns), pod.spec.nodeName, false, true);
   }
 
   removePod(key: string): void {
-    const known = this.#pods.get(key);
-    if (known) this.#removePod(known);
+    const podState = this.#pods.get(key);
+    if (podState) this.#removePod(podState);
   }
 
   /** Adds a pod to a node ahead of its binding. `counted` means that the kernel has already added its requests. */
@@ -120,19 +120,19 @@ export class Cache {
 
   /** Removes an assumed pod whose binding failed. */
   forgetPod(key: string): void {
-    const known = this.#pods.get(key);
-    if (known?.isAssumed) this.#removePod(known);
+    const podState = this.#pods.get(key);
+    if (podState?.isAssumed) this.#removePod(podState);
   }
 
   /** Removes expired assumed pods, and returns their keys. */
   cleanupAssumedPods(now: number): string[] {
-    const gone: string[] = [];
+    const expired: string[] = [];
     for (const [key, expires] of this.#expiries) {
       if (expires > now) break;
       this.#removePod(this.#pods.get(key)!);
-      gone.push(key);
+      expired.push(key);
     }
-    return gone;
+    return expired;
   }
 
   /** When the next assumed pod expires. */

@@ -13,7 +13,7 @@ const columnsAt = Math.ceil((PODS_AT + MAX_BATCH * L.POD_BYTES) / 64) * 64;
 /** A row has the f64 columns, followed by four i32 columns. */
 const BYTES_PER_ROW = (2 * L.RESOURCES_MAX + 2) * 8 + 4 * 4;
 
-const fixed = ["cpu", "memory", "ephemeral-storage", "pods"];
+const FIXED_SLOT_RESOURCES = ["cpu", "memory", "ephemeral-storage", "pods"];
 
 /** A pod's requests. Resources without a slot are in `others`, and are checked in TypeScript. */
 export interface Usage {
@@ -27,7 +27,7 @@ export class Columns {
   readonly pods = PODS_AT;
   readonly #memory = new WebAssembly.Memory({ initial: 1 });
   readonly #kernel: Kernel;
-  readonly #slots = new Map(fixed.map((name, i) => [name, i]));
+  readonly #slots = new Map(FIXED_SLOT_RESOURCES.map((name, i) => [name, i]));
   readonly #taintSets = new Map<string, number>([["[]", 0]]);
   readonly #taints: (readonly coreV1.Taint[])[] = [[]];
   readonly #free: number[] = [];
@@ -168,9 +168,9 @@ export class Columns {
 
   /** Moves the columns to their places for `capacity` rows. */
   #layOut(capacity: number): void {
-    const before = this.#capacity;
-    const old = before === 0 ? [] : Array.from({ length: 10 }, (_, i) => this.#word(i));
-    const copy = before === 0 ? undefined : this.u8.slice(columnsAt, columnsAt + before * BYTES_PER_ROW);
+    const oldCapacity = this.#capacity;
+    const oldHeader = oldCapacity === 0 ? [] : Array.from({ length: 10 }, (_, i) => this.#word(i));
+    const copy = oldCapacity === 0 ? undefined : this.u8.slice(columnsAt, columnsAt + oldCapacity * BYTES_PER_ROW);
     this.#capacity = capacity;
     this.#scratchAt = columnsAt + capacity * BYTES_PER_ROW;
     this.#scratch = this.#scratchAt;
@@ -183,14 +183,14 @@ export class Columns {
       next += bytes;
       return at;
     };
-    const wide = capacity * 8;
+    const stride = capacity * 8;
     const header = [
       Math.ceil(this.#rows / 4) * 4,
       this.#slots.size,
-      wide,
-      take(wide * L.RESOURCES_MAX),
-      take(wide * L.RESOURCES_MAX),
-      take(wide * 2),
+      stride,
+      take(stride * L.RESOURCES_MAX),
+      take(stride * L.RESOURCES_MAX),
+      take(stride * 2),
       take(capacity * 4),
       take(capacity * 4),
       take(capacity * 4),
@@ -200,8 +200,8 @@ export class Columns {
     if (!copy) return;
     const move = (index: number, columns: number, width: number) => {
       for (let c = 0; c < columns; c++) {
-        const from = old[index]! - columnsAt + c * before * width;
-        this.u8.set(copy.subarray(from, from + before * width), header[index]! + c * capacity * width);
+        const from = oldHeader[index]! - columnsAt + c * oldCapacity * width;
+        this.u8.set(copy.subarray(from, from + oldCapacity * width), header[index]! + c * capacity * width);
       }
     };
     move(L.HEADER_ALLOC, L.RESOURCES_MAX, 8);

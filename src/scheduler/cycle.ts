@@ -140,8 +140,8 @@ export class Cycle {
     const tolerations = spec.tolerations ?? [];
     const taints = this.#taintTable(tolerations, profile.on.filter.has("TaintToleration"));
     const name = this.#checksPinnedOnly && !pluginResults ? pinnedNode(info) : undefined;
-    const only = name === undefined ? undefined : this.#cache.node(name);
-    const fits = only?.node && matchesRequired(spec, only.node) && matchesAffinity(profile.addedAffinity, only.node);
+    const pinned = name === undefined ? undefined : this.#cache.node(name);
+    const fits = pinned?.node && matchesRequired(spec, pinned.node) && matchesAffinity(profile.addedAffinity, pinned.node);
     const mask = name === undefined ? this.#mask(info, topology, pluginResults) : 0;
     const preferred = this.#preferences(spec, profile);
     const extra = this.#extraScores(info, pluginResults);
@@ -151,7 +151,7 @@ export class Cycle {
     i32[word + L.POD_RANDOM] = Math.floor(this.#random() * 2 ** 32);
     i32[word + L.POD_NODE] = spec.nodeName ? (this.#cache.node(spec.nodeName)?.row ?? L.NODE_UNKNOWN) : L.NODE_ANY;
     if (name !== undefined) {
-      i32[word + L.POD_ONLY] = 1 + (only?.row ?? 0);
+      i32[word + L.POD_ONLY] = 1 + (pinned?.row ?? 0);
       if (!fits) i32[word + L.POD_NODE] = L.NODE_UNKNOWN;
     }
     i32[word + L.POD_TOLERATES_UNSCHEDULABLE] = toleratesUnschedulable(tolerations) ? 1 : 0;
@@ -177,7 +177,7 @@ export class Cycle {
       this.#preferred.clear();
       this.#generation = this.#cache.generation;
     }
-    for (const kept of [this.#affinity, this.#preferred, this.#taints]) if (kept.size > MAX_CACHED) kept.clear();
+    for (const resultCache of [this.#affinity, this.#preferred, this.#taints]) if (resultCache.size > MAX_CACHED) resultCache.clear();
   }
 
   /** Copies a table into the kernel's memory, once per batch. */
@@ -281,8 +281,8 @@ export class Cycle {
     const { storageShape } = profile;
     const needs = info.hasClaims && storageShape ? this.#volumes?.needs(info.pod, profile.on.filter) : undefined;
     const isPodSpecific = pluginResults !== undefined || needs !== undefined || profile.fit !== undefined || profile.balanced !== undefined;
-    const placed = isPodSpecific ? undefined : this.#offsets.get(key);
-    if (placed !== undefined) return placed;
+    const cachedOffset = isPodSpecific ? undefined : this.#offsets.get(key);
+    if (cachedOffset !== undefined) return cachedOffset;
     const images = weight === 0 ? undefined : imageScores(info, this.#cache);
     if (!isPodSpecific) return images ? this.#writeTable(key, bytesOf(weight === 1 ? images : images.map((s) => s * weight))) : 0;
     const { columns } = this.#cache;
@@ -329,7 +329,7 @@ export function conflictMask(info: PodInfo, at: NodeInfo): number {
   if (info.ports.length > 0) {
     for (const other of at.pods.values()) if (info.ports.some((a) => other.ports.some((b) => portsConflict(a, b)))) mask |= MASK_PORTS;
   }
-  for (const [name, wanted] of slotlessRequests(info))
-    if ((at.others.get(name) ?? 0) - slotlessUsage(at, name) < wanted) mask |= MASK_RESOURCES;
+  for (const [name, requested] of slotlessRequests(info))
+    if ((at.others.get(name) ?? 0) - slotlessUsage(at, name) < requested) mask |= MASK_RESOURCES;
   return mask;
 }

@@ -42,10 +42,10 @@ export class EventHandlers {
   /** Returns functions that remove the handlers. */
   addAllEventHandlers(sources: SchedulerInformers): (() => void)[] {
     const { event, devices } = this.#options;
-    const known = this.#options.namespaces;
+    const namespaceLabels = this.#options.namespaces;
     const { nodes, pods, namespaces, claims, volumes, classes, drivers, capacities, csiNodes, attachments } = sources;
     const onNamespace = (namespace: coreV1.Namespace) => {
-      if (known.set(namespace)) event({ resource: "namespace" });
+      if (namespaceLabels.set(namespace)) event({ resource: "namespace" });
     };
     const onClaim = (claim: coreV1.PersistentVolumeClaim) => event({ resource: "claim", claim });
     const onStorage = () => event({ resource: "volume" });
@@ -67,7 +67,7 @@ export class EventHandlers {
       namespaces.on({
         add: onNamespace,
         update: (_, namespace) => onNamespace(namespace),
-        delete: (namespace) => known.delete(namespace),
+        delete: (namespace) => namespaceLabels.delete(namespace),
       }),
       claims.on({ add: onClaim, update: (_, claim) => onClaim(claim) }),
       volumes.on({ add: onStorage, update: onStorage }),

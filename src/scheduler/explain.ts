@@ -72,7 +72,7 @@ function scoreByPlugin(
   const { profile, pod } = info;
   const { storageShape } = profile;
   const { columns } = cache;
-  const by = (score: (row: number) => number) => nodes.map(({ row }) => score(row));
+  const scoreNodes = (score: (row: number) => number) => nodes.map(({ row }) => score(row));
   const images = imageScores(info, cache);
   const preferred = ({ node }: NodeInfo) =>
     preferredTermsScore(pod.spec.affinity?.nodeAffinity, node!) + preferredTermsScore(profile.addedAffinity, node!);
@@ -84,13 +84,13 @@ function scoreByPlugin(
   return [
     { plugin: "TaintToleration", scores: taints.map((part) => 100 - part) },
     { plugin: "NodeAffinity", scores: normalized(nodes.map(preferred)) },
-    { plugin: "NodeResourcesFit", scores: by(fitScore(profile.fit ?? defaultFit, info, columns)) },
+    { plugin: "NodeResourcesFit", scores: scoreNodes(fitScore(profile.fit ?? defaultFit, info, columns)) },
     ...(needs && storageShape
       ? [{ plugin: "VolumeBinding", scores: nodes.map(({ node }) => capacityScore(needs.utilization(node!), storageShape)) }]
       : []),
     ...(topology?.scoresOf(Int32Array.from(nodes, ({ row }) => row)) ?? []),
-    { plugin: "NodeResourcesBalancedAllocation", scores: by(balance) },
-    { plugin: "ImageLocality", scores: by((row) => images?.[row] ?? 0) },
+    { plugin: "NodeResourcesBalancedAllocation", scores: scoreNodes(balance) },
+    { plugin: "ImageLocality", scores: scoreNodes((row) => images?.[row] ?? 0) },
     ...(attempt ? profile.plugins.score.map((custom) => ({ plugin: custom.name, scores: runScorePlugin(custom, attempt, nodes) })) : []),
   ].filter(({ plugin }) => profile.weight(plugin) > 0);
 }

@@ -68,8 +68,8 @@ function helpsSpread(pod: coreV1.Pod, event: ClusterEvent): boolean {
   // The profile's default constraints rejected the pod.
   if (constraints.length === 0) return event.resource === "node" || event.resource === "pod";
   if (event.resource === "node") {
-    const counts = (node: coreV1.Node) => constraints.every((c) => node.metadata.labels?.[c.topologyKey] !== undefined);
-    return event.change !== "allocatable" && (counts(event.node) || ("before" in event && counts(event.before)));
+    const hasTopologyKeys = (node: coreV1.Node) => constraints.every((c) => node.metadata.labels?.[c.topologyKey] !== undefined);
+    return event.change !== "allocatable" && (hasTopologyKeys(event.node) || ("before" in event && hasTopologyKeys(event.before)));
   }
   if (event.resource !== "pod" || event.change === "resized" || event.pod.metadata.namespace !== pod.metadata.namespace) return false;
   return constraints.some((c) => {
@@ -88,13 +88,17 @@ function helpsAffinity(pod: coreV1.Pod, event: ClusterEvent): boolean {
     return event.change === "labels";
   }
   if (event.resource !== "pod") return false;
-  const wants = (other: coreV1.Pod) => requiredAffinity.length > 0 && requiredAffinity.every((t) => termMayMatch(t, other));
-  const avoids = (other: coreV1.Pod) =>
+  const matchesAffinity = (other: coreV1.Pod) => requiredAffinity.length > 0 && requiredAffinity.every((t) => termMayMatch(t, other));
+  const matchesAntiAffinity = (other: coreV1.Pod) =>
     requiredAntiAffinity.some((t) => termMayMatch(t, other)) ||
     (affinityTerms(other)?.requiredAntiAffinity.some((t) => termMayMatch(t, pod)) ?? false);
-  if (event.change === "added") return wants(event.pod);
-  if (event.change === "removed") return avoids(event.pod);
-  return event.change === "labels" && ((wants(event.pod) && !wants(event.before)) || (avoids(event.before) && !avoids(event.pod)));
+  if (event.change === "added") return matchesAffinity(event.pod);
+  if (event.change === "removed") return matchesAntiAffinity(event.pod);
+  return (
+    event.change === "labels" &&
+    ((matchesAffinity(event.pod) && !matchesAffinity(event.before)) ||
+      (matchesAntiAffinity(event.before) && !matchesAntiAffinity(event.pod)))
+  );
 }
 
 const queueingHints: Record<Plugin, QueueingHint> = {
@@ -136,7 +140,7 @@ const queueingHints: Record<Plugin, QueueingHint> = {
   InterPodAffinity: helpsAffinity,
 };
 
-function isElsewhere(event: ClusterEvent, node: string): boolean {
+function isOnOtherNode(event: ClusterEvent, node: string): boolean {
   if (event.resource === "node") return event.node.metadata.name !== node;
   // A nomination may not have reached the pod's status yet.
   return event.resource === "pod" && (event.pod.spec.nodeName || event.pod.status?.nominatedNodeName || node) !== node;
@@ -147,7 +151,7 @@ export function isPodWorthRequeuing({ key, pod, profile }: PodInfo, plugins: Rea
   // A pod that frees its own reservation must not be retried for that, or it would starve other pods.
   if (event.resource === "pod" && event.change === "removed" && podKey(event.pod) === key) return false;
   // Only a change on the pod's own node can make room for a resize.
-  if (pod.spec.nodeName && isElsewhere(event, pod.spec.nodeName)) return false;
+  if (pod.spec.nodeName && isOnOtherNode(event, pod.spec.nodeName)) return false;
   if (event.resource === "*" || plugins.size === 0) return true;
   for (const name of plugins) {
     if (Object.hasOwn(queueingHints, name)) {

@@ -105,9 +105,9 @@ export class SchedulerInformers {
   }
 
   async synced(): Promise<void> {
-    const placing = [this.nodes, this.pods, this.budgets, this.namespaces, ...Object.values(this.#groups)];
+    const general = [this.nodes, this.pods, this.budgets, this.namespaces, ...Object.values(this.#groups)];
     const storage = [this.claims, this.volumes, this.classes, this.drivers, this.capacities, this.csiNodes, this.attachments];
     const devices = [this.resourceClaims, this.deviceClasses, this.resourceSlices, ...(this.taintRules ? [this.taintRules] : [])];
-    await Promise.all([...placing, ...storage, ...devices].map((informer) => informer.synced));
+    await Promise.all([...general, ...storage, ...devices].map((informer) => informer.synced));
   }
 }

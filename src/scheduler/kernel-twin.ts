@@ -39,9 +39,9 @@ export function twin(memory: WebAssembly.Memory): Kernel {
     for (let p = 0; p < count; p++) {
       const pod = (pods + p * L.POD_BYTES) / 4;
       const request = (r: number) => f64[(pods + p * L.POD_BYTES + L.POD_REQUEST_BYTE) / 8 + r]!;
-      const floor = (r: number) => f64[(pods + p * L.POD_BYTES + L.POD_NONZERO_BYTE) / 8 + r]!;
+      const nonzeroRequest = (r: number) => f64[(pods + p * L.POD_BYTES + L.POD_NONZERO_BYTE) / 8 + r]!;
       const field = (i: number) => u32[pod + i]!;
-      const soft = (row: number) => (field(L.POD_TAINTS) === 0 ? 0 : i32[field(L.POD_TAINTS) / 4 + i32[taints + row]!]!);
+      const intolerableTaints = (row: number) => (field(L.POD_TAINTS) === 0 ? 0 : i32[field(L.POD_TAINTS) / 4 + i32[taints + row]!]!);
       const preferred = (row: number) => (field(L.POD_PREFERRED) === 0 ? 0 : i32[field(L.POD_PREFERRED) / 4 + row]!);
 
       const verdict = (row: number): number => {
@@ -50,7 +50,7 @@ export function twin(memory: WebAssembly.Memory): Kernel {
         if (i32[flags + row]! & L.FLAG_UNSCHEDULABLE && field(L.POD_TOLERATES_UNSCHEDULABLE) === 0) v |= L.VERDICT_UNSCHEDULABLE;
         const node = i32[pod + L.POD_NODE]!;
         if (node !== L.NODE_ANY && node !== row) v |= L.VERDICT_NODE_NAME;
-        if (soft(row) < 0) v |= L.VERDICT_TAINT;
+        if (intolerableTaints(row) < 0) v |= L.VERDICT_TAINT;
         if (field(L.POD_MASK) !== 0) v |= u8[field(L.POD_MASK) + row]! << L.VERDICT_MASK_SHIFT;
         for (let r = 0; r < resources; r++) {
           if (request(r) !== 0 && f64[alloc + r * stride + row]! - f64[used + r * stride + row]! < request(r)) v |= 1 << r;
@@ -61,7 +61,8 @@ export function twin(memory: WebAssembly.Memory): Kernel {
         const cpu = f64[alloc + row]!;
         const bytes = f64[alloc + stride + row]!;
         let score =
-          field(L.POD_WEIGHT_FIT) * leastAllocated(cpu, f64[nonzero + row]! + floor(0), bytes, f64[nonzero + stride + row]! + floor(1));
+          field(L.POD_WEIGHT_FIT) *
+          leastAllocated(cpu, f64[nonzero + row]! + nonzeroRequest(0), bytes, f64[nonzero + stride + row]! + nonzeroRequest(1));
         const before = balanced(cpu, f64[used + row]!, bytes, f64[used + stride + row]!);
         const after = balanced(cpu, f64[used + row]! + request(0), bytes, f64[used + stride + row]! + request(1));
         if (field(L.POD_BEST_EFFORT) === 0)
@@ -71,20 +72,20 @@ export function twin(memory: WebAssembly.Memory): Kernel {
 
       const topology = field(L.POD_TOPOLOGY) === 0 ? undefined : new TopologyTwin(memory, field(L.POD_TOPOLOGY));
       const feasible: number[] = [];
-      const only = field(L.POD_ONLY) - 1;
+      const pinnedRow = field(L.POD_ONLY) - 1;
       // The kernel processes four rows at a time.
-      const [from, to] = only < 0 ? [0, rows] : [only & ~3, (only & ~3) + 4];
+      const [from, to] = pinnedRow < 0 ? [0, rows] : [pinnedRow & ~3, (pinnedRow & ~3) + 4];
       for (let row = from; row < to; row++) {
         i32[verdicts + row] = verdict(row);
         i32[scores + row] = -1;
-        if (only >= 0 && row !== only) continue;
+        if (pinnedRow >= 0 && row !== pinnedRow) continue;
         if (i32[verdicts + row] === 0 && (topology?.allows(row) ?? true)) feasible.push(row);
       }
       const topologyScores = topology?.scores(feasible);
-      const maxTaints = Math.max(0, ...feasible.map(soft));
+      const maxTaints = Math.max(0, ...feasible.map(intolerableTaints));
       const maxPreferred = Math.max(0, ...feasible.map(preferred));
       for (const [i, row] of feasible.entries()) {
-        const taint = maxTaints > 0 ? 100 - Math.trunc((100 * soft(row)) / maxTaints) : 100;
+        const taint = maxTaints > 0 ? 100 - Math.trunc((100 * intolerableTaints(row)) / maxTaints) : 100;
         const affinity = maxPreferred > 0 ? Math.trunc((100 * preferred(row)) / maxPreferred) : 0;
         i32[scores + row] =
           base(row) + (topologyScores?.[i] ?? 0) + taint * field(L.POD_WEIGHT_TAINTS) + affinity * field(L.POD_WEIGHT_AFFINITY);
@@ -99,7 +100,7 @@ export function twin(memory: WebAssembly.Memory): Kernel {
       if (!commit || chosen < 0) continue;
       topology?.add(chosen);
       for (let r = 0; r < resources; r++) f64[used + r * stride + chosen]! += request(r);
-      for (let r = 0; r < 2; r++) f64[nonzero + r * stride + chosen]! += floor(r);
+      for (let r = 0; r < 2; r++) f64[nonzero + r * stride + chosen]! += nonzeroRequest(r);
     }
   };
 }

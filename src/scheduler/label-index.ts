@@ -5,15 +5,15 @@ import { labelOf } from "../api/rules/selectors.ts";
 import type { NodeInfo } from "./node-info.ts";
 import type { PodInfo } from "./pod-info.ts";
 
-interface Labelled<T> {
+interface LabelEntry<T> {
   /** The number of pods with the label on each node. */
   readonly nodes: Map<NodeInfo, number>;
   readonly subscribers: T[];
 }
 
-type ByValue<T> = Map<string, Labelled<T>>;
+type ByValue<T> = Map<string, LabelEntry<T>>;
 
-function entryOf<T>(values: ByValue<T>, value: string): Labelled<T> {
+function entryOf<T>(values: ByValue<T>, value: string): LabelEntry<T> {
   let found = values.get(value);
   if (!found) {
     found = { nodes: new Map(), subscribers: [] };

@@ -71,7 +71,7 @@ export interface PodMatcher {
 const isMatch = (matcher: PodMatcher, pod: coreV1.Pod) =>
   (matcher.namespace === undefined || pod.metadata.namespace === matcher.namespace) && matcher.matches(pod);
 
-interface Counted {
+interface MatcherCount {
   readonly matcher: PodMatcher;
   readonly count: PodCount;
 }
@@ -80,10 +80,10 @@ export class PodCounts {
   /** Increases whenever a pod is added or removed. */
   version = 0;
   readonly #nodes: () => Iterable<NodeInfo>;
-  readonly #matchers = new Map<string, Counted>();
-  readonly #byLabel: LabelIndex<Counted>;
+  readonly #matchers = new Map<string, MatcherCount>();
+  readonly #byLabel: LabelIndex<MatcherCount>;
   /** Matchers that require no label, and so cannot use the label index. */
-  readonly #byNamespace = new Map<string | undefined, Counted[]>();
+  readonly #byNamespace = new Map<string | undefined, MatcherCount[]>();
   readonly #existingTerms = new Map<string, { existing: ExistingPodTerm; count: PodCount }>();
   /** Nominated pods that are currently counted. */
   readonly #nominated = new Set<PodInfo>();
@@ -105,7 +105,7 @@ export class PodCounts {
     this.version++;
     if (nominated && sign === 1) this.#nominated.add(info);
     else if (nominated) this.#nominated.delete(info);
-    const update = ({ matcher, count }: Counted) => {
+    const update = ({ matcher, count }: MatcherCount) => {
       if (!(nominated && matcher.excludesNominated) && isMatch(matcher, info.pod)) count.add(nodeInfo.row, sign);
     };
     this.#byLabel.add(info, nodeInfo, sign, update);
@@ -123,25 +123,25 @@ export class PodCounts {
   of(matcher: PodMatcher): PodCount {
     const known = this.#matchers.get(matcher.key);
     if (known) return known.count;
-    const counted = { matcher, count: new PodCount() };
-    this.#matchers.set(matcher.key, counted);
-    for (const nodeInfo of this.#register(counted)) {
+    const entry = { matcher, count: new PodCount() };
+    this.#matchers.set(matcher.key, entry);
+    for (const nodeInfo of this.#register(entry)) {
       let pods = 0;
       for (const info of nodeInfo.pods.values())
         if (!(matcher.excludesNominated && this.#nominated.has(info)) && isMatch(matcher, info.pod)) pods++;
-      if (pods > 0) counted.count.add(nodeInfo.row, pods);
+      if (pods > 0) entry.count.add(nodeInfo.row, pods);
     }
-    return counted.count;
+    return entry.count;
   }
 
   /** Makes `add` update the count. Returns the nodes that may already have matching pods. */
-  #register(counted: Counted): Iterable<NodeInfo> {
-    const { selector, namespace } = counted.matcher;
+  #register(entry: MatcherCount): Iterable<NodeInfo> {
+    const { selector, namespace } = entry.matcher;
     const labels = requiredLabels(selector);
-    if (labels.length > 0) return this.#byLabel.subscribe(labels, counted);
+    if (labels.length > 0) return this.#byLabel.subscribe(labels, entry);
     const inNamespace = this.#byNamespace.get(namespace);
-    if (inNamespace) inNamespace.push(counted);
-    else this.#byNamespace.set(namespace, [counted]);
+    if (inNamespace) inNamespace.push(entry);
+    else this.#byNamespace.set(namespace, [entry]);
     return this.#nodes();
   }
 

@@ -14,14 +14,14 @@ import { MASK_PORTS } from "./verdicts.ts";
 /** Returns the pods that would exceed a PodDisruptionBudget if all were preempted in this order. */
 function filterPodsWithPdbViolation(pods: readonly PodInfo[], budgets: readonly policyV1.PodDisruptionBudget[]): Set<PodInfo> {
   const found = new Set<PodInfo>();
-  const left = new Map(budgets.map((b) => [b, b.status?.disruptionsAllowed ?? 0]));
+  const disruptionsAllowed = new Map(budgets.map((b) => [b, b.status?.disruptionsAllowed ?? 0]));
   for (const info of pods) {
     const { namespace, name = "", labels } = info.pod.metadata;
-    for (const [budget, allowed] of left) {
+    for (const [budget, allowed] of disruptionsAllowed) {
       if (budget.metadata.namespace !== namespace || !labelMatcher(budget.spec.selector)(labels)) continue;
       // This pod's eviction is already counted.
       if (budget.status?.disruptedPods?.[name]) continue;
-      left.set(budget, allowed - 1);
+      disruptionsAllowed.set(budget, allowed - 1);
       if (allowed <= 0) found.add(info);
     }
   }
@@ -75,8 +75,8 @@ function selectVictimsOnNode(
   budgets: readonly policyV1.PodDisruptionBudget[],
   otherFilters: OtherFilters,
 ): Candidate | string[] {
-  const lower = [...nodeInfo.pods.values()].filter((p) => p.priority < info.priority).sort(byImportance);
-  if (lower.length === 0) return [`No preemption victims found for ${isResize(info) ? "pod resize" : "incoming pod"}`];
+  const potentialVictims = [...nodeInfo.pods.values()].filter((p) => p.priority < info.priority).sort(byImportance);
+  if (potentialVictims.length === 0) return [`No preemption victims found for ${isResize(info) ? "pod resize" : "incoming pod"}`];
   const removed = new Set<PodInfo>();
   const removePod = (pod: PodInfo) => {
     cache.simulate(pod, nodeInfo, -1);
@@ -87,15 +87,15 @@ function selectVictimsOnNode(
     removed.delete(pod);
   };
   try {
-    for (const pod of lower) removePod(pod);
+    for (const pod of potentialVictims) removePod(pod);
     if (!fits(info, nodeInfo, cache, otherFilters)) return filterReasons(info, nodeInfo, cache, otherFilters);
-    const violating = filterPodsWithPdbViolation(lower, budgets);
+    const violating = filterPodsWithPdbViolation(potentialVictims, budgets);
     // Reprieve as many pods as possible, starting with those that a PDB protects.
-    for (const pod of [...violating, ...lower.filter((p) => !violating.has(p))]) {
+    for (const pod of [...violating, ...potentialVictims.filter((p) => !violating.has(p))]) {
       addPod(pod);
       if (!fits(info, nodeInfo, cache, otherFilters)) removePod(pod);
     }
-    const victims = lower.filter((p) => removed.has(p));
+    const victims = potentialVictims.filter((p) => removed.has(p));
     return { nodeInfo, victims, violations: victims.filter((p) => violating.has(p)).length };
   } finally {
     for (const pod of [...removed]) addPod(pod);
@@ -180,11 +180,11 @@ export class Preemptions {
   /** Whether a victim is not terminating yet. Another attempt during that time could choose additional victims. */
   isInProgress(key: string): boolean {
     const candidate = this.#byPod.get(key);
-    const stays = candidate?.victims.some((v) => {
+    const hasRunningVictim = candidate?.victims.some((v) => {
       const present = candidate.nodeInfo.pods.get(v.key)?.pod.metadata;
       return present && present.uid === v.pod.metadata.uid && !present.deletionTimestamp;
     });
-    if (!stays) this.end(key);
-    return !!stays;
+    if (!hasRunningVictim) this.end(key);
+    return !!hasRunningVictim;
   }
 }

@@ -11,8 +11,8 @@ type Amounts = (row: number) => { requested: number; podRequest: number; capacit
 function amountsOf(name: string, info: PodInfo, columns: Columns, useNonzero: boolean): Amounts {
   const slot = columns.slot(name);
   if (slot === undefined) return () => undefined;
-  const floor = useNonzero && slot < 2;
-  const podRequest = floor
+  const isNonzero = useNonzero && slot < 2;
+  const podRequest = isNonzero
     ? [info.usage.nonzeroCpu, info.usage.nonzeroMemory][slot]!
     : (info.usage.slots.find(([s]) => s === slot)?.[1] ?? 0);
   // Skip extended resources that the pod does not request.
@@ -21,7 +21,7 @@ function amountsOf(name: string, info: PodInfo, columns: Columns, useNonzero: bo
     const capacity = columns.allocatable(row, slot);
     return capacity === 0
       ? undefined
-      : { capacity, podRequest, requested: podRequest + (floor ? columns.nonzero(row, slot) : columns.used(row, slot)) };
+      : { capacity, podRequest, requested: podRequest + (isNonzero ? columns.nonzero(row, slot) : columns.used(row, slot)) };
   };
 }
 

@@ -59,15 +59,15 @@ export class ResultHandler {
     await Promise.all(this.#writes);
   }
 
-  assumeAndBind(queued: QueuedPodInfo, at: NodeInfo, startedAt: number, attempt?: Attempt): void {
-    this.#options.cache.assumePod(queued.info, at.name);
+  assumeAndBind(queued: QueuedPodInfo, nodeInfo: NodeInfo, startedAt: number, attempt?: Attempt): void {
+    this.#options.cache.assumePod(queued.info, nodeInfo.name);
     for (const { name, plugin } of attempt ? queued.info.profile.plugins.reserve : []) {
-      const cause = plugin.reserve!(attempt!, at.name);
+      const cause = plugin.reserve!(attempt!, nodeInfo.name);
       if (cause === undefined) continue;
-      this.#unreserveAndForget(queued, at.name, attempt);
+      this.#unreserveAndForget(queued, nodeInfo.name, attempt);
       return this.reject(queued, startedAt, new Rejected(name, cause));
     }
-    this.spawn(this.bindingCycle(queued, at.name, startedAt, attempt));
+    this.spawn(this.bindingCycle(queued, nodeInfo.name, startedAt, attempt));
   }
 
   handleSchedulingFailure(queued: QueuedPodInfo, failure: SchedulingFailure, startedAt: number): void {
@@ -159,12 +159,12 @@ export class ResultHandler {
     if (Binder.needsPrepare(info)) {
       // This does not count toward the limit on bindings, because a provisioner may take minutes.
       const { binder, podWrites } = this.#options;
-      const at = this.#options.cache.node(node)?.node;
+      const nodeObject = this.#options.cache.node(node)?.node;
       // Not awaited: `prepare` must reserve the pod's volumes before the next pod is placed.
       const nominating =
-        info.profile.gates.enabled("NominatedNodeNameForExpectation") && binder.mayWait(info, at) && podWrites.nominate(info, node);
+        info.profile.gates.enabled("NominatedNodeNameForExpectation") && binder.mayWait(info, nodeObject) && podWrites.nominate(info, node);
       try {
-        await binder.prepare(info, at, node, attempt ?? newAttempt(info)).finally(() => nominating);
+        await binder.prepare(info, nodeObject, node, attempt ?? newAttempt(info)).finally(() => nominating);
       } catch (error) {
         if (nominating && !this.#options.end.aborted && !this.#isReplaced(queued)) await podWrites.clearNomination(info);
         this.#unreserveAndForget(queued, node, attempt);

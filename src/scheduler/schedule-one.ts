@@ -56,8 +56,11 @@ export class SchedulingAlgorithm {
     for (const { name, plugin } of info.profile.plugins.preFilter) {
       const reason = await runPlugin(`PreFilter plugin ${JSON.stringify(name)}`, () => plugin.preFilter!(attempt));
       if (reason === undefined) continue;
-      const { postFilterMessage: more } = this.#preempt(info, { nodes: cache.size, candidates: [] }, () => undefined);
-      throw new Rejected(name, `0/${cache.size} nodes are available: ${reason}.${more ? ` ${withDraMessage(info, more)}` : ""}`);
+      const { postFilterMessage: preemptionMessage } = this.#preempt(info, { nodes: cache.size, candidates: [] }, () => undefined);
+      throw new Rejected(
+        name,
+        `0/${cache.size} nodes are available: ${reason}.${preemptionMessage ? ` ${withDraMessage(info, preemptionMessage)}` : ""}`,
+      );
     }
     this.find(info);
     return pluginRunner.evaluate(info, attempt, cycle.feasible());
@@ -74,9 +77,9 @@ export class SchedulingAlgorithm {
       if (!extender.supportsPreemption || found.length === 0) continue;
       const victims = new Map(found.map((c) => [c.nodeInfo.name, { pods: c.victims.map((v) => v.pod), violations: c.violations }]));
       try {
-        const left = await extender.preempt(pod, victims);
+        const victimsByNode = await extender.preempt(pod, victims);
         found = found.flatMap((c) => {
-          const uids = left.get(c.nodeInfo.name);
+          const uids = victimsByNode.get(c.nodeInfo.name);
           return uids ? [{ ...c, victims: c.victims.filter((v) => uids.includes(v.pod.metadata.uid!)) }] : [];
         });
       } catch (error) {

@@ -34,14 +34,14 @@ function withMatchLabelKeys(
   keys: readonly string[],
   pod: coreV1.Pod,
 ): metaV1.LabelSelector | undefined {
-  const more = keys.flatMap((key) => {
+  const fromLabelKeys = keys.flatMap((key) => {
     const value = labelOf(pod.metadata.labels, key);
     return value === undefined ? [] : [{ key, operator: "In", values: [value] }];
   });
   // The API server has already merged matchLabelKeys into the selector, unless the feature gate is off.
-  const known = selector?.matchExpressions ?? [];
-  const missing = more.filter((m) => !known.some((k) => JSON.stringify(k) === JSON.stringify(m)));
-  return selector && missing.length > 0 ? { ...selector, matchExpressions: [...known, ...missing] } : selector;
+  const existing = selector?.matchExpressions ?? [];
+  const missing = fromLabelKeys.filter((m) => !existing.some((k) => JSON.stringify(k) === JSON.stringify(m)));
+  return selector && missing.length > 0 ? { ...selector, matchExpressions: [...existing, ...missing] } : selector;
 }
 
 function constraint(c: coreV1.TopologySpreadConstraint, selector: metaV1.LabelSelector | undefined): SpreadConstraint {
@@ -72,16 +72,21 @@ export interface GroupListers {
 /** Selects the pods of the same Services and controller. Returns undefined if the pod has neither. */
 export function defaultSelector(pod: coreV1.Pod, listers: GroupListers): metaV1.LabelSelector | undefined {
   const { namespace, labels, ownerReferences } = pod.metadata;
-  const wanted: Record<string, string> = {};
-  for (const { spec } of listers.services.list(namespace)) if (matchesLabels(spec?.selector, labels)) Object.assign(wanted, spec!.selector);
+  const matchLabels: Record<string, string> = {};
+  for (const { spec } of listers.services.list(namespace))
+    if (matchesLabels(spec?.selector, labels)) Object.assign(matchLabels, spec!.selector);
   const owner = ownerReferences?.find((o) => o.controller);
   const key = `${namespace}/${owner?.name}`;
   let selector: metaV1.LabelSelector | undefined;
-  const of = owner && `${owner.apiVersion} ${owner.kind}`;
-  if (of === "v1 ReplicationController") Object.assign(wanted, listers.replicationControllers.get(key)?.spec.selector);
-  else if (of === "apps/v1 ReplicaSet") selector = listers.replicaSets.get(key)?.spec.selector;
-  else if (of === "apps/v1 StatefulSet") selector = listers.statefulSets.get(key)?.spec.selector;
-  const matchExpressions = [...toRequirements(wanted), ...toRequirements(selector?.matchLabels), ...(selector?.matchExpressions ?? [])];
+  const ownerType = owner && `${owner.apiVersion} ${owner.kind}`;
+  if (ownerType === "v1 ReplicationController") Object.assign(matchLabels, listers.replicationControllers.get(key)?.spec.selector);
+  else if (ownerType === "apps/v1 ReplicaSet") selector = listers.replicaSets.get(key)?.spec.selector;
+  else if (ownerType === "apps/v1 StatefulSet") selector = listers.statefulSets.get(key)?.spec.selector;
+  const matchExpressions = [
+    ...toRequirements(matchLabels),
+    ...toRequirements(selector?.matchLabels),
+    ...(selector?.matchExpressions ?? []),
+  ];
   return matchExpressions.length > 0 ? { matchExpressions } : undefined;
 }
 
@@ -90,11 +95,11 @@ export function defaultConstraints(
   pod: coreV1.Pod,
   when: WhenUnsatisfiable,
   listers: GroupListers,
-  ofProfile: readonly coreV1.TopologySpreadConstraint[] = systemDefaults,
+  profileDefaults: readonly coreV1.TopologySpreadConstraint[] = systemDefaults,
 ): SpreadConstraint[] {
-  const wanted = ofProfile.filter((c) => c.whenUnsatisfiable === when);
-  const selector = wanted.length > 0 ? defaultSelector(pod, listers) : undefined;
-  return selector ? wanted.map((c) => constraint(c, selector)) : [];
+  const applicable = profileDefaults.filter((c) => c.whenUnsatisfiable === when);
+  const selector = applicable.length > 0 ? defaultSelector(pod, listers) : undefined;
+  return selector ? applicable.map((c) => constraint(c, selector)) : [];
 }
 
 /** Matches the pods that count for a constraint. Terminating pods do not count, and an empty selector counts none. */

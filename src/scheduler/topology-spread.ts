@@ -103,9 +103,9 @@ export function spreadScores(
 ): Int32Array {
   const keys = requireAllTopologies ? keysOf(constraints) : [];
   const all = constraints.map((c) => domains.all(c.topologyKey));
-  const complete = (row: number) => all.every(({ domainOf }) => domainOf[row]! >= 0);
-  const counted = requireAllTopologies ? rows.filter(complete) : rows;
-  const raw = new Float64Array(counted.length);
+  const hasAllTopologyKeys = (row: number) => all.every(({ domainOf }) => domainOf[row]! >= 0);
+  const scoredRows = requireAllTopologies ? rows.filter(hasAllTopologyKeys) : rows;
+  const raw = new Float64Array(scoredRows.length);
   for (const [i, c] of constraints.entries()) {
     const scope = all[i]!;
     const { domainOf } = scope;
@@ -113,10 +113,10 @@ export function spreadScores(
     const perHost = c.topologyKey === HOST;
     const counts = perHost ? count.perNode : count.in(scopeOf(c, pod, keys, domains));
     // A topology with many domains has few pods in each, so it gets a larger weight.
-    const weight = Math.log((perHost ? counted.length : domainsOf(counted, scope)) + 2);
+    const weight = Math.log((perHost ? scoredRows.length : domainsOf(scoredRows, scope)) + 2);
     const floor = c.maxSkew - 1;
-    for (let at = 0; at < counted.length; at++) {
-      const row = counted[at]!;
+    for (let at = 0; at < scoredRows.length; at++) {
+      const row = scoredRows[at]!;
       const domain = domainOf[row]!;
       if (domain >= 0) raw[at]! += (counts[perHost ? row : domain] ?? 0) * weight + floor;
     }
@@ -131,7 +131,7 @@ export function spreadScores(
   }
   const scores = new Int32Array(rows.length);
   for (let i = 0, at = 0; i < rows.length; i++) {
-    if (counted[at] !== rows[i]) continue;
+    if (scoredRows[at] !== rows[i]) continue;
     scores[i] = max === 0 ? 100 : Math.floor((100 * (max + min - raw[at]!)) / max);
     at++;
   }
@@ -147,7 +147,7 @@ export function spreadTerms(
   domains: Domains,
   pods: PodCounts,
 ): BatchTerm[] {
-  const counted = (c: SpreadConstraint, keys: readonly string[]) => {
+  const stateFor = (c: SpreadConstraint, keys: readonly string[]) => {
     const matcher = spreadMatcher(pod.metadata.namespace!, c.selector);
     return {
       count: pods.of(matcher),
@@ -160,14 +160,14 @@ export function spreadTerms(
   const softKeys = requireAllTopologies ? keysOf(soft) : [];
   return [
     ...hard.map((c): BatchTerm => {
-      const { count, scope, matchesSelf, all } = counted(c, hardKeys);
+      const { count, scope, matchesSelf, all } = stateFor(c, hardKeys);
       const selfMatch = labelMatcher(c.selector)(pod.metadata.labels) ? 1 : 0;
       const list = scope.present.length < c.minDomains ? [] : scope.present;
       const term = termOf(TERM_SPREAD, all, count.in(scope), matchesSelf, c.maxSkew - selfMatch);
       return { ...term, adds: matchesSelf ? scope.domainOf : undefined, list };
     }),
     ...soft.map((c): BatchTerm => {
-      const { count, scope, matchesSelf, all } = counted(c, softKeys);
+      const { count, scope, matchesSelf, all } = stateFor(c, softKeys);
       const term = termOf(TERM_SOFT_SPREAD, all, count.in(scope), matchesSelf, c.maxSkew - 1);
       if (c.topologyKey !== HOST) return { ...term, adds: matchesSelf ? scope.domainOf : undefined };
       const rows = all.domainOf.length;

@@ -30,35 +30,35 @@ export class TopologyTwin {
 
   #term(first: number): Term {
     const i32 = new Int32Array(this.#memory.buffer);
-    const of = (index: number) => i32[first + index]!;
-    const value = (index: number, n: number) => i32[of(index) / 4 + n]!;
+    const field = (index: number) => i32[first + index]!;
+    const value = (index: number, n: number) => i32[field(index) / 4 + n]!;
     return {
-      kind: of(L.TERM_KIND),
-      value: of(L.TERM_VALUE),
-      size: of(L.TERM_SIZE),
+      kind: field(L.TERM_KIND),
+      value: field(L.TERM_VALUE),
+      size: field(L.TERM_SIZE),
       domainOf: (row) => value(L.TERM_DOMAINS, row),
       count: (domain) => value(L.TERM_COUNTS, domain),
-      list: Array.from({ length: of(L.TERM_LIST_LENGTH) }, (_, i) => value(L.TERM_LIST, i)),
+      list: Array.from({ length: field(L.TERM_LIST_LENGTH) }, (_, i) => value(L.TERM_LIST, i)),
       add(row) {
-        const domain = of(L.TERM_ADDS) === 0 ? -1 : value(L.TERM_ADDS, row);
-        if (domain >= 0) i32[of(L.TERM_COUNTS) / 4 + domain]!++;
+        const domain = field(L.TERM_ADDS) === 0 ? -1 : value(L.TERM_ADDS, row);
+        if (domain >= 0) i32[field(L.TERM_COUNTS) / 4 + domain]!++;
       },
     };
   }
 
-  #of(...kinds: number[]): Term[] {
+  #termsOfKind(...kinds: number[]): Term[] {
     return this.#terms.filter((t) => kinds.includes(t.kind));
   }
 
   /** Whether the row passes the affinity and spread filters. */
   allows(row: number): boolean {
-    const required = this.#of(L.TERM_AFFINITY);
+    const required = this.#termsOfKind(L.TERM_AFFINITY);
     const noPodMatches = required.every((t) => Array.from({ length: t.size }, (_, d) => t.count(d)).every((n) => n === 0));
     const first = this.word(L.TOPOLOGY_MAY_BE_FIRST) !== 0 && noPodMatches;
     return (
       required.every((t) => t.domainOf(row) >= 0 && (first || t.count(t.domainOf(row)) > 0)) &&
-      this.#of(L.TERM_ANTI_AFFINITY).every((t) => t.domainOf(row) < 0 || t.count(t.domainOf(row)) === 0) &&
-      this.#of(L.TERM_SPREAD).every((t) => {
+      this.#termsOfKind(L.TERM_ANTI_AFFINITY).every((t) => t.domainOf(row) < 0 || t.count(t.domainOf(row)) === 0) &&
+      this.#termsOfKind(L.TERM_SPREAD).every((t) => {
         const min = t.list.length === 0 ? 0 : Math.min(...t.list.map(t.count));
         return t.domainOf(row) >= 0 && t.count(t.domainOf(row)) - min <= t.value;
       })
@@ -72,14 +72,14 @@ export class TopologyTwin {
   }
 
   #affinityScores(rows: readonly number[]): number[] {
-    const terms = this.#of(L.TERM_PREFERRED);
+    const terms = this.#termsOfKind(L.TERM_PREFERRED);
     const sums = rows.map((row) => terms.reduce((sum, t) => sum + (t.domainOf(row) < 0 ? 0 : t.value * t.count(t.domainOf(row))), 0));
     const [min, max] = [Math.min(...sums), Math.max(...sums)];
     return sums.map((sum) => (max > min ? Math.floor(100 * ((sum - min) / (max - min))) : 0));
   }
 
   #spreadScores(rows: readonly number[]): number[] {
-    const terms = this.#of(L.TERM_SOFT_SPREAD, L.TERM_SOFT_SPREAD_ROWS);
+    const terms = this.#termsOfKind(L.TERM_SOFT_SPREAD, L.TERM_SOFT_SPREAD_ROWS);
     const isComplete = (row: number) => this.word(L.TOPOLOGY_NEEDS_ALL) === 0 || terms.every((t) => t.domainOf(row) >= 0);
     const complete = rows.filter(isComplete);
     const weights = terms.map((t) =>

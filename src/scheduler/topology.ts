@@ -94,13 +94,13 @@ export class Topology {
     const users = (this.#claims && filter.has("VolumeRestrictions") ? readWriteOncePodClaims(pod, this.#claims) : []).map((claim) =>
       pods.of(usersOf(claim)),
     );
-    const taken = () => users.some((count) => count.total > 0);
-    const scored = soft.length > 0 || (weights.affinity > 0 && hasPreferences(info, context));
-    if (!spread && !affinity && !scored && users.length === 0) return undefined;
+    const isClaimInUse = () => users.some((count) => count.total > 0);
+    const hasScores = soft.length > 0 || (weights.affinity > 0 && hasPreferences(info, context));
+    if (!spread && !affinity && !hasScores && users.length === 0) return undefined;
     const mask = (into: Uint8Array, bit: number) => {
-      const all = taken();
+      const rejectsAllNodes = isClaimInUse();
       for (let row = 0; row < into.length; row++)
-        if (all || spread?.(row) !== undefined || affinity?.(row) !== undefined) into[row]! |= bit;
+        if (rejectsAllNodes || spread?.(row) !== undefined || affinity?.(row) !== undefined) into[row]! |= bit;
     };
     const scoresOf: TopologyRules["scoresOf"] = (rows) => {
       const spreads = soft.length > 0 && spreadScores(pod, soft, hasConstraints || !!profile.defaultConstraints, domains, pods, rows);
@@ -117,7 +117,7 @@ export class Topology {
     };
     return {
       *rejections({ row }) {
-        if (taken()) yield { plugin: "VolumeRestrictions", reason: REASON_READ_WRITE_ONCE_POD, resolvable: true };
+        if (isClaimInUse()) yield { plugin: "VolumeRestrictions", reason: REASON_READ_WRITE_ONCE_POD, resolvable: true };
         const spreadReason = spread?.(row);
         if (spreadReason !== undefined)
           yield { plugin: "PodTopologySpread", reason: spreadReason, resolvable: spreadReason !== REASON_NODE_LABEL };
@@ -143,7 +143,7 @@ export class Topology {
               };
             },
       mask: spread || affinity || users.length > 0 ? mask : undefined,
-      scores: scored ? scores : undefined,
+      scores: hasScores ? scores : undefined,
     };
   }
 }

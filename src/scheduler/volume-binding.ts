@@ -37,9 +37,9 @@ export class VolumeBinding {
   async #reserve(volume: core.PersistentVolume, { metadata }: core.PersistentVolumeClaim): Promise<void> {
     if (volume.spec.claimRef?.uid === metadata.uid) return;
     const { namespace, name, uid, resourceVersion } = metadata;
-    const chosen = volume.spec.claimRef ? {} : { annotations: { [volumeAnnotations.boundByController]: "yes" } };
+    const boundByController = volume.spec.claimRef ? {} : { annotations: { [volumeAnnotations.boundByController]: "yes" } };
     await this.#transport.patch({ ...persistentVolumes, name: volume.metadata.name! }, "merge", {
-      metadata: { resourceVersion: volume.metadata.resourceVersion, ...chosen },
+      metadata: { resourceVersion: volume.metadata.resourceVersion, ...boundByController },
       spec: { claimRef: { kind: "PersistentVolumeClaim", apiVersion: "v1", namespace, name, uid, resourceVersion } },
     });
   }
@@ -55,20 +55,21 @@ export class VolumeBinding {
   #waitUntilBound(claim: core.PersistentVolumeClaim, requested: string | undefined, timeout: number): Promise<void> {
     const key = keyOf(claim);
     const done = Promise.withResolvers<void>();
-    let started = false;
-    const check = (now: core.PersistentVolumeClaim) => {
-      if (keyOf(now) !== key) return;
-      if (now.metadata.uid !== claim.metadata.uid || now.metadata.deletionTimestamp)
+    let sawSelectedNode = false;
+    const check = (latest: core.PersistentVolumeClaim) => {
+      if (keyOf(latest) !== key) return;
+      if (latest.metadata.uid !== claim.metadata.uid || latest.metadata.deletionTimestamp)
         return done.reject(new Error(`claim ${key} was deleted`));
-      if (now.status?.phase === "Bound" && now.metadata.annotations?.[volumeAnnotations.bindCompleted] !== undefined) return done.resolve();
-      const selected = now.metadata.annotations?.[volumeAnnotations.selectedNode];
+      if (latest.status?.phase === "Bound" && latest.metadata.annotations?.[volumeAnnotations.bindCompleted] !== undefined)
+        return done.resolve();
+      const selected = latest.metadata.annotations?.[volumeAnnotations.selectedNode];
       // The cache may still show the PVC without the annotation.
-      if (selected === requested) started = true;
-      else if (started) done.reject(new Error(`selectedNode annotation reset for PVC ${JSON.stringify(claim.metadata.name)}`));
+      if (selected === requested) sawSelectedNode = true;
+      else if (sawSelectedNode) done.reject(new Error(`selectedNode annotation reset for PVC ${JSON.stringify(claim.metadata.name)}`));
     };
     const unsubscribe = this.#claims.on({
       add: check,
-      update: (_, now) => check(now),
+      update: (_, latest) => check(latest),
       delete: (last) => keyOf(last) === key && done.reject(new Error(`claim ${key} was deleted`)),
     });
     const timer = this.#clock.after(timeout, () => done.reject(new Error("binding volumes: timed out waiting for the condition")));

@@ -52,15 +52,15 @@ export function missingDrivers(pod: core.Pod, listers: LimitListers): Limits | u
 /** Returns a filter for the attach limits, or undefined if no node limits the pod's drivers. */
 export function volumeLimits(pod: core.Pod, listers: LimitListers): Limits | undefined {
   if (listers.csiNodes.size === 0) return undefined;
-  const wanted = volumesOf(pod, listers);
-  if (wanted.size === 0) return undefined;
-  const drivers = new Set(wanted.values());
+  const podVolumes = volumesOf(pod, listers);
+  if (podVolumes.size === 0) return undefined;
+  const drivers = new Set(podVolumes.values());
   const limits = new Map<string, Map<string, number>>();
   for (const { metadata, spec } of listers.csiNodes.list())
     for (const { name, allocatable } of spec.drivers ?? [])
       if (drivers.has(name) && allocatable?.count !== undefined) {
-        const of = limits.get(metadata.name!) ?? new Map<string, number>();
-        limits.set(metadata.name!, of.set(name, allocatable.count));
+        const byDriver = limits.get(metadata.name!) ?? new Map<string, number>();
+        limits.set(metadata.name!, byDriver.set(name, allocatable.count));
       }
   if (limits.size === 0) return undefined;
   return (nodeInfo) => {
@@ -73,11 +73,11 @@ export function volumeLimits(pod: core.Pod, listers: LimitListers): Limits | und
       const csi = spec.nodeName === nodeInfo.name ? listers.volumes.get(spec.source.persistentVolumeName ?? "")?.spec.csi : undefined;
       if (csi) attached.set(uniqueVolumeName(csi), csi.driver);
     }
-    const of = (volumes: Iterable<string>, driver: string) => [...volumes].filter((d) => d === driver).length;
+    const countFor = (volumes: Iterable<string>, driver: string) => [...volumes].filter((d) => d === driver).length;
     // A volume that several pods use counts once.
-    const added = [...wanted].flatMap(([name, driver]) => (attached.has(name) ? [] : [driver]));
+    const added = [...podVolumes].flatMap(([name, driver]) => (attached.has(name) ? [] : [driver]));
     const exceeds = (driver: string) =>
-      of(attached.values(), driver) + of(added, driver) > (nodeLimits.get(driver) ?? Number.POSITIVE_INFINITY);
+      countFor(attached.values(), driver) + countFor(added, driver) > (nodeLimits.get(driver) ?? Number.POSITIVE_INFINITY);
     return added.some(exceeds) ? REASON_MAX_VOLUME_COUNT : undefined;
   };
 }

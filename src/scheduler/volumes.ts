@@ -14,7 +14,7 @@ type Volume = core.PersistentVolume;
 export type StorageListers = LimitListers & CapacityListers;
 
 /** An unbound WaitForFirstConsumer PVC. */
-interface Unbound {
+interface UnboundClaim {
   claim: Claim;
   candidates: Volume[];
   checkCapacity: CapacityCheck;
@@ -69,7 +69,7 @@ export class Volumes {
     const checksAffinity = filters.has("VolumeBinding");
     const { namespace } = pod.metadata;
     const bound: Claim[] = [];
-    const delayed: Unbound[] = [];
+    const delayed: UnboundClaim[] = [];
     for (const volume of pod.spec.volumes ?? []) {
       const name = claimOf(pod, volume);
       if (name === undefined) continue;
@@ -119,7 +119,7 @@ export class Volumes {
   }
 
   /** Finds a PV for each PVC, or checks that one can be provisioned. */
-  #findMatchingVolumes(claims: readonly Unbound[], node: core.Node): { chosen?: BindingInfo[]; rejection?: string } {
+  #findMatchingVolumes(claims: readonly UnboundClaim[], node: core.Node): { chosen?: BindingInfo[]; rejection?: string } {
     const chosen: BindingInfo[] = [];
     const taken = new Set(this.#reserved.keys());
     for (const { claim, candidates, checkCapacity } of claims) {
@@ -157,8 +157,8 @@ export class Volumes {
   limits(pod: core.Pod, { on, gates }: Profile): Limits | undefined {
     if (!on.filter.has("NodeVolumeLimits")) return undefined;
     const missing = gates.enabled("VolumeLimitScaling") ? missingDrivers(pod, this.#listers) : undefined;
-    const full = volumeLimits(pod, this.#listers);
-    return missing || full ? (at) => missing?.(at) ?? full?.(at) : undefined;
+    const attachLimits = volumeLimits(pod, this.#listers);
+    return missing || attachLimits ? (at) => missing?.(at) ?? attachLimits?.(at) : undefined;
   }
 
   /** Reserves the PVs, so that pods that are scheduled meanwhile do not choose them. */

@@ -68,11 +68,11 @@ export class ClientCertificate {
   /** Returns the client config. Without a valid certificate, it first bootstraps one, retrying until it succeeds. */
   async open(now = Date.now()): Promise<RestConfig> {
     const { bootstrapKubeconfig } = this.#o;
-    const known = await this.#loadConfig().catch((error: unknown) => {
+    const existing = await this.#loadConfig().catch((error: unknown) => {
       if (!bootstrapKubeconfig) throw error;
       log.info("No valid client certificate found; starting TLS bootstrap", { err: error });
     });
-    this.#config = known && !(bootstrapKubeconfig && isExpired(known, now)) ? known : await this.#bootstrap();
+    this.#config = existing && !(bootstrapKubeconfig && isExpired(existing, now)) ? existing : await this.#bootstrap();
     return this.#config;
   }
 
@@ -127,8 +127,8 @@ export class ClientCertificate {
     }
   }
 
-  async #requestCertificate(as: RestConfig): Promise<KeyPair> {
-    const transport = new HttpTransport(as, { userAgent: userAgentOf("kubelet") });
+  async #requestCertificate(credentials: RestConfig): Promise<KeyPair> {
+    const transport = new HttpTransport(credentials, { userAgent: userAgentOf("kubelet") });
     const pair = await requestCertificate(transport, kubeletRequest(this.#o.nodeName), this.#o.signal).finally(() => transport.close());
     const until = new Date(lifetimePoint(1, pair.cert)).toISOString();
     this.#store.save(pair);

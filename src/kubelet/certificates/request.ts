@@ -10,7 +10,8 @@ import { logger } from "../../platform/log.ts";
 /** Milliseconds to wait for the request's approval. */
 const APPROVAL_TIMEOUT = 900_000;
 
-const refusalOf = ({ status }: CertificateSigningRequest) => status?.conditions?.find((c) => c.type === "Denied" || c.type === "Failed");
+const failureConditionOf = ({ status }: CertificateSigningRequest) =>
+  status?.conditions?.find((c) => c.type === "Denied" || c.type === "Failed");
 
 export interface CertificateRequest {
   subject: { commonName: string; organizations: string[] };
@@ -54,9 +55,9 @@ export async function requestCertificate(
     csr: name,
     signerName,
   });
-  const isAnswered = (csr: CertificateSigningRequest) => Boolean(csr.status?.certificate || refusalOf(csr));
-  const answered = await waitFor(transport, certificateSigningRequests, name, isAnswered, { timeout: APPROVAL_TIMEOUT, signal });
-  const refusal = refusalOf(answered);
+  const isIssuedOrDenied = (csr: CertificateSigningRequest) => Boolean(csr.status?.certificate || failureConditionOf(csr));
+  const result = await waitFor(transport, certificateSigningRequests, name, isIssuedOrDenied, { timeout: APPROVAL_TIMEOUT, signal });
+  const refusal = failureConditionOf(result);
   if (refusal) throw new CertificateRefused(name, refusal);
-  return { cert: atob(answered.status!.certificate!), key };
+  return { cert: atob(result.status!.certificate!), key };
 }

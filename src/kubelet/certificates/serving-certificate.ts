@@ -25,8 +25,8 @@ export interface ServingCertificateOptions {
 }
 
 function coversHosts(cert: string, hosts: readonly string[]): boolean {
-  const read = new X509Certificate(cert);
-  return hosts.every((host) => (isIP(host) ? read.checkIP(host) : read.checkHost(host)) !== undefined);
+  const certificate = new X509Certificate(cert);
+  return hosts.every((host) => (isIP(host) ? certificate.checkIP(host) : certificate.checkHost(host)) !== undefined);
 }
 
 export class ServingCertificate {

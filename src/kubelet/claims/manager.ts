@@ -31,7 +31,7 @@ export class ClaimManager {
   /** By "namespace/name". */
   readonly #claims: Map<string, PreparedClaim>;
   /** Claims that were prepared since this kubelet started. */
-  readonly #ready = new Set<string>();
+  readonly #preparedUids = new Set<string>();
   /** Serializes the operations on each claim. */
   readonly #lock = new KeyedLock();
 
@@ -115,14 +115,14 @@ export class ClaimManager {
 
   async #prepare(pod: core.Pod): Promise<void> {
     // Validate before calling any driver, so that a failure leaves nothing to unprepare.
-    const wanted = await Promise.all(claimsOf(pod).map((c) => this.#fetch(pod, c)));
-    for (const [driver, state] of wanted.flatMap((claim) => Object.entries(driverStates(claim)))) {
+    const resourceClaims = await Promise.all(claimsOf(pod).map((c) => this.#fetch(pod, c)));
+    for (const [driver, state] of resourceClaims.flatMap((claim) => Object.entries(driverStates(claim)))) {
       if (state.skipNodeOperations && !this.#o.skipsNodeOperations)
         throw new Error("DRAOptionalNodeOperations feature gate is disabled on kubelet");
       if (!skips(state, "NodePrepareResources")) this.#o.drivers.get(driver);
     }
-    const open: PreparedClaim[] = [];
-    for (const claim of wanted) {
+    const toPrepare: PreparedClaim[] = [];
+    for (const claim of resourceClaims) {
       const { namespace, name, uid } = claim.metadata;
       const key = keyOf(namespace, name!);
       const known = this.#claims.get(key);
@@ -130,20 +130,20 @@ export class ClaimManager {
         throw new Error(
           `old ResourceClaim with same name ${name} and different UID ${known.ClaimUID} still exists (previous pod force-deleted?!)`,
         );
-      const now: PreparedClaim = known ?? {
+      const claimInfo: PreparedClaim = known ?? {
         ClaimUID: uid!,
         ClaimName: name!,
         Namespace: namespace!,
         PodUIDs: {},
         DriverState: driverStates(claim),
       };
-      now.PodUIDs[pod.metadata.uid!] = {};
-      this.#claims.set(key, now);
-      if (!this.#ready.has(uid!)) open.push(now);
+      claimInfo.PodUIDs[pod.metadata.uid!] = {};
+      this.#claims.set(key, claimInfo);
+      if (!this.#preparedUids.has(uid!)) toPrepare.push(claimInfo);
     }
     // Checkpoint first, so that after a crash the next kubelet knows what may be prepared.
     this.#save();
-    for (const [driver, driverClaims] of byDriver(open, "NodePrepareResources")) {
+    for (const [driver, driverClaims] of byDriver(toPrepare, "NodePrepareResources")) {
       const { claims } = await this.#o.drivers
         .get(driver)
         .nodePrepareResources({ claims: driverClaims.map(toClaimRef) }, { timeout: TIMEOUT });
@@ -160,8 +160,8 @@ export class ClaimManager {
           })),
         };
     }
-    for (const { ClaimUID } of open) this.#ready.add(ClaimUID);
-    if (open.length > 0) this.#save();
+    for (const { ClaimUID } of toPrepare) this.#preparedUids.add(ClaimUID);
+    if (toPrepare.length > 0) this.#save();
   }
 
   async #fetch(pod: core.Pod, { name, isOwn }: PodClaim): Promise<resource.ResourceClaim> {
@@ -179,17 +179,17 @@ export class ClaimManager {
 
   async #unprepare(pod: string): Promise<void> {
     const used = [...this.#claims.values()].filter((c) => pod in c.PodUIDs);
-    const last = used.filter((c) => Object.keys(c.PodUIDs).length === 1);
-    for (const [driver, driverClaims] of byDriver(last, "NodeUnprepareResources")) {
+    const toUnprepare = used.filter((c) => Object.keys(c.PodUIDs).length === 1);
+    for (const [driver, driverClaims] of byDriver(toUnprepare, "NodeUnprepareResources")) {
       const { claims } = await this.#o.drivers
         .get(driver)
         .nodeUnprepareResources({ claims: driverClaims.map(toClaimRef) }, { timeout: TIMEOUT });
       checkResults("NodeUnprepareResources", driverClaims, claims);
     }
     for (const claim of used) delete claim.PodUIDs[pod];
-    for (const claim of last) {
+    for (const claim of toUnprepare) {
       this.#claims.delete(keyOf(claim.Namespace, claim.ClaimName));
-      this.#ready.delete(claim.ClaimUID);
+      this.#preparedUids.delete(claim.ClaimUID);
     }
     this.#save();
   }
@@ -233,9 +233,9 @@ function usesOf({ status }: core.Pod, container: core.Container): core.ResourceC
 function claimsOf({ metadata, spec, status }: core.Pod): PodClaim[] {
   const named = (spec.resourceClaims ?? []).flatMap(({ name: pod, resourceClaimName }): PodClaim[] => {
     if (resourceClaimName !== undefined) return [{ pod, name: resourceClaimName, isOwn: false }];
-    const made = status?.resourceClaimStatuses?.find((s) => s.name === pod);
-    if (!made) throw new Error(`pod "${metadata.namespace}/${metadata.name}": ResourceClaim not created yet`);
-    return made.resourceClaimName === undefined ? [] : [{ pod, name: made.resourceClaimName, isOwn: true }];
+    const generated = status?.resourceClaimStatuses?.find((s) => s.name === pod);
+    if (!generated) throw new Error(`pod "${metadata.namespace}/${metadata.name}": ResourceClaim not created yet`);
+    return generated.resourceClaimName === undefined ? [] : [{ pod, name: generated.resourceClaimName, isOwn: true }];
   });
   const extended = status?.extendedResourceClaimStatus?.resourceClaimName;
   return extended ? [...named, { pod: EXTENDED, name: extended, isOwn: true }] : named;

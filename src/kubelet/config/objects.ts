@@ -48,20 +48,20 @@ export class ObjectCache {
     return this.#watch(podCertificateRequests, pod, { namespace, fieldSelector: `spec.nodeName=${nodeName},spec.podName=${name}` });
   }
 
-  async #get<T extends KubeObject>(of: Collection<T>, pod: coreV1.Pod, name: string): Promise<T> {
+  async #get<T extends KubeObject>(collection: Collection<T>, pod: coreV1.Pod, name: string): Promise<T> {
     const namespace = pod.metadata.namespace ?? "";
-    const object = (await this.#watch(of, pod, { namespace, fieldSelector: `metadata.name=${name}` })).get(`${namespace}/${name}`);
+    const object = (await this.#watch(collection, pod, { namespace, fieldSelector: `metadata.name=${name}` })).get(`${namespace}/${name}`);
     // Upstream's kubelet uses the singular in this message.
-    if (!object) throw notFound({ group: of.group, resource: of.resource.replace(/s$/, "") }, name);
+    if (!object) throw notFound({ group: collection.group, resource: collection.resource.replace(/s$/, "") }, name);
     return object;
   }
 
-  async #watch<T extends KubeObject>(of: Collection<T>, pod: coreV1.Pod, selection: Selection): Promise<Lister<T>> {
-    const key = `${of.resource}/${selection.namespace}/${selection.fieldSelector}`;
+  async #watch<T extends KubeObject>(collection: Collection<T>, pod: coreV1.Pod, selection: Selection): Promise<Lister<T>> {
+    const key = `${collection.resource}/${selection.namespace}/${selection.fieldSelector}`;
     let entry = this.#entries.get(key);
     if (!entry) {
       const users = new Set<string>();
-      const informer = new Informer<KubeObject>(this.#transport, of, selection);
+      const informer = new Informer<KubeObject>(this.#transport, collection, selection);
       entry = { informer, users };
       this.#entries.set(key, entry);
       const notify = () => {
@@ -72,7 +72,7 @@ export class ObjectCache {
     }
     entry.users.add(pod.metadata.uid ?? "");
     if (!entry.informer.hasSynced) {
-      const error = () => new Error(`failed to sync ${of.resource} cache: timed out waiting for the condition`);
+      const error = () => new Error(`failed to sync ${collection.resource} cache: timed out waiting for the condition`);
       await withTimeout(entry.informer.synced, SYNC_TIMEOUT, error);
     }
     return entry.informer.lister as Lister<T>;

@@ -29,13 +29,15 @@ const DEBOUNCE_DELAY = 20;
 /** Builds a static pod from a manifest. Throws if the manifest is not a valid pod. */
 export function staticPod(object: unknown, nodeName: string, file: string, gates: FeatureGates = defaultGates): coreV1.Pod {
   const kind = kindNamed("v1/Pod");
-  const given = object as Partial<coreV1.Pod> | null;
+  const manifest = object as Partial<coreV1.Pod> | null;
   // Decode as strictly as the API server: a field of the wrong type, such as the string "false", is an error.
-  const pod = (given?.kind === "Pod" && given.apiVersion === "v1" ? decodeJson(kind.schema, given).object : {}) as Partial<coreV1.Pod>;
+  const pod = (
+    manifest?.kind === "Pod" && manifest.apiVersion === "v1" ? decodeJson(kind.schema, manifest).object : {}
+  ) as Partial<coreV1.Pod>;
   if (!pod.metadata?.name || !pod.spec?.containers?.length)
     throw new Error(`${file} does not describe a v1 Pod with a name and containers`);
-  const uid = createHash("md5").update(`host:${nodeName}file:${file}`).update(JSON.stringify(given)).digest("hex");
-  const made: coreV1.Pod = structuredClone({
+  const uid = createHash("md5").update(`host:${nodeName}file:${file}`).update(JSON.stringify(manifest)).digest("hex");
+  const result: coreV1.Pod = structuredClone({
     apiVersion: "v1",
     kind: "Pod",
     metadata: {
@@ -57,12 +59,12 @@ export function staticPod(object: unknown, nodeName: string, file: string, gates
     },
   });
   // The API server has not validated this pod, and its names become directory names.
-  kind.defaults?.(made, gates);
-  const errors = validate(kind, made, undefined, "", gates);
+  kind.defaults?.(result, gates);
+  const errors = validate(kind, result, undefined, "", gates);
   if (errors.length > 0) throw new Error(`${file}: invalid pod: ${errors.map((e) => `${e.field}: ${e.message}`).join(", ")}`);
-  const reference = gates.enabled("PreventStaticPodAPIReferences") && apiReferenceOf(made);
+  const reference = gates.enabled("PreventStaticPodAPIReferences") && apiReferenceOf(result);
   if (reference) throw new Error(`${file}: static pods may not reference ${reference}`);
-  return deepFreeze(made);
+  return deepFreeze(result);
 }
 
 export interface StaticPodsOptions {
@@ -76,7 +78,7 @@ export interface StaticPodsOptions {
 
 export class StaticPods {
   readonly #o: StaticPodsOptions;
-  #present = new Map<string, coreV1.Pod>();
+  #pods = new Map<string, coreV1.Pod>();
   #watcher: FSWatcher | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #reading: Promise<void> = Promise.resolve();
@@ -126,15 +128,15 @@ export class StaticPods {
       try {
         for (const document of parseDocuments(decodeText(await readFile(file)))) {
           const pod = staticPod(document, this.#o.nodeName, file, this.#o.gates);
-          next.set(pod.metadata.uid!, this.#present.get(pod.metadata.uid!) ?? pod);
+          next.set(pod.metadata.uid!, this.#pods.get(pod.metadata.uid!) ?? pod);
         }
       } catch (error) {
         this.#o.log.error("Could not process manifest file", error, { file });
       }
     }
-    for (const [uid, pod] of this.#present) if (!next.has(uid)) this.#o.delete(pod);
-    for (const [uid, pod] of next) if (!this.#present.has(uid)) this.#o.put(pod);
-    this.#present = next;
+    for (const [uid, pod] of this.#pods) if (!next.has(uid)) this.#o.delete(pod);
+    for (const [uid, pod] of next) if (!this.#pods.has(uid)) this.#o.put(pod);
+    this.#pods = next;
   }
 }
 

@@ -94,13 +94,13 @@ export class TokenManager {
       },
     };
     const name = pod.spec.serviceAccountName ?? "default";
-    const begun = this.#now();
-    const answer = await this.#transport.create<authenticationV1.TokenRequest>(
+    const requestedAt = this.#now();
+    const response = await this.#transport.create<authenticationV1.TokenRequest>(
       { ...serviceAccounts, namespace: pod.metadata.namespace, name, subresource: "token" },
       request,
     );
-    if (!answer.status) throw new Error(`the API server returned no token for service account ${pod.metadata.namespace}/${name}`);
-    const expires = Date.parse(answer.status.expirationTimestamp);
-    return { token: answer.status.token, expires, renewAt: Math.min(begun + (expires - begun) * 0.8, begun + DAY) };
+    if (!response.status) throw new Error(`the API server returned no token for service account ${pod.metadata.namespace}/${name}`);
+    const expires = Date.parse(response.status.expirationTimestamp);
+    return { token: response.status.token, expires, renewAt: Math.min(requestedAt + (expires - requestedAt) * 0.8, requestedAt + DAY) };
   }
 }

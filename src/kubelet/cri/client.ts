@@ -37,13 +37,13 @@ const operationOf = (method: string): string =>
   operations[method] ?? method.replace("Sandbox", "sandbox").replace(/[A-Z]/g, (capital) => `_${capital.toLowerCase()}`);
 
 /** Counts a call when it has ended. Streams are not counted. */
-function measured(labels: string, response: unknown): unknown {
+function recordMetrics(labels: string, response: unknown): unknown {
   if (!(response instanceof Promise)) return response;
-  const began = performance.now();
+  const startedAt = performance.now();
   const count = (failures: number) => {
     metrics.runtimeCalls.inc(1, labels);
     metrics.runtimeErrors.inc(failures, labels);
-    metrics.runtimeDuration.observe((performance.now() - began) / 1000, labels);
+    metrics.runtimeDuration.observe((performance.now() - startedAt) / 1000, labels);
   };
   response.then(
     () => count(0),
@@ -53,13 +53,13 @@ function measured(labels: string, response: unknown): unknown {
 }
 
 /** Measures each call of a client, and gives it a timeout if it has none. */
-function timed<C extends object>(client: C): C {
+function instrumentClient<C extends object>(client: C): C {
   const calls = Object.entries(client as Record<string, (request: object, options?: CallOptions) => unknown>).map(([name, call]) => {
-    const of = timeouts[name] ?? (() => CALL_TIMEOUT);
+    const timeoutOf = timeouts[name] ?? (() => CALL_TIMEOUT);
     const labels = labelText({ operation_type: operationOf(name) });
     return [
       name,
-      (request: object, options?: CallOptions) => measured(labels, call(request, { timeout: of(request), ...options })),
+      (request: object, options?: CallOptions) => recordMetrics(labels, call(request, { timeout: timeoutOf(request), ...options })),
     ] as const;
   });
   return Object.fromEntries(calls) as C;
@@ -71,8 +71,8 @@ export async function dial(endpoint: string, { streamsLists = false } = {}): Pro
   const channel = await connect({ unix: socketPath(endpoint) });
   const [runtime, image] = [createClient(RuntimeService, channel), createClient(ImageService, channel)];
   return {
-    runtime: timed(streamsLists ? streamingRuntime(runtime) : runtime),
-    image: timed(streamsLists ? streamingImages(image) : image),
+    runtime: instrumentClient(streamsLists ? streamingRuntime(runtime) : runtime),
+    image: instrumentClient(streamsLists ? streamingImages(image) : image),
     close: () => channel.close(),
   };
 }

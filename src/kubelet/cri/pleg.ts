@@ -58,16 +58,16 @@ const hasFullPodStatus = ({ containerId, containerEventType, podSandboxStatus, c
 export class Pleg {
   readonly #options: PlegOptions;
   readonly #pods = new Map<string, RuntimePod>();
-  readonly #seen = new Map<string, string>();
+  readonly #fingerprints = new Map<string, string>();
   /** The statuses of exited containers, which never change and so are fetched once. */
   readonly #exited = new Map<string, RuntimeContainer>();
   readonly #reads = new Map<string, { now: Promise<RuntimePod>; next?: Promise<RuntimePod> }>();
-  readonly #expected = new Set<string>();
+  readonly #polledPods = new Set<string>();
   readonly #stop = new AbortController();
   #timer: ReturnType<typeof setTimeout> | undefined;
-  #events = false;
+  #hasEventStream = false;
   #lastList = 0;
-  #listBegan: number | undefined;
+  #relistStartedAt: number | undefined;
   #failures = 0;
 
   constructor(options: PlegOptions) {
@@ -100,7 +100,7 @@ export class Pleg {
   }
 
   /** Schedules the next relist. */
-  #schedule(period = this.#events ? LIST_PERIOD_WITH_EVENTS : LIST_PERIOD): void {
+  #schedule(period = this.#hasEventStream ? LIST_PERIOD_WITH_EVENTS : LIST_PERIOD): void {
     clearTimeout(this.#timer);
     if (this.#stop.signal.aborted) return;
     this.#timer = setTimeout(() => {
@@ -123,8 +123,8 @@ export class Pleg {
   /** Lists everything and reads the pods that changed. */
   relist(): Promise<void> {
     const now = performance.now();
-    if (this.#listBegan !== undefined) metrics.relistInterval.observe((now - this.#listBegan) / 1000);
-    this.#listBegan = now;
+    if (this.#relistStartedAt !== undefined) metrics.relistInterval.observe((now - this.#relistStartedAt) / 1000);
+    this.#relistStartedAt = now;
     return metrics.relist.time({}, () => this.#relist());
   }
 
@@ -132,21 +132,21 @@ export class Pleg {
     const { runtime } = this.#options.cri;
     const [sandboxes, containers] = await Promise.all([runtime.listPodSandbox({}), runtime.listContainers({})]);
     const pods = new Map<string, { sandboxes: pb.PodSandbox[]; containers: pb.Container[] }>();
-    const of = (uid: string) => {
+    const entryFor = (uid: string) => {
       const pod = pods.get(uid) ?? { sandboxes: [], containers: [] };
       pods.set(uid, pod);
       return pod;
     };
     for (const s of sandboxes.items) {
       const pod = podOf(s.labels);
-      if (pod) of(pod.uid).sandboxes.push(s);
+      if (pod) entryFor(pod.uid).sandboxes.push(s);
     }
     for (const c of containers.containers) {
       const pod = podOf(c.labels);
-      if (pod) of(pod.uid).containers.push(c);
+      if (pod) entryFor(pod.uid).containers.push(c);
     }
     const changed: string[] = [];
-    for (const [uid, pod] of pods) if (this.#seen.get(uid) !== listedFingerprint(pod.sandboxes, pod.containers)) changed.push(uid);
+    for (const [uid, pod] of pods) if (this.#fingerprints.get(uid) !== listedFingerprint(pod.sandboxes, pod.containers)) changed.push(uid);
     for (const uid of this.#pods.keys()) if (!pods.has(uid)) changed.push(uid);
     await Promise.all(
       changed.map(async (uid) => {
@@ -162,7 +162,7 @@ export class Pleg {
   /** Reads one pod's state as of this call or later. Reads of a pod are serialized, so that an older one never overwrites a newer. */
   refresh(uid: string): Promise<RuntimePod> {
     const running = this.#reads.get(uid);
-    if (!running) return this.#reading(uid, this.#fetch(uid));
+    if (!running) return this.#trackRead(uid, this.#fetch(uid));
     running.next ??= running.now.then(
       () => this.#refreshAgain(uid),
       () => this.#refreshAgain(uid),
@@ -171,7 +171,7 @@ export class Pleg {
   }
 
   /** Queues later reads of the pod behind this one. */
-  #reading(uid: string, now: Promise<RuntimePod>): Promise<RuntimePod> {
+  #trackRead(uid: string, now: Promise<RuntimePod>): Promise<RuntimePod> {
     const first = { now, next: undefined as Promise<RuntimePod> | undefined };
     this.#reads.set(uid, first);
     const done = () => {
@@ -200,9 +200,9 @@ export class Pleg {
       Promise.all(containers.map((c) => this.#container(c))),
     ]);
     const present = statuses.filter((s) => s !== undefined);
-    const ids = newest[0] ?? containers[0];
+    const labelSource = newest[0] ?? containers[0];
     const pod: RuntimePod = {
-      ...(ids ? podOf(ids.labels, newest[0]?.annotations)! : { uid, name: "", namespace: "" }),
+      ...(labelSource ? podOf(labelSource.labels, newest[0]?.annotations)! : { uid, name: "", namespace: "" }),
       sandboxes: present.map(toSandbox),
       containers: newestFirst(found.filter((c) => c !== undefined)),
     };
@@ -215,13 +215,13 @@ export class Pleg {
     if (pod.sandboxes.length === 0 && pod.containers.length === 0) {
       for (const c of this.#pods.get(pod.uid)?.containers ?? []) this.#exited.delete(c.id);
       this.#pods.delete(pod.uid);
-      this.#seen.delete(pod.uid);
+      this.#fingerprints.delete(pod.uid);
       return;
     }
-    const ids = new Set(pod.containers.map((c) => c.id));
-    for (const c of this.#pods.get(pod.uid)?.containers ?? []) if (!ids.has(c.id)) this.#exited.delete(c.id);
+    const labelSource = new Set(pod.containers.map((c) => c.id));
+    for (const c of this.#pods.get(pod.uid)?.containers ?? []) if (!labelSource.has(c.id)) this.#exited.delete(c.id);
     this.#pods.set(pod.uid, pod);
-    this.#seen.set(pod.uid, fingerprint(pod));
+    this.#fingerprints.set(pod.uid, fingerprint(pod));
   }
 
   async #sandbox(id: string): Promise<pb.PodSandboxStatus | undefined> {
@@ -261,9 +261,9 @@ export class Pleg {
    * relist period.
    */
   expect(uid: string): void {
-    if (this.#events || this.#expected.has(uid)) return;
-    this.#expected.add(uid);
-    const before = this.#seen.get(uid);
+    if (this.#hasEventStream || this.#polledPods.has(uid)) return;
+    this.#polledPods.add(uid);
+    const before = this.#fingerprints.get(uid);
     let wait = FIRST_POLL_DELAY;
     const poll = async () => {
       try {
@@ -271,17 +271,17 @@ export class Pleg {
       } catch (error) {
         this.#options.log.info("Failed to get pod status from the container runtime", { uid, err: rpcMessage(error) }, 2);
       }
-      if (this.#seen.get(uid) !== before) {
-        this.#expected.delete(uid);
+      if (this.#fingerprints.get(uid) !== before) {
+        this.#polledPods.delete(uid);
         this.#options.changed(uid);
-      } else again();
+      } else schedulePoll();
     };
-    const again = () => {
+    const schedulePoll = () => {
       wait *= 1.3;
-      if (wait >= LIST_PERIOD || this.#stop.signal.aborted) this.#expected.delete(uid);
+      if (wait >= LIST_PERIOD || this.#stop.signal.aborted) this.#polledPods.delete(uid);
       else setTimeout(() => void poll(), wait).unref?.();
     };
-    again();
+    schedulePoll();
   }
 
   /** Like `expect`, for the pod of a container or sandbox. Unknown IDs are ignored. */
@@ -297,17 +297,17 @@ export class Pleg {
     while (!signal.aborted) {
       try {
         for await (const event of this.#options.cri.runtime.getContainerEvents({}, { signal })) {
-          this.#events = true;
+          this.#hasEventStream = true;
           const uid = event.podSandboxStatus?.metadata?.uid;
           if (uid) void this.#event(uid, event);
         }
       } catch (error) {
-        this.#events = false;
+        this.#hasEventStream = false;
         if (signal.aborted || isUnimplemented(error)) return;
         this.#options.log.info("Container runtime event stream closed", { err: rpcMessage(error) }, 2);
       }
       // Fall back to relisting until the stream reconnects.
-      this.#events = false;
+      this.#hasEventStream = false;
       this.#schedule();
       await new Promise((resolve) => setTimeout(resolve, RETRY_PERIOD).unref?.());
     }
@@ -331,7 +331,7 @@ export class Pleg {
     try {
       // A read in flight may be older or newer than the event.
       if (this.#reads.has(uid) || !hasFullPodStatus(event)) await this.refresh(uid);
-      else await this.#reading(uid, this.#podFromEvent(uid, event));
+      else await this.#trackRead(uid, this.#podFromEvent(uid, event));
       this.#options.changed(uid);
     } catch (error) {
       this.#failed(error);

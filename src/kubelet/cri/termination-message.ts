@@ -47,8 +47,8 @@ async function containerMessage(status: pb.ContainerStatus): Promise<string> {
     const text = mount ? await tail(mount.hostPath, MAX_FILE) : "";
     if (text !== "") return text;
   }
-  const wanted = info.terminationMessagePolicy === "FallbackToLogsOnError" && status.exitCode !== 0 && status.logPath !== "";
-  return wanted ? await logTail(status.logPath) : "";
+  const fallsBackToLogs = info.terminationMessagePolicy === "FallbackToLogsOnError" && status.exitCode !== 0 && status.logPath !== "";
+  return fallsBackToLogs ? await logTail(status.logPath) : "";
 }
 
 /** Returns the runtime's message for an exited container, followed by the container's. */

@@ -45,11 +45,11 @@ export function exceededStorageLimit(
         message: `Usage of EmptyDir volume ${JSON.stringify(name)} exceeds the limit ${JSON.stringify(canonicalQuantity(limit))}. `,
       };
   }
-  const whole = containerLimits(spec).get(RESOURCE);
-  if (whole !== undefined && usage.total > valueOfQuantity(whole))
+  const podLimit = containerLimits(spec).get(RESOURCE);
+  if (podLimit !== undefined && usage.total > valueOfQuantity(podLimit))
     return {
       signal: "ephemeralpodfs.limit",
-      message: `Pod ephemeral local storage usage exceeds the total limit of containers ${formatQuantity(whole)}. `,
+      message: `Pod ephemeral local storage usage exceeds the total limit of containers ${formatQuantity(podLimit)}. `,
     };
   for (const container of spec.containers) {
     const limit = containerLimit(container);

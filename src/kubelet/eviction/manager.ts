@@ -49,7 +49,7 @@ export class EvictionManager {
   readonly #o: EvictionOptions;
   readonly #pressure: Pressure;
   #conditions: readonly coreV1.NodeConditionType[] = [];
-  #images: string | undefined;
+  #imageFs: string | undefined;
   /** Evicted pods that await cleanup. */
   #evictedPods: readonly string[] = [];
   #evictedAt = 0;
@@ -103,45 +103,46 @@ export class EvictionManager {
   /** Checks limits and thresholds once, and evicts pods as needed. */
   async synchronize(now = performance.now()): Promise<void> {
     const { context, memoryForPods } = this.#o;
-    this.#images ??= await imageFsPath(context);
-    const seen = observe(context, this.#images, memoryForPods);
-    const verdict = this.#pressure.synchronize(seen, now);
+    this.#imageFs ??= await imageFsPath(context);
+    const observations = observe(context, this.#imageFs, memoryForPods);
+    const verdict = this.#pressure.synchronize(observations, now);
     const before = [...this.#conditions].sort().join();
     this.#conditions = verdict.conditions;
     if (before !== [...verdict.conditions].sort().join()) this.#o.changed();
-    if (this.#o.storageLimits && (await this.#enforceStorageLimits(this.#images))) return;
-    await this.#reclaimOrEvict(verdict, seen, this.#images);
+    if (this.#o.storageLimits && (await this.#enforceStorageLimits(this.#imageFs))) return;
+    await this.#reclaimOrEvict(verdict, observations, this.#imageFs);
   }
 
-  async #enforceStorageLimits(images: string): Promise<boolean> {
+  async #enforceStorageLimits(imageFs: string): Promise<boolean> {
     const limited = this.#o.active().filter(hasStorageLimits);
-    const begun = performance.now();
-    if (begun < this.#nextScanAt) return false;
-    const all = await storageUsageOf(this.#o.context, images, limited);
+    const startedAt = performance.now();
+    if (startedAt < this.#nextScanAt) return false;
+    const all = await storageUsageOf(this.#o.context, imageFs, limited);
     const now = performance.now();
-    this.#nextScanAt = now + (now - begun) * SCAN_PAUSE_FACTOR;
+    this.#nextScanAt = now + (now - startedAt) * SCAN_PAUSE_FACTOR;
     let evictedAny = false;
-    for (const [pod, stored] of all) {
-      const excess = exceededStorageLimit(pod, stored, this.#o.context.node.gates);
+    for (const [pod, usage] of all) {
+      const excess = exceededStorageLimit(pod, usage, this.#o.context.node.gates);
       if (excess && this.#evict(pod, { message: excess.message }, IMMEDIATE_GRACE_SECONDS, excess.signal)) evictedAny = true;
     }
     return evictedAny;
   }
 
-  async #reclaimOrEvict({ due: [threshold] }: Verdict, seen: Observations, images: string): Promise<void> {
+  async #reclaimOrEvict({ due: [threshold] }: Verdict, observations: Observations, imageFs: string): Promise<void> {
     if (!threshold) return;
     const { context, log, reclaimDisk, memoryForPods } = this.#o;
     const { resource, condition } = signals[threshold.signal];
     this.#o.warn("EvictionThresholdMet", `Attempting to reclaim ${resource}`);
     if (condition === "DiskPressure") {
       await reclaimDisk().catch((error: unknown) => log.warn("Eviction manager: failed to reclaim disk space", { err: rpcMessage(error) }));
-      if (this.#pressure.isRelieved(observe(context, images, memoryForPods))) return;
+      if (this.#pressure.isRelieved(observe(context, imageFs, memoryForPods))) return;
     }
-    const uses = rankForEviction(await podUsages(context, images, this.#o.active(), threshold.signal), threshold.signal);
-    for (const use of uses) {
-      const podGrace = use.pod.spec.terminationGracePeriodSeconds ?? this.#o.maxGrace;
+    const ranked = rankForEviction(await podUsages(context, imageFs, this.#o.active(), threshold.signal), threshold.signal);
+    for (const podUsage of ranked) {
+      const podGrace = podUsage.pod.spec.terminationGracePeriodSeconds ?? this.#o.maxGrace;
       const grace = threshold.grace === 0 ? IMMEDIATE_GRACE_SECONDS : Math.min(this.#o.maxGrace, podGrace);
-      if (this.#evict(use.pod, { ...evictionMessage(use, threshold, seen), disruption: true }, grace, threshold.signal)) return;
+      if (this.#evict(podUsage.pod, { ...evictionMessage(podUsage, threshold, observations), disruption: true }, grace, threshold.signal))
+        return;
     }
     log.warn("Eviction manager: unable to evict any pods from the node", { resource });
   }

@@ -25,13 +25,13 @@ function memory(): Observation {
   return { available: kb("MemAvailable"), capacity: kb("MemTotal") };
 }
 
-/** @param forPods bytes of memory that all pods together may use */
-export function observe({ node }: Pick<PodContext, "node">, images: string, forPods: number): Observations {
-  const [nodefs, imagefs, pids] = [fileSystem(node.rootDir), fileSystem(images), processes()];
+/** @param memoryForPods bytes of memory that all pods together may use */
+export function observe({ node }: Pick<PodContext, "node">, imageFs: string, memoryForPods: number): Observations {
+  const [nodefs, imagefs, pids] = [fileSystem(node.rootDir), fileSystem(imageFs), processes()];
   const pods = cgroupUsage(podsCgroup(node));
   return {
     "memory.available": memory(),
-    ...(pods ? { "allocatableMemory.available": { available: forPods - Number(pods.workingSet), capacity: forPods } } : {}),
+    ...(pods ? { "allocatableMemory.available": { available: memoryForPods - Number(pods.workingSet), capacity: memoryForPods } } : {}),
     "nodefs.available": { available: nodefs.available, capacity: nodefs.total },
     // File systems such as Btrfs have no inode limit.
     ...(nodefs.inodes > 0 ? { "nodefs.inodesFree": { available: nodefs.inodesFree, capacity: nodefs.inodes } } : {}),
@@ -48,22 +48,23 @@ const isSameDisk = (a: string, b: string) => statSync(a).dev === statSync(b).dev
 /** Measures the disk usage of pods that have storage limits. */
 export async function storageUsageOf(
   context: PodContext,
-  images: string,
+  imageFs: string,
   pods: readonly coreV1.Pod[],
 ): Promise<[pod: coreV1.Pod, StorageUsage][]> {
-  const layersCount = isSameDisk(context.node.rootDir, images);
+  const countsWritableLayers = isSameDisk(context.node.rootDir, imageFs);
   return Promise.all(
     pods.map(async (pod) => {
       const [storage, containers] = await Promise.all([podStorage(context, pod), containerUsages(context, pod.metadata.uid)]);
       const layers = new Map(containers.map((c) => [c.container, c.rootfs ?? none]));
       const names = new Set([...layers.keys(), ...storage.logs.keys()]);
-      const own = (name: string) => (storage.logs.get(name)?.bytes ?? 0) + (layersCount ? (layers.get(name)?.bytes ?? 0) : 0);
-      const stored: StorageUsage = {
+      const containerBytes = (name: string) =>
+        (storage.logs.get(name)?.bytes ?? 0) + (countsWritableLayers ? (layers.get(name)?.bytes ?? 0) : 0);
+      const usage: StorageUsage = {
         volumes: new Map(Array.from(storage.volumes, ([name, { used }]) => [name, used.bytes])),
-        containers: new Map(Array.from(names, (name) => [name, own(name)])),
+        containers: new Map(Array.from(names, (name) => [name, containerBytes(name)])),
         total: sumOfUsage([storage.ephemeral, ...layers.values()]).bytes,
       };
-      return [pod, stored];
+      return [pod, usage];
     }),
   );
 }
@@ -78,27 +79,27 @@ function diskOf(signal: Signal, storage: PodStorage, layers: readonly DiskUsage[
 }
 
 /** Measures each pod's usage of a signal's resource. */
-export async function podUsages(context: PodContext, images: string, pods: readonly coreV1.Pod[], signal: Signal): Promise<PodUsage[]> {
+export async function podUsages(context: PodContext, imageFs: string, pods: readonly coreV1.Pod[], signal: Signal): Promise<PodUsage[]> {
   const containers = await containerUsages(context);
   const isDisk = signal.startsWith("nodefs") || signal.startsWith("imagefs");
-  const sameDisk = isSameDisk(context.node.rootDir, images);
+  const sameDisk = isSameDisk(context.node.rootDir, imageFs);
   return Promise.all(
     pods.map(async (pod): Promise<PodUsage> => {
-      const own = containers.filter((c) => c.podUid === pod.metadata.uid);
+      const podContainers = containers.filter((c) => c.podUid === pod.metadata.uid);
       const usage = podUsage(context, pod);
       const storage = isDisk ? await podStorage(context, pod) : undefined;
-      const use = (c: ContainerUsage): ContainerStats => ({
+      const toStats = (c: ContainerUsage): ContainerStats => ({
         name: c.container,
         memory: c.workingSet,
         ...(storage ? { storage: (c.rootfs?.bytes ?? 0) + (storage.logs.get(c.container)?.bytes ?? 0) } : {}),
       });
-      const layers = own.flatMap((c) => c.rootfs ?? []);
+      const layers = podContainers.flatMap((c) => c.rootfs ?? []);
       return {
         pod,
         memory: usage?.workingSet,
         processes: usage?.processes,
         ...(storage ? { disk: diskOf(signal, storage, layers, sameDisk) } : {}),
-        containers: own.map(use),
+        containers: podContainers.map(toStats),
       };
     }),
   );

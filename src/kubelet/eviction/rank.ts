@@ -26,7 +26,7 @@ export interface ContainerStats {
 
 type Resource = (typeof signals)[Signal]["resource"];
 
-const usedOf: Record<Resource, (use: PodUsage) => number | undefined> = {
+const usedOf: Record<Resource, (usage: PodUsage) => number | undefined> = {
   memory: ({ memory }) => memory,
   "ephemeral-storage": ({ disk }) => disk?.bytes,
   inodes: ({ disk }) => disk?.inodes,
@@ -34,15 +34,15 @@ const usedOf: Record<Resource, (use: PodUsage) => number | undefined> = {
 };
 
 /** Sorts pods by whether usage exceeds requests, then by lowest priority, then by the size of the excess. */
-export function rankForEviction(uses: readonly PodUsage[], signal: Signal): PodUsage[] {
+export function rankForEviction(usages: readonly PodUsage[], signal: Signal): PodUsage[] {
   const { resource } = signals[signal];
-  const of = new Map(
-    uses.map((use) => {
-      const used = usedOf[resource](use);
-      const requested = podRequests(use.pod.spec).get(resource) ?? 0;
+  const excessByPod = new Map(
+    usages.map((usage) => {
+      const used = usedOf[resource](usage);
+      const requested = podRequests(usage.pod.spec).get(resource) ?? 0;
       // A pod without stats counts as exceeding its requests the most.
       return [
-        use,
+        usage,
         {
           exceeds: used === undefined || (resource !== "pids" && used > requested),
           beyond: used === undefined ? Infinity : used - requested,
@@ -51,8 +51,8 @@ export function rankForEviction(uses: readonly PodUsage[], signal: Signal): PodU
     }),
   );
   const priority = ({ pod }: PodUsage) => pod.spec.priority ?? 0;
-  return uses.toSorted((a, b) => {
-    const [x, y] = [of.get(a)!, of.get(b)!];
+  return usages.toSorted((a, b) => {
+    const [x, y] = [excessByPod.get(a)!, excessByPod.get(b)!];
     return Number(y.exceeds) - Number(x.exceeds) || priority(a) - priority(b) || (x.beyond === y.beyond ? 0 : y.beyond - x.beyond);
   });
 }
@@ -62,32 +62,33 @@ export interface EvictionMessage {
   annotations: Record<string, string>;
 }
 
-export function evictionMessage({ pod, containers, memory }: PodUsage, threshold: Threshold, seen: Observations): EvictionMessage {
+export function evictionMessage({ pod, containers, memory }: PodUsage, threshold: Threshold, observations: Observations): EvictionMessage {
   const { resource } = signals[threshold.signal];
-  const at = seen[threshold.signal];
+  const observation = observations[threshold.signal];
   const parts = [`The node was low on resource: ${resource}. `];
   const annotations: Record<string, string> = {};
-  if (at) {
-    const quantity = typeof threshold.value === "string" ? threshold.value : formatAmount(resource, amountOf(threshold.value, at.capacity));
-    parts.push(`Threshold quantity: ${quantity}, available: ${formatAmount(resource, at.available)}. `);
+  if (observation) {
+    const quantity =
+      typeof threshold.value === "string" ? threshold.value : formatAmount(resource, amountOf(threshold.value, observation.capacity));
+    parts.push(`Threshold quantity: ${quantity}, available: ${formatAmount(resource, observation.available)}. `);
   }
-  const using = (what: string, used: string, request: string) =>
+  const addUsageMessage = (what: string, used: string, request: string) =>
     parts.push(`${what} was using ${used}, request is ${request}, has larger consumption of ${resource}. `);
-  const whole = resource === "memory" ? pod.spec.resources?.requests?.memory : undefined;
-  if (whole !== undefined && memory !== undefined) {
+  const podRequest = resource === "memory" ? pod.spec.resources?.requests?.memory : undefined;
+  if (podRequest !== undefined && memory !== undefined) {
     const used = formatAmount(resource, memory);
-    using(`Pod ${pod.metadata.name}`, used, canonicalQuantity(whole));
+    addUsageMessage(`Pod ${pod.metadata.name}`, used, canonicalQuantity(podRequest));
     Object.assign(annotations, { offending_pod: pod.metadata.name, offending_pod_usage: used });
   }
   const offending: [name: string, used: string][] = [];
-  for (const { name, ...use } of containers) {
+  for (const { name, ...usage } of containers) {
     const spec = [...pod.spec.containers, ...(pod.spec.initContainers ?? [])].find((c) => c.name === name);
-    const used = resource === "memory" ? use.memory : resource === "ephemeral-storage" ? use.storage : undefined;
+    const used = resource === "memory" ? usage.memory : resource === "ephemeral-storage" ? usage.storage : undefined;
     if (!spec || used === undefined) continue;
     const request = spec.resources?.requests?.[resource] ?? "0";
     if (used <= amount(resource, request)) continue;
     offending.push([name, formatAmount(resource, used)]);
-    using(`Container ${name}`, formatAmount(resource, used), canonicalQuantity(request));
+    addUsageMessage(`Container ${name}`, formatAmount(resource, used), canonicalQuantity(request));
   }
   annotations.offending_containers = offending.map(([name]) => name).join(",");
   annotations.offending_containers_usage = offending.map(([, used]) => used).join(",");

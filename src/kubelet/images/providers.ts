@@ -24,17 +24,17 @@ async function execPlugin({ argv, env, apiVersion }: Provider, image: string): P
   const input = `${JSON.stringify({ kind: "CredentialProviderRequest", apiVersion, image })}\n`;
   const { code, stdout, stderr } = await run(argv, { input, env: { ...process.env, ...env }, timeout: TIMEOUT });
   if (code !== 0) throw new Error(`exit code ${code}: ${stderr.trim()}`);
-  let answer: ProviderResponse | null;
+  let response: ProviderResponse | null;
   try {
-    answer = JSON.parse(stdout) as ProviderResponse | null;
+    response = JSON.parse(stdout) as ProviderResponse | null;
   } catch {
     // The parser's message quotes the text, which may contain a password.
     throw new Error("response is not JSON");
   }
-  if (answer?.kind !== "CredentialProviderResponse" || answer.apiVersion !== apiVersion)
+  if (response?.kind !== "CredentialProviderResponse" || response.apiVersion !== apiVersion)
     throw new Error(`response is not a CredentialProviderResponse of ${apiVersion}`);
-  if (!["Image", "Registry", "Global"].includes(answer.cacheKeyType)) throw new Error("cacheKeyType must be Image, Registry or Global");
-  return answer;
+  if (!["Image", "Registry", "Global"].includes(response.cacheKeyType)) throw new Error("cacheKeyType must be Image, Registry or Global");
+  return response;
 }
 
 export class CredentialProviders {
@@ -49,11 +49,13 @@ export class CredentialProviders {
   async credentialsFor(image: string, now = Date.now()): Promise<Credential[]> {
     for (const [key, { until }] of this.#cache) if (until <= now) this.#cache.delete(key);
     const { domain, path } = parseReference(image);
-    const fits = (pattern: string) => matches(pattern, domain, path);
-    const answers = await Promise.all(this.#providers.filter((p) => p.matchImages.some(fits)).map((p) => this.#lookUp(p, image, now)));
-    return answers
+    const matchesImage = (pattern: string) => matches(pattern, domain, path);
+    const responses = await Promise.all(
+      this.#providers.filter((p) => p.matchImages.some(matchesImage)).map((p) => this.#lookUp(p, image, now)),
+    );
+    return responses
       .flatMap((registries) => Object.entries(registries))
-      .filter(([pattern]) => fits(pattern))
+      .filter(([pattern]) => matchesImage(pattern))
       .sort(([a], [b]) => b.length - a.length)
       .map(([, entry]) => ({ auth: authOf(entry) }));
   }

@@ -20,28 +20,29 @@ function childSlice(parent: string, name: string): string {
   return `${parent}/${prefix}${name.replaceAll("-", "_")}.slice`;
 }
 
-function below({ cgroupRoot, cgroupDriver }: CgroupLayout, ...names: string[]): string {
+function pathUnderRoot({ cgroupRoot, cgroupDriver }: CgroupLayout, ...names: string[]): string {
   const parts = [...cgroupRoot.split("/").filter((part) => part !== ""), ...names];
   return cgroupDriver === "systemd" ? parts.reduce(childSlice, "") || "/" : `/${parts.join("/")}`;
 }
 
-const tier = (qos: coreV1.PodQOSClass): string[] => (qos === "Guaranteed" ? ["kubepods"] : ["kubepods", qos.toLowerCase()]);
+const qosComponents = (qos: coreV1.PodQOSClass): string[] => (qos === "Guaranteed" ? ["kubepods"] : ["kubepods", qos.toLowerCase()]);
 
 /** Returns the cgroup path for --cgroup-root. */
-export const rootCgroup = (layout: CgroupLayout): string => below(layout);
+export const rootCgroup = (layout: CgroupLayout): string => pathUnderRoot(layout);
 
 /** The parent of all pods: /kubepods or /kubepods.slice. */
-export const podsCgroup = (layout: CgroupLayout): string => below(layout, "kubepods");
+export const podsCgroup = (layout: CgroupLayout): string => pathUnderRoot(layout, "kubepods");
 
 /** The parent of the pods of one QoS class. */
-export const qosCgroup = (layout: CgroupLayout, qos: coreV1.PodQOSClass): string => below(layout, ...tier(qos));
+export const qosCgroup = (layout: CgroupLayout, qos: coreV1.PodQOSClass): string => pathUnderRoot(layout, ...qosComponents(qos));
 
 /** /kubepods/burstable/podUID or /kubepods.slice/kubepods-burstable.slice/kubepods-burstable-podUID.slice. */
-export const podCgroup = (layout: CgroupLayout, pod: coreV1.Pod): string => below(layout, ...tier(podQos(pod)), `pod${pod.metadata.uid}`);
+export const podCgroup = (layout: CgroupLayout, pod: coreV1.Pod): string =>
+  pathUnderRoot(layout, ...qosComponents(podQos(pod)), `pod${pod.metadata.uid}`);
 
 /** Where the cgroup of a pod can be when its spec is no longer known. */
 export const possibleCgroups = (layout: CgroupLayout, uid: string): string[] =>
-  (["Guaranteed", "Burstable", "BestEffort"] as const).map((qos) => below(layout, ...tier(qos), `pod${uid}`));
+  (["Guaranteed", "Burstable", "BestEffort"] as const).map((qos) => pathUnderRoot(layout, ...qosComponents(qos), `pod${uid}`));
 
 /** Where containerd and the embedded runtime put a container of the pod with this cgroup. */
 export const containerCgroup = (pod: string, id: string): string =>

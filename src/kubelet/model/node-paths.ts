@@ -1,9 +1,8 @@
-// Directories that pods know by their usual path, such as /var/lib/kubelet, and that the node keeps elsewhere because it shares its
-// machine with other nodes.
+// Maps well-known host paths, such as /var/lib/kubelet, to per-node directories, because several nodes may share one machine.
 import { join, relative, resolve } from "node:path";
 
 export interface PathMapping {
-  /** The path as pods name it. */
+  /** The well-known path, as it appears in pod specs. */
   readonly usual: string;
   /** The path on the machine, without symbolic links. */
   readonly actual: string;

@@ -46,7 +46,7 @@ function signalOf(name: string): Signal {
   throw new Error(`unsupported eviction signal ${name}; supported signals are ${Object.keys(signals).join(", ")}`);
 }
 
-const share = (text: string): number | undefined => {
+const parsePercentage = (text: string): number | undefined => {
   if (!text.endsWith("%")) return undefined;
   const percent = Number(text.slice(0, -1));
   if (text.length < 2 || Number.isNaN(percent)) throw new Error(`invalid percentage ${JSON.stringify(text)}`);
@@ -55,15 +55,15 @@ const share = (text: string): number | undefined => {
 
 function threshold(name: string, text: string, grace: number): Threshold[] {
   const signal = signalOf(name);
-  const part = share(text);
-  if (part === undefined) {
+  const fraction = parsePercentage(text);
+  if (fraction === undefined) {
     if (compareQuantity(text, 0) <= 0) throw new Error(`eviction threshold ${signal} must be positive: ${text}`);
     return [{ signal, value: canonicalQuantity(text), grace }];
   }
-  if (part < 0) throw new Error(`eviction percentage threshold ${signal} must be >= 0%: ${text}`);
-  if (part > 1) throw new Error(`eviction percentage threshold ${signal} must be <= 100%: ${text}`);
+  if (fraction < 0) throw new Error(`eviction percentage threshold ${signal} must be >= 0%: ${text}`);
+  if (fraction > 1) throw new Error(`eviction percentage threshold ${signal} must be <= 100%: ${text}`);
   // 0% and 100% disable the threshold.
-  return part === 0 || part === 1 ? [] : [{ signal, value: part, grace }];
+  return fraction === 0 || fraction === 1 ? [] : [{ signal, value: fraction, grace }];
 }
 
 function graceOf(signal: string, periods: Readonly<Record<string, string>>): number {
@@ -80,10 +80,10 @@ export function thresholdsOf(settings: ThresholdSettings): Threshold[] {
   for (const name of Object.keys(evictionSoftGracePeriod)) signalOf(name);
   const reclaim = new Map(
     Object.entries(evictionMinimumReclaim).map(([name, text]) => {
-      const part = share(text);
-      if (part === undefined ? compareQuantity(text, 0) < 0 : part <= 0)
+      const fraction = parsePercentage(text);
+      if (fraction === undefined ? compareQuantity(text, 0) < 0 : fraction <= 0)
         throw new Error(`eviction minimum reclaim ${name} must be positive: ${text}`);
-      return [signalOf(name), part ?? text] as const;
+      return [signalOf(name), fraction ?? text] as const;
     }),
   );
   const all = [
@@ -116,11 +116,11 @@ export const amountOf = (value: Amount, capacity: number): number =>
 export const formatAmount = (resource: string, amount: number): string =>
   fromValue(Math.trunc(amount), resource === "pids" || resource === "inodes" ? "DecimalSI" : "BinarySI");
 
-function isMet({ signal, value, minReclaim }: Threshold, seen: Observations, withReclaim: boolean): boolean {
-  const at = seen[signal];
+function isMet({ signal, value, minReclaim }: Threshold, observations: Observations, withReclaim: boolean): boolean {
+  const at = observations[signal];
   if (!at) return false;
-  const more = withReclaim && minReclaim !== undefined ? amountOf(minReclaim, at.capacity) : 0;
-  return amountOf(value, at.capacity) + more > at.available;
+  const reclaim = withReclaim && minReclaim !== undefined ? amountOf(minReclaim, at.capacity) : 0;
+  return amountOf(value, at.capacity) + reclaim > at.available;
 }
 
 const keyOf = ({ signal, value, grace }: Threshold) => `${signal}<${value}/${grace}`;
@@ -137,7 +137,7 @@ export class Pressure {
   readonly #thresholds: readonly Threshold[];
   readonly #transition: number;
   /** When each threshold was first met. */
-  #since = new Map<string, { threshold: Threshold; at: number }>();
+  #firstObservedAt = new Map<string, { threshold: Threshold; at: number }>();
   #due: Threshold[] = [];
   readonly #lastSeen = new Map<coreV1.NodeConditionType, number>();
 
@@ -147,19 +147,21 @@ export class Pressure {
     this.#transition = transition;
   }
 
-  synchronize(seen: Observations, now: number): Verdict {
-    const known = new Set(this.#due.map(keyOf));
-    const met = this.#thresholds.filter((t) => isMet(t, seen, false) || (known.has(keyOf(t)) && isMet(t, seen, true)));
-    this.#since = new Map(met.map((t) => [keyOf(t), { threshold: t, at: this.#since.get(keyOf(t))?.at ?? now }]));
+  synchronize(observations: Observations, now: number): Verdict {
+    const previouslyMet = new Set(this.#due.map(keyOf));
+    const met = this.#thresholds.filter(
+      (t) => isMet(t, observations, false) || (previouslyMet.has(keyOf(t)) && isMet(t, observations, true)),
+    );
+    this.#firstObservedAt = new Map(met.map((t) => [keyOf(t), { threshold: t, at: this.#firstObservedAt.get(keyOf(t))?.at ?? now }]));
     for (const { signal } of met) this.#lastSeen.set(signals[signal].condition, now);
     const conditions = [...this.#lastSeen].filter(([, at]) => now - at < this.#transition || at === now).map(([type]) => type);
-    this.#due = [...this.#since.values()].filter(({ threshold: t, at }) => now - at >= t.grace).map(({ threshold: t }) => t);
+    this.#due = [...this.#firstObservedAt.values()].filter(({ threshold: t, at }) => now - at >= t.grace).map(({ threshold: t }) => t);
     const isMemory = (t: Threshold) => signals[t.signal].resource === "memory";
     return { conditions, due: [...this.#due.filter(isMemory), ...this.#due.filter((t) => !isMemory(t))] };
   }
 
   /** Whether reclaiming resources has cleared all thresholds. */
-  isRelieved(seen: Observations): boolean {
-    return !this.#thresholds.some((t) => isMet(t, seen, true));
+  isRelieved(observations: Observations): boolean {
+    return !this.#thresholds.some((t) => isMet(t, observations, true));
   }
 }

@@ -65,15 +65,15 @@ export class NodeAgent {
   readonly #stop = new AbortController();
   #node: coreV1.Node | undefined;
   #lastReport = Number.NEGATIVE_INFINITY;
-  #runtimeAnswered = Number.NEGATIVE_INFINITY;
+  #lastRuntimeResponse = Number.NEGATIVE_INFINITY;
   #ready = false;
-  #announced = "";
+  #lastReadyEvent = "";
   #images: coreV1.ContainerImage[] = [];
   #volumesInUse: readonly string[] = [];
   #handlers: coreV1.NodeRuntimeHandler[] = [];
   #features: coreV1.NodeFeatures | undefined;
   #updating: Promise<void> | undefined;
-  #again = false;
+  #updatePending = false;
   #timers: ReturnType<typeof setTimeout>[] = [];
   #podCidr = "";
   #runtimeProblems: string[] = ["container runtime status check may not have completed yet"];
@@ -111,9 +111,9 @@ export class NodeAgent {
     await this.#checkRuntime();
     await this.#register();
     this.#event("Starting", "Starting kubelet.");
-    void this.#lease();
+    void this.#renewLease();
     void this.#untilReady();
-    this.#every(LEASE_PERIOD, () => this.#lease());
+    this.#every(LEASE_PERIOD, () => this.#renewLease());
     this.#every(STATUS_PERIOD, () => this.update());
   }
 
@@ -146,22 +146,22 @@ export class NodeAgent {
   async #checkRuntime(): Promise<void> {
     const problems: string[] = [];
     try {
-      const answer = await this.#o.cri.runtime.status({}, { timeout: 5000 });
-      this.#runtimeAnswered = performance.now();
-      for (const c of answer.status?.conditions ?? []) {
+      const response = await this.#o.cri.runtime.status({}, { timeout: 5000 });
+      this.#lastRuntimeResponse = performance.now();
+      for (const c of response.status?.conditions ?? []) {
         if (c.status) continue;
         const what = c.type === "NetworkReady" ? "container runtime network not ready" : "container runtime not ready";
         problems.push(`${what}: ${c.type}=false reason:${c.reason} message:${c.message}`);
       }
-      this.#handlers = answer.runtimeHandlers.map((h) => ({
+      this.#handlers = response.runtimeHandlers.map((h) => ({
         name: h.name,
         ...(h.features
           ? { features: { recursiveReadOnlyMounts: h.features.recursiveReadOnlyMounts, userNamespaces: h.features.userNamespaces } }
           : {}),
       }));
-      if (answer.features) this.#features = { supplementalGroupsPolicy: answer.features.supplementalGroupsPolicy };
+      if (response.features) this.#features = { supplementalGroupsPolicy: response.features.supplementalGroupsPolicy };
     } catch (error) {
-      if (isDeadlineExceeded(error) && performance.now() - this.#runtimeAnswered < MAX_RUNTIME_SILENCE) return;
+      if (isDeadlineExceeded(error) && performance.now() - this.#lastRuntimeResponse < MAX_RUNTIME_SILENCE) return;
       problems.push(`container runtime is down: ${rpcMessage(error)}`);
     }
     this.#runtimeProblems = problems;
@@ -216,7 +216,7 @@ export class NodeAgent {
     while (!this.#stop.signal.aborted) {
       try {
         this.#node = this.#o.register ? await this.#createOrUpdate() : await this.#get();
-        await this.#networkConfig();
+        await this.#updatePodCidr();
         const ready = this.#node.status?.conditions?.find((c) => c.type === "Ready");
         this.#lastReport = this.#o.register && ready?.status === "True" ? performance.now() : Number.NEGATIVE_INFINITY;
         return;
@@ -254,13 +254,13 @@ export class NodeAgent {
   /** Collects the node's status, and reports it if it changed. */
   update(): Promise<void> {
     if (this.#updating) {
-      this.#again = true;
+      this.#updatePending = true;
       return this.#updating;
     }
     this.#updating = this.#update().finally(() => {
       this.#updating = undefined;
-      if (!this.#again) return;
-      this.#again = false;
+      if (!this.#updatePending) return;
+      this.#updatePending = false;
       void this.update();
     });
     return this.#updating;
@@ -284,9 +284,9 @@ export class NodeAgent {
         });
         this.#lastReport = performance.now();
       }
-      await this.#networkConfig();
+      await this.#updatePodCidr();
       this.#ready = input.problems.length === 0;
-      this.#announce(status);
+      this.#recordReadyEvent(status);
     } catch (error) {
       if (isNotFound(error) && this.#o.register) return this.#register();
       if (this.#stop.signal.aborted) return;
@@ -296,18 +296,18 @@ export class NodeAgent {
   }
 
   /** Sends the node's pod CIDRs to the runtime. */
-  async #networkConfig(): Promise<void> {
+  async #updatePodCidr(): Promise<void> {
     const cidr = (this.#node?.spec.podCIDRs ?? []).join(",") || this.#node?.spec.podCIDR || this.#o.podCIDR || "";
     if (cidr === "" || cidr === this.#podCidr) return;
     await this.#o.cri.runtime.updateRuntimeConfig({ runtimeConfig: { networkConfig: { podCidr: cidr } } });
     this.#podCidr = cidr;
   }
 
-  #announce(status: coreV1.NodeStatus): void {
+  #recordReadyEvent(status: coreV1.NodeStatus): void {
     const ready = status.conditions?.find((c) => c.type === "Ready")?.status === "True";
     const reason = ready ? "NodeReady" : "NodeNotReady";
-    if (reason === this.#announced || (!ready && this.#announced === "")) return;
-    this.#announced = reason;
+    if (reason === this.#lastReadyEvent || (!ready && this.#lastReadyEvent === "")) return;
+    this.#lastReadyEvent = reason;
     this.#event(reason, `Node ${this.#o.name} status is now: ${reason}`);
   }
 
@@ -330,7 +330,7 @@ export class NodeAgent {
     );
   }
 
-  async #lease(): Promise<void> {
+  async #renewLease(): Promise<void> {
     const { transport, name } = this.#o;
     const target = { ...leases, namespace: LEASE_NAMESPACE, name };
     const renewTime = microTimestamp(Date.now());
@@ -351,10 +351,10 @@ export class NodeAgent {
       };
       try {
         await transport.create({ ...leases, namespace: LEASE_NAMESPACE }, lease);
-      } catch (again) {
+      } catch (createError) {
         // The Lease namespace may not exist yet.
-        if (isNotFound(again)) this.#timers.push(setTimeout(() => void this.#lease(), 200));
-        else this.#leaseError(again);
+        if (isNotFound(createError)) this.#timers.push(setTimeout(() => void this.#renewLease(), 200));
+        else this.#leaseError(createError);
       }
     }
   }

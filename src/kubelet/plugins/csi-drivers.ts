@@ -23,10 +23,10 @@ interface Registered extends CsiDriver {
 
 /** Returns the highest CSI version that both sides support, or throws. */
 function checkedVersion({ name, versions }: PluginInfo): string {
-  const known = versions.filter((v) => /^v?1(\.\d+)*$/.test(v)).sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
-  if (known.length === 0)
+  const supported = versions.filter((v) => /^v?1(\.\d+)*$/.test(v)).sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
+  if (supported.length === 0)
     throw new Error(`CSI driver ${JSON.stringify(name)}: none of the versions ${JSON.stringify(versions)} is supported, only 1.x`);
-  return known.at(-1)!;
+  return supported.at(-1)!;
 }
 
 export class CsiDrivers implements PluginHandler {
@@ -146,10 +146,10 @@ export class CsiDrivers implements PluginHandler {
     const target = { ...nodes, name: this.#nodeName };
     const { metadata } = await this.#transport.get<coreV1.Node>(target);
     for (const [key, value] of Object.entries(topology)) {
-      const present = metadata.labels?.[key];
-      if (present !== undefined && present !== value)
+      const existing = metadata.labels?.[key];
+      if (existing !== undefined && existing !== value)
         throw new Error(
-          `detected topology value collision: driver reported "${key}":"${value}" but existing label is "${key}":"${present}"`,
+          `detected topology value collision: driver reported "${key}":"${value}" but existing label is "${key}":"${existing}"`,
         );
     }
     const ids = JSON.parse(metadata.annotations?.[NODE_IDS] ?? "{}") as Record<string, string>;
@@ -164,16 +164,16 @@ export class CsiDrivers implements PluginHandler {
 
   async #updateCsiNode(driver: string, entry: storageV1.CSINodeDriver | undefined): Promise<void> {
     const target = { ...csiNodes, name: this.#nodeName };
-    const present = await this.#transport.get<storageV1.CSINode>(target).catch((error: unknown) => {
+    const existing = await this.#transport.get<storageV1.CSINode>(target).catch((error: unknown) => {
       if (!isNotFound(error)) throw error;
     });
-    const others = (present?.spec.drivers ?? []).filter((d) => d.name !== driver);
+    const others = (existing?.spec.drivers ?? []).filter((d) => d.name !== driver);
     const drivers = (entry ? [...others, entry] : others).sort((a, b) => (a.name < b.name ? -1 : 1));
     const node = await this.#transport.get<coreV1.Node>({ ...nodes, name: this.#nodeName });
     const owner = { apiVersion: "v1", kind: "Node", name: this.#nodeName, uid: node.metadata.uid! };
     // A CSINode owned by an earlier Node of this name would be garbage collected.
-    const metadata = { name: this.#nodeName, ...present?.metadata, ownerReferences: [owner] };
-    if (present) await this.#transport.update(target, { ...present, metadata, spec: { drivers } });
+    const metadata = { name: this.#nodeName, ...existing?.metadata, ownerReferences: [owner] };
+    if (existing) await this.#transport.update(target, { ...existing, metadata, spec: { drivers } });
     else await this.#transport.create(csiNodes, { metadata, spec: { drivers } });
   }
 }

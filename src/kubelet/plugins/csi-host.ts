@@ -18,7 +18,7 @@ export interface CsiHostOptions {
 }
 
 export function csiHost({ transport, drivers, tokens, rootDir, nodeName, changed }: CsiHostOptions): CsiHost {
-  const maybe = <T>(get: Promise<T>, isAbsent = isNotFound): Promise<T | undefined> =>
+  const orUndefined = <T>(get: Promise<T>, isAbsent = isNotFound): Promise<T | undefined> =>
     get.catch((error: unknown) => {
       if (isAbsent(error)) return undefined;
       throw error;
@@ -28,10 +28,10 @@ export function csiHost({ transport, drivers, tokens, rootDir, nodeName, changed
     nodeName,
     changed,
     driver: (name) => drivers.get(name),
-    object: (name) => maybe(transport.get<storageV1.CSIDriver>({ ...csiDrivers, name })),
+    object: (name) => orUndefined(transport.get<storageV1.CSIDriver>({ ...csiDrivers, name })),
     // A node may read only its own VolumeAttachments, so a missing one is also Forbidden.
     attachment: (name) =>
-      maybe(transport.get<storageV1.VolumeAttachment>({ ...volumeAttachments, name }), (e) => isNotFound(e) || isForbidden(e)),
+      orUndefined(transport.get<storageV1.VolumeAttachment>({ ...volumeAttachments, name }), (e) => isNotFound(e) || isForbidden(e)),
     secret: (namespace, name) => transport.get<coreV1.Secret>({ ...secrets, namespace, name }),
     token: (pod, { audience, expirationSeconds }) => tokens.issue(pod, { audience, expirationSeconds, path: "" }),
     refreshVolumeLimit: (name) => drivers.refreshVolumeLimit(name),

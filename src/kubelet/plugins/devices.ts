@@ -79,7 +79,7 @@ export class Devices implements PluginHandler {
   /** Resources whose plugin is down, each with the timer of its grace period. */
   readonly #stoppedPlugins = new Map<string, ReturnType<typeof setTimeout>>();
   #allocations: Allocation[] = [];
-  /** The resources whose devices this kubelet has seen healthy. After a reboot, other devices may be gone. */
+  /** Allocations that were checked against the plugin's healthy devices since startup. Checkpointed devices may be gone after a reboot. */
   readonly #verified = new WeakSet<Allocation>();
   /** Serializes allocations per resource, so that no two containers choose the same device. */
   readonly #lock = new KeyedLock();
@@ -217,17 +217,19 @@ export class Devices implements PluginHandler {
   }
 
   resources(): { capacity: Record<string, string>; allocatable: Record<string, string> } {
-    const count = (of: (healthy: boolean) => boolean) =>
-      Object.fromEntries(Array.from(this.#plugins, ([name, { devices }]) => [name, String([...devices.values()].filter(of).length)]));
-    const none = Object.fromEntries(Array.from(this.#stoppedPlugins.keys(), (name) => [name, "0"]));
-    return { capacity: { ...none, ...count(() => true) }, allocatable: { ...none, ...count((healthy) => healthy) } };
+    const count = (predicate: (healthy: boolean) => boolean) =>
+      Object.fromEntries(
+        Array.from(this.#plugins, ([name, { devices }]) => [name, String([...devices.values()].filter(predicate).length)]),
+      );
+    const zeroCounts = Object.fromEntries(Array.from(this.#stoppedPlugins.keys(), (name) => [name, "0"]));
+    return { capacity: { ...zeroCounts, ...count(() => true) }, allocatable: { ...zeroCounts, ...count((healthy) => healthy) } };
   }
 
   /** Counts healthy devices per NUMA node, for resources whose devices all report their topology. */
   byNodes(): Record<string, Record<number, number>> {
-    const placed = [...this.#plugins].filter(([, { devices, nodes }]) => nodes.size > 0 && nodes.size === devices.size);
+    const withTopology = [...this.#plugins].filter(([, { devices, nodes }]) => nodes.size > 0 && nodes.size === devices.size);
     return Object.fromEntries(
-      placed.map(([name, { devices, nodes }]) => {
+      withTopology.map(([name, { devices, nodes }]) => {
         const counts: Record<number, number> = {};
         for (const [id, node] of nodes) if (devices.get(id)) counts[node] = (counts[node] ?? 0) + 1;
         return [name, counts];
@@ -237,7 +239,7 @@ export class Devices implements PluginHandler {
 
   healthy(): PlacedDevice[] {
     return [...this.#plugins].flatMap(([resource, { devices }]) =>
-      [...devices].filter(([, isHealthy]) => isHealthy).map(([id]) => this.#placed(resource, id)),
+      [...devices].filter(([, isHealthy]) => isHealthy).map(([id]) => this.#withNumaNode(resource, id)),
     );
   }
 
@@ -250,10 +252,10 @@ export class Devices implements PluginHandler {
   heldBy(pod: string, container: string): PlacedDevice[] {
     return this.#allocations
       .filter((a) => a.pod === pod && a.container === container)
-      .flatMap(({ resource, ids }) => ids.map((id) => this.#placed(resource, id)));
+      .flatMap(({ resource, ids }) => ids.map((id) => this.#withNumaNode(resource, id)));
   }
 
-  #placed(resource: string, id: string): PlacedDevice {
+  #withNumaNode(resource: string, id: string): PlacedDevice {
     return { resource, id, node: this.#plugins.get(resource)?.nodes.get(id) };
   }
 
@@ -304,7 +306,7 @@ export class Devices implements PluginHandler {
   /**
    * Allocates the devices of a container that is about to be created. A restarted container gets the same ones. Throws if they are
    * unavailable.
-   * @param nodes the NUMA nodes whose devices it gets, where these have enough
+   * @param nodes the preferred NUMA nodes; devices of other nodes are used if these have too few
    */
   async allocate(pod: coreV1.Pod, container: coreV1.Container, nodes: readonly number[] = []): Promise<DeviceGrant | undefined> {
     const ids: Record<string, string[]> = {};

@@ -41,7 +41,7 @@ const RETRY = 10_000;
 /** Milliseconds for which a plugin that hangs delays the registration of the next. */
 const MAX_DELAY = 5000;
 
-interface Known {
+interface RegisteredSocket {
   /** Identifies the socket file. A new socket at the same path is a new plugin. */
   identity: string;
   type?: string;
@@ -55,12 +55,12 @@ export class PluginRegistry {
   readonly #o: PluginRegistryOptions;
   readonly #dir: string;
   /** By the path of the registration socket. */
-  readonly #known = new Map<string, Known>();
+  readonly #registered = new Map<string, RegisteredSocket>();
   readonly #registering = new Set<string>();
   #watcher: { close(): void } | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #scanning: Promise<void> | undefined;
-  #again = false;
+  #rescanPending = false;
   #stopped = false;
 
   constructor(options: PluginRegistryOptions) {
@@ -87,7 +87,7 @@ export class PluginRegistry {
 
   /** Registers new sockets and unregisters removed ones. */
   rescan(): Promise<void> {
-    if (this.#scanning) this.#again = true;
+    if (this.#scanning) this.#rescanPending = true;
     else
       this.#scanning = this.#scan()
         .catch((error: unknown) =>
@@ -95,8 +95,8 @@ export class PluginRegistry {
         )
         .finally(() => {
           this.#scanning = undefined;
-          if (this.#again && !this.#stopped) {
-            this.#again = false;
+          if (this.#rescanPending && !this.#stopped) {
+            this.#rescanPending = false;
             void this.rescan();
           }
         });
@@ -110,22 +110,22 @@ export class PluginRegistry {
       const found = await lstat(path).catch(() => undefined);
       if (found?.isSocket()) sockets.set(path, `${found.ino} ${found.ctimeMs}`);
     }
-    for (const [path, { identity, type, name, endpoint }] of this.#known) {
+    for (const [path, { identity, type, name, endpoint }] of this.#registered) {
       if (sockets.get(path) === identity) continue;
-      this.#known.delete(path);
+      this.#registered.delete(path);
       if (type && name && endpoint) this.#o.handlers[type]!.gone?.(name, endpoint);
       // The same plugin may have registered again through another socket.
-      const isElsewhere = [...this.#known.values()].some((k) => k.type === type && k.name === name);
-      if (type && name && !isElsewhere) await this.#o.handlers[type]!.unregister(name);
+      const hasOtherSocket = [...this.#registered.values()].some((k) => k.type === type && k.name === name);
+      if (type && name && !hasOtherSocket) await this.#o.handlers[type]!.unregister(name);
     }
-    let isMissing = false;
+    let needsRetry = false;
     for (const [path, identity] of sockets) {
-      if (this.#known.has(path)) continue;
+      if (this.#registered.has(path)) continue;
       if (!this.#registering.has(path)) await waitAtMost(this.#register(path, identity), MAX_DELAY);
-      isMissing ||= !this.#known.has(path);
+      needsRetry ||= !this.#registered.has(path);
     }
     clearTimeout(this.#timer);
-    if ((!isMissing && this.#watcher) || this.#stopped) return;
+    if ((!needsRetry && this.#watcher) || this.#stopped) return;
     this.#timer = setTimeout(() => void this.rescan(), RETRY);
     this.#timer.unref?.();
   }
@@ -133,22 +133,27 @@ export class PluginRegistry {
   async #register(path: string, identity: string): Promise<void> {
     this.#registering.add(path);
     const registered = await this.#handshake(path).finally(() => this.#registering.delete(path));
-    if (registered) this.#known.set(path, { identity, ...registered });
+    if (registered) this.#registered.set(path, { identity, ...registered });
   }
 
   /** Returns undefined if the registration should be retried. */
-  async #handshake(path: string): Promise<Omit<Known, "identity"> | undefined> {
+  async #handshake(path: string): Promise<Omit<RegisteredSocket, "identity"> | undefined> {
     const { connect, createClient } = await import("../../rpc/client.ts");
     const channel = connect({ unix: path });
     const client = createClient(Registration, channel);
     try {
-      const { type, name, endpoint: named, supportedVersions: versions } = await client.getInfo({}, { timeout: REGISTRATION_TIMEOUT });
+      const {
+        type,
+        name,
+        endpoint: reportedEndpoint,
+        supportedVersions: versions,
+      } = await client.getInfo({}, { timeout: REGISTRATION_TIMEOUT });
       const { paths } = this.#o;
-      const endpoint = (paths?.actual(named) ?? named) || path;
+      const endpoint = (paths?.actual(reportedEndpoint) ?? reportedEndpoint) || path;
       // A plugin that registers a socket below /var/lib/kubelet has the rest of that directory mounted there too.
-      const pathFor = paths?.mappingOf(named) && ((actual: string) => paths.usual(actual));
+      const pathFor = paths?.mappingOf(reportedEndpoint) && ((actual: string) => paths.usual(actual));
       const handler = Object.hasOwn(this.#o.handlers, type) ? this.#o.handlers[type]! : undefined;
-      let refused: string | undefined;
+      let failure: string | undefined;
       try {
         if (!handler)
           throw new Error(
@@ -157,16 +162,16 @@ export class PluginRegistry {
         await handler.register({ name, endpoint, versions, pathFor });
         this.#o.log.info("Registered plugin", { type, plugin: name });
       } catch (error) {
-        refused = rpcMessage(error);
-        this.#o.log.warn("Failed to register plugin", { type, plugin: name, err: refused });
+        failure = rpcMessage(error);
+        this.#o.log.warn("Failed to register plugin", { type, plugin: name, err: failure });
       }
       // The plugin stays registered even if the notification fails.
       await client
-        .notifyRegistrationStatus({ pluginRegistered: refused === undefined, error: refused ?? "" }, { timeout: REGISTRATION_TIMEOUT })
+        .notifyRegistrationStatus({ pluginRegistered: failure === undefined, error: failure ?? "" }, { timeout: REGISTRATION_TIMEOUT })
         .catch((error: unknown) =>
           this.#o.log.warn("Failed to send the registration status to plugin", { plugin: name, err: rpcMessage(error) }),
         );
-      if (refused === undefined) return { type, name, endpoint };
+      if (failure === undefined) return { type, name, endpoint };
       return handler ? undefined : {};
     } catch (error) {
       // The socket is stale, or its plugin is not listening yet.

@@ -61,8 +61,8 @@ function sandboxResources(requests: Amounts, limits: Amounts, period = DEFAULT_C
 export function sandboxConfig(pod: coreV1.Pod, attempt: number, dns: DnsConfig, node: NodeFacts): SandboxConfig {
   const ports = longRunningContainers(pod.spec).flatMap((c) => c.ports ?? []);
   // A runtime that sizes a virtual machine by these adds the overhead itself.
-  const { overhead: given, ...spec } = pod.spec;
-  const overhead = given && podRequests({ containers: [], overhead: given });
+  const { overhead: overheadSpec, ...spec } = pod.spec;
+  const overhead = overheadSpec && podRequests({ containers: [], overhead: overheadSpec });
   return {
     metadata: { name: pod.metadata.name ?? "", namespace: pod.metadata.namespace ?? "", uid: pod.metadata.uid ?? "", attempt },
     hostname: pod.spec.hostNetwork && !pod.spec.hostnameOverride ? "" : kernelHostname(pod, node.clusterDomain, node.hostname),
@@ -125,8 +125,8 @@ const withIdMappings = (users: UserNamespace | undefined, mounts: MountConfig[])
     : mounts;
 
 export function containerConfig(pod: coreV1.Pod, container: coreV1.Container, parts: ContainerParts, node: NodeFacts): ContainerConfig {
-  const given = parts.devices?.responses ?? [];
-  const env = new Map([...given.flatMap((g) => Object.entries(g.envs ?? {})), ...parts.env]);
+  const deviceResponses = parts.devices?.responses ?? [];
+  const env = new Map([...deviceResponses.flatMap((g) => Object.entries(g.envs ?? {})), ...parts.env]);
   const lookup = (name: string) => env.get(name);
   const budget = new TextBudget();
   for (const [name, value] of parts.env) budget.spend(name.length + value.length);
@@ -144,13 +144,13 @@ export function containerConfig(pod: coreV1.Pod, container: coreV1.Container, pa
     envs: Array.from(env, ([key, value]) => ({ key, value: unescapedBytes(value) })),
     mounts: [
       ...withIdMappings(users, parts.mounts),
-      ...given.flatMap((g) =>
+      ...deviceResponses.flatMap((g) =>
         (g.mounts ?? []).map((m) => ({ containerPath: m.containerPath, hostPath: actual(m.hostPath ?? ""), readonly: m.readOnly })),
       ),
     ],
     devices: [
       ...(parts.blocks ?? []),
-      ...given.flatMap((g) =>
+      ...deviceResponses.flatMap((g) =>
         (g.devices ?? []).map(({ containerPath, hostPath, permissions }) => ({
           containerPath,
           hostPath: actual(hostPath ?? ""),
@@ -159,12 +159,12 @@ export function containerConfig(pod: coreV1.Pod, container: coreV1.Container, pa
       ),
     ],
     CDIDevices: [
-      ...given.flatMap((g) => (g.cdiDevices ?? []).map(({ name }) => ({ name }))),
+      ...deviceResponses.flatMap((g) => (g.cdiDevices ?? []).map(({ name }) => ({ name }))),
       ...(parts.claimed ?? []).map((name) => ({ name })),
     ],
     labels: containerLabels(pod, container),
     annotations: {
-      ...Object.assign({}, ...given.map((g) => g.annotations)),
+      ...Object.assign({}, ...deviceResponses.map((g) => g.annotations)),
       ...containerAnnotations(pod, container, parts.restartCount, parts.devices?.ids),
     },
     logPath: containerLogPath(container.name, parts.restartCount),

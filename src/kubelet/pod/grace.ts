@@ -30,19 +30,19 @@ export class GracePeriod {
 
   /** Awaits `work`, or returns false when the period expires. The work is not canceled. */
   async during(work: Promise<unknown>): Promise<boolean> {
-    const late = Promise.withResolvers<false>();
+    const expired = Promise.withResolvers<false>();
     let timer: ReturnType<typeof setTimeout> | undefined;
     const arm = () => {
       clearTimeout(timer);
-      timer = setTimeout(() => late.resolve(false), Math.min(this.left * 1000, 2 ** 31 - 1));
+      timer = setTimeout(() => expired.resolve(false), Math.min(this.left * 1000, 2 ** 31 - 1));
     };
     arm();
-    const undo = this.onShorter(arm);
+    const unsubscribe = this.onShorter(arm);
     try {
-      return await Promise.race([work.then(() => true), late.promise]);
+      return await Promise.race([work.then(() => true), expired.promise]);
     } finally {
       clearTimeout(timer);
-      undo();
+      unsubscribe();
     }
   }
 }

@@ -85,16 +85,16 @@ async function stop(ctx: KillContext, containerId: string, seconds: number): Pro
 
 /** Stops a container within the remaining grace period, which may be shortened meanwhile. */
 async function stopWithin(ctx: KillContext, containerId: string, grace: GracePeriod): Promise<void> {
-  const now = () => stop(ctx, containerId, Math.max(MINIMUM_GRACE, grace.left));
-  const undo = grace.onShorter(() => {
-    now().catch((error: unknown) =>
+  const stopWithRemainingGrace = () => stop(ctx, containerId, Math.max(MINIMUM_GRACE, grace.left));
+  const unsubscribe = grace.onShorter(() => {
+    stopWithRemainingGrace().catch((error: unknown) =>
       ctx.log.warn("Failed to stop container with the shortened grace period", { containerId, err: rpcMessage(error) }),
     );
   });
   try {
-    await now();
+    await stopWithRemainingGrace();
   } finally {
-    undo();
+    unsubscribe();
   }
 }
 

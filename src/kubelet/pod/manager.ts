@@ -102,21 +102,21 @@ export class PodManager {
       this.#allocateResources(worker, pod);
       return this.#retryResizes(uid);
     }
-    const taken = this.#allocations.add(pod, this.#o.context.memoryVolumes);
-    const made = new PodWorker(
+    const allocation = this.#allocations.add(pod, this.#o.context.memoryVolumes);
+    const newWorker = new PodWorker(
       this.#o.context,
-      taken.pod,
+      allocation.pod,
       (id) => this.#forget(id),
       () => this.#changed(),
     );
-    if (taken.pending) {
+    if (allocation.pending) {
       this.#pendingResizes.set(uid, pod);
-      made.pendingResize = taken.pending;
+      newWorker.pendingResize = allocation.pending;
     }
-    this.#workers.set(uid, made);
+    this.#workers.set(uid, newWorker);
     // Free resources are unknown until all pods are synced. Static pods cannot wait for that.
-    if (!this.#synced && !isStaticPod(pod) && !this.#admitted(pod)) this.#wait(made);
-    else this.#admit(made);
+    if (!this.#synced && !isStaticPod(pod) && !this.#wasAdmitted(pod)) this.#deferAdmission(newWorker);
+    else this.#admit(newWorker);
   }
 
   get #schedulerPreempts(): boolean {
@@ -127,11 +127,15 @@ export class PodManager {
   #allocateResources(worker: PodWorker, pod: coreV1.Pod): void {
     const { context, admission, node } = this.#o;
     const before = worker.pendingResize;
-    const { pod: settled, pending, resized } = this.#allocations.allocate(pod, this.#others(worker), { ...admission, node: node.known });
+    const {
+      pod: allocatedPod,
+      pending,
+      resized,
+    } = this.#allocations.allocate(pod, this.#others(worker), { ...admission, node: node.known });
     worker.pendingResize = pending;
     if (pending) {
-      const known = this.#pendingResizes.get(worker.uid)?.metadata.generation;
-      if (before?.reason !== pending.reason || known !== pod.metadata.generation)
+      const pendingGeneration = this.#pendingResizes.get(worker.uid)?.metadata.generation;
+      if (before?.reason !== pending.reason || pendingGeneration !== pod.metadata.generation)
         recorder(context, pod)(
           "Warning",
           `Resize${pending.reason}`,
@@ -141,7 +145,7 @@ export class PodManager {
       if (this.#schedulerPreempts && this.#allocations.disputes(pod, pending)) worker.disputesEvaluation = true;
     } else this.#pendingResizes.delete(worker.uid);
     if (resized) recorder(context, pod)("Normal", "ResizeStarted", resizeMessage("started", pod, undefined, context.node.gates));
-    worker.update(settled);
+    worker.update(allocatedPod);
   }
 
   /** Retries pending resizes after resources may have been freed. */
@@ -170,20 +174,20 @@ export class PodManager {
   }
 
   /** Whether the pod was admitted before the kubelet restarted. */
-  #admitted(pod: coreV1.Pod): boolean {
+  #wasAdmitted(pod: coreV1.Pod): boolean {
     return pod.status?.startTime !== undefined || this.#o.context.pleg.all.has(pod.metadata.uid!);
   }
 
-  #wait(worker: PodWorker): void {
+  #deferAdmission(worker: PodWorker): void {
     worker.hold();
     this.#waiting.push(worker);
   }
 
   #admit(worker: PodWorker, node?: coreV1.Node): void {
-    const refused = this.#refusal(worker, node ?? this.#o.node.known);
+    const failure = this.#admissionFailure(worker, node ?? this.#o.node.known);
     // The cached Node may be older than the one that the scheduler saw.
-    if (refused && dependsOnNode(refused) && !node) {
-      this.#wait(worker);
+    if (failure && dependsOnNode(failure) && !node) {
+      this.#deferAdmission(worker);
       void this.#o.node.fresh().then((fresh) => {
         this.#waiting = this.#waiting.filter((w) => w !== worker);
         this.#admit(worker, fresh);
@@ -192,9 +196,9 @@ export class PodManager {
     }
     const { pod } = worker;
     const { devices, topology } = this.#o.context;
-    const isNew = !refused && worker.active && !pod.metadata.deletionTimestamp && !this.#admitted(pod);
+    const isNew = !failure && worker.active && !pod.metadata.deletionTimestamp && !this.#wasAdmitted(pod);
     const allocated = isNew ? devices.admit(pod, (container) => topology?.deviceNodes(pod, container)) : undefined;
-    if (!allocated) return this.#release(worker, refused);
+    if (!allocated) return this.#release(worker, failure);
     worker.hold();
     void allocated.then(
       () => this.#release(worker),
@@ -206,19 +210,19 @@ export class PodManager {
     );
   }
 
-  #release(worker: PodWorker, refused?: AdmissionFailure): void {
-    if (refused) {
-      recorder(this.#o.context, worker.pod)("Warning", refused.reason, refused.message);
-      worker.reject(refused.reason, `Pod was rejected: ${refused.message}`);
+  #release(worker: PodWorker, failure?: AdmissionFailure): void {
+    if (failure) {
+      recorder(this.#o.context, worker.pod)("Warning", failure.reason, failure.message);
+      worker.reject(failure.reason, `Pod was rejected: ${failure.message}`);
     }
     worker.release();
   }
 
-  #refusal(worker: PodWorker, node: coreV1.Node): AdmissionFailure | undefined {
+  #admissionFailure(worker: PodWorker, node: coreV1.Node): AdmissionFailure | undefined {
     const { pod } = worker;
     const { topology } = this.#o.context;
     if (pod.metadata.deletionTimestamp) return undefined;
-    if (!this.#admitted(pod)) return admissionFailure(pod, this.#others(worker), { ...this.#o.admission, node }) ?? topology?.admit(pod);
+    if (!this.#wasAdmitted(pod)) return admissionFailure(pod, this.#others(worker), { ...this.#o.admission, node }) ?? topology?.admit(pod);
     // An admitted pod keeps running even if it lost its CPU and NUMA assignment, as after a reboot.
     if (worker.active) topology?.admit(pod);
     return undefined;

@@ -113,19 +113,19 @@ export function containerSecurity(
     volumeGroups,
   }: { targetId?: string; users?: UserNamespace; seccompDefault?: boolean; volumeGroups?: readonly number[] } = {},
 ): MessageInitShape<typeof LinuxContainerSecurityContextSchema> {
-  const own = container.securityContext;
-  const all = pod.spec.securityContext;
-  const runAsUser = own?.runAsUser ?? all?.runAsUser;
-  const runAsGroup = own?.runAsGroup ?? all?.runAsGroup;
+  const containerContext = container.securityContext;
+  const podContext = pod.spec.securityContext;
+  const runAsUser = containerContext?.runAsUser ?? podContext?.runAsUser;
+  const runAsGroup = containerContext?.runAsGroup ?? podContext?.runAsGroup;
   verifyNonRoot(pod, container, runAsUser, image);
   // Without a user namespace, root could reconfigure the host through /proc.
-  if (own?.procMount === "Unmasked" && !own.privileged && pod.spec.hostUsers !== false)
+  if (containerContext?.procMount === "Unmasked" && !containerContext.privileged && pod.spec.hostUsers !== false)
     throw new ConfigError("`hostUsers` must be false to use `Unmasked`");
   // Runtimes mask nothing in a privileged container, whatever they are sent.
-  const unmasked = own?.procMount === "Unmasked";
-  const profile = apparmor(own?.appArmorProfile ?? all?.appArmorProfile);
-  const shared = namespaces(pod.spec, users);
-  const selinux = own?.seLinuxOptions ?? all?.seLinuxOptions;
+  const unmasked = containerContext?.procMount === "Unmasked";
+  const profile = apparmor(containerContext?.appArmorProfile ?? podContext?.appArmorProfile);
+  const podNamespaces = namespaces(pod.spec, users);
+  const selinux = containerContext?.seLinuxOptions ?? podContext?.seLinuxOptions;
   const user =
     runAsUser !== undefined
       ? { runAsUser: int(runAsUser) }
@@ -138,17 +138,22 @@ export function containerSecurity(
     ...user,
     ...(runAsGroup === undefined ? {} : { runAsGroup: int(runAsGroup) }),
     namespaceOptions: {
-      ...shared,
+      ...podNamespaces,
       // With a shared PID namespace, the target container has no separate namespace to join.
-      ...(targetId && shared.pid === NamespaceMode.CONTAINER ? { pid: NamespaceMode.TARGET, targetId } : {}),
+      ...(targetId && podNamespaces.pid === NamespaceMode.CONTAINER ? { pid: NamespaceMode.TARGET, targetId } : {}),
     },
     supplementalGroups: groups(pod.spec, volumeGroups),
     supplementalGroupsPolicy: groupsPolicy(pod.spec),
-    privileged: own?.privileged ?? false,
-    readonlyRootfs: own?.readOnlyRootFilesystem ?? false,
-    noNewPrivs: own?.allowPrivilegeEscalation === false,
-    ...(own?.capabilities ? { capabilities: { addCapabilities: own.capabilities.add, dropCapabilities: own.capabilities.drop } } : {}),
-    seccomp: seccomp(own?.seccompProfile ?? all?.seccompProfile ?? { type: seccompDefault ? "RuntimeDefault" : "Unconfined" }, seccompRoot),
+    privileged: containerContext?.privileged ?? false,
+    readonlyRootfs: containerContext?.readOnlyRootFilesystem ?? false,
+    noNewPrivs: containerContext?.allowPrivilegeEscalation === false,
+    ...(containerContext?.capabilities
+      ? { capabilities: { addCapabilities: containerContext.capabilities.add, dropCapabilities: containerContext.capabilities.drop } }
+      : {}),
+    seccomp: seccomp(
+      containerContext?.seccompProfile ?? podContext?.seccompProfile ?? { type: seccompDefault ? "RuntimeDefault" : "Unconfined" },
+      seccompRoot,
+    ),
     maskedPaths: unmasked ? [] : maskedPaths,
     readonlyPaths: unmasked ? [] : readonlyPaths,
     ...profile,

@@ -56,7 +56,7 @@ export function makeSandboxConfig(ctx: PodContext, pod: coreV1.Pod, attempt: num
 }
 
 /** Rejects if the pod needs a user namespace and its runtime handler does not support them. */
-async function checkUsers(ctx: PodContext, pod: coreV1.Pod, handler: string): Promise<void> {
+async function checkUserNamespaceSupport(ctx: PodContext, pod: coreV1.Pod, handler: string): Promise<void> {
   if (pod.spec.hostUsers !== false) return;
   const { runtimeHandlers } = await ctx.cri.runtime.status({});
   if (!runtimeHandlers.find((h) => h.name === handler)?.features?.userNamespaces)
@@ -92,7 +92,7 @@ export async function createSandbox(ctx: PodContext, pod: coreV1.Pod, config: Sa
     // The pod directory lets the kubelet find the logs and cgroup if it crashes before the sandbox exists.
     await mkdir(ctx.volumes.podDir(pod.metadata.uid!), { recursive: true, mode: 0o750 });
     const [handler] = await Promise.all([runtimeHandler(ctx, pod), mkdir(config.logDirectory!, { recursive: true })]);
-    await checkUsers(ctx, pod, handler);
+    await checkUserNamespaceSupport(ctx, pod, handler);
     await ctx.cgroups.create(pod);
     const { podSandboxId } = await ctx.cri.runtime.runPodSandbox({ config, runtimeHandler: handler });
     for (const event of unenforced(pod, ctx.node)) record(...event);
@@ -143,10 +143,10 @@ export async function ensureImage(
 /** The images that a container mounts as volumes, pulled if need be. Throws WaitError. */
 async function mountedImages(ctx: PodContext, { pod, container, sandbox, signal }: StartInput) {
   const mounted = new Set(container.volumeMounts?.map((m) => m.name));
-  const wanted = (pod.spec.volumes ?? []).filter((v) => v.image && mounted.has(v.name));
-  if (wanted.length === 0) return undefined;
+  const imageVolumes = (pod.spec.volumes ?? []).filter((v) => v.image && mounted.has(v.name));
+  if (imageVolumes.length === 0) return undefined;
   const found = await Promise.all(
-    wanted.map(async ({ name, image }) => {
+    imageVolumes.map(async ({ name, image }) => {
       const { reference = "", pullPolicy } = image!;
       const imageRequest = { ...container, image: reference, imagePullPolicy: pullPolicy ?? "IfNotPresent" };
       const { ref } = await ensureImage(ctx, pod, imageRequest, sandbox.config, signal);
@@ -236,7 +236,7 @@ async function create(ctx: PodContext, sandbox: Sandbox, config: ReturnType<type
 const MAX_ENV_FILE = 2 ** 20;
 
 /** Reads an env file from a volume. Throws ConfigError. */
-async function fileIn(volume: string, path: string): Promise<string> {
+async function readEnvFile(volume: string, path: string): Promise<string> {
   try {
     await checkResponsive(join(volume, path));
     return await withPathInside(volume, path, async (at) => {
@@ -269,7 +269,7 @@ async function buildConfig(ctx: PodContext, input: ConfigInput, image: ImageFoun
   const env = await environment(pod, container, {
     configMap: (name) => ctx.objects.configMap(pod, name),
     secret: (name) => ctx.objects.secret(pod, name),
-    file: (volume, path) => fileIn(ctx.volumes.volume(pod, volume).path, path),
+    file: (volume, path) => readEnvFile(ctx.volumes.volume(pod, volume).path, path),
     addresses: { podIPs, hostIPs: ctx.hostIPs },
     allocatable: ctx.allocatable(),
     services: serviceEnv(await ctx.services(pod), pod.metadata.namespace ?? "", pod.spec.enableServiceLinks ?? true),

@@ -39,11 +39,11 @@ export class PodStarter {
   }
 
   /** Sets up volumes, DRA devices, the sandbox and the containers, in upstream's order. Returns whether it did anything. */
-  async start(pod: coreV1.Pod, wanted: coreV1.Container[], actions: PodActions, rt: RuntimePod, signal: AbortSignal): Promise<boolean> {
+  async start(pod: coreV1.Pod, toStart: coreV1.Container[], actions: PodActions, rt: RuntimePod, signal: AbortSignal): Promise<boolean> {
     const { ctx, attempts, volumes } = this.#o;
     await unlessAborted(volumes.setUp(pod, signal), signal);
     this.#o.wakeForVolumes();
-    const candidates = wanted.filter((c) => !this.#isBackingOff(c));
+    const candidates = toStart.filter((c) => !this.#isBackingOff(c));
     if (candidates.length === 0 && !actions.createSandbox) return false;
     if (actions.createSandbox) await checkNetworkReady(ctx, pod);
     if (actions.createSandbox || !ctx.claims.isPrepared(pod)) await prepareClaims(ctx, pod);

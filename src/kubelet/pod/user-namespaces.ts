@@ -17,7 +17,7 @@ interface Mapping {
 }
 
 /** The format of the `userns` file in a pod's directory, the same as upstream's. */
-interface Stored {
+interface UsernsRecord {
   uidMappings: Mapping[];
   gidMappings: Mapping[];
 }
@@ -38,7 +38,7 @@ export class PodUsers {
   of(pod: coreV1.Pod): UserNamespace | undefined {
     if (pod.spec.hostUsers !== false) return undefined;
     const uid = pod.metadata.uid!;
-    const { uidMappings: uids, gidMappings: gids } = this.#stored(uid) ?? this.#take(uid);
+    const { uidMappings: uids, gidMappings: gids } = this.#readRecord(uid) ?? this.#allocate(uid);
     return { mode: NamespaceMode.POD, uids, gids };
   }
 
@@ -46,21 +46,21 @@ export class PodUsers {
     return join(podDir(this.#rootDir, uid), "userns");
   }
 
-  #stored(uid: string): Stored | undefined {
-    return readJson<Stored>(this.#file(uid));
+  #readRecord(uid: string): UsernsRecord | undefined {
+    return readJson<UsernsRecord>(this.#file(uid));
   }
 
-  #take(uid: string): Stored {
+  #allocate(uid: string): UsernsRecord {
     const pods = join(this.#rootDir, "pods");
     const others = existsSync(pods) ? readdirSync(pods) : [];
-    const taken = new Set(others.flatMap((other) => this.#stored(other)?.uidMappings.map((m) => m.hostId) ?? []));
+    const taken = new Set(others.flatMap((other) => this.#readRecord(other)?.uidMappings.map((m) => m.hostId) ?? []));
     let hostId: number;
     do hostId = randomInt(FIRST, LAST) * LENGTH;
     while (taken.has(hostId));
     const mappings = [{ hostId, containerId: 0, length: LENGTH }];
-    const made = { uidMappings: mappings, gidMappings: mappings };
+    const record = { uidMappings: mappings, gidMappings: mappings };
     mkdirSync(podDir(this.#rootDir, uid), { recursive: true, mode: 0o750 });
-    writeAtomic(this.#file(uid), JSON.stringify(made));
-    return made;
+    writeAtomic(this.#file(uid), JSON.stringify(record));
+    return record;
   }
 }

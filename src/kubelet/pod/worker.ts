@@ -65,12 +65,12 @@ export class PodWorker {
   /** The pod's status when the kubelet learned of its deletion. */
   #statusAtDeletion: coreV1.PodStatus | undefined;
   /** The grace periods of containers that are being stopped. */
-  readonly #graces = new Set<GracePeriod>();
+  readonly #gracePeriods = new Set<GracePeriod>();
   #abort = new AbortController();
   #dirty = false;
   #running: Promise<void> | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
-  #due = Number.POSITIVE_INFINITY;
+  #nextWakeAt = Number.POSITIVE_INFINITY;
   readonly #retry = new Backoff(retryBackoff);
   #stopped = false;
   #onHold = false;
@@ -79,7 +79,7 @@ export class PodWorker {
   #syncType: "create" | "update" | "sync" = "create";
   #isReplacing = false;
   /** Unlike #isReplacing, this stays set until the sync that starts the new containers has finished. */
-  #awaitsSuccessors: readonly string[] = [];
+  #replacingContainers: readonly string[] = [];
   #supportsRecursiveReadOnly: boolean | undefined;
   #lastReset = Number.NEGATIVE_INFINITY;
   #replacingTimer: ReturnType<typeof setTimeout> | undefined;
@@ -129,7 +129,7 @@ export class PodWorker {
       this.#statusAtDeletion ??= pod.status;
       this.#abort.abort();
       // A later deletion may shorten the grace period.
-      for (const grace of this.#graces) grace.shorten(gracePeriod(pod));
+      for (const grace of this.#gracePeriods) grace.shorten(gracePeriod(pod));
     }
     this.wake();
   }
@@ -145,7 +145,7 @@ export class PodWorker {
   terminate(why: TerminationCause): void {
     this.#termination ??= why;
     this.#abort.abort();
-    if (this.#termination.grace !== undefined) for (const grace of this.#graces) grace.shorten(this.#termination.grace);
+    if (this.#termination.grace !== undefined) for (const grace of this.#gracePeriods) grace.shorten(this.#termination.grace);
     this.wake();
   }
 
@@ -250,7 +250,7 @@ export class PodWorker {
       ...(this.#termination && (!isActive || this.#termination.rejected) ? { termination: this.#termination } : {}),
       terminating: this.#termination !== undefined,
       statusAtDeletion: this.#statusAtDeletion,
-      replacing: this.#awaitsSuccessors,
+      replacing: this.#replacingContainers,
     });
     // The phase must not become terminal while the pod is still terminating.
     if (this.#stage === "terminating" && isTerminalPhase(status.phase) && !isTerminalPhase(pod.status?.phase))
@@ -284,7 +284,7 @@ export class PodWorker {
     try {
       while (this.#dirty && !this.#stopped) {
         this.#dirty = false;
-        this.#due = Number.POSITIVE_INFINITY;
+        this.#nextWakeAt = Number.POSITIVE_INFINITY;
         try {
           await this.#sync();
           this.#retry.reset();
@@ -307,8 +307,8 @@ export class PodWorker {
   #wakeIn(ms: number): void {
     // Use the monotonic clock.
     const due = performance.now() + ms;
-    if (due >= this.#due) return;
-    this.#due = due;
+    if (due >= this.#nextWakeAt) return;
+    this.#nextWakeAt = due;
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.wake(), ms);
   }
@@ -356,7 +356,7 @@ export class PodWorker {
           this.#syncType = "sync";
           return await metrics.podWorker.time(labels, () => this.#execute(this.#actions()));
         } finally {
-          this.#awaitsSuccessors = [];
+          this.#replacingContainers = [];
           if (this.#isReplacing) this.#replaced();
         }
       case "end containers":
@@ -414,7 +414,7 @@ export class PodWorker {
       }
     } else if (actions.kill.length > 0) {
       this.#isReplacing = true;
-      this.#awaitsSuccessors = actions.containers
+      this.#replacingContainers = actions.containers
         .map(({ name }) => name)
         .filter((name) => actions.kill.some((k) => k.container.name === name));
       await allDone(actions.kill.map((k) => this.#killOne(pod, k)));
@@ -424,22 +424,22 @@ export class PodWorker {
 
     if (!actions.killPod && (await this.#resizes.actuate(ctx, pod, rt))) this.publish();
     if (this.#resizes.failure) this.#wakeIn(retryBackoff.max);
-    const wanted: coreV1.Container[] = [
+    const toStart: coreV1.Container[] = [
       ...(actions.ephemeralContainers as coreV1.Container[]),
       ...actions.initContainers,
       ...actions.containers,
     ];
-    if (wanted.length === 0 && !actions.createSandbox) {
+    if (toStart.length === 0 && !actions.createSandbox) {
       await this.#volumes.refresh(pod);
       this.#wakeForVolumes();
       collect(ctx, rt);
       if (acted) this.#dirty = true;
       return;
     }
-    acted = (await this.#starter.start(pod, wanted, actions, rt, signal)) || acted;
+    acted = (await this.#starter.start(pod, toStart, actions, rt, signal)) || acted;
     if (this.#stopped) return;
     await ctx.pleg.refresh(this.uid);
-    if (expectsExit(pod, wanted)) ctx.pleg.expect(this.uid);
+    if (expectsExit(pod, toStart)) ctx.pleg.expect(this.uid);
     // Sync again to see containers that exited meanwhile.
     if (acted) this.#dirty = true;
     this.publish();
@@ -458,11 +458,11 @@ export class PodWorker {
   /** Tracks the grace period during `kill`, so that a deletion can shorten it. */
   async #kill(seconds: number, kill: (grace: GracePeriod) => Promise<void>): Promise<void> {
     const grace = new GracePeriod(seconds);
-    this.#graces.add(grace);
+    this.#gracePeriods.add(grace);
     try {
       await kill(grace);
     } finally {
-      this.#graces.delete(grace);
+      this.#gracePeriods.delete(grace);
     }
   }
 

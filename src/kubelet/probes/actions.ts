@@ -7,7 +7,7 @@ import { lookup } from "../../platform/runtime/lookup.ts";
 import { MAX_TIMER_DELAY } from "../../platform/time/clock.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { type Cri, rpcMessage } from "../cri/client.ts";
-import { BrokenAnswer, hostPort, httpGet, isRefused, NoAnswer } from "./http-get.ts";
+import { hostPort, httpGet, IncompleteBodyError, isRefused, NoResponseError } from "./http-get.ts";
 import type { Outcome } from "./outcome.ts";
 
 /** Resolves a port number or the name of a container port. Throws if it is invalid. */
@@ -41,8 +41,8 @@ async function http(
     if (status >= 300) return { ok: true, warning: true, output: `Probe terminated redirects, Response body: ${body}` };
     return { ok: true, output: body };
   } catch (error) {
-    if (error instanceof BrokenAnswer) return { ok: false, output: error.message, errored: "failure" };
-    if (!(error instanceof NoAnswer)) throw error;
+    if (error instanceof IncompleteBodyError) return { ok: false, output: error.message, errored: "failure" };
+    if (!(error instanceof NoResponseError)) throw error;
     return { ok: false, output: error.message, ...(error.refused ? { refused: true } : {}) };
   }
 }
@@ -70,12 +70,12 @@ function tcp(host: string, port: number, timeout: number): Promise<Outcome> {
 
 async function exec(cri: Cri, containerId: string, command: string[], timeout: number): Promise<Outcome> {
   try {
-    const answer = await cri.runtime.execSync(
+    const response = await cri.runtime.execSync(
       { containerId, cmd: command, timeout: BigInt(Math.ceil(timeout / 1000)) },
       { timeout: timeout + EXEC_GRACE },
     );
-    const output = Buffer.concat([answer.stdout, answer.stderr]).subarray(0, MAX_OUTPUT).toString("utf8");
-    return { ok: answer.exitCode === 0, output };
+    const output = Buffer.concat([response.stdout, response.stderr]).subarray(0, MAX_OUTPUT).toString("utf8");
+    return { ok: response.exitCode === 0, output };
   } catch (error) {
     if (error instanceof RpcError && error.code === Code.DeadlineExceeded)
       return { ok: false, output: `command timed out: ${JSON.stringify(command.join(" "))} timed out after ${timeout / 1000}s` };
@@ -93,7 +93,7 @@ export interface ProbeTarget {
   allowsH2c?: boolean;
 }
 
-async function once(probe: coreV1.Probe, target: ProbeTarget): Promise<Outcome> {
+async function runOnce(probe: coreV1.Probe, target: ProbeTarget): Promise<Outcome> {
   const timeout = Math.min(probe.timeoutSeconds || 1, Math.floor(MAX_TIMER_DELAY / 1000)) * 1000;
   try {
     if (probe.exec) return await exec(target.cri, target.containerId, probe.exec.command ?? [], timeout);
@@ -113,7 +113,7 @@ async function once(probe: coreV1.Probe, target: ProbeTarget): Promise<Outcome> 
 /** Runs a probe, retrying on errors. Errors are returned in the outcome, never thrown. */
 export async function runProbe(probe: coreV1.Probe, target: ProbeTarget): Promise<Outcome> {
   for (let i = 1; ; i++) {
-    const outcome = await once(probe, target);
+    const outcome = await runOnce(probe, target);
     if (!outcome.errored || i === TRIES) return outcome;
   }
 }

@@ -22,8 +22,8 @@ export interface HttpResult {
 }
 
 /** No response arrived. The message matches Go's. */
-export class NoAnswer extends Error {
-  override name = "NoAnswer";
+export class NoResponseError extends Error {
+  override name = "NoResponseError";
   /** The connection was refused. */
   readonly refused: boolean;
   /** An HTTPS request met a server without TLS. */
@@ -36,8 +36,8 @@ export class NoAnswer extends Error {
 }
 
 /** The response body was incomplete. */
-export class BrokenAnswer extends Error {
-  override name = "BrokenAnswer";
+export class IncompleteBodyError extends Error {
+  override name = "IncompleteBodyError";
 }
 
 const NOT_TLS = "ERR_SSL_WRONG_VERSION_NUMBER";
@@ -67,9 +67,9 @@ export function requestHeaders(
 
 /** Returns the request target. Nothing is normalized, and only invalid characters are escaped. */
 function target(path: string): string {
-  const [whole = ""] = path.split("#");
-  const at = whole.indexOf("?");
-  const [before, query] = at < 0 ? [whole, ""] : [whole.slice(0, at), whole.slice(at)];
+  const [withoutFragment = ""] = path.split("#");
+  const at = withoutFragment.indexOf("?");
+  const [before, query] = at < 0 ? [withoutFragment, ""] : [withoutFragment.slice(0, at), withoutFragment.slice(at)];
   const escaped = before.replace(/[^\w\-.~$&+,/:;=@!'()*[\]%]/gu, encodeURIComponent) + query.replace(/[^\x21-\x7e]/gu, encodeURIComponent);
   return escaped.startsWith("/") ? escaped : `/${escaped}`;
 }
@@ -81,7 +81,7 @@ interface Address {
   path: string;
 }
 
-const text = ({ tls, host, port, path }: Address) => `${tls ? "https" : "http"}://${hostPort(host, port)}${path}`;
+const urlOf = ({ tls, host, port, path }: Address) => `${tls ? "https" : "http"}://${hostPort(host, port)}${path}`;
 
 function reason(error: unknown, { host, port }: Address): string {
   const { name, code, message } = error as Error & { code?: string };
@@ -106,7 +106,7 @@ async function send(address: Address, headers: Record<string, string | string[]>
       request.end();
     });
   } catch (error) {
-    throw new NoAnswer(`Get ${JSON.stringify(text(address))}: ${reason(error, address)}`, error);
+    throw new NoResponseError(`Get ${JSON.stringify(urlOf(address))}: ${reason(error, address)}`, error);
   }
 }
 
@@ -121,8 +121,8 @@ async function read(response: Response, signal: AbortSignal | undefined): Promis
       if (size >= MAX_BODY) break;
     }
   } catch (error) {
-    const late = "context deadline exceeded (Client.Timeout or context cancellation while reading body)";
-    throw new BrokenAnswer(signal?.aborted ? late : "unexpected EOF", { cause: error });
+    const timeoutMessage = "context deadline exceeded (Client.Timeout or context cancellation while reading body)";
+    throw new IncompleteBodyError(signal?.aborted ? timeoutMessage : "unexpected EOF", { cause: error });
   }
   return Buffer.concat(chunks).subarray(0, MAX_BODY).toString("utf8");
 }
@@ -131,9 +131,9 @@ async function read(response: Response, signal: AbortSignal | undefined): Promis
 function follow(location: string, from: Address): Address | undefined {
   let next: URL;
   try {
-    next = new URL(location, text(from));
+    next = new URL(location, urlOf(from));
   } catch (error) {
-    throw new NoAnswer(`Get ${JSON.stringify(text(from))}: failed to parse Location header ${JSON.stringify(location)}`, error);
+    throw new NoResponseError(`Get ${JSON.stringify(urlOf(from))}: failed to parse Location header ${JSON.stringify(location)}`, error);
   }
   if (next.hostname.replace(/^\[|\]$/g, "") !== from.host.toLowerCase()) return undefined;
   const tls = next.protocol === "https:";
@@ -153,7 +153,7 @@ export interface HttpGet {
   signal?: AbortSignal;
 }
 
-/** Sends the request and follows redirects on the same host. Throws NoAnswer or BrokenAnswer. */
+/** Sends the request and follows redirects on the same host. Throws NoResponseError or IncompleteBodyError. */
 export async function httpGet(request: HttpGet): Promise<HttpResult> {
   const { action, host, port, purpose, version, signal } = request;
   const headers = requestHeaders(action, purpose, version);
@@ -165,8 +165,8 @@ export async function httpGet(request: HttpGet): Promise<HttpResult> {
     const next = location === undefined ? undefined : follow(location, address);
     if (next === undefined) return { status, body: await read(response, signal) };
     response.destroy();
-    if (i >= MAX_REDIRECTS) throw new NoAnswer(`Get ${JSON.stringify(text(next))}: stopped after 10 redirects`);
-    headers.Referer = text(address);
+    if (i >= MAX_REDIRECTS) throw new NoResponseError(`Get ${JSON.stringify(urlOf(next))}: stopped after 10 redirects`);
+    headers.Referer = urlOf(address);
     address = next;
   }
 }

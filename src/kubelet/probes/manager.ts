@@ -57,8 +57,8 @@ class Worker {
   #timer: ReturnType<typeof setTimeout> | undefined;
   #stopped = false;
   #busy = false;
-  #refused = REFUSED_RETRY_DELAY;
-  #next = 0;
+  #refusedRetryDelay = REFUSED_RETRY_DELAY;
+  #nextRunAt = 0;
 
   constructor(
     type: ProbeType,
@@ -76,7 +76,7 @@ class Worker {
     if (manager.nativeHistograms) this.duration.native = new NativeBuckets();
     this.counter = new ProbeCounter({ success: probe.successThreshold || 1, failure: probe.failureThreshold || 3 }, initial);
     const age = Math.max(0, Date.now() - subject.runtime.startedAt);
-    this.#next = performance.now() - age + (probe.initialDelaySeconds ?? 0) * 1000;
+    this.#nextRunAt = performance.now() - age + (probe.initialDelaySeconds ?? 0) * 1000;
     this.kick();
   }
 
@@ -92,7 +92,7 @@ class Worker {
   kick(): void {
     if (this.#busy || this.#stopped) return;
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => void this.#run(), Math.min(MAX_TIMER_DELAY, Math.max(0, this.#next - performance.now())));
+    this.#timer = setTimeout(() => void this.#run(), Math.min(MAX_TIMER_DELAY, Math.max(0, this.#nextRunAt - performance.now())));
   }
 
   stop(): void {
@@ -107,23 +107,26 @@ class Worker {
   async #run(): Promise<void> {
     // This worker is kicked again when the startup probe succeeds.
     if (!this.#mayRun()) return;
-    const begun = performance.now();
+    const startedAt = performance.now();
     this.#busy = true;
     const { pod, container, runtime, podIP } = this.#subject;
     const outcome = await this.#manager.run(this.#probe, { container, containerId: runtime.id, podIP });
     this.#busy = false;
     if (this.#stopped) return;
-    const early =
-      outcome.refused === true && this.type !== "Liveness" && this.counter.result === "failure" && begun < this.#scheduled + this.#period;
-    if (early && this.#refused < this.#period) {
-      this.#next = performance.now() + this.#refused;
-      this.#refused = Math.min(this.#refused * 1.3, 250);
+    const isRefusedDuringStartup =
+      outcome.refused === true &&
+      this.type !== "Liveness" &&
+      this.counter.result === "failure" &&
+      startedAt < this.#lastCountedAt + this.#period;
+    if (isRefusedDuringStartup && this.#refusedRetryDelay < this.#period) {
+      this.#nextRunAt = performance.now() + this.#refusedRetryDelay;
+      this.#refusedRetryDelay = Math.min(this.#refusedRetryDelay * 1.3, 250);
       return this.kick();
     }
-    this.#scheduled = begun;
-    this.#refused = REFUSED_RETRY_DELAY;
-    this.#next = begun + this.#period;
-    this.duration.observe((performance.now() - begun) / 1000);
+    this.#lastCountedAt = startedAt;
+    this.#refusedRetryDelay = REFUSED_RETRY_DELAY;
+    this.#nextRunAt = startedAt + this.#period;
+    this.duration.observe((performance.now() - startedAt) / 1000);
     this.results[outcome.errored ? "unknown" : outcome.ok ? "successful" : "failed"]++;
     if (outcome.errored) {
       const message = `${this.type} probe errored and resulted in ${outcome.errored} state: ${outcome.output}`;
@@ -133,17 +136,17 @@ class Worker {
     if (outcome.warning) this.#manager.warn(pod, container, "ProbeWarning", `${this.type} probe warning: ${outcome.output}`);
     if (!outcome.ok) this.#manager.warn(pod, container, "Unhealthy", `${this.type} probe failed: ${outcome.output}`);
     const before = this.counter.result;
-    const settled = this.counter.record(outcome.ok ? "success" : "failure");
-    const failed = settled && !outcome.ok && this.type !== "Readiness";
+    const reachedThreshold = this.counter.record(outcome.ok ? "success" : "failure");
+    const failed = reachedThreshold && !outcome.ok && this.type !== "Readiness";
     // Stop probing a container that is about to be killed.
-    if (failed || (this.type === "Startup" && settled && outcome.ok)) this.stop();
+    if (failed || (this.type === "Startup" && reachedThreshold && outcome.ok)) this.stop();
     if (failed) this.failed = true;
-    if (settled && (before !== this.counter.result || failed)) this.#manager.changed(pod.metadata.uid!);
+    if (reachedThreshold && (before !== this.counter.result || failed)) this.#manager.changed(pod.metadata.uid!);
     this.kick();
   }
 
   /** The start time of the last probe that counted toward the thresholds. */
-  #scheduled = performance.now();
+  #lastCountedAt = performance.now();
   /** Set once a liveness or startup probe has reached its failure threshold. */
   failed = false;
 }

@@ -68,7 +68,7 @@ class Attachment {
   /** Whether the runtime's attach stream is open. */
   #attached = false;
   /** When the container was first seen to have ended. */
-  #ended: number | undefined;
+  #exitSeenAt: number | undefined;
 
   constructor(input: AttachInput, session: ExecSession) {
     this.#input = input;
@@ -103,30 +103,30 @@ class Attachment {
       running: () => this.#expectsMore(),
       onChange: (fn: () => void) => {
         this.#wakers.add(fn);
-        const undo = pods.onRuntimeChange(uid, fn);
+        const unsubscribe = pods.onRuntimeChange(uid, fn);
         return () => {
           this.#wakers.delete(fn);
-          undo();
+          unsubscribe();
         };
       },
     };
     for await (const lines of logLines(source, { follow: true }, signal)) {
       this.#idle = lines === undefined;
-      if (lines) await this.#lines(lines);
-      else this.#settle();
+      if (lines) await this.#sendLines(lines);
+      else this.#flushNewlines();
     }
     this.#idle = false;
-    for (const [sink, output] of this.#each()) if (output.ended !== false) sink?.write(output.release());
+    for (const [sink, output] of this.#sinksAndOutputs()) if (output.ended !== false) sink?.write(output.release());
   }
 
-  #each(): [Sink | undefined, AttachedOutput][] {
+  #sinksAndOutputs(): [Sink | undefined, AttachedOutput][] {
     return [
       [this.#session.stdout, this.#outputs.stdout],
       [this.#session.stderr, this.#outputs.stderr],
     ];
   }
 
-  async #lines(lines: Buffer): Promise<void> {
+  async #sendLines(lines: Buffer): Promise<void> {
     const parts: Record<"stdout" | "stderr", Buffer[]> = { stdout: [], stderr: [] };
     for (const line of parseLogLines(lines)) parts[line.stream].push(this.#outputs[line.stream].line(line));
     for (const stream of ["stdout", "stderr"] as const) {
@@ -136,29 +136,29 @@ class Attachment {
   }
 
   /** Sends the trailing newlines that are confirmed. */
-  #settle(): void {
+  #flushNewlines(): void {
     if (!this.#idle) return;
-    let unsure = false;
-    for (const [sink, output] of this.#each()) {
+    let hasUnconfirmedNewline = false;
+    for (const [sink, output] of this.#sinksAndOutputs()) {
       if (output.waits && output.ended === true) sink?.write(output.release());
-      else if (output.waits && output.ended === undefined) unsure = true;
+      else if (output.waits && output.ended === undefined) hasUnconfirmedNewline = true;
     }
-    if (!unsure || this.#timer) return;
+    if (!hasUnconfirmedNewline || this.#timer) return;
     this.#timer = setTimeout(() => {
       this.#timer = undefined;
       if (!this.#idle) return;
-      for (const [sink, output] of this.#each()) if (output.ended === undefined) sink?.write(output.release());
+      for (const [sink, output] of this.#sinksAndOutputs()) if (output.ended === undefined) sink?.write(output.release());
     }, NEWLINE_DELAY);
   }
 
   #expectsMore(): boolean {
     const { context, uid, container } = this.#input;
     if (context.pleg.get(uid).containers.find((c) => c.id === container.id)?.state === "running") return true;
-    if (this.#ended === undefined) {
-      this.#ended = Date.now();
+    if (this.#exitSeenAt === undefined) {
+      this.#exitSeenAt = Date.now();
       setTimeout(() => this.#wake(), DRAIN_TIME);
     }
-    return Date.now() - this.#ended < DRAIN_TIME && (this.#attached || this.#each().some(([, output]) => output.behind));
+    return Date.now() - this.#exitSeenAt < DRAIN_TIME && (this.#attached || this.#sinksAndOutputs().some(([, output]) => output.behind));
   }
 
   #wake(): void {
@@ -175,7 +175,7 @@ class Attachment {
       const remote = await dialExec({ url, signal }, { stdin: true, stdout: true, stderr: true, tty: false });
       signal.addEventListener("abort", () => remote.close(), { once: true });
       if (signal.aborted) return remote.close();
-      void this.#feed(remote);
+      void this.#forwardStdin(remote);
       await Promise.all([
         this.#watch(remote.stdout!, this.#outputs.stdout),
         this.#watch(remote.stderr!, this.#outputs.stderr),
@@ -187,7 +187,7 @@ class Attachment {
     }
   }
 
-  async #feed(remote: RemoteCommand): Promise<void> {
+  async #forwardStdin(remote: RemoteCommand): Promise<void> {
     for await (const chunk of this.#session.stdin ?? []) await remote.stdin!.write(chunk);
     remote.stdin!.end();
   }
@@ -195,7 +195,7 @@ class Attachment {
   async #watch(stream: AsyncIterable<Uint8Array>, output: AttachedOutput): Promise<void> {
     for await (const data of stream) {
       output.seen(data);
-      this.#settle();
+      this.#flushNewlines();
       // The log already has this output, or will in a moment.
       this.#wake();
     }

@@ -3,60 +3,60 @@
 import type { LogLine } from "../cri/log-format.ts";
 
 /** The number of trailing bytes to compare. */
-const COMPARED = 256;
+const TAIL_BYTES = 256;
 
 const nothing: Buffer = Buffer.alloc(0);
 const newline: Buffer = Buffer.from("\n");
 
-const endOf = (a: Buffer, b: Uint8Array): Buffer => {
-  if (b.length >= COMPARED) return Buffer.from(b.subarray(-COMPARED));
-  return Buffer.concat([a.subarray(-(COMPARED - b.length)), b]);
+const tailOf = (a: Buffer, b: Uint8Array): Buffer => {
+  if (b.length >= TAIL_BYTES) return Buffer.from(b.subarray(-TAIL_BYTES));
+  return Buffer.concat([a.subarray(-(TAIL_BYTES - b.length)), b]);
 };
 
 const endsWith = (a: Buffer, b: Buffer): boolean => a.length >= b.length && a.subarray(a.length - b.length).equals(b);
 
 export class AttachedOutput {
   /** The tail of the log, without the pending newline. */
-  #logged: Buffer = nothing;
+  #logTail: Buffer = nothing;
   /** The tail of the attach stream. */
-  #seen: Buffer = nothing;
-  #waits = false;
+  #attachTail: Buffer = nothing;
+  #hasPendingNewline = false;
 
   /** Returns the output for a log line, holding back its newline. */
   line({ content, partial }: LogLine): Buffer {
-    const out = this.#waits ? Buffer.concat([newline, content]) : content;
-    this.#waits = !partial;
-    this.#logged = endOf(this.#logged, out);
+    const out = this.#hasPendingNewline ? Buffer.concat([newline, content]) : content;
+    this.#hasPendingNewline = !partial;
+    this.#logTail = tailOf(this.#logTail, out);
     return out;
   }
 
   /** Records output from the attach stream. */
   seen(data: Uint8Array): void {
-    if (data.length > 0) this.#seen = endOf(this.#seen, data);
+    if (data.length > 0) this.#attachTail = tailOf(this.#attachTail, data);
   }
 
   /** Whether a newline is pending. */
   get waits(): boolean {
-    return this.#waits;
+    return this.#hasPendingNewline;
   }
 
   /** Whether the last line ended with a newline; undefined if unknown. */
   get ended(): boolean | undefined {
-    if (this.#seen.length === 0) return undefined;
-    if (endsWith(endOf(this.#logged, newline), this.#seen)) return true;
-    return endsWith(this.#logged, this.#seen) ? false : undefined;
+    if (this.#attachTail.length === 0) return undefined;
+    if (endsWith(tailOf(this.#logTail, newline), this.#attachTail)) return true;
+    return endsWith(this.#logTail, this.#attachTail) ? false : undefined;
   }
 
   /** Whether the log lags behind the attach stream. */
   get behind(): boolean {
-    return this.#seen.length > 0 && !endsWith(this.#logged, this.#seen) && !(this.#waits && this.ended === true);
+    return this.#attachTail.length > 0 && !endsWith(this.#logTail, this.#attachTail) && !(this.#hasPendingNewline && this.ended === true);
   }
 
   /** Returns and clears the pending newline. */
   release(): Buffer {
-    if (!this.#waits) return nothing;
-    this.#waits = false;
-    this.#logged = endOf(this.#logged, newline);
+    if (!this.#hasPendingNewline) return nothing;
+    this.#hasPendingNewline = false;
+    this.#logTail = tailOf(this.#logTail, newline);
     return newline;
   }
 }

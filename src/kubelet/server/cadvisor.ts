@@ -118,15 +118,15 @@ function containerGroup(context: PodContext, pod: coreV1.Pod, reportedUsage: Con
   const { id: name, container, image, namespace } = reportedUsage;
   // Falls back to CRI stats if the runtime names its cgroups differently.
   const path = containerCgroup(podCgroup(context.node, pod), name);
-  const own = groupUsage(path);
+  const cgroupUsage = groupUsage(path);
   const spec = [...pod.spec.containers, ...(pod.spec.initContainers ?? [])].find((c) => c.name === container);
   const limits = spec && containerResources(pod, spec, context.node.memory, context.node.cpuPeriod);
   return {
     labels: labelsOf(path, { container, image, name, namespace, pod: reportedUsage.pod }),
-    usage: { ...reportedUsage, ...own },
+    usage: { ...reportedUsage, ...cgroupUsage },
     limits,
-    throttling: own && limits?.cpuQuota ? cgroupThrottling(path) : undefined,
-    oomKills: own && Number(oomKills(path)),
+    throttling: cgroupUsage && limits?.cpuQuota ? cgroupThrottling(path) : undefined,
+    oomKills: cgroupUsage && Number(oomKills(path)),
     disks: cgroupDisks(path, disks),
   };
 }
@@ -151,9 +151,9 @@ async function podGroups(
   const path = podCgroup(context.node, pod);
   const usage = groupUsage(path);
   const labels = labelsOf(path, { namespace: pod.metadata.namespace ?? "", pod: pod.metadata.name ?? "" });
-  const whole = usage && { labels, usage, oomKills: Number(oomKills(path)), disks: cgroupDisks(path, disks) };
-  const own = whole ? [{ ...whole, network: await networkOf(context, pod, labels) }] : [];
-  return [...own, ...containers.map((reportedUsage) => containerGroup(context, pod, reportedUsage, disks))];
+  const podGroup = usage && { labels, usage, oomKills: Number(oomKills(path)), disks: cgroupDisks(path, disks) };
+  const podLevel = podGroup ? [{ ...podGroup, network: await networkOf(context, pod, labels) }] : [];
+  return [...podLevel, ...containers.map((reportedUsage) => containerGroup(context, pod, reportedUsage, disks))];
 }
 
 /** One metric for each row, with a sample for each item that has a value. */
@@ -169,12 +169,12 @@ function families<T>(rows: readonly Row<T>[], items: readonly (readonly [Labels,
 
 export async function cadvisorMetrics(context: PodContext, pods: readonly coreV1.Pod[]): Promise<string> {
   const containers = Map.groupBy(await containerUsages(context), (reportedUsage) => reportedUsage.podUid);
-  const all = podsCgroup(context.node);
-  const usage = groupUsage(all);
+  const podsPath = podsCgroup(context.node);
+  const usage = groupUsage(podsPath);
   const disks = nodeDisks();
   const groups: Group[] = [
     { labels: labelsOf("/"), usage: nodeUsage(), disks, network: { labels: labelsOf("/"), links: interfacesOf("self") } },
-    ...(usage ? [{ labels: labelsOf(all), usage }] : []),
+    ...(usage ? [{ labels: labelsOf(podsPath), usage }] : []),
     ...(await Promise.all(pods.map((pod) => podGroups(context, pod, containers.get(pod.metadata.uid!) ?? [], disks)))).flat(),
   ];
   const cgroupItems = groups.map((g) => [g.labels, g, g] as const);

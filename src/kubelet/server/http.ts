@@ -25,19 +25,19 @@ export interface RequestHead {
 
 /** @param fields alternating lowercase names and values, including pseudo-headers */
 export function requestHead(fields: readonly string[]): RequestHead {
-  const own: Record<string, string> = {};
+  const pseudoHeaders: Record<string, string> = {};
   const headers: Record<string, string> = {};
   const rawHeaders: string[] = [];
   for (let i = 0; i < fields.length; i += 2) {
     const [name, value] = [fields[i]!, fields[i + 1]!];
     if (name.startsWith(":")) {
-      own[name] = value;
+      pseudoHeaders[name] = value;
       continue;
     }
     headers[name] = headers[name] === undefined ? value : `${headers[name]}, ${value}`;
     rawHeaders.push(name, value);
   }
-  return { method: own[":method"] ?? "GET", url: own[":path"] ?? "/", headers, rawHeaders };
+  return { method: pseudoHeaders[":method"] ?? "GET", url: pseudoHeaders[":path"] ?? "/", headers, rawHeaders };
 }
 
 const bytesOf = (chunk: Uint8Array | string) => (typeof chunk === "string" ? Buffer.from(chunk) : chunk);

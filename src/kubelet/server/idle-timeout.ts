@@ -3,17 +3,17 @@ import { type Clock, realClock } from "../../platform/time/clock.ts";
 
 /** The same connection, which is closed after `timeout` milliseconds without a byte in either direction. */
 export function withIdleTimeout(socket: Duplex, timeout: number, clock: Clock = realClock): Duplex {
-  let active = clock.elapsed();
+  let lastActivity = clock.elapsed();
   const check = (): void => {
-    const left = active + timeout - clock.elapsed();
+    const left = lastActivity + timeout - clock.elapsed();
     if (left > 0) timer = clock.after(left, check);
-    else watched.destroy();
+    else wrapper.destroy();
   };
   let timer = clock.after(timeout, check);
-  const watched = new Duplex({
+  const wrapper = new Duplex({
     read: () => void socket.resume(),
     write(chunk, _, done) {
-      active = clock.elapsed();
+      lastActivity = clock.elapsed();
       socket.write(chunk, done);
     },
     final: (done) => void socket.end(done),
@@ -24,10 +24,10 @@ export function withIdleTimeout(socket: Duplex, timeout: number, clock: Clock = 
     },
   });
   socket.on("data", (chunk) => {
-    active = clock.elapsed();
-    if (!watched.push(chunk)) socket.pause();
+    lastActivity = clock.elapsed();
+    if (!wrapper.push(chunk)) socket.pause();
   });
-  socket.on("end", () => watched.push(null));
-  socket.on("close", () => watched.destroy());
-  return watched;
+  socket.on("end", () => wrapper.push(null));
+  socket.on("close", () => wrapper.destroy());
+  return wrapper;
 }

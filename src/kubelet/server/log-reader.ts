@@ -60,7 +60,7 @@ class Waker {
   #pending = false;
   #changed = Number.NEGATIVE_INFINITY;
   readonly #watcher: FSWatcher;
-  readonly #undo: () => void;
+  readonly #unsubscribe: () => void;
 
   constructor(source: LogSource, signal: AbortSignal) {
     const fire = () => {
@@ -71,7 +71,7 @@ class Waker {
       this.#changed = performance.now();
       fire();
     });
-    this.#undo = source.onChange(fire);
+    this.#unsubscribe = source.onChange(fire);
     signal.addEventListener("abort", fire, { once: true });
   }
 
@@ -89,7 +89,7 @@ class Waker {
 
   close(): void {
     this.#watcher.close();
-    this.#undo();
+    this.#unsubscribe();
   }
 }
 
@@ -118,12 +118,12 @@ export async function* logLines(
   try {
     let offset = options.tail === undefined ? 0 : await tailOffset(file, options.tail);
     // Limit the lines, because the container may keep writing while the tail is read.
-    let wanted = options.follow ? Number.POSITIVE_INFINITY : (options.tail ?? Number.POSITIVE_INFINITY);
+    let remainingLines = options.follow ? Number.POSITIVE_INFINITY : (options.tail ?? Number.POSITIVE_INFINITY);
     let rest: Buffer = Buffer.alloc(0);
     /** Whether the file has been rotated. */
-    let left = false;
+    let isRotated = false;
     const buffer = Buffer.alloc(BLOCK);
-    while (!signal.aborted && wanted > 0) {
+    while (!signal.aborted && remainingLines > 0) {
       // Check before reading, so that output written just before the exit is not missed.
       const running = source.running();
       const { bytesRead } = await file.read(buffer, 0, BLOCK, offset);
@@ -132,16 +132,16 @@ export async function* logLines(
         const data = Buffer.concat([rest, buffer.subarray(0, bytesRead)]);
         const end = data.lastIndexOf(NEWLINE);
         rest = Buffer.from(data.subarray(end + 1));
-        const lines = firstLines(data.subarray(0, end + 1), wanted);
-        wanted -= lines.count;
+        const lines = firstLines(data.subarray(0, end + 1), remainingLines);
+        remainingLines -= lines.count;
         if (end >= 0) yield lines.data;
         continue;
       }
       if (!waker) return;
-      if (left || (await rotated(file, source.path))) {
+      if (isRotated || (await rotated(file, source.path))) {
         // Read the old file once more, for output written between the last read and the rename.
-        left = !left;
-        if (left) continue;
+        isRotated = !isRotated;
+        if (isRotated) continue;
         await file.close();
         file = await openLog(source.path);
         offset = 0;
@@ -167,8 +167,8 @@ function firstLines(data: Buffer, maxLines: number): { data: Buffer; count: numb
 }
 
 async function rotated(file: FileHandle, path: string): Promise<boolean> {
-  const [held, current] = await Promise.all([file.stat(), stat(path).catch(() => undefined)]);
-  return current !== undefined && current.ino !== held.ino;
+  const [opened, current] = await Promise.all([file.stat(), stat(path).catch(() => undefined)]);
+  return current !== undefined && current.ino !== opened.ino;
 }
 
 /** Turns lines of the CRI's format into what the application wrote. */

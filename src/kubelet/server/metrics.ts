@@ -81,7 +81,7 @@ export function metricsText(context: PodContext, pods: PodManager, nodeName: str
 export async function resourceMetrics(context: PodContext, pods: PodManager): Promise<string> {
   const containers = await containerUsages(context);
   const node = nodeUsage();
-  const of = (c: (typeof containers)[number]): Labels => ({ container: c.container, namespace: c.namespace, pod: c.pod });
+  const labelsOf = (c: (typeof containers)[number]): Labels => ({ container: c.container, namespace: c.namespace, pod: c.pod });
   const byPod = pods.pods.flatMap((pod) => {
     const usage = podUsage(context, pod);
     return usage ? [[{ namespace: pod.metadata.namespace ?? "", pod: pod.metadata.name ?? "" }, usage] as const] : [];
@@ -91,19 +91,19 @@ export async function resourceMetrics(context: PodContext, pods: PodManager): Pr
       "container_cpu_usage_seconds_total",
       "Cumulative cpu time consumed by the container in core-seconds",
       "counter",
-      containers.map((c) => [of(c), c.cpu, c.time]),
+      containers.map((c) => [labelsOf(c), c.cpu, c.time]),
     ),
     family(
       "container_memory_working_set_bytes",
       "Current working set of the container in bytes",
       "gauge",
-      containers.map((c) => [of(c), c.workingSet, c.time]),
+      containers.map((c) => [labelsOf(c), c.workingSet, c.time]),
     ),
     family(
       "container_start_time_seconds",
       "Start time of the container since unix epoch in seconds",
       "gauge",
-      containers.map((c) => [of(c), c.startedAt / 1000]),
+      containers.map((c) => [labelsOf(c), c.startedAt / 1000]),
     ),
     family("node_cpu_usage_seconds_total", "Cumulative cpu time consumed by the node in core-seconds", "counter", [
       [{}, node.cpu, node.time],
@@ -132,7 +132,7 @@ export async function resourceMetrics(context: PodContext, pods: PodManager): Pr
       "container_swap_usage_bytes",
       "Current amount of the container swap usage in bytes",
       "gauge",
-      containers.flatMap((c) => (c.swap === undefined ? [] : [[of(c), c.swap, c.time]])),
+      containers.flatMap((c) => (c.swap === undefined ? [] : [[labelsOf(c), c.swap, c.time]])),
     ),
     family("resource_scrape_error", "1 if there was an error while getting container metrics, 0 otherwise", "gauge", [[{}, 0]]),
   ].join("");

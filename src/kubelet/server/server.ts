@@ -124,8 +124,8 @@ const routes: Record<string, Handler> = {
   run: async (s, parts, query, reply) => {
     const { id } = await runningContainer(s.options.context, s.options.pods, parts);
     const cmd = (query.get("cmd") ?? "").split(" ").filter((w) => w !== "");
-    const answer = await s.options.context.cri.runtime.execSync({ containerId: id, cmd, timeout: 0n });
-    reply.text(200, Buffer.concat([answer.stdout, answer.stderr]));
+    const response = await s.options.context.cri.runtime.execSync({ containerId: id, cmd, timeout: 0n });
+    reply.text(200, Buffer.concat([response.stdout, response.stderr]));
   },
 };
 
@@ -155,21 +155,22 @@ export class KubeletServer {
   /** Starts listening, or rejects. */
   static async start(options: KubeletServerOptions): Promise<KubeletServer> {
     const { host, port, fallbackToFreePort } = options.serving;
-    const made = new KubeletServer(options);
+    const server = new KubeletServer(options);
     try {
-      await made.#listen(port);
+      await server.#listen(port);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "EADDRINUSE" || !fallbackToFreePort)
         throw new Error(`the kubelet failed to listen on ${host}:${port}: ${(error as Error).message}`, { cause: error });
-      await made.#listen(0);
+      await server.#listen(0);
     }
-    options.serving.listening?.([options.nodeName, ...options.context.hostIPs], made.#listener!);
-    return made;
+    options.serving.listening?.([options.nodeName, ...options.context.hostIPs], server.#listener!);
+    return server;
   }
 
   async #listen(port: number): Promise<void> {
     const { host, tls } = this.options.serving;
-    const request = (exchange: Exchange, fields: readonly string[], end: boolean, peer: Peer) => this.#answer(exchange, fields, end, peer);
+    const request = (exchange: Exchange, fields: readonly string[], end: boolean, peer: Peer) =>
+      this.#onStream(exchange, fields, end, peer);
     this.#listener = await listen(
       { host, port },
       {
@@ -208,7 +209,7 @@ export class KubeletServer {
     await this.#listener?.close();
   }
 
-  #answer(exchange: Exchange, fields: readonly string[], end: boolean, peer: Peer): StreamListener {
+  #onStream(exchange: Exchange, fields: readonly string[], end: boolean, peer: Peer): StreamListener {
     const head = requestHead(fields);
     const reply = new Reply(exchange, head);
     const hasBody = head.method === "POST" && head.url.startsWith("/images/");

@@ -16,21 +16,22 @@ export interface ShutdownSettings {
   readonly shutdownGracePeriodByPodPriority: readonly ShutdownGroup[];
 }
 
-const shown = (ms: number) => `${ms / 1000}s`;
+const formatSeconds = (ms: number) => `${ms / 1000}s`;
 
 /** Returns the groups by ascending priority; none if graceful shutdown is off. Throws upstream's message for invalid settings. */
 export function shutdownGroups(settings: ShutdownSettings): ShutdownGroup[] {
-  const { shutdownGracePeriod: all, shutdownGracePeriodCriticalPods: critical, shutdownGracePeriodByPodPriority: given } = settings;
+  const { shutdownGracePeriod: total, shutdownGracePeriodCriticalPods: critical, shutdownGracePeriodByPodPriority: byPriority } = settings;
   const refuse = (why: string) => new Error(`invalid configuration: ${why}`);
-  if (critical > all) throw refuse(`shutdownGracePeriodCriticalPods ${shown(critical)} must be <= shutdownGracePeriod ${shown(all)}`);
-  for (const [name, ms] of Object.entries({ shutdownGracePeriod: all, shutdownGracePeriodCriticalPods: critical }))
-    if (ms > 0 && ms < 1000) throw refuse(`${name} ${shown(ms)} must be either zero or otherwise >= 1 sec`);
-  if (given.length > 0 && all > 0)
+  if (critical > total)
+    throw refuse(`shutdownGracePeriodCriticalPods ${formatSeconds(critical)} must be <= shutdownGracePeriod ${formatSeconds(total)}`);
+  for (const [name, ms] of Object.entries({ shutdownGracePeriod: total, shutdownGracePeriodCriticalPods: critical }))
+    if (ms > 0 && ms < 1000) throw refuse(`${name} ${formatSeconds(ms)} must be either zero or otherwise >= 1 sec`);
+  if (byPriority.length > 0 && total > 0)
     throw refuse("Cannot specify both shutdownGracePeriodByPodPriority and shutdownGracePeriod at the same time");
-  if (given.length > 0) return [...given].sort((a, b) => a.priority - b.priority);
-  if (all === 0) return [];
+  if (byPriority.length > 0) return [...byPriority].sort((a, b) => a.priority - b.priority);
+  if (total === 0) return [];
   return [
-    { priority: 0, seconds: Math.trunc((all - critical) / 1000) },
+    { priority: 0, seconds: Math.trunc((total - critical) / 1000) },
     { priority: SYSTEM_CLUSTER_CRITICAL, seconds: Math.trunc(critical / 1000) },
   ];
 }

@@ -40,11 +40,11 @@ export class Logind implements Disposable {
   /** Delays shutdowns by up to this long. Rejects if logind allows less. */
   async inhibit(milliseconds: number): Promise<void> {
     await this.#bus.subscribe(`type='signal',interface='${MANAGER}',member='PrepareForShutdown',path='${PATH}'`);
-    if ((await this.#maxInhibitDelay()) < milliseconds) await this.#raise(milliseconds);
+    if ((await this.#maxInhibitDelay()) < milliseconds) await this.#raiseMaxInhibitDelay(milliseconds);
     await this.lock();
   }
 
-  async #raise(milliseconds: number): Promise<void> {
+  async #raiseMaxInhibitDelay(milliseconds: number): Promise<void> {
     const seconds = Math.ceil(milliseconds / 1000);
     mkdirSync(this.#configDir, { recursive: true });
     writeFileSync(join(this.#configDir, "99-kubelet.conf"), `# Kubelet logind override\n[Login]\nInhibitDelayMaxSec=${seconds}\n`);
@@ -65,8 +65,14 @@ export class Logind implements Disposable {
 
   /** Takes the inhibitor lock, which delays a shutdown. */
   async lock(): Promise<void> {
-    const why = ["shutdown", "kubelet", "Kubelet needs time to handle node shutdown", "delay"];
-    const [lock] = await this.#bus.call({ ...login, interface: MANAGER, member: "Inhibit", signature: "ssss", arguments: why });
+    const inhibitArguments = ["shutdown", "kubelet", "Kubelet needs time to handle node shutdown", "delay"];
+    const [lock] = await this.#bus.call({
+      ...login,
+      interface: MANAGER,
+      member: "Inhibit",
+      signature: "ssss",
+      arguments: inhibitArguments,
+    });
     this.release();
     this.#lock = Number(lock);
   }

@@ -78,14 +78,14 @@ export class NodeShutdown {
   async #follow(): Promise<void> {
     const { log, groups } = this.#o;
     const { signal } = this.#stop;
-    const needed = groups.reduce((sum, { seconds }) => sum + seconds, 0) * 1000;
-    for (let isFollowing = false; !signal.aborted; ) {
+    const totalGraceMs = groups.reduce((sum, { seconds }) => sum + seconds, 0) * 1000;
+    for (let wasConnected = false; !signal.aborted; ) {
       try {
         using logind = await Logind.connect(systemBus());
-        await logind.inhibit(needed);
-        isFollowing = true;
-        for await (const begins of logind.shutdowns(signal)) {
-          if (begins) {
+        await logind.inhibit(totalGraceMs);
+        wasConnected = true;
+        for await (const isShuttingDown of logind.shutdowns(signal)) {
+          if (isShuttingDown) {
             await this.shutDown();
             logind.release();
           } else {
@@ -97,7 +97,7 @@ export class NodeShutdown {
         }
       } catch (error) {
         if (signal.aborted) return;
-        if (!isFollowing)
+        if (!wasConnected)
           return log.warn("Failed to connect to systemd-logind; graceful node shutdown starts only on SIGUSR2", {
             err: (error as Error).message,
           });

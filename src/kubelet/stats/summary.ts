@@ -16,11 +16,11 @@ import { type ContainerUsage, containerUsages, groupUsage, nodeUsage, ownUsage, 
 const iso = (ms: number) => new Date(ms).toISOString();
 
 /** The previous CPU samples, for computing rates. */
-let last = new Map<string, Usage>();
+let previousSamples = new Map<string, Usage>();
 
-function cpuRate(key: string, usage: Usage, seen: Map<string, Usage>): number | undefined {
-  const before = last.get(key);
-  seen.set(key, before && usage.time - before.time < 1000 ? before : usage);
+function cpuRate(key: string, usage: Usage, samples: Map<string, Usage>): number | undefined {
+  const before = previousSamples.get(key);
+  samples.set(key, before && usage.time - before.time < 1000 ? before : usage);
   if (!before || usage.time <= before.time) return undefined;
   return Math.round(((usage.cpu - before.cpu) * 1e9) / ((usage.time - before.time) / 1000));
 }
@@ -29,8 +29,8 @@ function cpuRate(key: string, usage: Usage, seen: Map<string, Usage>): number | 
 const pressure = ({ node }: PodContext, cgroup: string, reported?: Pressure): Pressure =>
   node.gates.enabled("KubeletPSI") ? (reported ?? pressureOf(cgroup)) : {};
 
-function shape(key: string, usage: Usage, seen: Map<string, Usage>, psi: Pressure = {}) {
-  const rate = cpuRate(key, usage, seen);
+function usageStats(key: string, usage: Usage, samples: Map<string, Usage>, psi: Pressure = {}) {
+  const rate = cpuRate(key, usage, samples);
   const time = iso(usage.time);
   return {
     cpu: { time, ...(rate === undefined ? {} : { usageNanoCores: rate }), usageCoreNanoSeconds: Math.round(usage.cpu * 1e9), psi: psi.cpu },
@@ -67,14 +67,14 @@ function diskOf(path: string) {
   };
 }
 
-async function podStats(context: PodContext, pod: coreV1.Pod, containers: readonly ContainerUsage[], seen: Map<string, Usage>) {
+async function podStats(context: PodContext, pod: coreV1.Pod, containers: readonly ContainerUsage[], samples: Map<string, Usage>) {
   const { uid, name, namespace } = pod.metadata;
   const [storage, net] = await Promise.all([podStorage(context, pod), podNetwork(context, pod)]);
   const usage = podUsage(context, pod);
   const cgroup = podCgroup(context.node, pod);
   const time = iso(Date.now());
   const disk = diskOf(context.node.rootDir);
-  const fileSystemOf = {
+  const fsStats = {
     time,
     availableBytes: disk.availableBytes,
     capacityBytes: disk.capacityBytes,
@@ -89,12 +89,12 @@ async function podStats(context: PodContext, pod: coreV1.Pod, containers: readon
       return {
         name: c.container,
         startTime: iso(c.startedAt),
-        ...shape(`${uid}/${c.container}/${c.startedAt}`, c, seen, pressure(context, containerCgroup(cgroup, c.id), c.pressure)),
-        ...(c.rootfs ? { rootfs: { ...fileSystemOf, ...used(c.rootfs) } } : {}),
-        ...(logs ? { logs: { ...fileSystemOf, ...used(logs) } } : {}),
+        ...usageStats(`${uid}/${c.container}/${c.startedAt}`, c, samples, pressure(context, containerCgroup(cgroup, c.id), c.pressure)),
+        ...(c.rootfs ? { rootfs: { ...fsStats, ...used(c.rootfs) } } : {}),
+        ...(logs ? { logs: { ...fsStats, ...used(logs) } } : {}),
       };
     }),
-    ...(usage ? { ...shape(uid!, usage, seen, pressure(context, cgroup)), process_stats: { process_count: usage.processes } } : {}),
+    ...(usage ? { ...usageStats(uid!, usage, samples, pressure(context, cgroup)), process_stats: { process_count: usage.processes } } : {}),
     ...(net ? { network: net } : {}),
     volume: Array.from(storage.volumes, ([volume, { claim, ...found }]) => ({
       time,
@@ -103,29 +103,29 @@ async function podStats(context: PodContext, pod: coreV1.Pod, containers: readon
       name: volume,
       ...(claim ? { pvcRef: { name: claim, namespace } } : {}),
     })),
-    "ephemeral-storage": { ...fileSystemOf, ...used(sumOfUsage([storage.ephemeral, ...containers.flatMap((c) => c.rootfs ?? [])])) },
+    "ephemeral-storage": { ...fsStats, ...used(sumOfUsage([storage.ephemeral, ...containers.flatMap((c) => c.rootfs ?? [])])) },
   };
 }
 
-function systemContainers(context: PodContext, seen: Map<string, Usage>) {
+function systemContainers(context: PodContext, samples: Map<string, Usage>) {
   const cgroup = podsCgroup(context.node);
   const parts = { kubelet: ownUsage(), pods: groupUsage(cgroup) };
   const startTime = iso(performance.timeOrigin);
   return Object.entries(parts).flatMap(([name, usage]) =>
-    usage ? [{ name, startTime, ...shape(name, usage, seen, name === "pods" ? pressure(context, cgroup) : {}) }] : [],
+    usage ? [{ name, startTime, ...usageStats(name, usage, samples, name === "pods" ? pressure(context, cgroup) : {}) }] : [],
   );
 }
 
 export async function summary(context: PodContext, pods: readonly coreV1.Pod[], nodeName: string): Promise<unknown> {
   const [containers, images] = await Promise.all([containerUsages(context), context.cri.image.imageFsInfo({})]);
-  const seen = new Map<string, Usage>();
+  const samples = new Map<string, Usage>();
   const imageFs = images.imageFilesystems[0];
   const stats = {
     node: {
       nodeName,
       startTime: iso(Date.now() - Number(readFileSync("/proc/uptime", "utf8").split(" ")[0]) * 1000),
-      systemContainers: systemContainers(context, seen),
-      ...shape("node", nodeUsage(), seen, pressure(context, "/")),
+      systemContainers: systemContainers(context, samples),
+      ...usageStats("node", nodeUsage(), samples, pressure(context, "/")),
       network: nodeNetwork(),
       fs: diskOf(context.node.rootDir),
       runtime: {
@@ -145,11 +145,11 @@ export async function summary(context: PodContext, pods: readonly coreV1.Pod[], 
     pods: await Promise.all(
       pods.map((pod) => {
         const own = containers.filter((c) => c.podUid === pod.metadata.uid);
-        return podStats(context, pod, own, seen);
+        return podStats(context, pod, own, samples);
       }),
     ),
   };
-  last = seen;
+  previousSamples = samples;
   return stats;
 }
 

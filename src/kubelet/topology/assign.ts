@@ -63,7 +63,7 @@ const isMemory = (resource: string) => resource !== "cpu" && isNative(resource);
 const filterDemand = (demand: Demand, which: (resource: string) => boolean): Demand =>
   new Map([...demand].filter(([resource]) => which(resource)));
 
-const has = ({ cpus, amounts }: Pool, resource: string, nodes: readonly number[]) =>
+const amountOn = ({ cpus, amounts }: Pool, resource: string, nodes: readonly number[]) =>
   resource === "cpu" ? cpus.filter((cpu) => nodes.includes(cpu.node)).length : total(amounts, resource, nodes);
 
 /** Assigns free resources to a pod's containers, one at a time. */
@@ -100,15 +100,15 @@ class Assigner {
     const requested = Object.entries({ ...resources?.limits, ...resources?.requests }).map(
       ([resource, quantity]) => [resource, amount(resource, quantity) / (resource === "cpu" ? 1000 : 1)] as const,
     );
-    const counts = ([resource, n]: readonly [string, number]) =>
+    const isManaged = ([resource, n]: readonly [string, number]) =>
       resource === "cpu"
         ? isGuaranteed && this.#policies.cpuManagerPolicy === "static" && Number.isInteger(n)
         : Object.hasOwn(this.#supply.amounts, resource) && (isGuaranteed || !isMemory(resource));
-    return new Map(requested.filter((entry) => entry[1] > 0 && counts(entry)));
+    return new Map(requested.filter((entry) => entry[1] > 0 && isManaged(entry)));
   }
 
   /** The kernel allocates from any of a container's nodes, so the node sets of two containers must be equal or disjoint. */
-  #mayHaveMemoryOf(nodes: readonly number[]): boolean {
+  #isValidMemoryNodeSet(nodes: readonly number[]): boolean {
     return this.#shares.every(({ memoryNodes: theirs }) => theirs.join() === nodes.join() || !theirs.some((node) => nodes.includes(node)));
   }
 
@@ -116,7 +116,8 @@ class Assigner {
   #feasibleNodeSets(demand: Demand, pool: Pool): number[][] {
     const needsMemory = [...demand.keys()].some(isMemory);
     return subsetsOf(this.#supply.nodes).filter(
-      (nodes) => [...demand].every(([resource, n]) => has(pool, resource, nodes) >= n) && (!needsMemory || this.#mayHaveMemoryOf(nodes)),
+      (nodes) =>
+        [...demand].every(([resource, n]) => amountOn(pool, resource, nodes) >= n) && (!needsMemory || this.#isValidMemoryNodeSet(nodes)),
     );
   }
 
@@ -125,9 +126,10 @@ class Assigner {
     const policy = this.#policies.topologyManagerPolicy;
     if (policy === "none" || demand.size === 0) return undefined;
     const sets = subsetsOf(this.#supply.nodes);
-    const fewest = [...demand].map(([resource, n]) => sets.find((nodes) => has(this.#supply, resource, nodes) >= n)?.length);
+    const minNodeCounts = [...demand].map(([resource, n]) => sets.find((nodes) => amountOn(this.#supply, resource, nodes) >= n)?.length);
     // A preferred set has no more nodes than each resource would need on an idle machine.
-    const isPreferred = ({ length }: number[]) => fewest.every((n) => n === length) && (policy !== "single-numa-node" || length === 1);
+    const isPreferred = ({ length }: number[]) =>
+      minNodeCounts.every((n) => n === length) && (policy !== "single-numa-node" || length === 1);
     const feasible = this.#feasibleNodeSets(demand, pool);
     const preferred = feasible.find(isPreferred);
     if (preferred || policy === "best-effort") return preferred ?? feasible[0];
@@ -138,16 +140,19 @@ class Assigner {
     const threads = threadsPerCore(this.#supply.cpus);
     if (this.#policies.cpuManagerPolicyOptions["full-pcpus-only"] && count % threads !== 0)
       throw new Unassignable("SMTAlignmentError", `SMT Alignment Error: requested ${count} cpus not multiple cpus per core = ${threads}`);
-    const [first, more] = [borrowed, this.#free.cpus].map((cpus) => cpus.filter((cpu) => nodes.includes(cpu.node))) as [Cpu[], Cpu[]];
-    const available = first.length + more.length;
+    const [borrowedCpus, freeCpus] = [borrowed, this.#free.cpus].map((cpus) => cpus.filter((cpu) => nodes.includes(cpu.node))) as [
+      Cpu[],
+      Cpu[],
+    ];
+    const available = borrowedCpus.length + freeCpus.length;
     if (count > available)
       throw allocationFailed(`not enough cpus available to satisfy request: requested=${count}, available=${available}`);
-    return [...take(first, Math.min(count, first.length)), ...take(more, Math.max(0, count - first.length))];
+    return [...take(borrowedCpus, Math.min(count, borrowedCpus.length)), ...take(freeCpus, Math.max(0, count - borrowedCpus.length))];
   }
 
   /**
    * @param lenders containers that don't run at the same time, whose shares it may use
-   * @param podNodes where the pod as a whole was aligned
+   * @param podNodes the pod's NUMA nodes, if the topology manager's scope is "pod"
    */
   assignContainer(container: coreV1.Container, lenders: readonly string[], podNodes: number[] | undefined): void {
     const demand = this.demand(container);

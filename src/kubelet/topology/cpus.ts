@@ -13,20 +13,20 @@ function bestFit(all: Cpu[][], count: number): Cpu[] {
 export function take(free: readonly Cpu[], count: number): number[] {
   if (count > free.length) throw new Error(`not enough cpus available to satisfy request: requested=${count}, available=${free.length}`);
   const taken: number[] = [];
-  const left = (cpus: readonly Cpu[]) => cpus.filter((cpu) => !taken.includes(cpu.id));
+  const untaken = (cpus: readonly Cpu[]) => cpus.filter((cpu) => !taken.includes(cpu.id));
   let node: Cpu[] = [];
   while (taken.length < count) {
     const missing = count - taken.length;
-    if (left(node).length === 0) node = bestFit(groups(left(free), "node"), missing);
-    for (const cpu of bestFit(groups(left(node), "core"), missing).slice(0, missing)) taken.push(cpu.id);
+    if (untaken(node).length === 0) node = bestFit(groups(untaken(free), "node"), missing);
+    for (const cpu of bestFit(groups(untaken(node), "core"), missing).slice(0, missing)) taken.push(cpu.id);
   }
   return taken;
 }
 
 /** Returns the CPUs of cores that are entirely free. */
 export function fullCoreCpus(free: readonly Cpu[], all: readonly Cpu[]): Cpu[] {
-  const begun = new Set(all.filter((cpu) => !free.includes(cpu)).map((cpu) => cpu.core));
-  return free.filter((cpu) => !begun.has(cpu.core));
+  const partlyUsedCores = new Set(all.filter((cpu) => !free.includes(cpu)).map((cpu) => cpu.core));
+  return free.filter((cpu) => !partlyUsedCores.has(cpu.core));
 }
 
 export const threadsPerCore = (all: readonly Cpu[]): number => Math.max(...groups(all, "core").map((core) => core.length));

@@ -34,7 +34,7 @@ export class TopologyManager {
   readonly #assigned: Map<string, Assignment>;
   /** The last cpuset applied, by container ID. */
   #appliedCpusets = new Map<string, string>();
-  #round = Promise.resolve();
+  #reconciling = Promise.resolve();
   #timer: ReturnType<typeof setInterval> | undefined;
 
   /** Throws a UsageError for settings that don't fit the machine or each other. */
@@ -94,14 +94,14 @@ export class TopologyManager {
   /** Returns a container's cpuset, after it is checkpointed and other containers have left its exclusive CPUs. */
   async resourcesOf({ metadata }: coreV1.Pod, container: string): Promise<{ cpusetCpus: string; cpusetMems: string; cpuQuota?: bigint }> {
     const share = this.shareOf(metadata.uid!, container);
-    const isAlone = share !== undefined && share.cpus.length > 0;
+    const hasExclusiveCpus = share !== undefined && share.cpus.length > 0;
     if (share) writeDurable(this.#file, JSON.stringify(Object.fromEntries(this.#assigned)));
-    if (isAlone) await this.#reconcile();
+    if (hasExclusiveCpus) await this.#reconcile();
     return {
       cpusetCpus: this.#o.cpuManagerPolicy === "static" ? this.#cpusOf(metadata.uid!, container) : "",
       cpusetMems: share?.memoryNodes.join() ?? "",
       // The cpuset already limits the container, and an equal quota would sometimes throttle it.
-      ...(isAlone ? { cpuQuota: -1n } : {}),
+      ...(hasExclusiveCpus ? { cpuQuota: -1n } : {}),
     };
   }
 
@@ -129,8 +129,8 @@ export class TopologyManager {
 
   /** Serialized, so that an older cpuset never overwrites a newer one. */
   #reconcile(): Promise<void> {
-    this.#round = this.#round.then(() => this.#updateCpusets());
-    return this.#round;
+    this.#reconciling = this.#reconciling.then(() => this.#updateCpusets());
+    return this.#reconciling;
   }
 
   async #updateCpusets(): Promise<void> {

@@ -28,7 +28,7 @@ const DATA_LINK = "..data";
 /** Matches valid targets of `..data`. In earlier releases, containers could write to these volumes and change the link. */
 const TIMESTAMPED_DIR = /^\.\.\d{4}(_\d\d){5}\.\d+$/;
 
-async function current(dir: string): Promise<string | undefined> {
+async function currentDataDir(dir: string): Promise<string | undefined> {
   try {
     const name = await readlink(join(dir, DATA_LINK));
     return TIMESTAMPED_DIR.test(name) ? name : undefined;
@@ -48,7 +48,7 @@ async function listFiles(dir: string, prefix = ""): Promise<string[]> {
   return files;
 }
 
-async function same(dir: string, payload: Payload): Promise<boolean> {
+async function matchesPayload(dir: string, payload: Payload): Promise<boolean> {
   const files = new Set(await listFiles(dir));
   if (files.size !== payload.size) return false;
   for (const [path, content] of payload) {
@@ -67,17 +67,17 @@ const timeName = (now: Date) =>
  * Adds missing links and removes stale ones. Returns whether anything changed. Other entries are kept, because runtimes
  * create mount points here.
  */
-async function link(dir: string, payload: Payload): Promise<boolean> {
-  const tops = new Set([...payload.keys()].map((p) => p.split("/")[0]!));
+async function syncVisibleLinks(dir: string, payload: Payload): Promise<boolean> {
+  const topLevelNames = new Set([...payload.keys()].map((p) => p.split("/")[0]!));
   const present = await readdir(dir, { withFileTypes: true });
   const names = new Set(present.map((p) => p.name));
-  const missing = [...tops].filter((t) => !names.has(t));
-  const left = present.filter((p) => p.isSymbolicLink() && !p.name.startsWith("..") && !tops.has(p.name));
+  const missing = [...topLevelNames].filter((t) => !names.has(t));
+  const stale = present.filter((p) => p.isSymbolicLink() && !p.name.startsWith("..") && !topLevelNames.has(p.name));
   await Promise.all([
     ...missing.map((t) => symlink(join(DATA_LINK, t), join(dir, t))),
-    ...left.map((p) => rm(join(dir, p.name), { force: true })),
+    ...stale.map((p) => rm(join(dir, p.name), { force: true })),
   ]);
-  return missing.length + left.length > 0;
+  return missing.length + stale.length > 0;
 }
 
 export interface Ownership {
@@ -115,9 +115,9 @@ export async function writeAtomically(dir: string, payload: Payload, ownership: 
   if (payload.values().reduce((bytes, { data }) => bytes + data.length, 0) > MAX_PAYLOAD)
     throw new RangeError(`the files of the volume exceed the limit of ${MAX_PAYLOAD >> 20} MiB`);
   using top = new PathHandle(dir);
-  const before = await current(dir);
+  const before = await currentDataDir(dir);
   // An earlier writer may have been killed between the swap and linking.
-  if (before !== undefined && (await same(join(dir, before), payload))) return await link(dir, payload);
+  if (before !== undefined && (await matchesPayload(join(dir, before), payload))) return await syncVisibleLinks(dir, payload);
 
   const name = timeName(new Date());
   using root = top.ensureDirectory(name, ownership.fsGroup === undefined ? 0o755 : 0o2775);
@@ -135,7 +135,7 @@ export async function writeAtomically(dir: string, payload: Payload, ownership: 
   await symlink(name, next);
   await rename(next, join(dir, DATA_LINK));
 
-  await link(dir, payload);
+  await syncVisibleLinks(dir, payload);
   if (before !== undefined) await removeTree(join(dir, before));
   return true;
 }

@@ -21,7 +21,7 @@ export interface VolumeData {
 
 const FILE = "vol_data.json";
 
-const none = (error: NodeJS.ErrnoException) => {
+const ignoreMissing = (error: NodeJS.ErrnoException) => {
   if (error.code !== "ENOENT" && error.code !== "ENOTDIR") throw error;
   return undefined;
 };
@@ -30,11 +30,12 @@ const none = (error: NodeJS.ErrnoException) => {
 export const writeData = (mount: string, data: VolumeData): void => writeDurable(join(dirname(mount), FILE), JSON.stringify(data));
 
 export async function readData(mount: string): Promise<VolumeData | undefined> {
-  const text = await readFile(join(dirname(mount), FILE), "utf8").catch(none);
+  const text = await readFile(join(dirname(mount), FILE), "utf8").catch(ignoreMissing);
   return text === undefined ? undefined : (JSON.parse(text) as VolumeData);
 }
 
-const subdirectories = async (path: string): Promise<string[]> => ((await readdir(path).catch(none)) ?? []).map((name) => join(path, name));
+const subdirectories = async (path: string): Promise<string[]> =>
+  ((await readdir(path).catch(ignoreMissing)) ?? []).map((name) => join(path, name));
 
 /** Lists a pod's CSI mounts from their data files. */
 async function mountsOf(podDir: string): Promise<{ mount: string; data: VolumeData }[]> {
@@ -51,9 +52,9 @@ export async function staged(rootDir: string): Promise<VolumeData[]> {
 }
 
 /** Whether a pod has mounted the volume, or is mounting it, at another path than this one. */
-export async function isUsed(rootDir: string, { driverName, volumeHandle }: VolumeData, besides: string): Promise<boolean> {
+export async function isUsed(rootDir: string, { driverName, volumeHandle }: VolumeData, exceptMount: string): Promise<boolean> {
   for (const pod of await subdirectories(join(rootDir, "pods")))
     for (const { mount, data } of await mountsOf(pod))
-      if (mount !== besides && data.driverName === driverName && data.volumeHandle === volumeHandle) return true;
+      if (mount !== exceptMount && data.driverName === driverName && data.volumeHandle === volumeHandle) return true;
   return false;
 }

@@ -16,21 +16,21 @@ const nodeResizeStatuses = [undefined, "NodeResizePending", "NodeResizeInProgres
 const isDue = (status: Status, size: string) =>
   compareQuantity(size, status.capacity?.storage ?? size) > 0 && nodeResizeStatuses.includes(status.allocatedResourceStatuses?.storage);
 
-const done = ({ conditions = [] }: Status, storage: string) => ({
+const resizedStatus = ({ conditions = [] }: Status, storage: string) => ({
   capacity: { storage },
   conditions: conditions.filter((c) => !resizeConditions.includes(c.type)),
   allocatedResourceStatuses: null,
 });
 
-function failed({ spec, status: { conditions = [] } = {} }: coreV1.PersistentVolumeClaim, size: string, error: RpcError) {
+function failedStatus({ spec, status: { conditions = [] } = {} }: coreV1.PersistentVolumeClaim, size: string, error: RpcError) {
   const before = conditions.find((c) => c.type === ERROR);
   // The user requested another size after the failure. The resizer acts on it only once this size is marked infeasible.
-  const isUnwanted = before !== undefined && compareQuantity(spec.resources?.requests?.storage ?? size, size) !== 0;
+  const isSuperseded = before !== undefined && compareQuantity(spec.resources?.requests?.storage ?? size, size) !== 0;
   const lastTransitionTime = before?.lastTransitionTime ?? timestamp(Date.now());
   const condition = { type: ERROR, status: "True", lastTransitionTime, message: `failed to expand pvc with ${error.message}` };
   return {
     conditions: [...conditions.filter((c) => c.type !== ERROR), condition],
-    ...((isInfeasible(error) || isUnwanted) && { allocatedResourceStatuses: { storage: "NodeResizeInfeasible" } }),
+    ...((isInfeasible(error) || isSuperseded) && { allocatedResourceStatuses: { storage: "NodeResizeInfeasible" } }),
   };
 }
 
@@ -52,10 +52,10 @@ export async function expandIfDue(
     await grow(volume, size);
   } catch (error) {
     if (!isFinal(error)) throw error;
-    await host.csi.patchClaimStatus(claim, failed(claim, size, error));
+    await host.csi.patchClaimStatus(claim, failedStatus(claim, size, error));
     // The driver cannot expand the volume online, so pods keep the current size.
     if (error.code === Code.FailedPrecondition) return;
     throw error;
   }
-  await host.csi.patchClaimStatus(claim, done(status, size));
+  await host.csi.patchClaimStatus(claim, resizedStatus(status, size));
 }

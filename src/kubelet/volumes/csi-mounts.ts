@@ -41,7 +41,7 @@ interface CsiVolume {
 /** Serializes calls per volume. */
 const lock = new KeyedLock();
 
-async function find(source: VolumeSource<"csi">, { pod, host, name, volume, readOnly }: VolumeTarget): Promise<CsiVolume> {
+async function resolveVolume(source: VolumeSource<"csi">, { pod, host, name, volume, readOnly }: VolumeTarget): Promise<CsiVolume> {
   const persistent = volume?.spec.csi;
   const driver = host.csi.driver(source.driver);
   const object = await host.csi.object(source.driver);
@@ -83,9 +83,10 @@ async function waitForAttachment({ driver, object, handle }: CsiVolume, { host, 
     }
     if (message) throw new VolumeError(message);
   };
-  const found = await pollUntil(metadata, { interval: ATTACH_PERIOD, timeout: TIMEOUT });
-  if (!found) throw new VolumeError(`timed out waiting for external-attacher of ${driver.name} CSI driver to attach volume ${handle}`);
-  return found;
+  const publishContext = await pollUntil(metadata, { interval: ATTACH_PERIOD, timeout: TIMEOUT });
+  if (!publishContext)
+    throw new VolumeError(`timed out waiting for external-attacher of ${driver.name} CSI driver to attach volume ${handle}`);
+  return publishContext;
 }
 
 async function secretOf(host: VolumeHost, ref: coreV1.SecretReference | undefined): Promise<Record<string, string>> {
@@ -99,12 +100,12 @@ async function secretOf(host: VolumeHost, ref: coreV1.SecretReference | undefine
 async function tokens({ object }: CsiVolume, { pod, host }: VolumeTarget): Promise<Record<string, string>> {
   const requests = object?.spec.tokenRequests ?? [];
   if (requests.length === 0) return {};
-  const given = await Promise.all(
+  const issued = await Promise.all(
     requests.map(
       async ({ audience, expirationSeconds }) => [audience, await host.csi.token(pod, { audience, expirationSeconds })] as const,
     ),
   );
-  return { "csi.storage.k8s.io/serviceAccount.tokens": JSON.stringify(Object.fromEntries(given)) };
+  return { "csi.storage.k8s.io/serviceAccount.tokens": JSON.stringify(Object.fromEntries(issued)) };
 }
 
 const capabilityOf = ({ driver, volume, fsType, label }: CsiVolume, group: number | undefined) =>
@@ -117,13 +118,13 @@ const capabilityOf = ({ driver, volume, fsType, label }: CsiVolume, group: numbe
     supportsMultiWriter: driver.hasCapability("SINGLE_NODE_MULTI_WRITER"),
   });
 
-async function stage(found: CsiVolume, { pod, host }: VolumeTarget, publishContext: Record<string, string>): Promise<string> {
-  const { driver, handle, volume } = found;
+async function stage(csiVolume: CsiVolume, { pod, host }: VolumeTarget, publishContext: Record<string, string>): Promise<string> {
+  const { driver, handle, volume } = csiVolume;
   const path = stagingPath(host, driver.name, handle);
   await mkdir(path, { recursive: true, mode: 0o750 });
   // Written even without staging, because the node's volumesInUse is derived from it.
   const before = await readData(path);
-  const data = { volumeHandle: handle, driverName: driver.name, seLinuxMountContext: found.label };
+  const data = { volumeHandle: handle, driverName: driver.name, seLinuxMountContext: csiVolume.label };
   writeData(path, data);
   if (!before) host.csi.changed();
   if (!driver.hasCapability("STAGE_UNSTAGE_VOLUME")) return "";
@@ -131,9 +132,9 @@ async function stage(found: CsiVolume, { pod, host }: VolumeTarget, publishConte
     volumeId: handle,
     publishContext,
     stagingTargetPath: driver.pathFor(path),
-    volumeCapability: capabilityOf(found, pod.spec.securityContext?.fsGroup),
+    volumeCapability: capabilityOf(csiVolume, pod.spec.securityContext?.fsGroup),
     secrets: await secretOf(host, volume!.spec.csi!.nodeStageSecretRef),
-    volumeContext: found.attributes,
+    volumeContext: csiVolume.attributes,
   };
   await driver.node.nodeStageVolume(request, { timeout: TIMEOUT }).catch((error: unknown) => {
     if (isFinal(error) && (!before || before.vacant)) writeData(path, { ...data, vacant: "true" });
@@ -155,9 +156,9 @@ async function labelOf({ driver, object, handle, volume }: CsiVolume, { pod, nam
 }
 
 /** Records the mount before calling the driver, so that teardown also finds a partial mount. */
-async function recordMount(found: CsiVolume, place: VolumeTarget): Promise<VolumeData> {
-  const { driver, handle, volume } = found;
-  const { name, path, host } = place;
+async function recordMount(csiVolume: CsiVolume, target: VolumeTarget): Promise<VolumeData> {
+  const { driver, handle, volume } = csiVolume;
+  const { name, path, host } = target;
   const before = await readData(path);
   if (before) return before;
   const { nodeName } = host.csi;
@@ -168,7 +169,7 @@ async function recordMount(found: CsiVolume, place: VolumeTarget): Promise<Volum
     nodeName,
     volumeLifecycleMode: volume ? "Persistent" : "Ephemeral",
     attachmentID: attachmentName(handle, driver.name, nodeName),
-    seLinuxMountContext: await labelOf(found, place),
+    seLinuxMountContext: await labelOf(csiVolume, target),
     vacant: "true",
   };
   await mkdir(dirname(path), { recursive: true, mode: 0o750 });
@@ -176,22 +177,22 @@ async function recordMount(found: CsiVolume, place: VolumeTarget): Promise<Volum
   return data;
 }
 
-async function publish(found: CsiVolume, place: VolumeTarget, publishContext: Record<string, string>, staging: string): Promise<void> {
-  const { driver, object, handle, volume } = found;
-  const { pod, path, host } = place;
-  const accountTokens = await tokens(found, place);
+async function publish(csiVolume: CsiVolume, target: VolumeTarget, publishContext: Record<string, string>, staging: string): Promise<void> {
+  const { driver, object, handle, volume } = csiVolume;
+  const { pod, path, host } = target;
+  const accountTokens = await tokens(csiVolume, target);
   const isSecret = object?.spec.serviceAccountTokenInSecrets ?? false;
-  const ref = volume ? volume.spec.csi!.nodePublishSecretRef : inlineSecret(place);
+  const ref = volume ? volume.spec.csi!.nodePublishSecretRef : inlineSecret(target);
   const request = {
     volumeId: handle,
     publishContext,
     stagingTargetPath: staging && driver.pathFor(staging),
     targetPath: driver.pathFor(path),
-    volumeCapability: capabilityOf(found, pod.spec.securityContext?.fsGroup),
-    readonly: found.readOnly,
+    volumeCapability: capabilityOf(csiVolume, pod.spec.securityContext?.fsGroup),
+    readonly: csiVolume.readOnly,
     secrets: { ...(await secretOf(host, ref)), ...(isSecret ? accountTokens : {}) },
     volumeContext: {
-      ...found.attributes,
+      ...csiVolume.attributes,
       ...(object?.spec.podInfoOnMount ? podInfo(pod, !volume) : {}),
       ...(isSecret ? {} : accountTokens),
     },
@@ -204,29 +205,29 @@ function inlineSecret({ pod, name }: VolumeTarget): coreV1.SecretReference | und
   return ref && { name: ref.name, namespace: pod.metadata.namespace };
 }
 
-async function mount(source: VolumeSource<"csi">, place: VolumeTarget): Promise<CsiVolume> {
-  const found = await find(source, place);
-  const context = found.volume ? await waitForAttachment(found, place) : {};
-  await lock.run([uniqueName(found.driver.name, found.handle)], async () => {
-    const { vacant, ...data } = await recordMount(found, place);
-    found.label = data.seLinuxMountContext;
-    const staging = found.volume ? await stage(found, place, context) : "";
-    if (vacant) writeData(place.path, data);
-    await publish(found, place, context, staging);
+async function mount(source: VolumeSource<"csi">, target: VolumeTarget): Promise<CsiVolume> {
+  const csiVolume = await resolveVolume(source, target);
+  const context = csiVolume.volume ? await waitForAttachment(csiVolume, target) : {};
+  await lock.run([uniqueName(csiVolume.driver.name, csiVolume.handle)], async () => {
+    const { vacant, ...data } = await recordMount(csiVolume, target);
+    csiVolume.label = data.seLinuxMountContext;
+    const staging = csiVolume.volume ? await stage(csiVolume, target, context) : "";
+    if (vacant) writeData(target.path, data);
+    await publish(csiVolume, target, context, staging);
   });
-  return found;
+  return csiVolume;
 }
 
 /** Removes a target path and its data file. The driver should have removed the target, but not all drivers do. */
 async function removeTarget(path: string): Promise<void> {
-  const gone = (error: NodeJS.ErrnoException) => {
+  const ignoreMissing = (error: NodeJS.ErrnoException) => {
     if (error.code !== "ENOENT") throw error;
   };
   // A block volume is published as a file.
-  const found = await lstat(path).catch(gone);
-  if (found) await (found.isDirectory() ? rmdir(path) : unlink(path));
-  await unlink(join(dirname(path), "vol_data.json")).catch(gone);
-  await rmdir(dirname(path)).catch(gone);
+  const stats = await lstat(path).catch(ignoreMissing);
+  if (stats) await (stats.isDirectory() ? rmdir(path) : unlink(path));
+  await unlink(join(dirname(path), "vol_data.json")).catch(ignoreMissing);
+  await rmdir(dirname(path)).catch(ignoreMissing);
 }
 
 async function unstage(host: VolumeHost, data: VolumeData): Promise<void> {
@@ -255,16 +256,16 @@ export async function tearDown(path: string, host: VolumeHost): Promise<void> {
 }
 
 /** Expands the file system to the volume's size. */
-async function expand(found: CsiVolume, { path, host }: VolumeTarget): Promise<void> {
-  const { driver, handle, volume } = found;
-  if (!volume || found.readOnly || !driver.hasCapability("EXPAND_VOLUME")) return;
+async function expand(csiVolume: CsiVolume, { path, host }: VolumeTarget): Promise<void> {
+  const { driver, handle, volume } = csiVolume;
+  if (!volume || csiVolume.readOnly || !driver.hasCapability("EXPAND_VOLUME")) return;
   await expandIfDue(volume, host, async ({ spec }, size) => {
     const request = {
       volumeId: handle,
       volumePath: driver.pathFor(path),
       capacityRange: { requiredBytes: BigInt(toBytes(size)) },
       stagingTargetPath: driver.hasCapability("STAGE_UNSTAGE_VOLUME") ? driver.pathFor(stagingPath(host, driver.name, handle)) : "",
-      volumeCapability: capabilityOf(found, undefined),
+      volumeCapability: capabilityOf(csiVolume, undefined),
       secrets: await secretOf(host, spec.csi?.nodeExpandSecretRef),
     };
     await lock.run([uniqueName(driver.name, handle)], () => driver.node.nodeExpandVolume(request, { timeout: TIMEOUT }));
@@ -282,32 +283,40 @@ export async function usage(path: string, host: VolumeHost): Promise<VolumeUsage
     { volumeId: data!.volumeHandle, volumePath: driver.pathFor(path) },
     { timeout: STATS_TIMEOUT },
   );
-  const of = (unit: Unit) => parts.find((part) => part.unit === unit);
-  const [bytes, inodes] = [of(Unit.BYTES), of(Unit.INODES)];
-  const both = (what: "used" | "available" | "total") => ({ bytes: Number(bytes?.[what] ?? 0n), inodes: Number(inodes?.[what] ?? 0n) });
-  return { used: both("used"), free: both("available"), capacity: both("total") };
+  const usageIn = (unit: Unit) => parts.find((part) => part.unit === unit);
+  const [bytes, inodes] = [usageIn(Unit.BYTES), usageIn(Unit.INODES)];
+  const bytesAndInodes = (what: "used" | "available" | "total") => ({
+    bytes: Number(bytes?.[what] ?? 0n),
+    inodes: Number(inodes?.[what] ?? 0n),
+  });
+  return { used: bytesAndInodes("used"), free: bytesAndInodes("available"), capacity: bytesAndInodes("total") };
 }
 
 /** This function and `reconcile` implement MountPlugin. */
-export async function setUp(source: VolumeSource<"csi">, place: VolumeTarget): Promise<void> {
-  const found = await mount(source, place);
-  const { fsGroup: group, fsGroupChangePolicy: policy } = place.pod.spec.securityContext ?? {};
-  const { readOnly, fsType, volume } = found;
-  const isOurs = supportsFsGroup(found.object, { readOnly, fsType, accessModes: volume?.spec.accessModes, isInline: !volume });
-  if (group !== undefined && isOurs && volume?.spec.volumeMode !== "Block" && !found.driver.hasCapability("VOLUME_MOUNT_GROUP")) {
-    const data = await readData(place.path);
+export async function setUp(source: VolumeSource<"csi">, target: VolumeTarget): Promise<void> {
+  const csiVolume = await mount(source, target);
+  const { fsGroup: group, fsGroupChangePolicy: policy } = target.pod.spec.securityContext ?? {};
+  const { readOnly, fsType, volume } = csiVolume;
+  const appliesFsGroup = supportsFsGroup(csiVolume.object, { readOnly, fsType, accessModes: volume?.spec.accessModes, isInline: !volume });
+  if (
+    group !== undefined &&
+    appliesFsGroup &&
+    volume?.spec.volumeMode !== "Block" &&
+    !csiVolume.driver.hasCapability("VOLUME_MOUNT_GROUP")
+  ) {
+    const data = await readData(target.path);
     // Apply fsGroup only once, to preserve the pod's later permission changes.
     if (data?.fsGroup !== String(group)) {
-      await setVolumeOwnership(place.path, { group, policy, readOnly });
-      writeData(place.path, { ...data!, fsGroup: String(group) });
+      await setVolumeOwnership(target.path, { group, policy, readOnly });
+      writeData(target.path, { ...data!, fsGroup: String(group) });
     }
   }
-  await expand(found, place);
+  await expand(csiVolume, target);
 }
 
-export async function reconcile(source: VolumeSource<"csi">, place: VolumeTarget): Promise<void> {
-  const found = await find(source, place);
+export async function reconcile(source: VolumeSource<"csi">, target: VolumeTarget): Promise<void> {
+  const csiVolume = await resolveVolume(source, target);
   // Some drivers' volumes have changing content, such as tokens.
-  if (found.object?.spec.requiresRepublish) await mount(source, place);
-  await expand(found, place);
+  if (csiVolume.object?.spec.requiresRepublish) await mount(source, target);
+  await expand(csiVolume, target);
 }

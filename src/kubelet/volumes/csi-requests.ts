@@ -60,6 +60,6 @@ export function supportsFsGroup(driver: storageV1.CSIDriver | undefined, { fsTyp
   const policy = driver?.spec.fsGroupPolicy ?? "ReadWriteOnceWithFSType";
   if (readOnly || policy === "None") return false;
   if (policy === "File") return true;
-  const isOnce = isInline || (accessModes ?? []).some((mode) => mode === "ReadWriteOnce" || mode === "ReadWriteOncePod");
-  return Boolean(fsType) && isOnce;
+  const isReadWriteOnce = isInline || (accessModes ?? []).some((mode) => mode === "ReadWriteOnce" || mode === "ReadWriteOncePod");
+  return Boolean(fsType) && isReadWriteOnce;
 }

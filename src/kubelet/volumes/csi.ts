@@ -7,8 +7,8 @@ export const csi: MountPlugin<"csi"> = {
   type: "csi",
   dirName: "csi",
   inner: "mount",
-  setUp: async (source, place) => (await mounts()).setUp(source, place),
+  setUp: async (source, target) => (await mounts()).setUp(source, target),
   tearDown: async (path, host) => (await mounts()).tearDown(path, host),
   usage: async (path, host) => (await mounts()).usage(path, host),
-  reconcile: async (source, place) => (await mounts()).reconcile(source, place),
+  reconcile: async (source, target) => (await mounts()).reconcile(source, target),
 };

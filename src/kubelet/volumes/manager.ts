@@ -54,7 +54,7 @@ export interface Volume {
 
 interface Resolved extends Volume {
   plugin: MountPlugin;
-  place: VolumeTarget;
+  target: VolumeTarget;
   /** The name of the PVC, if any. */
   claim?: string;
   /** Whether the pod's fsGroup applies. */
@@ -87,14 +87,14 @@ const pluginName = ({ dirName }: MountPlugin): string => `kubernetes.io/${dirNam
 
 /** Records an operation of a volume plugin in storage_operation_duration_seconds. */
 async function measure(plugin: MountPlugin, operation: "volume_mount" | "volume_unmount", work: () => Promise<void>): Promise<void> {
-  const began = performance.now();
+  const startedAt = performance.now();
   let status = "fail-unknown";
   try {
     await work();
     status = "success";
   } finally {
     const labels = { migrated: "false", operation_name: operation, status, volume_plugin: pluginName(plugin) };
-    metrics.storage.observe((performance.now() - began) / 1000, labels);
+    metrics.storage.observe((performance.now() - startedAt) / 1000, labels);
   }
 }
 
@@ -111,7 +111,7 @@ export class VolumeManager {
   readonly #options: VolumeOptions;
   readonly #plugins: ReadonlyMap<string, VolumePlugin>;
   /** By the pod's UID and the volume's name. */
-  readonly #found = new Map<string, Map<string, Resolved>>();
+  readonly #volumes = new Map<string, Map<string, Resolved>>();
   readonly #work = new Map<string, Work>();
   /** The UID of the pod that holds each ReadWriteOncePod volume, by PersistentVolume name. */
   readonly #holders = new Map<string, string>();
@@ -129,16 +129,16 @@ export class VolumeManager {
 
   /** Returns a volume that has been set up. Throws VolumeError otherwise, because its path may depend on a PVC. */
   volume(pod: coreV1.Pod, name: string): Volume {
-    const found = this.#found.get(pod.metadata.uid!)?.get(name);
-    if (!found) throw new VolumeError(`volume ${JSON.stringify(name)} is not set up`);
-    return found;
+    const resolved = this.#volumes.get(pod.metadata.uid!)?.get(name);
+    if (!resolved) throw new VolumeError(`volume ${JSON.stringify(name)} is not set up`);
+    return resolved;
   }
 
   /** The supplemental groups that a pod's PersistentVolumes add to its own, once they are set up. */
   groupsOf({ metadata, spec }: coreV1.Pod): number[] {
-    const found = [...(this.#found.get(metadata.uid!)?.values() ?? [])];
-    const gids = found
-      .map(({ place }) => place.volume?.metadata.annotations?.[GID_ANNOTATION] ?? "")
+    const resolved = [...(this.#volumes.get(metadata.uid!)?.values() ?? [])];
+    const gids = resolved
+      .map(({ target }) => target.volume?.metadata.annotations?.[GID_ANNOTATION] ?? "")
       .filter((gid) => /^\d{1,10}$/.test(gid));
     return [...new Set(gids.sort().map(Number)).difference(new Set(spec.securityContext?.supplementalGroups))];
   }
@@ -150,20 +150,20 @@ export class VolumeManager {
 
   /** Refreshes a volume if it projects API objects. */
   async refresh(pod: coreV1.Pod, volume: coreV1.Volume): Promise<void> {
-    const known = this.#found.get(pod.metadata.uid!)?.get(volume.name);
+    const known = this.#volumes.get(pod.metadata.uid!)?.get(volume.name);
     if (known && !known.live) return;
-    const found = await this.#resolve(pod, volume);
-    if (found.live) await this.#setUp(pod, volume.name, found);
-    else this.#markSetUp(pod, volume.name, found);
+    const resolved = await this.#resolve(pod, volume);
+    if (resolved.live) await this.#setUp(pod, volume.name, resolved);
+    else this.#markSetUp(pod, volume.name, resolved);
   }
 
   /** Returns the usage of a pod's volumes by name, except hostPath volumes. */
   async usage(pod: coreV1.Pod): Promise<Map<string, VolumeUsage & { claim?: string }>> {
-    const found = [...(this.#found.get(pod.metadata.uid!) ?? [])].filter(
+    const resolved = [...(this.#volumes.get(pod.metadata.uid!) ?? [])].filter(
       ([, { claim, plugin, block }]) => !block && (claim || !plugin.path),
     );
     const usages = await Promise.all(
-      found.map(async ([name, { path, claim, plugin }]) => {
+      resolved.map(async ([name, { path, claim, plugin }]) => {
         try {
           const usage = await (plugin.usage?.(path, this.#options) ?? (claim ? fileSystemUsage(path) : directoryUsage(path)));
           return [[name, { ...usage, ...(claim ? { claim } : {}) }] as const];
@@ -180,23 +180,23 @@ export class VolumeManager {
   /** Throws if a volume's file server is unresponsive, because preparing the mounts would block the kubelet. */
   async checkServers(pod: coreV1.Pod, { volumeMounts = [] }: coreV1.Container): Promise<void> {
     for (const { name } of volumeMounts) {
-      const found = this.#found.get(pod.metadata.uid!)?.get(name);
-      if (!found) continue;
-      await checkResponsive(found.path).catch((error: Error) => {
+      const resolved = this.#volumes.get(pod.metadata.uid!)?.get(name);
+      if (!resolved) continue;
+      await checkResponsive(resolved.path).catch((error: Error) => {
         throw new VolumeError(`volume ${JSON.stringify(name)}: ${error.message}`, { cause: error });
       });
     }
   }
 
-  async #setUp(pod: coreV1.Pod, name: string, found: Resolved): Promise<void> {
-    await this.#call(found, async () => {
-      this.#claimExclusive(found.place);
+  async #setUp(pod: coreV1.Pod, name: string, resolved: Resolved): Promise<void> {
+    await this.#call(resolved, async () => {
+      this.#claimExclusive(resolved.target);
       // A CSI driver is called even if the mount is unresponsive, because the call may repair it.
-      if (!found.plugin.tearDown) await checkResponsive(found.path);
-      await measure(found.plugin, "volume_mount", () => found.plugin.setUp(found.source as never, found.place));
+      if (!resolved.plugin.tearDown) await checkResponsive(resolved.path);
+      await measure(resolved.plugin, "volume_mount", () => resolved.plugin.setUp(resolved.source as never, resolved.target));
     });
-    if (found.fsGroup && !found.place.signal?.aborted) await this.#applyFsGroup(pod, name, found);
-    this.#markSetUp(pod, name, found);
+    if (resolved.fsGroup && !resolved.target.signal?.aborted) await this.#applyFsGroup(pod, name, resolved);
+    this.#markSetUp(pod, name, resolved);
   }
 
   #workOf(uid: string): Work {
@@ -206,10 +206,10 @@ export class VolumeManager {
   }
 
   /** Runs a plugin call unless the pod's volumes have been torn down meanwhile. */
-  async #call({ plugin, place }: Resolved, work: () => Promise<void>): Promise<void> {
-    if (place.signal?.aborted) return;
-    const { calls } = this.#workOf(place.pod.metadata.uid!);
-    const call = this.#lock.run([place.path], work);
+  async #call({ plugin, target }: Resolved, work: () => Promise<void>): Promise<void> {
+    if (target.signal?.aborted) return;
+    const { calls } = this.#workOf(target.pod.metadata.uid!);
+    const call = this.#lock.run([target.path], work);
     if (plugin.tearDown) calls.add(call);
     await call.finally(() => calls.delete(call));
   }
@@ -226,17 +226,17 @@ export class VolumeManager {
   /** Applies fsGroup once per pod, so that a container restart preserves permission changes. */
   async #applyFsGroup({ metadata, spec }: coreV1.Pod, name: string, { path, readOnly }: Resolved): Promise<void> {
     const { fsGroup: group, fsGroupChangePolicy: policy } = spec.securityContext ?? {};
-    const done = join(this.podDir(metadata.uid!), "volumes", "kubernetes.io~local-volume", name);
-    if (group === undefined || (await lstat(done).catch(() => undefined))) return;
+    const markerDir = join(this.podDir(metadata.uid!), "volumes", "kubernetes.io~local-volume", name);
+    if (group === undefined || (await lstat(markerDir).catch(() => undefined))) return;
     await setVolumeOwnership(path, { group, policy, readOnly });
-    await mkdir(done, { recursive: true });
+    await mkdir(markerDir, { recursive: true });
   }
 
-  #markSetUp(pod: coreV1.Pod, name: string, found: Resolved): void {
-    if (found.place.signal?.aborted) return;
-    this.#claimExclusive(found.place);
+  #markSetUp(pod: coreV1.Pod, name: string, resolved: Resolved): void {
+    if (resolved.target.signal?.aborted) return;
+    this.#claimExclusive(resolved.target);
     const uid = pod.metadata.uid!;
-    this.#found.set(uid, (this.#found.get(uid) ?? new Map()).set(name, found));
+    this.#volumes.set(uid, (this.#volumes.get(uid) ?? new Map()).set(name, resolved));
   }
 
   async #resolve(
@@ -251,33 +251,33 @@ export class VolumeManager {
     const plugin = this.#plugins.get(type);
     if (!plugin) throw new VolumeError(`volumes of type ${type} are not supported by this kubelet`);
     if ("resolve" in plugin) {
-      const behind = await plugin.resolve(source as never, pod, this.#options);
-      checkMode(pod, name, behind.volume?.spec.volumeMode ?? "Filesystem");
-      return this.#resolve(pod, { ...behind.source, name }, behind, signal);
+      const claimSource = await plugin.resolve(source as never, pod, this.#options);
+      checkMode(pod, name, claimSource.volume?.spec.volumeMode ?? "Filesystem");
+      return this.#resolve(pod, { ...claimSource.source, name }, claimSource, signal);
     }
-    const { readOnly = false, claim, fsGroup, volume: behind } = claimed ?? {};
-    const volumeDir = () => join(this.#pluginDir(pod.metadata.uid!, plugin), behind?.metadata.name ?? name);
+    const { readOnly = false, claim, fsGroup, volume: pv } = claimed ?? {};
+    const volumeDir = () => join(this.#pluginDir(pod.metadata.uid!, plugin), pv?.metadata.name ?? name);
     const named = plugin.path?.(source as never);
     const path = named === undefined ? join(volumeDir(), plugin.inner ?? "") : (this.#options.paths?.actual(named) ?? named);
     const live = plugin.live ?? false;
     this.#work.get(pod.metadata.uid!)?.desired.set(name, plugin);
-    const place = {
+    const target = {
       pod,
       name,
       path,
       host: this.#options,
       signal,
-      ...(behind ? { volume: behind, readOnly: readOnly && isClaimReadOnly(pod, claim) } : {}),
+      ...(pv ? { volume: pv, readOnly: readOnly && isClaimReadOnly(pod, claim) } : {}),
     };
-    const block = behind?.spec.volumeMode === "Block";
+    const block = pv?.spec.volumeMode === "Block";
     const isSourceReadOnly = (volume.csi ?? volume.nfs)?.readOnly ?? false;
     return {
       plugin,
       source,
-      place,
+      target,
       path,
       named,
-      persistentVolume: behind?.metadata.name,
+      persistentVolume: pv?.metadata.name,
       live,
       readOnly: live || readOnly || isSourceReadOnly,
       block,
@@ -294,10 +294,10 @@ export class VolumeManager {
   /** Runs the plugins' periodic work, such as expansion. Returns the errors with their pods. */
   async reconcile(): Promise<[pod: coreV1.Pod, error: unknown][]> {
     const failed: [coreV1.Pod, unknown][] = [];
-    for (const found of [...this.#found.values()].flatMap((volumes) => [...volumes.values()])) {
-      if (found.plugin.reconcile)
-        await this.#call(found, () => found.plugin.reconcile!(found.source as never, found.place)).catch((error: unknown) =>
-          failed.push([found.place.pod, error]),
+    for (const resolved of [...this.#volumes.values()].flatMap((volumes) => [...volumes.values()])) {
+      if (resolved.plugin.reconcile)
+        await this.#call(resolved, () => resolved.plugin.reconcile!(resolved.source as never, resolved.target)).catch((error: unknown) =>
+          failed.push([resolved.target.pod, error]),
         );
     }
     return failed;
@@ -315,7 +315,7 @@ export class VolumeManager {
     end.abort();
     await Promise.allSettled(calls);
     this.#work.delete(uid);
-    this.#found.delete(uid);
+    this.#volumes.delete(uid);
     this.#options.tokens.forget(uid);
     this.#options.certificates?.forget(uid);
     for (const plugin of this.#plugins.values()) {
@@ -335,7 +335,7 @@ export class VolumeManager {
   inventory(): { desired: string[]; actual: string[] } {
     return {
       desired: [...this.#work.values()].flatMap(({ desired }) => Array.from(desired.values(), pluginName)),
-      actual: [...this.#found.values()].flatMap((volumes) => Array.from(volumes.values(), ({ plugin }) => pluginName(plugin))),
+      actual: [...this.#volumes.values()].flatMap((volumes) => Array.from(volumes.values(), ({ plugin }) => pluginName(plugin))),
     };
   }
 

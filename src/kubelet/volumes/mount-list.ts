@@ -77,8 +77,8 @@ function checkSubPath(subPath: string): void {
  * resolves to the node's own log directory.
  */
 function subPathRoot({ path, named }: Volume, subPath: string, paths: NodePaths | undefined): [root: string, subPath: string] {
-  const entered = named === path ? paths?.mappingOf(join(path, subPath)) : undefined;
-  return entered ? [entered.actual, relative(entered.usual, join(path, subPath))] : [path, subPath];
+  const mapping = named === path ? paths?.mappingOf(join(path, subPath)) : undefined;
+  return mapping ? [mapping.actual, relative(mapping.usual, join(path, subPath))] : [path, subPath];
 }
 
 /** Bind-mounts a volume's subPath, so that no symbolic link in it can lead outside the volume. Returns the mount point. */
@@ -103,9 +103,9 @@ async function subPathMount(input: MountInput, volume: string, requested: string
       await mkdir(dirname(target), { recursive: true });
       if ((await stat(path)).isDirectory()) await mkdir(target);
       else await (await open(target, "wx")).close();
-      // Submounts are included, except in a directory that contains this pod's own: each such mount would double all earlier ones.
-      const own = target.startsWith(`${(await realpath(path)).replace(/\/$/, "")}/`);
-      bindMount(path, target, { recursive: !own });
+      // Submounts are included, unless the source contains the mount point: each recursive bind would then duplicate all earlier ones.
+      const containsTarget = target.startsWith(`${(await realpath(path)).replace(/\/$/, "")}/`);
+      bindMount(path, target, { recursive: !containsTarget });
     });
   });
   return target;
@@ -120,9 +120,9 @@ async function isRecursiveReadOnly(input: MountInput, m: coreV1.VolumeMount): Pr
     );
   if (!m.readOnly) throw refusal("not read-only");
   if ((m.mountPropagation ?? "None") !== "None") throw refusal(`not compatible with propagation ${JSON.stringify(m.mountPropagation)}`);
-  const possible = await input.recursiveReadOnly();
-  if (!possible && m.recursiveReadOnly === "Enabled") throw refusal("not supported by the runtime");
-  return possible;
+  const isSupported = await input.recursiveReadOnly();
+  if (!isSupported && m.recursiveReadOnly === "Enabled") throw refusal("not supported by the runtime");
+  return isSupported;
 }
 
 /** The mounts of a container. Throws ConfigError for what can't be mounted. */

@@ -15,12 +15,12 @@ function crossesLink(dir: string, path: string): boolean {
 
 /**
  * The mounts that show the node's directories inside a hostPath mount.
- * @param named the directory as the pod names it
+ * @param specPath the hostPath in the pod spec
  * @param all the container's mounts, which take precedence
  */
 export function mountsInside<M extends MountConfig & MountPaths>(
   mount: M,
-  named: string,
+  specPath: string,
   all: readonly MountPaths[],
   paths: NodePaths,
 ): M[] {
@@ -28,10 +28,10 @@ export function mountsInside<M extends MountConfig & MountPaths>(
   if (mount.propagation === MountPropagation.PROPAGATION_BIDIRECTIONAL) return [];
   const outer = resolve("/", mount.containerPath);
   const inner = all.map((m) => resolve("/", m.containerPath)).filter((path) => path !== outer && isWithin(path, outer));
-  return paths.below(named).flatMap(({ usual, actual }) => {
-    const path = relative(named, usual);
+  return paths.below(specPath).flatMap(({ usual, actual }) => {
+    const path = relative(specPath, usual);
     const containerPath = join(outer, path);
-    if (inner.some((other) => isWithin(containerPath, other)) || crossesLink(named, path) || !paths.ensureMountPoint(usual)) return [];
+    if (inner.some((other) => isWithin(containerPath, other)) || crossesLink(specPath, path) || !paths.ensureMountPoint(usual)) return [];
     return [{ ...mount, hostPath: actual, containerPath }];
   });
 }

@@ -13,29 +13,29 @@ declare const self: Worker;
 
 const SET_GID = 0o2000;
 
-const wanted = (stats: Stats, readOnly: boolean): number => (readOnly ? 0o440 : 0o660) | (stats.isDirectory() ? 0o110 | SET_GID : 0);
+const requiredMode = (stats: Stats, readOnly: boolean): number => (readOnly ? 0o440 : 0o660) | (stats.isDirectory() ? 0o110 | SET_GID : 0);
 
-const isRight = (stats: Stats, { group, readOnly }: Ownership): boolean =>
-  stats.isDirectory() && stats.gid === group && (stats.mode & wanted(stats, readOnly)) === wanted(stats, readOnly);
+const rootMatches = (stats: Stats, { group, readOnly }: Ownership): boolean =>
+  stats.isDirectory() && stats.gid === group && (stats.mode & requiredMode(stats, readOnly)) === requiredMode(stats, readOnly);
 
-function change(at: string | Buffer, flags: number, ownership: Ownership): void {
+function changeOwnership(path: string | Buffer, flags: number, ownership: Ownership): void {
   let fd: number;
   try {
-    fd = openSync(at, O_PATH | flags);
+    fd = openSync(path, O_PATH | flags);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return;
     throw error;
   }
   try {
     const stats = fstatSync(fd);
-    if (stats.isSymbolicLink()) return lchownSync(at, stats.uid, ownership.group);
+    if (stats.isSymbolicLink()) return lchownSync(path, stats.uid, ownership.group);
     const opened = `/proc/self/fd/${fd}`;
     if (stats.isDirectory())
       for (const name of readdirSync(opened, { encoding: "buffer" }) as unknown as Buffer[])
-        change(Buffer.concat([Buffer.from(`${opened}/`), name]), constants.O_NOFOLLOW, ownership);
+        changeOwnership(Buffer.concat([Buffer.from(`${opened}/`), name]), constants.O_NOFOLLOW, ownership);
     // Use the descriptor, which a rename cannot redirect. chown(2) comes first because it clears set-ID bits.
     chownSync(opened, stats.uid, ownership.group);
-    chmodSync(opened, (stats.mode & 0o7777) | wanted(stats, ownership.readOnly));
+    chmodSync(opened, (stats.mode & 0o7777) | requiredMode(stats, ownership.readOnly));
   } finally {
     closeSync(fd);
   }
@@ -44,7 +44,7 @@ function change(at: string | Buffer, flags: number, ownership: Ownership): void 
 /** Answers with the message of an error, or with null. */
 self.onmessage = ({ data: { path, ...ownership } }: MessageEvent<Ownership & { path: string }>) => {
   try {
-    if (ownership.policy !== "OnRootMismatch" || !isRight(statSync(path), ownership)) change(path, 0, ownership);
+    if (ownership.policy !== "OnRootMismatch" || !rootMatches(statSync(path), ownership)) changeOwnership(path, 0, ownership);
     postMessage(null);
   } catch (error) {
     postMessage((error as Error).message);

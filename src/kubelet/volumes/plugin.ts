@@ -100,13 +100,13 @@ export interface MountPlugin<T extends VolumeType = VolumeType> {
   /** The subdirectory to mount. Defaults to the volume's directory. */
   readonly inner?: string;
   /** Sets up the volume, or throws. Idempotent. */
-  setUp(source: VolumeSource<T>, place: VolumeTarget): Promise<void>;
+  setUp(source: VolumeSource<T>, target: VolumeTarget): Promise<void>;
   /** Tears down a volume using only on-disk state. By default, everything is unmounted and deleted. */
   tearDown?(path: string, host: VolumeHost): Promise<void>;
   /** Reports usage if it cannot be read from the file system. */
   usage?(path: string, host: VolumeHost): Promise<VolumeUsage>;
   /** Called periodically while a pod uses the volume. */
-  reconcile?(source: VolumeSource<T>, place: VolumeTarget): Promise<void>;
+  reconcile?(source: VolumeSource<T>, target: VolumeTarget): Promise<void>;
 }
 
 /** A volume type that resolves to another source, such as a PVC. */

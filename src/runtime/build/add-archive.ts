@@ -39,27 +39,28 @@ async function spool(entry: TarEntry, file: string): Promise<void> {
  * @throws Error if the archive is corrupt or conflicts with existing files.
  */
 export async function addArchive(root: ImageRoot, archive: string, target: string, scratch: string): Promise<void> {
-  const place = root.makeDirectories(target, rootOwner);
+  const destination = root.makeDirectories(target, rootOwner);
   let count = 0;
   for await (const entry of await open(archive)) {
     const { name, type, mode, mtime, linkname, xattrs, devmajor, devminor } = entry;
-    const inside = posix.normalize(`./${name}`).replace(/\/$/, "");
-    if (inside === ".") continue;
-    if (inside === ".." || inside.startsWith("../")) throw new Error(`${quoted(name)} in the archive is outside the destination directory`);
-    const path = `${place}/${inside}`;
+    const relativePath = posix.normalize(`./${name}`).replace(/\/$/, "");
+    if (relativePath === ".") continue;
+    if (relativePath === ".." || relativePath.startsWith("../"))
+      throw new Error(`${quoted(name)} in the archive is outside the destination directory`);
+    const path = `${destination}/${relativePath}`;
     const [parent, before] = [path.slice(0, path.lastIndexOf("/")), root.find(path)];
     // Docker follows links as if the destination were the root, and lets directories and other files replace each other.
     if (root.resolve(parent) !== parent || (before !== undefined && (before.type === "directory") !== (type === "directory")))
       throw new Unsupported(`${quoted(name)} in the archive meets a symbolic link or a file of another type, which is not supported`);
     root.makeDirectories(parent, rootOwner);
     if (type === "link") {
-      const first = root.find(`${place}${posix.normalize(`/${linkname}`)}`);
-      if (first?.source === undefined)
+      const linkTarget = root.find(`${destination}${posix.normalize(`/${linkname}`)}`);
+      if (linkTarget?.source === undefined)
         throw new Error(`${quoted(name)} in the archive links to ${quoted(linkname)}, which is not in the archive`);
       // The layer writer detects hard links by inode.
       const source = join(scratch, String(count++));
-      linkSync(bytesOf(first.source), source);
-      root.put(path, { ...first, source: binary(source) });
+      linkSync(bytesOf(linkTarget.source), source);
+      root.put(path, { ...linkTarget, source: binary(source) });
       continue;
     }
     const file: NewFile = { type, mode, mtime, xattrs, devmajor, devminor, uid: entry.uid, gid: entry.gid };

@@ -72,9 +72,9 @@ export function manifestOf({ configBytes, layers }: ExportedImage<string | undef
 /** Writes the image with its own layers on those of its base. */
 export function writeImage(archive: string, name: string, config: ImageConfig, base: Base, layers: readonly BuiltLayer[]): BuiltImage {
   // Layers that the importing runtime already has are referenced by digest only.
-  const below =
+  const baseLayers =
     base.layers ?? base.config.rootfs.diff_ids.map((digest) => ({ digest, size: 0, file: undefined, mediaType: MediaType.layer }));
-  const all = [...below, ...layers.map((l) => ({ ...l, mediaType: MediaType.layer }))];
+  const all = [...baseLayers, ...layers.map((l) => ({ ...l, mediaType: MediaType.layer }))];
   return writeArchive(archive, name, { configBytes: Buffer.from(JSON.stringify(config)), layers: all });
 }
 

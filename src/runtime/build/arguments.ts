@@ -16,22 +16,22 @@ export function fullPlatform(text: string): string {
 export type BuildArgs = ReadonlyMap<string, string>;
 
 /** Returns the predefined build arguments, which FROM can use without an ARG instruction. */
-export function predefinedArguments(given: BuildArgs, platform: string = ownPlatform): Map<string, string> {
+export function predefinedArguments(buildArgs: BuildArgs, platform: string = ownPlatform): Map<string, string> {
   const defaults = Object.entries({ BUILD: ownPlatform, TARGET: platform }).flatMap(([side, value]) => {
     const [OS = "", ARCH = "", VARIANT = ""] = value.split("/");
     return Object.entries({ PLATFORM: value, OS, ARCH, VARIANT }).map(([part, text]) => [side + part, text] as const);
   });
-  return new Map(defaults.map(([name, value]) => [name, given.get(name) ?? value]));
+  return new Map(defaults.map(([name, value]) => [name, buildArgs.get(name) ?? value]));
 }
 
 /**
  * Applies an ARG instruction to `variables`.
  * @param globals the arguments from before the first FROM, which a stage gets only by declaring them again
  */
-export function declareArguments({ rest }: Instruction, variables: Map<string, string>, given: BuildArgs, globals: Variables): void {
-  for (const [name, written] of quotedWords(rest).map(nameAndValue)) {
+export function declareArguments({ rest }: Instruction, variables: Map<string, string>, buildArgs: BuildArgs, globals: Variables): void {
+  for (const [name, defaultValue] of quotedWords(rest).map(nameAndValue)) {
     if (name === "") throw new Error("ARG names can not be blank");
-    const value = given.get(name) ?? (written === undefined ? globals.get(name) : expand(written, variables));
+    const value = buildArgs.get(name) ?? (defaultValue === undefined ? globals.get(name) : expand(defaultValue, variables));
     if (value !== undefined) variables.set(name, value);
   }
 }

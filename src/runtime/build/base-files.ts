@@ -26,7 +26,7 @@ export function filesOfDirs(dirs: readonly string[]): ImageFiles {
 }
 
 /** Files whose content a build may need, possibly through a symbolic link. */
-export const READ = /(passwd|group)$/;
+export const USER_DATABASE_FILES = /(passwd|group)$/;
 const WHITEOUT = ".wh.";
 const OPAQUE_MARK = ".wh..wh..opq";
 
@@ -40,30 +40,30 @@ function deleteBelow(files: Files, path: string): void {
 
 /** Models the result of `unpackLayer`. Paths are resolved through this layer's symbolic links, but not those of lower layers. */
 class PackedLayer {
-  readonly #below: Files;
+  readonly #lowerFiles: Files;
   /** Directories precede their content. */
   readonly #files: Files = new Map();
   readonly #removed = new Set<string>();
   /** Opaque directories, which hide the lower layers. */
   readonly #opaque = new Set<string>();
 
-  constructor(below: Files) {
-    this.#below = below;
+  constructor(lowerFiles: Files) {
+    this.#lowerFiles = lowerFiles;
   }
 
   /** Returns the entry's resolved path and metadata, or undefined for a whiteout. */
   add(entry: TarEntry): { path: string; info: FileInfo } | undefined {
-    const written = posix.normalize(`/${entry.name}`).replace(/\/$/, "");
-    if (written === "") return undefined;
-    const dir = this.#resolveDir(posix.dirname(written));
-    const name = posix.basename(written);
+    const entryPath = posix.normalize(`/${entry.name}`).replace(/\/$/, "");
+    if (entryPath === "") return undefined;
+    const dir = this.#resolveDir(posix.dirname(entryPath));
+    const name = posix.basename(entryPath);
     const path = `${dir}/${name}`;
     if (name === OPAQUE_MARK) this.#opaque.add(dir);
     else if (name.startsWith(WHITEOUT)) this.#remove(`${dir}/${name.slice(WHITEOUT.length)}`);
     else {
       const { type, mode, uid, gid, mtime, linkname } = entry;
-      const linked = type === "link" ? this.#linked(posix.normalize(`/${linkname}`)) : undefined;
-      const info = linked ?? { type, mode, uid, gid, mtime, ...(type === "symlink" ? { linkname } : {}) };
+      const hardLinkTarget = type === "link" ? this.#hardLinkTarget(posix.normalize(`/${linkname}`)) : undefined;
+      const info = hardLinkTarget ?? { type, mode, uid, gid, mtime, ...(type === "symlink" ? { linkname } : {}) };
       this.#put(path, info);
       return { path, info };
     }
@@ -73,18 +73,18 @@ class PackedLayer {
   /** Applies this layer to the lower layers. */
   merge(): void {
     for (const path of this.#removed) {
-      this.#below.delete(path);
-      deleteBelow(this.#below, path);
+      this.#lowerFiles.delete(path);
+      deleteBelow(this.#lowerFiles, path);
     }
-    for (const path of this.#opaque) deleteBelow(this.#below, path);
+    for (const path of this.#opaque) deleteBelow(this.#lowerFiles, path);
     for (const [path, info] of this.#files) {
-      if (info.type !== "directory" && this.#below.get(path)?.type === "directory") deleteBelow(this.#below, path);
-      this.#below.set(path, info);
+      if (info.type !== "directory" && this.#lowerFiles.get(path)?.type === "directory") deleteBelow(this.#lowerFiles, path);
+      this.#lowerFiles.set(path, info);
     }
   }
 
-  #resolveDir(written: string): string {
-    const real = follow(written, linkIn(this.#files));
+  #resolveDir(entryPath: string): string {
+    const real = follow(entryPath, linkIn(this.#files));
     this.#addImplicitDir(real);
     return real;
   }
@@ -93,8 +93,8 @@ class PackedLayer {
   #addImplicitDir(dir: string): void {
     if (dir === "" || this.#files.get(dir)?.type === "directory") return;
     this.#addImplicitDir(posix.dirname(dir).replace(/^\/$/, ""));
-    const model = this.#below.get(follow(dir, linkIn(this.#below)));
-    this.#put(dir, model?.type === "directory" ? model : { type: "directory", mode: 0o755, uid: 0, gid: 0, mtime: 0n });
+    const lowerDir = this.#lowerFiles.get(follow(dir, linkIn(this.#lowerFiles)));
+    this.#put(dir, lowerDir?.type === "directory" ? lowerDir : { type: "directory", mode: 0o755, uid: 0, gid: 0, mtime: 0n });
   }
 
   #put(path: string, info: FileInfo): void {
@@ -115,9 +115,9 @@ class PackedLayer {
     else if (own.type === "directory") this.#opaque.add(path);
   }
 
-  #linked(target: string): FileInfo | undefined {
+  #hardLinkTarget(target: string): FileInfo | undefined {
     const own = this.#files.get(`${follow(posix.dirname(target), linkIn(this.#files))}/${posix.basename(target)}`);
-    return own ?? this.#below.get(`${follow(posix.dirname(target), linkIn(this.#below))}/${posix.basename(target)}`);
+    return own ?? this.#lowerFiles.get(`${follow(posix.dirname(target), linkIn(this.#lowerFiles))}/${posix.basename(target)}`);
   }
 }
 
@@ -129,7 +129,7 @@ export async function filesOfTars(tars: readonly string[]): Promise<ImageFiles> 
     const layer = new PackedLayer(files);
     for await (const entry of tarEntries(await decompressed(createReadStream(tar)))) {
       const added = layer.add(entry);
-      if (added === undefined || entry.type !== "file" || !READ.test(added.path)) continue;
+      if (added === undefined || entry.type !== "file" || !USER_DATABASE_FILES.test(added.path)) continue;
       const pieces: Uint8Array[] = [];
       for await (const { bytes } of entry.content()) pieces.push(Buffer.from(bytes));
       contents.set(added.info, Buffer.concat(pieces));

@@ -33,7 +33,7 @@ function attempt<T>(work: () => T): T | undefined {
 }
 
 /** The stages or images that an instruction names, as written. */
-function namedBy({ name, flags, rest }: Instruction): string[] {
+function referencesOf({ name, flags, rest }: Instruction): string[] {
   if (name === "FROM") return rest.split(BLANKS, 1);
   return flags.flatMap(({ name, value = "" }) => (name === "from" ? value : name === "mount" ? (MOUNT_FROM.exec(value)?.[1] ?? []) : []));
 }
@@ -42,7 +42,7 @@ function namedBy({ name, flags, rest }: Instruction): string[] {
 export function withImage(instruction: Instruction, written: string, image: string): Instruction {
   if (instruction.name === "FROM") return { ...instruction, rest: image + instruction.rest.slice(written.length) };
   const flags = instruction.flags.map((flag) => {
-    if (!namedBy({ ...instruction, flags: [flag] }).includes(written)) return flag;
+    if (!referencesOf({ ...instruction, flags: [flag] }).includes(written)) return flag;
     const value = flag.name === "from" ? image : flag.value!.replace(MOUNT_FROM, `from=${image}`);
     return { ...flag, value, text: `--${flag.name}=${value.replace(/[\s"'\\]/g, "\\$&")}` };
   });
@@ -61,32 +61,32 @@ export function neededBy({ instructions }: Dockerfile, goal: BuildTarget): { ins
   const platform = fullPlatform(goal.platform || ownPlatform);
   const globals = predefinedArguments(goal.buildArgs, platform);
   // After an ARG that only the builder can evaluate, any variable may have another value there.
-  let areKnown = true;
+  let areArgsKnown = true;
   const declare = (i: Instruction): boolean => {
     declareArguments(i, globals, goal.buildArgs, globals);
     return true;
   };
-  const evaluate = (word: string): string => (areKnown || !word.includes("$") ? (attempt(() => expand(word, globals)) ?? "") : "");
+  const evaluate = (word: string): string => (areArgsKnown || !word.includes("$") ? (attempt(() => expand(word, globals)) ?? "") : "");
   const stages: Stage[] = [];
   for (const i of instructions) {
     if (i.name === "FROM") stages.push({ name: i.rest.split(BLANKS)[2]?.toLowerCase(), instructions: [] });
     if (stages.length > 0) stages.at(-1)!.instructions.push(i);
-    else if (i.name === "ARG") areKnown &&= attempt(() => declare(i)) ?? false;
+    else if (i.name === "ARG") areArgsKnown &&= attempt(() => declare(i)) ?? false;
   }
   // The loop also visits the stages that it adds.
   const needed = new Set(goal.target ? stages.filter(({ name }) => name === goal.target!.toLowerCase()) : stages.slice(-1));
   const images: ImageUse[] = [];
   for (const stage of needed)
     for (const instruction of stage.instructions)
-      for (const written of namedBy(instruction)) {
+      for (const written of referencesOf(instruction)) {
         const isFrom = instruction.name === "FROM";
         const name = isFrom ? evaluate(written) : written;
         const visible = isFrom ? stages.slice(0, stages.indexOf(stage)) : stages;
-        const other = visible.find((s, index) => s.name === name.toLowerCase() || (!isFrom && String(index) === name));
-        const ownFlag = evaluate(instruction.flags.find((flag) => flag.name === "platform")?.value ?? "");
-        if (other !== undefined) needed.add(other);
+        const referencedStage = visible.find((s, index) => s.name === name.toLowerCase() || (!isFrom && String(index) === name));
+        const platformFlag = evaluate(instruction.flags.find((flag) => flag.name === "platform")?.value ?? "");
+        if (referencedStage !== undefined) needed.add(referencedStage);
         else if (name !== "scratch" && attempt(() => parseReference(name)))
-          images.push({ instruction, written, name, platform: fullPlatform(ownFlag || platform) });
+          images.push({ instruction, written, name, platform: fullPlatform(platformFlag || platform) });
       }
   return { instructions: stages.flatMap((stage) => (needed.has(stage) ? stage.instructions : [])), images };
 }

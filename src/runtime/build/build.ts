@@ -34,7 +34,7 @@ export interface BuildOptions {
   base: (name: string) => Promise<Base>;
 }
 
-const usualFiles = ["Dockerfile", "dockerfile", "Containerfile"];
+const DEFAULT_DOCKERFILES = ["Dockerfile", "dockerfile", "Containerfile"];
 const OTHER_DOCKERFILE = /^(docker|container)file([._-]|$)|\.(docker|container)file$/i;
 const DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
@@ -44,7 +44,7 @@ export const isUnsupported = (error: unknown): error is DockerfileError =>
 
 class Build {
   readonly #options: BuildOptions;
-  readonly #work: string;
+  readonly #workDir: string;
   readonly #context: BuildContext;
   readonly #buildArgs: BuildArgs;
   #base: Base = { config: { architecture, os: "linux", rootfs: { type: "layers", diff_ids: [] } }, layers: [] };
@@ -61,16 +61,16 @@ class Build {
   readonly #environment = new Map<string, string>();
   #hasCmd = false;
 
-  constructor(options: BuildOptions, work: string, dockerfile: string | undefined) {
+  constructor(options: BuildOptions, workDir: string, dockerfile: string | undefined) {
     this.#options = options;
-    this.#work = work;
+    this.#workDir = workDir;
     this.#context = options.context ?? new BuildContext(options.dir, dockerfile);
     this.#buildArgs = options.buildArgs ?? new Map();
     this.#variables = predefinedArguments(this.#buildArgs);
   }
 
   plainDirectory(): BuiltImage {
-    this.#layers.push(writeLayer(join(this.#work, "0.tar"), this.#context.files()));
+    this.#layers.push(writeLayer(join(this.#workDir, "0.tar"), this.#context.files()));
     this.#record("ADD . /", true);
     if (existsSync(join(this.#options.dir, "bin/sh"))) this.#config.Cmd = ["/bin/sh"];
     return this.#write();
@@ -86,7 +86,7 @@ class Build {
         throw new DockerfileError(i.line, message(error), { cause: error });
       }
       const files = this.#root.takeLayer();
-      if (files.length > 0) this.#layers.push(writeLayer(join(this.#work, `${this.#layers.length}.tar`), files));
+      if (files.length > 0) this.#layers.push(writeLayer(join(this.#workDir, `${this.#layers.length}.tar`), files));
       if (this.#globals !== undefined && i.name !== "FROM") this.#record(`${i.name} ${i.rest}`, files.length > 0);
     }
     if (this.#globals === undefined) throw new Error("the Dockerfile has no FROM instruction");
@@ -174,10 +174,10 @@ class Build {
   }
 
   async #from(i: Instruction): Promise<void> {
-    const [, written] = /^(\S+)(?:\s+as\s+[a-z][\w.-]*)?$/i.exec(i.rest) ?? [];
-    if (written === undefined) throw new Error("FROM requires an image, and optionally AS and a stage name that begins with a letter");
-    const name = this.#expand(written);
-    if (name === "") throw new Error(`base name (${written}) should not be blank`);
+    const [, raw] = /^(\S+)(?:\s+as\s+[a-z][\w.-]*)?$/i.exec(i.rest) ?? [];
+    if (raw === undefined) throw new Error("FROM requires an image, and optionally AS and a stage name that begins with a letter");
+    const name = this.#expand(raw);
+    if (name === "") throw new Error(`base name (${raw}) should not be blank`);
     const platform = this.#expand(this.#flag(i, "platform")[0] ?? ownPlatform);
     if (platform !== ownPlatform) throw new Unsupported(`--platform=${platform} is not supported: this machine is ${ownPlatform}`);
     this.#globals = this.#variables;
@@ -194,9 +194,9 @@ class Build {
     return posix.resolve("/", this.#config.WorkingDir ?? "/", path);
   }
 
-  #workdir(written: string): void {
-    const path = this.#inImage(written);
-    this.#config.WorkingDir = written.startsWith("/") ? written : path;
+  #workdir(raw: string): void {
+    const path = this.#inImage(raw);
+    this.#config.WorkingDir = raw.startsWith("/") ? raw : path;
     const exists = this.#root.isDirectory(this.#root.resolve(binary(path)));
     if (!exists) this.#root.makeDirectories(binary(path), this.#user());
   }
@@ -220,18 +220,18 @@ class Build {
   async #copy(i: Instruction): Promise<void> {
     const list = this.#words(i);
     if (list.length < 2) throw new Error(`${i.name} requires at least two arguments`);
-    const written = list.pop()!;
+    const raw = list.pop()!;
     if (list.some((source) => /^[a-z]+:\/\/|^[\w-]+@[\w.-]+:/.test(source)))
       throw new Unsupported(`${i.name} of ${list.join(" ")} is not supported: only files in the build context are`);
     const [owner, mode] = ["chown", "chmod"].map((name) => this.#expand(this.#flag(i, name)[0] ?? ""));
     if (mode && !/^[0-7]{3,4}$/.test(mode)) throw new Unsupported(`--chmod=${mode}: only octal modes are supported, such as 755`);
     const copy: Copy = {
-      destination: binary(this.#inImage(written)),
-      isDirectory: /(^|\/)\.?$/.test(written),
+      destination: binary(this.#inImage(raw)),
+      isDirectory: /(^|\/)\.?$/.test(raw),
       owner: owner ? this.#owner(owner) : undefined,
       mode: mode ? Number.parseInt(mode, 8) : undefined,
       excluded: Ignore.of(this.#flag(i, "exclude")),
-      scratch: i.name === "ADD" ? () => mkdtempSync(join(this.#work, "add-")) : undefined,
+      scratch: i.name === "ADD" ? () => mkdtempSync(join(this.#workDir, "add-")) : undefined,
     };
     for (const source of list.flatMap((pattern) => this.#sources(i, pattern))) await copySource(this.#root, this.#context, source, copy);
   }
@@ -256,7 +256,7 @@ class Build {
       rootfs: { type: "layers", diff_ids: [...base.rootfs.diff_ids, ...this.#layers.map((l) => l.digest)] },
       history: [...historyOf(base), ...this.#history],
     };
-    return writeImage(join(this.#work, "image.tar"), this.#options.name, config, this.#base, this.#layers);
+    return writeImage(join(this.#workDir, "image.tar"), this.#options.name, config, this.#base, this.#layers);
   }
 }
 
@@ -286,7 +286,7 @@ function portsOf(word: string): string[] {
 export function findDockerfile(dir: string, given: string | undefined): string | undefined {
   if (!existsSync(dir) || !statSync(dir).isDirectory()) throw new Error(`${dir}: no such directory`);
   if (given !== undefined && !existsSync(given)) throw new Error(`${given}: no such file`);
-  const found = given ?? usualFiles.map((f) => join(dir, f)).find((f) => existsSync(f));
+  const found = given ?? DEFAULT_DOCKERFILES.map((f) => join(dir, f)).find((f) => existsSync(f));
   // Such a directory is a source tree, and must not become a root file system.
   const other =
     found === undefined &&
@@ -301,11 +301,11 @@ export function findDockerfile(dir: string, given: string | undefined): string |
 export async function buildImage<T>(options: BuildOptions, use: (image: BuiltImage) => Promise<T>): Promise<T> {
   const file = findDockerfile(options.dir, options.file);
   normalise(options.name);
-  const work = mkdtempSync(join(tmpdir(), "kubun-build-"));
+  const workDir = mkdtempSync(join(tmpdir(), "kubun-build-"));
   try {
-    const build = new Build(options, work, file);
+    const build = new Build(options, workDir, file);
     return await use(await (file === undefined ? build.plainDirectory() : build.dockerfile(parseDockerfile(readBuildFile(file)))));
   } finally {
-    rmSync(work, { recursive: true, force: true });
+    rmSync(workDir, { recursive: true, force: true });
   }
 }

@@ -46,8 +46,8 @@ export class BuildContext {
   /** The relative paths of data directories and backups that were excluded although no ignore pattern matches them. */
   readonly withheld: string[] = [];
   readonly #root: string;
-  /** The paths that exceptions name in full. Only these, such as a CA certificate, are meant to be taken from a data directory. */
-  readonly #named: readonly string[];
+  /** The literal paths of "!" rules in the ignore file. Only these, such as a CA certificate, may be copied from a data directory. */
+  readonly #explicitIncludes: readonly string[];
 
   /** @throws Error if the directory is itself a data directory, or an ignore file is not valid */
   constructor(dir: string, dockerfile?: string) {
@@ -55,7 +55,9 @@ export class BuildContext {
     this.#root = binary(this.dir);
     if (isDataDir(this.#root)) throw new Error(`${dir} is a cluster's data directory, which has private keys: build another directory`);
     const lines = ignoreLines(dir, dockerfile);
-    this.#named = lines.flatMap((line) => /^\s*!\s*(.*\S)/.exec(line)?.[1] ?? []).map((path) => binary(posix.normalize(`/${path}`)));
+    this.#explicitIncludes = lines
+      .flatMap((line) => /^\s*!\s*(.*\S)/.exec(line)?.[1] ?? [])
+      .map((path) => binary(posix.normalize(`/${path}`)));
     this.leftOut = new Set(this.#scan("", Ignore.of(lines), false).leftOut);
   }
 
@@ -80,10 +82,10 @@ export class BuildContext {
     const isDirectory = stats?.isDirectory();
     if (!isDirectory && rules.isIgnored) return undefined;
     const hasKeys = isInDataDir || ifReadable(() => (isDirectory ? isDataDir(full) : stats?.isFile() && isBackup(full))) === true;
-    const isWanted = !isDirectory && this.#named.includes(path);
-    if (hasKeys && !isInDataDir && !rules.isIgnored && !isWanted) this.withheld.push(text(path.slice(1)));
-    if (!isDirectory) return hasKeys && !isWanted ? undefined : [];
-    if (hasKeys && !this.#named.some((named) => named.startsWith(`${path}/`))) return undefined;
+    const isExplicitlyIncluded = !isDirectory && this.#explicitIncludes.includes(path);
+    if (hasKeys && !isInDataDir && !rules.isIgnored && !isExplicitlyIncluded) this.withheld.push(text(path.slice(1)));
+    if (!isDirectory) return hasKeys && !isExplicitlyIncluded ? undefined : [];
+    if (hasKeys && !this.#explicitIncludes.some((named) => named.startsWith(`${path}/`))) return undefined;
     const { leftOut, isAll } = this.#scan(path, rules, hasKeys);
     // An excluded directory is kept only if some of its content is included.
     return isAll && (hasKeys || rules.isIgnored) ? undefined : leftOut;

@@ -32,11 +32,11 @@ export function sourcesOf(context: BuildContext, pattern: string): Source[] {
     paths = paths
       .filter((path) => context.find(path)?.type === "directory")
       .flatMap((path) => context.names(path).flatMap((found) => (name.test(bytesOf(found).toString()) ? [`${path}/${found}`] : [])));
-  return paths.map((written) => {
-    const path = resolve(written);
+  return paths.map((unresolved) => {
+    const path = resolve(unresolved);
     const file = context.find(path);
-    if (file === undefined) throw new Error(`${wildcards.length > 0 ? quoted(written.slice(1)) : JSON.stringify(pattern)}: not found`);
-    return { name: posix.basename(written), path, file };
+    if (file === undefined) throw new Error(`${wildcards.length > 0 ? quoted(unresolved.slice(1)) : JSON.stringify(pattern)}: not found`);
+    return { name: posix.basename(unresolved), path, file };
   });
 }
 
@@ -63,11 +63,15 @@ export async function copySource(root: ImageRoot, context: BuildContext, { name,
       throw new Unsupported("ADD --chown of an archive is not supported: its meaning depends on Docker's version");
     return await addArchive(root, file.source!, destination, scratch());
   }
-  const adapted = (made: NewFile): NewFile => ({ ...made, ...owner, mode: made.type === "symlink" ? made.mode : (mode ?? made.mode) });
+  const withOwnerAndMode = (entry: NewFile): NewFile => ({
+    ...entry,
+    ...owner,
+    mode: entry.type === "symlink" ? entry.mode : (mode ?? entry.mode),
+  });
   root.makeDirectories(copy.isDirectory ? destination : posix.dirname(destination), owner);
   // The destination may be a link to a path whose parents are missing.
-  const place = root.resolve(destination);
-  root.makeDirectories(file.type === "directory" ? place : posix.dirname(place || "/"), owner);
-  if (file.type !== "directory") return root.put(root.isDirectory(place) ? `${place}/${name}` : place, adapted(file));
-  for (const [inside, made] of context.files(path, excluded)) root.put(place + inside, adapted(made));
+  const target = root.resolve(destination);
+  root.makeDirectories(file.type === "directory" ? target : posix.dirname(target || "/"), owner);
+  if (file.type !== "directory") return root.put(root.isDirectory(target) ? `${target}/${name}` : target, withOwnerAndMode(file));
+  for (const [relativePath, entry] of context.files(path, excluded)) root.put(target + relativePath, withOwnerAndMode(entry));
 }

@@ -2,7 +2,7 @@
 import type { ImageFile } from "../../rpc/gen/kubun/runtime/images_pb.ts";
 import { binary, bytesOf } from "../images/bytes.ts";
 import { MergedLayers, statOf } from "../images/merged-layers.ts";
-import { filesOfDirs, READ } from "./base-files.ts";
+import { filesOfDirs, USER_DATABASE_FILES } from "./base-files.ts";
 import type { FileInfo, ImageFiles } from "./image-root.ts";
 import { namesIn } from "./layer.ts";
 
@@ -14,14 +14,14 @@ const MAX_CONTENT = 4 << 20;
 /** Every file that containers of these unpacked layers see; the topmost layer comes first. */
 export function* listFiles(layers: readonly string[], directory = ""): Generator<ListedFile> {
   const [files, merged] = [filesOfDirs(layers), new MergedLayers(layers)];
-  // A name that an upper layer hides is not found below.
+  // Collect the names of all layers. `merged.find` then drops those that a whiteout or an opaque directory hides.
   const candidates = layers.map((layer) => binary(layer) + directory).filter((path) => statOf(path)?.isDirectory());
   for (const name of new Set(candidates.flatMap(namesIn))) {
     const path = `${directory}/${name}`;
     const stats = merged.find(path)?.stats;
     if (stats === undefined || stats.isSocket()) continue;
     const { type, mode, uid, gid, mtime, linkname = "" } = files.find(path)!;
-    const content = READ.test(path) && stats.size <= MAX_CONTENT ? files.read(path) : undefined;
+    const content = USER_DATABASE_FILES.test(path) && stats.size <= MAX_CONTENT ? files.read(path) : undefined;
     yield { path: bytesOf(path), type, mode, uid, gid, mtime, linkname: bytesOf(linkname), content };
     if (type === "directory") yield* listFiles(layers, path);
   }

@@ -30,7 +30,7 @@ export const rootOwner: Owner = { uid: 0, gid: 0 };
 
 export class ImageRoot {
   readonly #base: ImageFiles;
-  readonly #made = new Map<string, NewFile>();
+  readonly #added = new Map<string, NewFile>();
   readonly #changed = new Set<string>();
 
   constructor(base: ImageFiles) {
@@ -38,15 +38,15 @@ export class ImageRoot {
   }
 
   find(path: string): NewFile | undefined {
-    return this.#made.get(path) ?? this.#base.find(path);
+    return this.#added.get(path) ?? this.#base.find(path);
   }
 
   /** A small file's content, links followed. `readSource` reads what was copied from this machine. */
   read(path: string, readSource: (source: string) => Buffer): Buffer | undefined {
     const real = this.resolve(path);
-    const made = this.#made.get(real);
-    if (made === undefined) return this.#base.read(real);
-    return made.source === undefined ? undefined : readSource(made.source);
+    const added = this.#added.get(real);
+    if (added === undefined) return this.#base.read(real);
+    return added.source === undefined ? undefined : readSource(added.source);
   }
 
   /** The same path with all links followed. */
@@ -86,7 +86,7 @@ export class ImageRoot {
           : `cannot replace to directory ${quoted(path)} with file`,
       );
     }
-    this.#made.set(path, file);
+    this.#added.set(path, file);
     this.#changed.add(path);
   }
 

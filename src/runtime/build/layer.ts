@@ -77,12 +77,12 @@ function sourceHeader(source: string, type: EntryType): Partial<TarHeader> & { i
 export function* entriesOf(files: Iterable<[path: string, file: NewFile]>): Generator<{ header: TarHeader; source: string | undefined }> {
   const inodes = new Map<string, string>();
   for (const [path, { source, ...info }] of files) {
-    const { inode, ...more } = source === undefined ? {} : sourceHeader(source, info.type);
-    const header = { ...more, ...info, name: path.slice(1) + (info.type === "directory" ? "/" : "") };
+    const { inode, ...sourceFields } = source === undefined ? {} : sourceHeader(source, info.type);
+    const header = { ...sourceFields, ...info, name: path.slice(1) + (info.type === "directory" ? "/" : "") };
     // Files with different owners or modes cannot be hard links.
-    const same = inode === undefined ? undefined : `${inode} ${info.mode} ${info.uid} ${info.gid}`;
-    const first = same === undefined ? undefined : inodes.get(same);
-    if (same !== undefined) inodes.set(same, first ?? header.name);
+    const hardLinkKey = inode === undefined ? undefined : `${inode} ${info.mode} ${info.uid} ${info.gid}`;
+    const first = hardLinkKey === undefined ? undefined : inodes.get(hardLinkKey);
+    if (hardLinkKey !== undefined) inodes.set(hardLinkKey, first ?? header.name);
     yield { header: first === undefined ? header : { ...header, type: "link", linkname: first }, source };
   }
 }

@@ -11,7 +11,7 @@ const entryOf = (file: string, name: string): string[] | undefined =>
 
 /**
  * Resolves "user", "user:group" or numbers by the image's own files. Without a
- * group it is the user's, or the one with the user's number.
+ * group, the GID is a named user's primary group, or equals a numeric UID.
  * @throws Unsupported for a name that is not in them, which Docker takes for root.
  */
 export function ownerOf(text: string, passwd: string, group: string): Owner {

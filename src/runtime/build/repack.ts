@@ -45,15 +45,15 @@ function* pieces(dir: string): Generator<Uint8Array> {
 
 /** Yields the layer as a tar. The output is reproducible, but differs from the original tar. */
 export async function* repackLayer(dir: string): AsyncGenerator<Uint8Array> {
-  const held: Uint8Array[] = [];
+  const buffered: Uint8Array[] = [];
   let size = 0;
   for (const piece of pieces(dir)) {
-    held.push(piece);
+    buffered.push(piece);
     size += piece.length;
     if (size < CHUNK) continue;
-    yield Buffer.concat(held.splice(0));
+    yield Buffer.concat(buffered.splice(0));
     size = 0;
     await setImmediate();
   }
-  yield Buffer.concat(held);
+  yield Buffer.concat(buffered);
 }

@@ -43,33 +43,33 @@ export interface AttachmentSource {
 }
 
 function reconcileHostPorts(clusterId: string, source: AttachmentSource, signal: AbortSignal): Promise<void> {
-  const published = (): Attachment[] => source.attachments().filter(({ hostPorts }) => hostPorts.length > 0);
-  let checked: number | undefined;
+  const withHostPorts = (): Attachment[] => source.attachments().filter(({ hostPorts }) => hostPorts.length > 0);
+  let checkedGeneration: number | undefined;
   let failure: string | undefined;
   const restore = async ({ sandboxId, addresses, links, hostPorts }: Attachment): Promise<void> => {
-    const isWanted = (): boolean => published().some((other) => other.sandboxId === sandboxId);
-    if (!lacksHostPorts(clusterId, sandboxId, addresses, hostPorts) || !isWanted()) return;
+    const isStillAttached = (): boolean => withHostPorts().some((other) => other.sandboxId === sandboxId);
+    if (!lacksHostPorts(clusterId, sandboxId, addresses, hostPorts) || !isStillAttached()) return;
     await addHostPorts(clusterId, sandboxId, addresses, links, hostPorts);
-    if (isWanted()) log.info("Restored host ports that another program removed", { podSandboxID: sandboxId });
+    if (isStillAttached()) log.info("Restored host ports that another program removed", { podSandboxID: sandboxId });
     else await removeHostPorts(clusterId, sandboxId, hostPorts);
   };
   const sync = async (): Promise<void> => {
-    const [pods, errors] = [published(), [] as string[]];
-    checked = pods.length > 0 ? nftablesGeneration() : undefined;
+    const [pods, errors] = [withHostPorts(), [] as string[]];
+    checkedGeneration = pods.length > 0 ? nftablesGeneration() : undefined;
     for (const pod of pods) await restore(pod).catch(({ message }: Error) => errors.push(message));
     if (errors[0] && errors[0] !== failure) log.warn("Failed to restore host ports; will retry", { err: errors[0] });
     failure = errors[0];
   };
-  const changed = (): boolean => published().length > 0 && nftablesGeneration() !== checked;
+  const changed = (): boolean => withHostPorts().length > 0 && nftablesGeneration() !== checkedGeneration;
   // The periodic check covers a flush between a sandbox's CNI call and its becoming ready.
   return new Resync({ clock: realClock, changed, failed: () => failure !== undefined, period: 4000 }, sync, signal).ended;
 }
 
 /** Restores the pods' host ports, bridge ports and routes, until the returned function is called. */
 export function reconcileAttachments(clusterId: string, source: AttachmentSource): () => Promise<void> {
-  const linked = (): Attachment[] => source.attachments().filter(({ ownsLinks, links }) => ownsLinks && links.length > 0);
+  const withManagedLinks = (): Attachment[] => source.attachments().filter(({ ownsLinks, links }) => ownsLinks && links.length > 0);
   const findDisconnected = async (): Promise<void> => {
-    const lost = linked().filter(({ links }) => !existsSync(`/proc/sys/net/ipv4/conf/${links.at(-1)}`));
+    const lost = withManagedLinks().filter(({ links }) => !existsSync(`/proc/sys/net/ipv4/conf/${links.at(-1)}`));
     for (const { sandboxId, links } of lost) {
       log.warn("The link of a pod was deleted; stopping its sandbox", { podSandboxID: sandboxId, link: links.at(-1) });
       await source.disconnected(sandboxId);
@@ -77,7 +77,7 @@ export function reconcileAttachments(clusterId: string, source: AttachmentSource
   };
   const end = new AbortController();
   const ended = reconcileHostPorts(clusterId, source, end.signal);
-  const watches = [keepWiring(() => wiringOf(linked())), watchNetwork(findDisconnected)];
+  const watches = [keepWiring(() => wiringOf(withManagedLinks())), watchNetwork(findDisconnected)];
   return async () => {
     end.abort();
     await Promise.all([ended, ...watches.map((unwatch) => unwatch())]);

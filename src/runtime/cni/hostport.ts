@@ -38,12 +38,12 @@ async function forgetUdpFlows(ports: readonly Pick<PortMapping, "protocol" | "ho
 /** Throws if another cluster on the machine has one of the ports. The kubelet reports that, and tries again. */
 function claimHostPorts(clusterId: string, sandboxId: string, ports: readonly HostPort[]): void {
   const claims = new PortClaims(clusterId);
-  const wanted = ports.map(({ protocol, hostPort, hostIP }) => ({
+  const requested = ports.map(({ protocol, hostPort, hostIP }) => ({
     protocol,
     port: hostPort,
     ...(hostIP?.value ? { address: formatAddress(hostIP) } : {}),
   }));
-  for (const [claim, cluster] of claims.claim(sandboxId, wanted)) {
+  for (const [claim, cluster] of claims.claim(sandboxId, requested)) {
     claims.release(sandboxId);
     throw new Error(`host port ${describeClaim(claim)} is in use by ${cluster}`);
   }

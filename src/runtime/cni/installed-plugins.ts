@@ -45,7 +45,7 @@ export class InstalledPlugins {
   /** The launcher script's path. It is outside `searchDir`, which may be on a file system that is mounted noexec. */
   readonly #launcher: string;
   /** The previous target of each link that now points to the launcher, by plugin name. */
-  readonly #replaced = new Map<string, string | undefined>();
+  readonly #previousTargets = new Map<string, string | undefined>();
   #watcher: FSWatcher | undefined;
 
   constructor(options: InstalledPluginsOptions) {
@@ -79,9 +79,9 @@ export class InstalledPlugins {
   #update(): void {
     try {
       const names = new Set(readdirSync(this.#options.installDir));
-      if (names.size > 0 && this.#replaced.size === 0) this.#writeLauncher();
-      for (const name of names) if (!this.#replaced.has(name)) this.#add(name);
-      for (const name of this.#replaced.keys()) if (!names.has(name)) this.#remove(name);
+      if (names.size > 0 && this.#previousTargets.size === 0) this.#writeLauncher();
+      for (const name of names) if (!this.#previousTargets.has(name)) this.#add(name);
+      for (const name of this.#previousTargets.keys()) if (!names.has(name)) this.#remove(name);
     } catch (error) {
       log.error("Failed to register the CNI plugins that pods have installed", error, { path: this.#options.installDir });
     }
@@ -99,13 +99,13 @@ export class InstalledPlugins {
     const path = join(this.#options.searchDir, name);
     // The plugins of the cluster's own pod network take precedence.
     if (lstatSync(path, { throwIfNoEntry: false })?.isFile()) return;
-    this.#replaced.set(name, this.#target(name));
+    this.#previousTargets.set(name, this.#target(name));
     replaceLink(this.#launcher, path);
   }
 
   #remove(name: string): void {
-    const [path, before] = [join(this.#options.searchDir, name), this.#replaced.get(name)];
-    this.#replaced.delete(name);
+    const [path, before] = [join(this.#options.searchDir, name), this.#previousTargets.get(name)];
+    this.#previousTargets.delete(name);
     if (before === undefined) rmSync(path, { force: true });
     else replaceLink(before, path);
   }

@@ -50,10 +50,10 @@ function pluginPath(type: string, binDirs: readonly string[]): string {
 /** Returns the runtimeConfig for the capabilities that the plugin declares. */
 function runtimeConfig(plugin: CniPlugin, target: CniTarget): Record<string, unknown> | undefined {
   const offered = { ...target.capabilities, portMappings: () => (target.portMappings.length > 0 ? target.portMappings : undefined) };
-  const wanted = Object.entries(offered)
+  const declared = Object.entries(offered)
     .map(([name, value]) => [name, plugin.capabilities?.[name] ? value() : undefined] as const)
     .filter(([, value]) => value !== undefined);
-  return wanted.length > 0 ? Object.fromEntries(wanted) : undefined;
+  return declared.length > 0 ? Object.fromEntries(declared) : undefined;
 }
 
 async function invoke(
@@ -132,8 +132,8 @@ export async function delNetwork(config: CniConfig, target: CniTarget, binDirs: 
 
 /** The pod's addresses in a result of any version. Plugins may also report those of the host's interfaces. */
 export function addressesOf({ ips = [], ip4, ip6, interfaces = [] }: CniResult, ifName: string): string[] {
-  const own = ips.filter(({ interface: index = -1 }) => (interfaces[index]?.name ?? ifName) === ifName);
-  return [...own.map(({ address }) => address), ip4?.ip, ip6?.ip].flatMap((cidr) => cidr?.split("/")[0] ?? []);
+  const podIps = ips.filter(({ interface: index = -1 }) => (interfaces[index]?.name ?? ifName) === ifName);
+  return [...podIps.map(({ address }) => address), ip4?.ip, ip6?.ip].flatMap((cidr) => cidr?.split("/")[0] ?? []);
 }
 
 /** The versions of the specification that an executable plugin supports. */
@@ -161,12 +161,12 @@ export async function negotiate({ cniVersions, ...config }: CniConfig, sources: 
 }
 
 /** Runs a command about the whole network. Every plugin is called; the first failure is thrown at the end. */
-async function executeAll(command: "STATUS" | "GC", config: CniConfig, sources: PluginSources, more?: object): Promise<void> {
+async function executeAll(command: "STATUS" | "GC", config: CniConfig, sources: PluginSources, extraFields?: object): Promise<void> {
   if (!isAtLeast(config, "1.1.0")) return;
   const { cniVersion, name } = config;
   const failures: unknown[] = [];
   for (const plugin of executablesOf(config, sources))
-    await execute(plugin.type, command, { ...plugin, cniVersion, name, ...more }, sources.cniBinDirs).catch((error) =>
+    await execute(plugin.type, command, { ...plugin, cniVersion, name, ...extraFields }, sources.cniBinDirs).catch((error) =>
       failures.push(error),
     );
   if (failures.length > 0) throw failures[0];

@@ -74,14 +74,14 @@ export async function createUnderConmon(options: ConmonOptions): Promise<number>
   } finally {
     closeSync(stderr);
   }
-  const answer = await readAll(channel);
-  const { data, message } = parseAnswer(answer);
+  const response = await readFirstLine(channel);
+  const { data, message } = parseResponse(response);
   if (data !== undefined && data > 0) return data;
   const reported = message ?? (existsSync(log) ? readFileSync(log, "utf8") : "");
   throw new CreateError(lastMessage(reported) || "conmon exited before the container was created");
 }
 
-function parseAnswer(text: string): { data?: number; message?: string } {
+function parseResponse(text: string): { data?: number; message?: string } {
   try {
     return JSON.parse(text.split("\n").find((line) => line !== "") ?? "{}") as { data?: number; message?: string };
   } catch (error) {
@@ -90,7 +90,7 @@ function parseAnswer(text: string): { data?: number; message?: string } {
 }
 
 /** Reads up to the first whole line: conmon keeps the channel open while the container runs. */
-function readAll(fd: number): Promise<string> {
+function readFirstLine(fd: number): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = net.connect({ fd } as unknown as net.NetConnectOpts);
     let text = "";

@@ -246,12 +246,12 @@ export class Containers {
         record.asked = true;
         this.#save(record);
       }
-      if (await this.#endsWithin(entry, timeout)) return;
+      if (await this.#exitsWithin(entry, timeout)) return;
     }
     signal(record.init, "SIGKILL");
     // In a shared or host PID namespace, other processes survive the init process.
     await killCgroup(record.cgroupPath, KILL_TIMEOUT);
-    if (!(await this.#endsWithin(entry, KILL_TIMEOUT))) {
+    if (!(await this.#exitsWithin(entry, KILL_TIMEOUT))) {
       throw new RpcError(Code.DeadlineExceeded, `container ${JSON.stringify(record.id)} did not exit after SIGKILL`);
     }
   }
@@ -362,9 +362,9 @@ export class Containers {
   /** Recovers state that an earlier runtime did not save before it crashed. */
   #recover(record: ContainerRecord): void {
     if (record.exit !== undefined || record.bootId !== bootId()) return;
-    const pids = pidFile(this.dir(record));
-    if (record.init === undefined && existsSync(pids)) {
-      const found = identify(Number(readFileSync(pids, "utf8")));
+    const pidPath = pidFile(this.dir(record));
+    if (record.init === undefined && existsSync(pidPath)) {
+      const found = identify(Number(readFileSync(pidPath, "utf8")));
       if (found !== undefined && readFileSync(`/proc/${found.pid}/cgroup`, "utf8").includes(record.id)) record.init = found;
     }
     if (record.startedAt === undefined && record.init !== undefined && alive(record.init) && this.#options.oci.isStarted(record.id)) {
@@ -373,13 +373,13 @@ export class Containers {
     }
   }
 
-  #onExit(id: string, again = false): void {
+  #onExit(id: string, isRetry = false): void {
     const entry = this.#all.get(id);
     if (entry === undefined) return;
     try {
       this.#reconcile(entry);
     } catch (error) {
-      if (!again) this.#options.log.error("Failed to read the container's exit status; will retry", error, { containerID: id });
+      if (!isRetry) this.#options.log.error("Failed to read the container's exit status; will retry", error, { containerID: id });
       setTimeout(() => this.#onExit(id, true), EXIT_RETRY).unref();
     }
   }
@@ -409,8 +409,8 @@ export class Containers {
     const { record } = entry;
     const bundle = this.dir(record);
     const conmon = existsSync(join(bundle, "conmon.pid")) ? Number(readFileSync(join(bundle, "conmon.pid"), "utf8")) : Number.NaN;
-    const watched = record.bootId === bootId() && Number.isInteger(conmon) ? identify(conmon) : undefined;
-    while (watched !== undefined && alive(watched) && this.#exits.read(record.id) === undefined) await delay(5);
+    const monitor = record.bootId === bootId() && Number.isInteger(conmon) ? identify(conmon) : undefined;
+    while (monitor !== undefined && alive(monitor) && this.#exits.read(record.id) === undefined) await delay(5);
     if (record.exit !== undefined) return;
     const file = this.#exits.read(record.id);
     if (file !== undefined) {
@@ -447,7 +447,7 @@ export class Containers {
     unmapMounts(this.dir(record));
   }
 
-  async #endsWithin(entry: Entry, timeout: number): Promise<boolean> {
+  async #exitsWithin(entry: Entry, timeout: number): Promise<boolean> {
     const timer = new AbortController();
     const ended = await waitAtMost(Promise.race([entry.ended.promise.then(() => true), this.#watch(entry, timer.signal)]), timeout);
     timer.abort();

@@ -26,9 +26,9 @@ export function imagesOf(config: ContainerConfig, images: ImageStore): Map<Mount
 /** Mounts the images and points the container's mounts at them. */
 export function mountImages(dir: string, found: ReadonlyMap<Mount, ImageRecord>, images: ImageStore, users?: UserNamespace): void {
   for (const [index, [mount, image]] of [...found].entries()) {
-    const own = join(mountsDir(dir), String(index));
-    mkdirSync(own, { recursive: true, mode: 0o711 });
-    const root = mountRootfs(own, images.lowerDirs(image), users);
+    const mountDir = join(mountsDir(dir), String(index));
+    mkdirSync(mountDir, { recursive: true, mode: 0o711 });
+    const root = mountRootfs(mountDir, images.lowerDirs(image), users);
     mount.hostPath = resolveInside(root, mount.imageSubPath);
     mount.readonly = true;
     if (!statSync(mount.hostPath, { throwIfNoEntry: false }))

@@ -2,7 +2,7 @@
 import { type MountInfo, mountOf, mountTable } from "../../platform/linux/mount-table.ts";
 import { MountPropagation } from "../../rpc/gen/cri/runtime_pb.ts";
 
-const needed = new Map<MountPropagation, { modes: readonly MountInfo["propagation"][]; name: string }>([
+const requiredHostModes = new Map<MountPropagation, { modes: readonly MountInfo["propagation"][]; name: string }>([
   [MountPropagation.PROPAGATION_HOST_TO_CONTAINER, { modes: ["shared", "slave"], name: "shared or slave mount" }],
   [MountPropagation.PROPAGATION_BIDIRECTIONAL, { modes: ["shared"], name: "shared mount" }],
 ]);
@@ -15,13 +15,13 @@ export function checkPropagation(
   mounts: readonly { hostPath: string; propagation: MountPropagation }[],
   table: () => readonly MountInfo[] = mountTable,
 ): void {
-  const propagating = mounts.filter((m) => needed.has(m.propagation));
+  const propagating = mounts.filter((m) => requiredHostModes.has(m.propagation));
   if (propagating.length === 0) return;
   const mounted = table();
   for (const { hostPath, propagation } of propagating) {
-    const { modes, name } = needed.get(propagation)!;
-    const on = mountOf(hostPath, mounted);
-    if (on === undefined || modes.includes(on.propagation)) continue;
-    throw new Error(`path "${hostPath}" is mounted on "${on.mountPoint}" but it is not a ${name}: run 'mount --make-rshared /'`);
+    const { modes, name } = requiredHostModes.get(propagation)!;
+    const hostMount = mountOf(hostPath, mounted);
+    if (hostMount === undefined || modes.includes(hostMount.propagation)) continue;
+    throw new Error(`path "${hostPath}" is mounted on "${hostMount.mountPoint}" but it is not a ${name}: run 'mount --make-rshared /'`);
   }
 }

@@ -13,7 +13,7 @@ type ContainerStats = MessageInitShape<typeof ContainerStatsSchema>;
 type PodSandboxStats = MessageInitShape<typeof PodSandboxStatsSchema>;
 
 const now = () => BigInt(Date.now()) * 1_000_000n;
-const u = (value: bigint) => ({ value });
+const uint64Value = (value: bigint) => ({ value });
 
 /** The minimum nanoseconds between CPU samples for a meaningful rate. */
 const MIN_INTERVAL = 1_000_000_000n;
@@ -43,12 +43,12 @@ export class StatsCollector {
         annotations: record.config.annotations,
       },
       ...(usage === undefined ? {} : this.#usage(record.id, usage)),
-      ...(usage === undefined ? {} : { swap: { timestamp: now(), swapUsageBytes: u(usage.swap) } }),
+      ...(usage === undefined ? {} : { swap: { timestamp: now(), swapUsageBytes: uint64Value(usage.swap) } }),
       writableLayer: {
         timestamp: now(),
         fsId: { mountpoint: upperOf(dir) },
-        usedBytes: u(BigInt(disk.bytes)),
-        inodesUsed: u(BigInt(disk.inodes)),
+        usedBytes: uint64Value(BigInt(disk.bytes)),
+        inodesUsed: uint64Value(BigInt(disk.inodes)),
       },
     };
   }
@@ -60,7 +60,7 @@ export class StatsCollector {
       attributes: { id: record.id, metadata, labels, annotations },
       linux: {
         ...(usage === undefined ? {} : this.#usage(record.id, usage)),
-        ...(usage === undefined ? {} : { process: { timestamp: now(), processCount: u(usage.processes) } }),
+        ...(usage === undefined ? {} : { process: { timestamp: now(), processCount: uint64Value(usage.processes) } }),
         ...this.#network(record),
         containers,
       },
@@ -72,10 +72,10 @@ export class StatsCollector {
     if (!record.ready || pin === undefined || !existsSync(pin)) return {};
     const links = linkCounters(pin).map((l) => ({
       name: l.name,
-      rxBytes: u(l.rxBytes),
-      rxErrors: u(l.rxErrors),
-      txBytes: u(l.txBytes),
-      txErrors: u(l.txErrors),
+      rxBytes: uint64Value(l.rxBytes),
+      rxErrors: uint64Value(l.rxErrors),
+      txBytes: uint64Value(l.txBytes),
+      txErrors: uint64Value(l.txErrors),
     }));
     return { network: { timestamp: now(), defaultInterface: links.find((l) => l.name === "eth0"), interfaces: links } };
   }
@@ -90,15 +90,19 @@ export class StatsCollector {
     }
     const limit = usage.memoryLimit;
     return {
-      cpu: { timestamp: at, usageCoreNanoSeconds: u(usage.cpu), ...(before === undefined ? {} : { usageNanoCores: u(rate) }) },
+      cpu: {
+        timestamp: at,
+        usageCoreNanoSeconds: uint64Value(usage.cpu),
+        ...(before === undefined ? {} : { usageNanoCores: uint64Value(rate) }),
+      },
       memory: {
         timestamp: at,
-        workingSetBytes: u(usage.workingSet),
-        usageBytes: u(usage.memory),
-        rssBytes: u(usage.rss),
-        pageFaults: u(usage.pageFaults),
-        majorPageFaults: u(usage.majorPageFaults),
-        ...(limit === undefined ? {} : { availableBytes: u(limit > usage.workingSet ? limit - usage.workingSet : 0n) }),
+        workingSetBytes: uint64Value(usage.workingSet),
+        usageBytes: uint64Value(usage.memory),
+        rssBytes: uint64Value(usage.rss),
+        pageFaults: uint64Value(usage.pageFaults),
+        majorPageFaults: uint64Value(usage.majorPageFaults),
+        ...(limit === undefined ? {} : { availableBytes: uint64Value(limit > usage.workingSet ? limit - usage.workingSet : 0n) }),
       },
     };
   }

@@ -10,16 +10,16 @@ import { resolveInside } from "../images/layer.ts";
 export async function imageVolumes(declared: readonly string[], mounts: readonly Mount[], rootfs: string, dir: string): Promise<Mount[]> {
   const paths = new Set(declared.map((path) => posix.resolve("/", path)));
   for (const { containerPath } of mounts) paths.delete(posix.resolve("/", containerPath));
-  const made: Mount[] = [];
+  const volumeMounts: Mount[] = [];
   for (const containerPath of paths) {
     const source = resolveInside(rootfs, containerPath);
     const stats = statSync(source, { throwIfNoEntry: false });
     // A directory cannot be mounted over a file or over the root.
     if (source === rootfs || (stats !== undefined && !stats.isDirectory())) continue;
-    const hostPath = join(dir, String(made.length));
+    const hostPath = join(dir, String(volumeMounts.length));
     mkdirSync(hostPath, { recursive: true, mode: 0o755 });
     if (stats !== undefined) await mustRun(["cp", "--archive", "--reflink=auto", "--no-target-directory", source, hostPath]);
-    made.push(create(MountSchema, { containerPath, hostPath }));
+    volumeMounts.push(create(MountSchema, { containerPath, hostPath }));
   }
-  return made;
+  return volumeMounts;
 }

@@ -76,10 +76,10 @@ async function putImage(
   await ContainerdStore.leased(paths, channel, async (store) => {
     const layer = await store.putSnapshot(async (root) => {
       defaults = fill(root);
-      const made = await writeLayer(root, file);
-      size = made.size;
-      await store.putFile(file, made.digest, size);
-      return made.digest;
+      const written = await writeLayer(root, file);
+      size = written.size;
+      await store.putFile(file, written.digest, size);
+      return written.digest;
     });
     const config: ImageConfig = { architecture, os: "linux", config: defaults, rootfs: { type: "layers", diff_ids: [layer] } };
     const configBytes = Buffer.from(JSON.stringify(config));
@@ -108,11 +108,11 @@ export interface StoredImage {
 
 /** Stores the pause image: one program of a few hundred bytes. */
 export async function putPause(paths: ContainerdPaths, channel: Channel): Promise<StoredImage> {
-  const made = await putImage(paths, channel, PAUSE_IMAGE, (root) => {
+  const image = await putImage(paths, channel, PAUSE_IMAGE, (root) => {
     writeFileSync(join(root, "pause"), pauseProgram(), { mode: 0o755 });
     return { Entrypoint: ["/pause"] };
   });
-  return { name: PAUSE_IMAGE, ...made };
+  return { name: PAUSE_IMAGE, ...image };
 }
 
 const bunMarker = (paths: ContainerdPaths) => join(paths.root, "kubun-bun-image");

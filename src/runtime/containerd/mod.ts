@@ -52,7 +52,7 @@ const pidFile = (o: ContainerdOptions) => join(o.state, "containerd.pid");
 const configFile = (o: ContainerdOptions) => join(o.root, "config.toml");
 const logFile = (o: ContainerdOptions) => join(o.root, "containerd.log");
 
-const resolved = (o: ContainerdOptions): ContainerdOptions => ({ ...o, root: realPath(o.root), state: realPath(o.state) });
+const withRealPaths = (o: ContainerdOptions): ContainerdOptions => ({ ...o, root: realPath(o.root), state: realPath(o.state) });
 
 type Clients = { runtime: Client<typeof RuntimeService>; images: Client<typeof ImageService>; channel: Channel };
 
@@ -66,7 +66,7 @@ async function withClients<T>(o: ContainerdOptions, use: (clients: Clients) => P
 }
 
 /** Finds a running containerd by its PID file, and checks its command line. */
-function running(o: ContainerdOptions): ProcessId | undefined {
+function findDaemon(o: ContainerdOptions): ProcessId | undefined {
   const process = identify(Number(readText(pidFile(o)) ?? "NaN"));
   if (process === undefined) return undefined;
   return readFileSync(`/proc/${process.pid}/cmdline`, "utf8").includes(o.socket) ? process : undefined;
@@ -116,12 +116,12 @@ async function waitUntilReady(o: ContainerdOptions, process: ProcessId): Promise
 
 /** Stops a containerd with an outdated configuration, which it cannot reload. Containers keep running. */
 async function stopIfOutdated(o: ContainerdOptions): Promise<void> {
-  const found = running(o);
+  const found = findDaemon(o);
   if (found !== undefined && readText(configFile(o)) !== containerdConfig(o)) await terminate(found);
 }
 
 async function launch(o: ContainerdOptions): Promise<void> {
-  const found = running(o);
+  const found = findDaemon(o);
   if (found !== undefined) {
     try {
       return await waitUntilReady(o, found);
@@ -137,16 +137,16 @@ export class Containerd implements Component {
   readonly name = "containerd";
   readonly #options: ContainerdOptions;
   #problem: string | undefined = "starting";
-  readonly #settling: Promise<void>[] = [];
+  readonly #pendingSyncs: Promise<void>[] = [];
   readonly #stop = new AbortController();
-  readonly #ended: (containerId: string) => void;
+  readonly #onExit: (containerId: string) => void;
   #plugins: HttpServer | undefined;
   #installed: InstalledPlugins | undefined;
 
   /** `ended` is called when a container or sandbox exits, possibly before the CRI reports it. */
   constructor(options: ContainerdOptions, ended: (containerId: string) => void = () => {}) {
-    this.#options = resolved(options);
-    this.#ended = ended;
+    this.#options = withRealPaths(options);
+    this.#onExit = ended;
   }
 
   get address(): string {
@@ -154,7 +154,7 @@ export class Containerd implements Component {
   }
 
   notReady(): string | undefined {
-    return this.#problem ?? (running(this.#options) ? undefined : "containerd has exited");
+    return this.#problem ?? (findDaemon(this.#options) ? undefined : "containerd has exited");
   }
 
   /** Adopts or starts containerd, and adds the built-in images. */
@@ -176,7 +176,7 @@ export class Containerd implements Component {
         const idOf = async (name: string) => (await images.imageStatus({ image: { image: name } })).image?.id;
         const put = async (image: Promise<StoredImage>) => {
           const { name, id, settled } = await image;
-          this.#settling.push(
+          this.#pendingSyncs.push(
             settled.catch((error) => log.error("Failed to persist a built-in image; it will be rebuilt on the next start", error)),
           );
           // The CRI plugin learns of new images asynchronously.
@@ -203,7 +203,7 @@ export class Containerd implements Component {
       const channel = connect({ unix: o.socket });
       const since = performance.now();
       try {
-        for await (const id of exitedContainers(channel, signal)) this.#ended(id);
+        for await (const id of exitedContainers(channel, signal)) this.#onExit(id);
       } catch (error) {
         if (!signal.aborted) log.info("containerd event stream closed", { err: message(error) }, 2);
       } finally {
@@ -214,7 +214,7 @@ export class Containerd implements Component {
       await delay(pause, undefined, { signal }).catch(() => {});
       if (signal.aborted) return;
       try {
-        if (running(o) === undefined) {
+        if (findDaemon(o) === undefined) {
           this.#problem = "containerd exited and is being restarted";
           log.warn(this.#problem, { log: logFile(o) });
         }
@@ -232,21 +232,21 @@ export class Containerd implements Component {
     this.#stop.abort();
     this.#problem = "stopped";
     this.#installed?.stop();
-    await Promise.all([...this.#settling, this.#plugins?.stop()]);
+    await Promise.all([...this.#pendingSyncs, this.#plugins?.stop()]);
   }
 
   /** Removes all pods, stops containerd and deletes its runtime state. Images are kept. Idempotent. */
   static async removeAll(options: ContainerdOptions): Promise<void> {
-    const o = resolved(options);
-    const used = existsSync(o.state) && readdirSync(o.state).length > 0;
-    if (used) {
+    const o = withRealPaths(options);
+    const hasState = existsSync(o.state) && readdirSync(o.state).length > 0;
+    if (hasState) {
       try {
         await launch(o);
         await removePods(o);
       } catch (error) {
         log.warn("Failed to remove pods through containerd; killing its processes instead", { err: message(error) });
       }
-      const daemon = running(o);
+      const daemon = findDaemon(o);
       if (daemon !== undefined) await terminate(daemon);
       await stopShims(o);
     }

@@ -71,9 +71,9 @@ export class ContainerdStore {
     const blob = join(blobs, hex(digest));
     mkdirSync(blobs, { recursive: true });
     // The hard link keeps the content available if containerd collects the blob before it is committed.
-    const moving = `${file}.moving`;
-    linkSync(file, moving);
-    renameSync(moving, blob);
+    const temporaryLink = `${file}.moving`;
+    linkSync(file, temporaryLink);
+    renameSync(temporaryLink, blob);
     await this.#write(digest, size, {}, async function* (offset) {
       yield* createReadStream(file, { start: offset, highWaterMark: CHUNK_SIZE }) as AsyncIterable<Buffer>;
     });
@@ -82,11 +82,11 @@ export class ContainerdStore {
   async #write(digest: string, size: number, labels: Labels, content: (offset: number) => AsyncIterable<Uint8Array>): Promise<void> {
     const client = createClient(Content, this.#channel);
     const ref = `kubun-${digest}`;
-    const { promise: held, resolve: hold } = Promise.withResolvers<number>();
+    const { promise: resumeOffset, resolve: setResumeOffset } = Promise.withResolvers<number>();
     const requests = async function* (): AsyncGenerator<Request> {
       const common = { ref, total: BigInt(size), expected: digest };
       yield { action: WriteAction.STAT, ...common };
-      let offset = await held;
+      let offset = await resumeOffset;
       if (offset < size) {
         for await (const data of content(offset)) {
           yield { action: WriteAction.WRITE, ref, offset: BigInt(offset), data };
@@ -96,8 +96,8 @@ export class ContainerdStore {
       yield { action: WriteAction.COMMIT, ...common, offset: BigInt(size), labels };
     };
     try {
-      for await (const answer of client.write(requests(), this.#options)) {
-        if (answer.action === WriteAction.STAT) hold(Number(answer.offset));
+      for await (const response of client.write(requests(), this.#options)) {
+        if (response.action === WriteAction.STAT) setResumeOffset(Number(response.offset));
       }
     } catch (error) {
       if (isCode(error, Code.AlreadyExists)) return;

@@ -18,10 +18,10 @@ function checkUsers(options: NamespaceOption | undefined): void {
   if (users === undefined || users.mode === NamespaceMode.NODE) return;
   if (users.mode !== NamespaceMode.POD) throw refuse(`unsupported user namespace mode: ${NamespaceMode[users.mode]}`);
   const mappingText = ({ containerId, hostId, length }: IDMapping) => [containerId, hostId, length].join();
-  for (const [whose, mappings] of Object.entries({ user: users.uids, group: users.gids })) {
-    if (mappings.length !== 1) throw refuse(`a user namespace requires exactly one mapping of ${whose} IDs, got ${mappings.length}`);
-    if (mappings[0]!.containerId !== 0) throw refuse(`the mapping of ${whose} IDs must start at container ${whose} 0`);
-    if (mappings[0]!.length === 0) throw refuse(`the mapping of ${whose} IDs is empty`);
+  for (const [idKind, mappings] of Object.entries({ user: users.uids, group: users.gids })) {
+    if (mappings.length !== 1) throw refuse(`a user namespace requires exactly one mapping of ${idKind} IDs, got ${mappings.length}`);
+    if (mappings[0]!.containerId !== 0) throw refuse(`the mapping of ${idKind} IDs must start at container ${idKind} 0`);
+    if (mappings[0]!.length === 0) throw refuse(`the mapping of ${idKind} IDs is empty`);
   }
   if (mappingText(users.uids[0]!) !== mappingText(users.gids[0]!)) throw refuse("users and groups must be mapped to the same IDs");
 }
@@ -40,8 +40,12 @@ export function checkContainer(config: ContainerConfig, sandbox: PodSandboxConfi
   if (security?.runAsGroup !== undefined && security.runAsUser === undefined && !security.runAsUsername)
     throw refuse(`user group "${security.runAsGroup.value}" is specified without user`);
   checkUsers(security?.namespaceOptions);
-  const [own, pods] = [hostIdRangeOf(security?.namespaceOptions), hostIdRangeOf(sandbox.linux?.securityContext?.namespaceOptions)];
-  if (own?.hostId !== pods?.hostId || own?.length !== pods?.length) throw refuse("a container must use the user namespace of its sandbox");
+  const [containerRange, sandboxRange] = [
+    hostIdRangeOf(security?.namespaceOptions),
+    hostIdRangeOf(sandbox.linux?.securityContext?.namespaceOptions),
+  ];
+  if (containerRange?.hostId !== sandboxRange?.hostId || containerRange?.length !== sandboxRange?.length)
+    throw refuse("a container must use the user namespace of its sandbox");
   for (const mount of config.mounts) {
     if (!mount.recursiveReadOnly) continue;
     const path = JSON.stringify(mount.containerPath);
@@ -54,6 +58,7 @@ export function checkContainer(config: ContainerConfig, sandbox: PodSandboxConfi
 /** Makes a container use its sandbox's PID namespace, unless its mode is CONTAINER or TARGET. */
 export function shareProcesses(config: ContainerConfig, sandbox: PodSandboxConfig): void {
   const options = config.linux?.securityContext?.namespaceOptions;
-  const all = sandbox.linux?.securityContext?.namespaceOptions?.pid === NamespaceMode.NODE;
-  if (options?.pid === NamespaceMode.NODE || options?.pid === NamespaceMode.POD) options.pid = all ? NamespaceMode.NODE : NamespaceMode.POD;
+  const usesHostPid = sandbox.linux?.securityContext?.namespaceOptions?.pid === NamespaceMode.NODE;
+  if (options?.pid === NamespaceMode.NODE || options?.pid === NamespaceMode.POD)
+    options.pid = usesHostPid ? NamespaceMode.NODE : NamespaceMode.POD;
 }

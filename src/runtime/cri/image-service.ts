@@ -24,7 +24,7 @@ export function imageService(o: ImageServiceOptions): Service {
   const { images } = o;
   const usage = new Map<string, { at: number; value: Promise<DiskUsage> }>();
 
-  const used = (path: string) => {
+  const cachedDiskUsage = (path: string) => {
     const known = usage.get(path);
     if (known !== undefined && Date.now() - known.at < USAGE_AGE) return known.value;
     const value = diskUsage(path);
@@ -33,7 +33,7 @@ export function imageService(o: ImageServiceOptions): Service {
   };
 
   const filesystem = async (path: string) => {
-    const { bytes, inodes } = await used(path);
+    const { bytes, inodes } = await cachedDiskUsage(path);
     return {
       timestamp: BigInt(Date.now()) * 1_000_000n,
       fsId: { mountpoint: path },
@@ -43,8 +43,8 @@ export function imageService(o: ImageServiceOptions): Service {
   };
 
   const list = (filter?: ImageFilter) => {
-    const wanted = filter?.image?.image ?? "";
-    const found = wanted === "" ? images.list() : [images.find(wanted)].filter((i) => i !== undefined);
+    const reference = filter?.image?.image ?? "";
+    const found = reference === "" ? images.list() : [images.find(reference)].filter((i) => i !== undefined);
     return found.map((i) => imageItem(i, images.config(i)));
   };
 

@@ -92,9 +92,9 @@ export const metricDescriptors: MessageInitShape<typeof MetricDescriptorSchema>[
   ...network.map(({ name, help }) => ({ name, help, labelKeys: [...labels, "interface"] })),
 ];
 
-function values<S>(families: readonly Family<S>[], of: S, labelValues: string[], timestamp: bigint): Metric[] {
+function values<S>(families: readonly Family<S>[], stats: S, labelValues: string[], timestamp: bigint): Metric[] {
   return families.flatMap(({ name, type, read }) => {
-    const value = read(of);
+    const value = read(stats);
     return value ? [{ name, metricType: type, labelValues, timestamp, value: { value: value.value ?? 0n } }] : [];
   });
 }
@@ -102,19 +102,19 @@ function values<S>(families: readonly Family<S>[], of: S, labelValues: string[],
 export function podMetrics(id: string, stats: PodStats): MessageInitShape<typeof PodSandboxMetricsSchema> {
   const now = BigInt(Date.now()) * 1_000_000n;
   const linux = stats.linux ?? {};
-  const own = [id, stats.attributes?.metadata?.name ?? ""];
+  const podLabels = [id, stats.attributes?.metadata?.name ?? ""];
   return {
     podSandboxId: id,
     metrics: [
-      ...values(usage, linux, own, now),
-      ...values(processes, linux, own, now),
-      ...(linux.network?.interfaces ?? []).flatMap((link) => values(network, link, [...own, link.name ?? ""], now)),
+      ...values(usage, linux, podLabels, now),
+      ...values(processes, linux, podLabels, now),
+      ...(linux.network?.interfaces ?? []).flatMap((link) => values(network, link, [...podLabels, link.name ?? ""], now)),
     ],
     containerMetrics: (linux.containers ?? []).map((container) => {
-      const named = [container.attributes?.id ?? "", container.attributes?.metadata?.name ?? ""];
+      const containerLabels = [container.attributes?.id ?? "", container.attributes?.metadata?.name ?? ""];
       return {
-        containerId: named[0]!,
-        metrics: [...values(usage, container, named, now), ...values(disk, container, named, now)],
+        containerId: containerLabels[0]!,
+        metrics: [...values(usage, container, containerLabels, now), ...values(disk, container, containerLabels, now)],
       };
     }),
   };

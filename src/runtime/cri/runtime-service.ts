@@ -77,11 +77,11 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
 
   const sandboxStats = async (id: string) => {
     const record = sandboxes.get(id);
-    const inside = containers.ofSandbox(record.id).filter((c) => c.exit === undefined);
+    const liveContainers = containers.ofSandbox(record.id).filter((c) => c.exit === undefined);
     return o.stats.sandbox(
       record,
       sandboxes.cgroupParent(record),
-      await Promise.all(inside.map((c) => o.stats.container(c, containers.dir(c)))),
+      await Promise.all(liveContainers.map((c) => o.stats.container(c, containers.dir(c)))),
     );
   };
 

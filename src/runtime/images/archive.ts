@@ -122,7 +122,12 @@ function nameOf(descriptor: Descriptor): string | undefined {
   return ref !== undefined && /[/:]/.test(ref) ? ref : undefined;
 }
 
-function described(configBytes: Buffer, layers: (string | undefined)[], names: readonly string[], manifestBytes?: Buffer): ArchivedImage {
+function toArchivedImage(
+  configBytes: Buffer,
+  layers: (string | undefined)[],
+  names: readonly string[],
+  manifestBytes?: Buffer,
+): ArchivedImage {
   const config = parseConfig(configBytes);
   const count = config.rootfs.diff_ids.length;
   if (count !== layers.length) throw new Error(`an image in the archive has ${layers.length} layers, but its config lists ${count}`);
@@ -149,12 +154,12 @@ function manifestsIn(archive: Archive): Descriptor[] {
   return isIndex(index) ? index.manifests : [];
 }
 
-const namedIn = (archive: Archive) => manifestsIn(archive).filter((m) => nameOf(m) !== undefined);
+const namedManifests = (archive: Archive) => manifestsIn(archive).filter((m) => nameOf(m) !== undefined);
 
 function readOciLayout(archive: Archive, names: readonly string[]): ArchivedImage[] {
   const all = manifestsIn(archive);
   // Unnamed entries may be metadata, such as attestations.
-  const named = namedIn(archive);
+  const named = namedManifests(archive);
   // Entries of one name are the platforms of one image.
   const groups = named.length > 0 ? [...Map.groupBy(named, nameOf).values()] : [all];
   const entries = groups.map((manifests) => forThisMachine({ manifests }) ?? manifests[0]);
@@ -162,9 +167,9 @@ function readOciLayout(archive: Archive, names: readonly string[]): ArchivedImag
     if (entry === undefined) throw new Error("the archive's index is empty");
     const { manifest, bytes } = resolveManifest(archive, entry);
     const config = archive.bytes(blobName(manifest.config.digest), MAX_CONFIG, manifest.config.digest);
-    const own = nameOf(entry);
+    const annotatedName = nameOf(entry);
     const layers = manifest.layers.map((layer) => archive.layer(blobName(layer.digest)));
-    return described(config, layers, names.length > 0 || own === undefined ? names : [own], bytes);
+    return toArchivedImage(config, layers, names.length > 0 || annotatedName === undefined ? names : [annotatedName], bytes);
   });
 }
 
@@ -175,16 +180,16 @@ function readDockerArchive(archive: Archive, names: readonly string[]): Archived
     if (typeof entry?.Config !== "string" || !areStrings(entry.Layers) || !areStrings(entry.RepoTags ?? []))
       throw new Error("manifest.json in the archive has an entry without a valid Config, Layers or RepoTags");
     const layers = entry.Layers.map((layer) => archive.layer(layer));
-    return described(archive.bytes(entry.Config, MAX_CONFIG), layers, names.length > 0 ? names : (entry.RepoTags ?? []));
+    return toArchivedImage(archive.bytes(entry.Config, MAX_CONFIG), layers, names.length > 0 ? names : (entry.RepoTags ?? []));
   });
 }
 
-function describe(archive: Archive, names: readonly string[]): ArchivedImage[] {
+function readImages(archive: Archive, names: readonly string[]): ArchivedImage[] {
   const [isLayout, isDocker] = [archive.has("index.json"), archive.has("manifest.json")];
   if (!isLayout && !isDocker)
     throw new Error("it is neither an OCI layout nor a docker archive: it has no index.json and no manifest.json");
   // Docker writes both index.json and manifest.json, and for some images only manifest.json has the names.
-  const isNamed = names.length > 0 || !isDocker || (isLayout && namedIn(archive).length > 0);
+  const isNamed = names.length > 0 || !isDocker || (isLayout && namedManifests(archive).length > 0);
   const images = isLayout && isNamed ? readOciLayout(archive, names) : readDockerArchive(archive, names);
   const count = new Set(images.map(({ image }) => digestOf(image.configBytes!))).size;
   if (names.length > 0 && count > 1) throw new Error(`-t needs an archive with one image, but this one has ${count}`);
@@ -210,8 +215,8 @@ async function importAll(store: ImageStore, images: readonly ArchivedImage[], ho
  * @throws Error if the archive is invalid.
  */
 export async function readArchive(file: string, directory: string, names: readonly string[]): Promise<ArchivedImage[]> {
-  if (statSync(file).isDirectory()) return describe(new Archive(file, new Map()), names);
-  return describe(new Archive(directory, await unpackArchive(file, directory)), names);
+  if (statSync(file).isDirectory()) return readImages(new Archive(file, new Map()), names);
+  return readImages(new Archive(directory, await unpackArchive(file, directory)), names);
 }
 
 /**

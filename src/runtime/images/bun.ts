@@ -25,7 +25,7 @@ const CA_BUNDLE = "/etc/ssl/certs/ca-certificates.crt";
 const BUN = "/usr/local/bin/bun";
 
 /** Hard-links a file, or copies it if that fails. */
-function share(source: string, target: string): number {
+function linkOrCopy(source: string, target: string): number {
   mkdirSync(dirname(target), { recursive: true, mode: 0o755 });
   try {
     linkSync(source, target);
@@ -37,12 +37,12 @@ function share(source: string, target: string): number {
   return statSync(source).size;
 }
 
-interface Part {
+interface HostFile {
   source: string;
   target: string;
 }
 
-function parts(machineRoot = ""): Part[] {
+function hostFiles(machineRoot = ""): HostFile[] {
   const program = realpathSync(bunProgram().path);
   const list = [{ source: program, target: BUN }, ...sharedObjects(program).map((path) => ({ source: path, target: path }))];
   if (existsSync(CA_BUNDLE)) list.push({ source: CA_BUNDLE, target: CA_BUNDLE });
@@ -53,16 +53,16 @@ function parts(machineRoot = ""): Part[] {
 }
 
 /** Changes whenever one of the files does, without reading them. */
-function fingerprint(list: readonly Part[]): string {
-  const seen = list.map(({ source, target }) => {
+function fingerprint(list: readonly HostFile[]): string {
+  const identities = list.map(({ source, target }) => {
     const s = statSync(source);
     return [target, s.dev, s.ino, s.size, s.mtimeMs];
   });
-  return digestOf(JSON.stringify(["kubun.dev/bun", 1, bunVersion, bunRevision, bunProgram().isKubun, seen]));
+  return digestOf(JSON.stringify(["kubun.dev/bun", 1, bunVersion, bunRevision, bunProgram().isKubun, identities]));
 }
 
 /** Writes the root into a directory; returns the bytes of its files. */
-function fill(root: string, list: readonly Part[]): number {
+function writeRoot(root: string, list: readonly HostFile[]): number {
   let size = 0;
   // A merged /usr, as on Debian, so that both library paths work.
   for (const name of ["bin", "lib", "lib64", "sbin"]) {
@@ -70,8 +70,8 @@ function fill(root: string, list: readonly Part[]): number {
     symlinkSync(`usr/${name}`, join(root, name));
   }
   for (const { source, target } of list) {
-    const inside = join(root, target.replace(/^\/(bin|lib|lib64|sbin)\//, "/usr/$1/"));
-    if (!existsSync(inside)) size += share(source, inside);
+    const destination = join(root, target.replace(/^\/(bin|lib|lib64|sbin)\//, "/usr/$1/"));
+    if (!existsSync(destination)) size += linkOrCopy(source, destination);
   }
   for (const name of ["dev", "proc", "sys", "etc", "root", "app", "home", "var/tmp"])
     mkdirSync(join(root, name), { recursive: true, mode: 0o755 });
@@ -103,22 +103,22 @@ function config(layer: string): ImageConfig {
  * @param machineRoot a prefix that leads to the same files without this process's bind mounts, which a hard link cannot cross
  */
 export async function ensureBunImage(store: ImageStore, inUse: ReadonlySet<string>, machineRoot = ""): Promise<ImageRecord> {
-  const list = parts(machineRoot);
+  const list = hostFiles(machineRoot);
   const layer = fingerprint(list);
   const name = `${BUN_REPOSITORY}:latest`;
   const present = store.find(name);
   if (present?.layers.includes(layer) && store.hasLayer(layer)) return present;
   using _hold = store.hold([layer]);
-  await store.buildLayer(layer, (diff) => fill(machineRoot + realpathSync(diff), list));
+  await store.buildLayer(layer, (diff) => writeRoot(machineRoot + realpathSync(diff), list));
   if (present !== undefined) await store.remove(present.id, inUse);
   return store.add({ config: config(layer), names: [name], pinned: true });
 }
 
 /** Identifies the image's content. It changes with Bun or its libraries. */
-export const bunFingerprint = (): string => fingerprint(parts());
+export const bunFingerprint = (): string => fingerprint(hostFiles());
 
 /** Writes the root file system and its config elsewhere, for other runtimes. */
 export function writeBunRoot(root: string): { config: ImageConfig["config"] } {
-  fill(root, parts());
+  writeRoot(root, hostFiles());
   return { config: config("").config };
 }

@@ -19,26 +19,26 @@ const MAX_LINKS = 40;
  * `linkAt` returns a link's target, or undefined for other files. Paths begin with a slash, and the root is "".
  */
 export function follow(path: string, linkAt: (path: string) => string | undefined): string {
-  let done = "";
-  let todo = path.split("/");
+  let resolved = "";
+  let remaining = path.split("/");
   let links = 0;
-  while (todo.length > 0) {
-    const [part, ...rest] = todo as [string, ...string[]];
-    todo = rest;
+  while (remaining.length > 0) {
+    const [part, ...rest] = remaining as [string, ...string[]];
+    remaining = rest;
     if (part === "" || part === ".") continue;
     if (part === "..") {
-      done = done.slice(0, Math.max(0, done.lastIndexOf("/")));
+      resolved = resolved.slice(0, Math.max(0, resolved.lastIndexOf("/")));
       continue;
     }
-    const next = `${done}/${part}`;
+    const next = `${resolved}/${part}`;
     const target = linkAt(next);
     if (target === undefined) {
-      done = next;
+      resolved = next;
       continue;
     }
     if (++links > MAX_LINKS) throw new Error(`too many symbolic links in ${quoted(path)}`);
-    if (target.startsWith("/")) done = "";
-    todo = [...target.split("/"), ...todo];
+    if (target.startsWith("/")) resolved = "";
+    remaining = [...target.split("/"), ...remaining];
   }
-  return done;
+  return resolved;
 }

@@ -28,15 +28,15 @@ interface Segment {
 export function elfDependencies(path: string): ElfDependencies {
   const fd = openSync(path, "r");
   try {
-    const at = (offset: number, length: number) => {
+    const readAt = (offset: number, length: number) => {
       const buffer = Buffer.alloc(length);
       readSync(fd, buffer, 0, length, offset);
       return buffer;
     };
-    const head = at(0, 64);
+    const head = readAt(0, 64);
     if (head.readUInt32BE(0) !== 0x7f454c46 || head[4] !== 2 || head[5] !== 1) throw new Error(`${path} is not a 64-bit ELF file`);
     const entrySize = head.readUInt16LE(54);
-    const table = at(Number(head.readBigUInt64LE(32)), entrySize * head.readUInt16LE(56));
+    const table = readAt(Number(head.readBigUInt64LE(32)), entrySize * head.readUInt16LE(56));
     const segments: Segment[] = [];
     for (let i = 0; i < table.length; i += entrySize) {
       segments.push({
@@ -48,10 +48,10 @@ export function elfDependencies(path: string): ElfDependencies {
     }
     const interp = segments.find((s) => s.type === PT_INTERP);
     const dynamic = segments.find((s) => s.type === PT_DYNAMIC);
-    const interpreter = interp && at(interp.offset, interp.size).toString().replace(/\0.*$/, "");
+    const interpreter = interp && readAt(interp.offset, interp.size).toString().replace(/\0.*$/, "");
     if (dynamic === undefined) return { interpreter, needed: [] };
 
-    const entries = at(dynamic.offset, dynamic.size);
+    const entries = readAt(dynamic.offset, dynamic.size);
     const values = new Map<bigint, bigint[]>();
     for (let i = 0; i + 16 <= entries.length; i += 16) {
       const tag = entries.readBigUInt64LE(i);
@@ -59,9 +59,9 @@ export function elfDependencies(path: string): ElfDependencies {
       values.set(tag, [...(values.get(tag) ?? []), entries.readBigUInt64LE(i + 8)]);
     }
     const address = values.get(DT_STRTAB)?.[0] ?? 0n;
-    const home = segments.find((s) => s.type === PT_LOAD && address >= s.address && address < s.address + BigInt(s.size));
-    if (home === undefined) return { interpreter, needed: [] };
-    const strings = at(home.offset + Number(address - home.address), Number(values.get(DT_STRSZ)?.[0] ?? 0n));
+    const stringsSegment = segments.find((s) => s.type === PT_LOAD && address >= s.address && address < s.address + BigInt(s.size));
+    if (stringsSegment === undefined) return { interpreter, needed: [] };
+    const strings = readAt(stringsSegment.offset + Number(address - stringsSegment.address), Number(values.get(DT_STRSZ)?.[0] ?? 0n));
     const needed = (values.get(DT_NEEDED) ?? []).map((o) => strings.toString("latin1", Number(o), strings.indexOf(0, Number(o))));
     return { interpreter, needed };
   } finally {

@@ -59,7 +59,7 @@ export class Endpoint {
         if (challenges.get(origin)! > MAX_CHALLENGES || challenges.size > MAX_ORIGINS) throw error;
         const header = error.headers.get("www-authenticate") ?? "";
         const answer = await this.#authorizer.answer(error.url, header, this.#tokenSender(request.signal));
-        // Repeating a rejected password only brings its account closer to being locked.
+        // Do not resend a rejected password, which could trigger an account lockout.
         if (answer === undefined || (answer.startsWith("Basic ") && answer === sent.get(origin))) throw error;
       }
     }
@@ -77,12 +77,12 @@ export class Endpoint {
         sent.set(at.origin, authorization);
         return { authorization, tls: this.#tls(at, api) };
       };
-      const found: ReadReply<T> = (reply) => {
+      const onReply: ReadReply<T> = (reply) => {
         this.#api = api;
         return read(reply);
       };
       try {
-        return await exchange({ ...request, url, headers: { ...this.host.headers, ...request.headers } }, hop, found, this.#clock);
+        return await exchange({ ...request, url, headers: { ...this.host.headers, ...request.headers } }, hop, onReply, this.#clock);
       } catch (error) {
         // 400 is also how HTTPS servers answer plain HTTP.
         if (error instanceof UnexpectedStatus && error.status !== 400) this.#api = api;
@@ -96,8 +96,8 @@ export class Endpoint {
       if (this.#api?.href === api.href || !this.#mayUseTls(api) || (error instanceof ConnectionError && error.code === "ETIMEDOUT"))
         throw error;
       const secure = new URL(api.href.replace("http:", "https:"));
-      return await sendTo(secure).catch((second: unknown) => {
-        throw this.#api === undefined && second instanceof ConnectionError && !second.isCertificateError ? error : second;
+      return await sendTo(secure).catch((httpsError: unknown) => {
+        throw this.#api === undefined && httpsError instanceof ConnectionError && !httpsError.isCertificateError ? error : httpsError;
       });
     }
   }
@@ -107,7 +107,7 @@ export class Endpoint {
     return api.protocol === "http:" && (isLoopback(api) || Object.keys(this.host.tls ?? {}).length > 0);
   }
 
-  /** A registry on this machine that could have used plain HTTP needs no valid certificate. Hosts that it refers to do. */
+  /** Skips certificate verification for a loopback registry that is configured as http://, but not for its redirects or token server. */
   #tls(url: URL, api: URL): Hop["tls"] {
     const isExempt = url.origin === api.origin && isLoopback(url) && this.host.api.startsWith("http:");
     return isExempt ? { ...this.host.tls, rejectUnauthorized: false } : this.host.tls;

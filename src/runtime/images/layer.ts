@@ -38,36 +38,37 @@ function setAttribute(path: string, name: string, value: Uint8Array): void {
     setXattr(bytesOf(path), bytesOf(name), value);
   } catch (error) {
     // The file system does not support this attribute, or not on links and devices (xattr(7)).
-    const refused = error instanceof SystemError && (error.code === "ENOTSUP" || (error.code === "EPERM" && name.startsWith("user.")));
-    if (!refused) throw error;
+    const isUnsupported =
+      error instanceof SystemError && (error.code === "ENOTSUP" || (error.code === "EPERM" && name.startsWith("user.")));
+    if (!isUnsupported) throw error;
   }
 }
 
 class LayerWriter {
   readonly #root: string;
   /** The lower layers, if known. */
-  readonly #below: MergedLayers | undefined;
+  readonly #lowerLayers: MergedLayers | undefined;
   /** Directory as written in the tar → real directory below the root; cleared when something is replaced. */
   readonly #resolvedDirs = new Map<string, string>();
   readonly #dirTimes = new Map<string, bigint>();
   /** Bytes of file content. */
   size = 0;
 
-  constructor(root: string, below?: MergedLayers) {
+  constructor(root: string, lowerLayers?: MergedLayers) {
     this.#root = binary(root);
-    this.#below = below;
+    this.#lowerLayers = lowerLayers;
   }
 
   async add(entry: TarEntry): Promise<void> {
     const name = posix.normalize(entry.name).replace(/^\/|\/$/g, "");
-    // The root's own attributes are those of the container's layer.
+    // Skip the root entry: overlayfs takes the root directory's attributes from the container's upper directory.
     if (name === "." || name === "") return;
     if (name === ".." || name.startsWith("../")) throw new Error(`layer entry leaves the root file system: ${quoted(entry.name)}`);
     const directory = this.#resolveDir(posix.dirname(`/${name}`));
     const base = posix.basename(name);
     if (base === OPAQUE_MARK) setXattr(bytesOf(this.#root + directory), opaqueAttribute, Buffer.from("y"));
     else if (base.startsWith(WHITEOUT)) this.#whiteout(directory, base.slice(WHITEOUT.length));
-    else await this.#make(`${this.#root}${directory}/${base}`, entry);
+    else await this.#createEntry(`${this.#root}${directory}/${base}`, entry);
   }
 
   /** Directory times are set last, because creating their contents changes them. */
@@ -75,13 +76,13 @@ class LayerWriter {
     for (const [path, time] of this.#dirTimes) if (statOf(path)?.isDirectory()) setTime(bytesOf(path), time);
   }
 
-  #resolveDir(written: string): string {
-    if (written === "/") return "";
-    let real = this.#resolvedDirs.get(written);
+  #resolveDir(entryDir: string): string {
+    if (entryDir === "/") return "";
+    let real = this.#resolvedDirs.get(entryDir);
     if (real === undefined) {
-      real = follow(written, (at) => linkTarget(this.#root + at));
+      real = follow(entryDir, (at) => linkTarget(this.#root + at));
       this.#createImplicitDir(real);
-      this.#resolvedDirs.set(written, real);
+      this.#resolvedDirs.set(entryDir, real);
     }
     return real;
   }
@@ -89,15 +90,15 @@ class LayerWriter {
   /** Creates an implicit directory with the metadata from the lower layers. */
   #createImplicitDir(directory: string): void {
     const path = this.#root + directory;
-    const before = directory === "" ? undefined : statOf(path);
-    if (directory === "" || before?.isDirectory()) return;
+    const existing = directory === "" ? undefined : statOf(path);
+    if (directory === "" || existing?.isDirectory()) return;
     this.#createImplicitDir(directory.slice(0, directory.lastIndexOf("/")));
-    if (before !== undefined) rmSync(bytesOf(path));
+    if (existing !== undefined) rmSync(bytesOf(path));
     mkdirSync(bytesOf(path));
-    if (before && isWhiteout(before)) setXattr(bytesOf(path), opaqueAttribute, Buffer.from("y"));
+    if (existing && isWhiteout(existing)) setXattr(bytesOf(path), opaqueAttribute, Buffer.from("y"));
     chmodSync(bytesOf(path), 0o755);
-    const model = this.#below?.find(this.#below.resolve(directory));
-    if (model?.stats.isDirectory()) this.#copyAttributes(model, path);
+    const lowerDir = this.#lowerLayers?.find(this.#lowerLayers.resolve(directory));
+    if (lowerDir?.stats.isDirectory()) this.#copyAttributes(lowerDir, path);
   }
 
   #copyAttributes({ path: from, stats }: Found, path: string): void {
@@ -112,17 +113,17 @@ class LayerWriter {
     // AUFS' own bookkeeping (".wh..wh.plnk") hides nothing.
     if (name === "" || name === "." || name === ".." || name.startsWith(WHITEOUT)) return;
     const path = `${this.#root}${directory}/${name}`;
-    const before = statOf(path);
+    const existing = statOf(path);
     // If no lower layer has the directory, overlayfs would list the whiteout as a device file.
-    const isNeeded = this.#below === undefined || this.#below.find(`${directory}/${name}`) !== undefined;
-    if (before === undefined && isNeeded) mknod(bytesOf(path), "char", 0, 0, 0);
+    const isNeeded = this.#lowerLayers === undefined || this.#lowerLayers.find(`${directory}/${name}`) !== undefined;
+    if (existing === undefined && isNeeded) mknod(bytesOf(path), "char", 0, 0, 0);
     // A whiteout affects only the lower layers.
-    else if (before?.isDirectory()) setXattr(bytesOf(path), opaqueAttribute, Buffer.from("y"));
+    else if (existing?.isDirectory()) setXattr(bytesOf(path), opaqueAttribute, Buffer.from("y"));
   }
 
-  async #make(path: string, entry: TarEntry): Promise<void> {
-    const before = statOf(path);
-    if (before && !(before.isDirectory() && entry.type === "directory")) {
+  async #createEntry(path: string, entry: TarEntry): Promise<void> {
+    const existing = statOf(path);
+    if (existing && !(existing.isDirectory() && entry.type === "directory")) {
       rmSync(bytesOf(path), { recursive: true, force: true });
       this.#resolvedDirs.clear();
       // A symbolic link in the directory's place could redirect the time updates outside the root.
@@ -130,8 +131,8 @@ class LayerWriter {
     }
     switch (entry.type) {
       case "directory":
-        if (!before?.isDirectory()) mkdirSync(bytesOf(path));
-        if (before && isWhiteout(before)) setXattr(bytesOf(path), opaqueAttribute, Buffer.from("y"));
+        if (!existing?.isDirectory()) mkdirSync(bytesOf(path));
+        if (existing && isWhiteout(existing)) setXattr(bytesOf(path), opaqueAttribute, Buffer.from("y"));
         break;
       case "file":
         await this.#write(path, entry);
@@ -180,7 +181,7 @@ class LayerWriter {
 
   /** Copies a hard link's target up from a lower layer. */
   #copyUp(target: string): void {
-    const found = this.#below?.find(`${this.#below.resolve(posix.dirname(target))}/${posix.basename(target)}`);
+    const found = this.#lowerLayers?.find(`${this.#lowerLayers.resolve(posix.dirname(target))}/${posix.basename(target)}`);
     if (!found?.stats.isFile()) return;
     const path = `${this.#root}${this.#resolveDir(posix.dirname(target))}/${posix.basename(target)}`;
     copyFileSync(bytesOf(found.path), bytesOf(path), constants.COPYFILE_FICLONE);
@@ -209,8 +210,8 @@ class LayerWriter {
  * Unpacks an uncompressed tar stream, and returns the size of its content. Implicit directories get their metadata from
  * the lower layers. Rejects at the first entry that cannot be created.
  */
-export async function unpackLayer(tar: AsyncIterable<Uint8Array>, root: string, below?: MergedLayers): Promise<number> {
-  const writer = new LayerWriter(root, below);
+export async function unpackLayer(tar: AsyncIterable<Uint8Array>, root: string, lowerLayers?: MergedLayers): Promise<number> {
+  const writer = new LayerWriter(root, lowerLayers);
   for await (const entry of tarEntries(tar)) await writer.add(entry);
   writer.finish();
   return writer.size;

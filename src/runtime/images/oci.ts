@@ -57,7 +57,7 @@ export function isManifest(value: unknown): value is Manifest {
 }
 
 /** The expected types of optional config fields. */
-const defaults: readonly [what: string, holds: (value: unknown) => boolean, fields: readonly (keyof ProcessDefaults)[]][] = [
+const fieldTypes: readonly [what: string, holds: (value: unknown) => boolean, fields: readonly (keyof ProcessDefaults)[]][] = [
   ["a list of strings", areStrings, ["Env", "Entrypoint", "Cmd", "Shell"]],
   ["a string", (value) => typeof value === "string", ["User", "WorkingDir", "StopSignal"]],
   ["an object", isObject, ["ExposedPorts", "Volumes", "Labels"]],
@@ -76,11 +76,11 @@ export function parseConfig(bytes: Uint8Array, mediaType: string = MediaType.con
     throw new Error(`not a container image: its config has the media type ${mediaType}`);
   if (!areStrings((config.rootfs as Unknown<ImageConfig["rootfs"]> | undefined)?.diff_ids))
     throw refuse("rootfs.diff_ids", "a list of strings");
-  const own = config.config ?? {};
-  if (!isObject(own)) throw refuse("config", "an object");
-  for (const [what, holds, fields] of defaults)
+  const processDefaults = config.config ?? {};
+  if (!isObject(processDefaults)) throw refuse("config", "an object");
+  for (const [what, holds, fields] of fieldTypes)
     for (const field of fields) {
-      const value = (own as Unknown<ProcessDefaults>)[field] ?? undefined;
+      const value = (processDefaults as Unknown<ProcessDefaults>)[field] ?? undefined;
       if (value !== undefined && !holds(value)) throw refuse(`config.${field}`, what);
     }
   const layers = new Set((config as ImageConfig).rootfs.diff_ids).size;

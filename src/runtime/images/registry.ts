@@ -56,7 +56,7 @@ function resolveError(name: string, error: unknown): Error {
 }
 
 /** Milliseconds to keep a partial download for the next pull. */
-const KEEP_PARTS = 3_600_000;
+const PARTIAL_DOWNLOAD_TTL = 3_600_000;
 
 export class Puller {
   readonly #store: ImageStore;
@@ -65,7 +65,7 @@ export class Puller {
   /** Pulls under way, by reference and credentials: asking twice fetches once. */
   readonly #running = new Map<string, Promise<ImageRecord>>();
   /** Directories of partial downloads, by digest. */
-  readonly #parts = new Map<string, string>();
+  readonly #partialDownloads = new Map<string, string>();
 
   /** @param hostsOf where a registry's images come from */
   constructor(store: ImageStore, hosts = hostsOf, clock: Clock = realClock) {
@@ -97,7 +97,7 @@ export class Puller {
       throw resolveError(name, error);
     }
     const top = resolved.bytes ?? (await this.#manifest(session, resolved.digest));
-    const { manifest, nested } = await this.#choose(session, top);
+    const { manifest, nested } = await this.#selectManifest(session, top);
     const configBytes = await this.#config(session, manifest.config, reference.domain);
     const config = parseConfig(configBytes, manifest.config.mediaType);
     const ids = config.rootfs.diff_ids;
@@ -123,7 +123,7 @@ export class Puller {
   }
 
   /** The manifest for this machine, and the manifests and indexes below `top` that lead to it. */
-  async #choose(session: Session, top: Buffer): Promise<{ manifest: Manifest; nested: Buffer[] }> {
+  async #selectManifest(session: Session, top: Buffer): Promise<{ manifest: Manifest; nested: Buffer[] }> {
     for (const nested: Buffer[] = []; nested.length <= MAX_DEPTH; ) {
       const value = parseManifest(nested.at(-1) ?? top);
       if (isManifest(value)) return { manifest: value, nested };
@@ -137,7 +137,8 @@ export class Puller {
 
   async #config(session: Session, descriptor: Descriptor, domain: string): Promise<Buffer> {
     const { digest } = descriptor;
-    // Another registry has to show that it has the config. Otherwise it could get a private image run by naming its digest.
+    // Reuse a stored config only if it came from the same registry. Otherwise, a manifest on any registry could give access to a
+    // private image on this node by referring to its config digest.
     const isKnown = this.#store.list().some(({ id, digests }) => id === digest && digests.some((name) => name.startsWith(`${domain}/`)));
     const local = (isKnown ? this.#store.readBlob(digest) : undefined) ?? embedded(descriptor);
     return (
@@ -163,7 +164,7 @@ export class Puller {
     const worker = async () => {
       for (let next = todo.shift(); next !== undefined; next = todo.shift()) await blob(next);
     };
-    const open = ids.map((_, i) => async () => opened(await blob(i)));
+    const open = ids.map((_, i) => async () => openBlob(await blob(i)));
     try {
       const [names] = await Promise.all([this.#store.addLayers(ids, open, hold), ...Array.from({ length: PARALLEL }, worker)]);
       return names;
@@ -179,28 +180,28 @@ export class Puller {
 
   /** Downloads a blob whole, so that a stalled connection leaves nothing half unpacked. Returns the directory that it is in. */
   async #blob(session: Session, layer: Descriptor, signal: AbortSignal, received: (bytes: number) => void): Promise<string> {
-    const dir = this.#parts.get(layer.digest) ?? this.#store.temporary();
-    this.#parts.delete(layer.digest);
+    const dir = this.#partialDownloads.get(layer.digest) ?? this.#store.temporary();
+    this.#partialDownloads.delete(layer.digest);
     try {
       const content = embedded(layer);
       if (content === undefined) await download(session, layer, join(dir, "blob"), signal, received);
       else await writeFile(join(dir, "blob"), content);
       return dir;
     } catch (error) {
-      if (error instanceof DigestMismatch || this.#parts.has(layer.digest)) await rm(dir, { recursive: true, force: true });
-      else this.#keep(layer.digest, dir);
+      if (error instanceof DigestMismatch || this.#partialDownloads.has(layer.digest)) await rm(dir, { recursive: true, force: true });
+      else this.#keepPartialDownload(layer.digest, dir);
       throw error;
     }
   }
 
-  #keep(digest: string, dir: string): void {
-    this.#parts.set(digest, dir);
+  #keepPartialDownload(digest: string, dir: string): void {
+    this.#partialDownloads.set(digest, dir);
     const forget = () => {
-      if (this.#parts.get(digest) !== dir) return;
-      this.#parts.delete(digest);
+      if (this.#partialDownloads.get(digest) !== dir) return;
+      this.#partialDownloads.delete(digest);
       discard(dir);
     };
-    setTimeout(forget, KEEP_PARTS).unref();
+    setTimeout(forget, PARTIAL_DOWNLOAD_TTL).unref();
   }
 }
 
@@ -212,7 +213,7 @@ function discard(dir: string): void {
 }
 
 /** Opens a blob, and removes its directory when the stream closes. */
-function opened(dir: string): Readable {
+function openBlob(dir: string): Readable {
   const stream = createReadStream(join(dir, "blob"));
   return stream.on("close", () => discard(dir));
 }

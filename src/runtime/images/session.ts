@@ -68,14 +68,14 @@ export class Session {
       const bytes = await endpoint.request({ ...request, method: "GET" }, (reply) => readAll(reply, "manifest", MAX_MANIFEST));
       return isTag ? { digest: digestOf(bytes), bytes } : { digest: tagOrDigest, bytes: verified(bytes, tagOrDigest) };
     };
-    return this.#first(isTag ? "resolves" : "pulls", name, attempt);
+    return this.#tryHosts(isTag ? "resolves" : "pulls", name, attempt);
   }
 
   /** A manifest or an index, verified. */
   manifest(digest: string): Promise<Buffer> {
     algorithmOf(digest);
     const request = { method: "GET", path: `manifests/${digest}`, headers: manifestHeaders } as const;
-    return this.#first("pulls", `manifest ${digest}`, async (endpoint) =>
+    return this.#tryHosts("pulls", `manifest ${digest}`, async (endpoint) =>
       verified(await endpoint.request(request, (reply) => readAll(reply, "manifest", MAX_MANIFEST)), digest),
     );
   }
@@ -89,7 +89,7 @@ export class Session {
       return { method: "GET", headers, signal } as const;
     };
     const retry = { signal, progress: offset };
-    let result = this.#first(
+    let result = this.#tryHosts(
       "pulls",
       `blob ${digest}`,
       (endpoint) => endpoint.request({ ...request(), path: `blobs/${digest}` }, read),
@@ -103,7 +103,7 @@ export class Session {
     return await result;
   }
 
-  async #first<T>(
+  async #tryHosts<T>(
     capability: "resolves" | "pulls",
     what: string,
     attempt: (endpoint: Endpoint, isLastHost: boolean) => Promise<T>,

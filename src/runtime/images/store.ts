@@ -77,9 +77,9 @@ export interface Hold extends Disposable {
 }
 
 /** The name of a layer whose unpacked content depends on its lower layers. */
-const chainedName = (below: readonly string[], diffId: string): string => digestOf([...below, diffId].join(" "));
+const chainedName = (lower: readonly string[], diffId: string): string => digestOf([...lower, diffId].join(" "));
 
-const absent = (diffId: string) => () => {
+const missingLayerOpener = (diffId: string) => () => {
   throw new Error(`layer ${diffId} is missing`);
 };
 
@@ -140,14 +140,14 @@ export class ImageStore {
       if (matches.length === 1) return matches[0];
       if (bare.length === 64) return undefined;
     }
-    const wanted = normalise(name);
-    if (wanted.includes("@")) {
+    const normalized = normalise(name);
+    if (normalized.includes("@")) {
       // With both tag and digest, the digest decides.
       const r = parseReference(name);
       const byDigest = `${repository(r)}@${r.digest}`;
       return this.list().find((i) => i.digests.includes(byDigest));
     }
-    return this.list().find((i) => i.tags.includes(wanted));
+    return this.list().find((i) => i.tags.includes(normalized));
   }
 
   config(image: ImageRecord): ImageConfig {
@@ -177,10 +177,10 @@ export class ImageStore {
   }
 
   /** Returns the name of a stored layer that is valid on these lower layers, if any. */
-  findLayer(diffId: string, below: readonly string[]): string | undefined {
+  findLayer(diffId: string, lower: readonly string[]): string | undefined {
     const fits = this.hasLayer(diffId) ? readText(join(this.#layer(diffId), "fits")) : undefined;
-    if (fits === "any" || (fits === "same" && below.length === 0)) return diffId;
-    const name = chainedName(below, diffId);
+    if (fits === "any" || (fits === "same" && lower.length === 0)) return diffId;
+    const name = chainedName(lower, diffId);
     return this.hasLayer(name) ? name : undefined;
   }
 
@@ -212,13 +212,13 @@ export class ImageStore {
    * @throws Error if no image has them, or a digest does not match.
    */
   async addLayers(diffIds: readonly string[], open: readonly (OpenLayer | undefined)[], hold: Hold): Promise<string[]> {
-    const given = diffIds.findIndex((_, i) => open[i] !== undefined);
-    const names = this.#shared(diffIds.slice(0, given < 0 ? diffIds.length : given));
+    const firstWithOpener = diffIds.findIndex((_, i) => open[i] !== undefined);
+    const names = this.#storedBaseLayers(diffIds.slice(0, firstWithOpener < 0 ? diffIds.length : firstWithOpener));
     hold.layers.push(...names);
     for (const diffId of diffIds.slice(names.length)) {
       hold.layers.push(diffId, chainedName(names, diffId));
       const before = this.findLayer(diffId, names);
-      const name = before ?? (await this.addLayer(diffId, open[names.length] ?? absent(diffId), names));
+      const name = before ?? (await this.addLayer(diffId, open[names.length] ?? missingLayerOpener(diffId), names));
       if (before === undefined) hold.made.push(name);
       names.push(name);
     }
@@ -226,7 +226,7 @@ export class ImageStore {
   }
 
   /** Returns the layers of a stored image that starts with the same diff IDs. */
-  #shared(diffIds: readonly string[]): string[] {
+  #storedBaseLayers(diffIds: readonly string[]): string[] {
     if (diffIds.length === 0) return [];
     const image = this.list().find((i) => diffIds.every((id, at) => this.config(i).rootfs.diff_ids[at] === id));
     if (image === undefined)
@@ -238,22 +238,22 @@ export class ImageStore {
    * Unpacks a layer, plain or compressed, onto those below it, unless it is already stored. Returns its name.
    * @throws if the content is not what `diffId` promises.
    */
-  addLayer(diffId: string, open: OpenLayer, below: readonly string[] = []): Promise<string> {
-    const found = this.findLayer(diffId, below);
+  addLayer(diffId: string, open: OpenLayer, lower: readonly string[] = []): Promise<string> {
+    const found = this.findLayer(diffId, lower);
     if (found !== undefined) return Promise.resolve(found);
-    const key = chainedName(below, diffId);
+    const key = chainedName(lower, diffId);
     let work = this.#unpacking.get(key);
     if (work === undefined) {
-      work = this.#unpack(diffId, open, [...below]).finally(() => this.#unpacking.delete(key));
+      work = this.#unpack(diffId, open, [...lower]).finally(() => this.#unpacking.delete(key));
       this.#unpacking.set(key, work);
     }
     return work;
   }
 
-  async #unpack(diffId: string, open: OpenLayer, below: readonly string[]): Promise<string> {
-    const lowerLayers = new MergedLayers(this.lowerDirs({ layers: [...below] }));
+  async #unpack(diffId: string, open: OpenLayer, lower: readonly string[]): Promise<string> {
+    const lowerLayers = new MergedLayers(this.lowerDirs({ layers: [...lower] }));
     const source = await open();
-    return await this.#make(
+    return await this.#createLayer(
       async (diff) => {
         const hash = createHash("sha256");
         const size = await unpackLayer(hashed(await decompressed(source), hash), diff, lowerLayers);
@@ -263,23 +263,26 @@ export class ImageStore {
       },
       () => {
         const fits = lowerLayers.wasRead ? "same" : "any";
-        return { fits, names: fits === "any" || below.length === 0 ? [diffId, chainedName(below, diffId)] : [chainedName(below, diffId)] };
+        return { fits, names: fits === "any" || lower.length === 0 ? [diffId, chainedName(lower, diffId)] : [chainedName(lower, diffId)] };
       },
     );
   }
 
   /** Adds a layer whose files `fill` puts into the directory it is given; it returns their bytes. */
   async buildLayer(layer: string, fill: (diff: string) => Promise<number> | number): Promise<void> {
-    await this.#make(fill, () => ({ fits: "any", names: [layer] }));
+    await this.#createLayer(fill, () => ({ fits: "any", names: [layer] }));
   }
 
-  /** Creates a layer, moves it to the first free name of `place`, and returns that name. */
-  async #make(fill: (diff: string) => Promise<number> | number, place: () => { fits: string; names: string[] }): Promise<string> {
+  /** Creates a layer, moves it to the first free name that `placement` returns, and returns that name. */
+  async #createLayer(
+    fill: (diff: string) => Promise<number> | number,
+    placement: () => { fits: string; names: string[] },
+  ): Promise<string> {
     const work = this.temporary();
     try {
       mkdirSync(join(work, "diff"), { mode: 0o755 });
       const size = await fill(join(work, "diff"));
-      const { fits, names } = place();
+      const { fits, names } = placement();
       writeAtomic(join(work, "fits"), fits);
       writeAtomic(join(work, "unsynced"), bootId());
       writeAtomic(join(work, "size"), String(size));

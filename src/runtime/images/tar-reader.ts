@@ -198,7 +198,7 @@ class Reader {
   /** Bytes of the entry that are still in the archive, without its padding. */
   #left = 0;
   #padding = 0;
-  #begun = false;
+  #hasReadHeader = false;
 
   constructor(input: Input) {
     this.#input = input;
@@ -227,8 +227,8 @@ class Reader {
   }
 
   async #header(): Promise<Buffer | undefined> {
-    const block = await this.#input.exactly(BLOCK, this.#begun ? undefined : "not a tar archive");
-    this.#begun = true;
+    const block = await this.#input.exactly(BLOCK, this.#hasReadHeader ? undefined : "not a tar archive");
+    this.#hasReadHeader = true;
     if (block === undefined) return undefined;
     if (block.some((byte) => byte !== 0)) {
       checkSum(block);
@@ -263,7 +263,7 @@ class Reader {
     const type = flag === "\0" && name.endsWith("/") ? "directory" : types[flag];
     if (type === undefined) throw new TarError(`${quoted(name)} has an unsupported tar entry type (${JSON.stringify(flag)})`);
     if (name.includes("\0")) throw new TarError(`the name ${quoted(name)} contains a NUL byte`);
-    const own = (key: string, at: number) => (records.has(key) ? integer(records.get(key)!) : number(block, at, 8));
+    const idField = (key: string, at: number) => (records.has(key) ? integer(records.get(key)!) : number(block, at, 8));
     if (records.has("size")) this.#begin(integer(records.get("size")!));
     // Only regular files have content, regardless of the size field.
     if (type !== "file") this.#begin(0);
@@ -273,8 +273,8 @@ class Reader {
       name,
       type,
       mode: number(block, 100, 8) & 0o7777,
-      uid: own("uid", 108),
-      gid: own("gid", 116),
+      uid: idField("uid", 108),
+      gid: idField("gid", 116),
       mtime: mtime === undefined ? BigInt(number(block, 136, 12)) * 1_000_000_000n : seconds(mtime),
       linkname: longLink || (records.get("linkpath") ?? text(block, 157, 100)),
       devmajor: type.endsWith("device") ? number(block, 329, 8) : 0,

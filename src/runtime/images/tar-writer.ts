@@ -69,10 +69,10 @@ export function tarHeader(entry: TarHeader): Buffer {
     [329, 7, entry.devmajor ?? 0] as const,
     [337, 7, entry.devminor ?? 0] as const,
   ];
-  const own = ustar(flags[type], { name, linkname, numbers });
-  if (records.length === 0) return own;
+  const header = ustar(flags[type], { name, linkname, numbers });
+  if (records.length === 0) return header;
   const pax = Buffer.concat(records);
-  const before = ustar("x", {
+  const paxHeader = ustar("x", {
     name: "PaxHeader",
     linkname: "",
     numbers: [
@@ -80,5 +80,5 @@ export function tarHeader(entry: TarHeader): Buffer {
       [124, 11, pax.length],
     ],
   });
-  return Buffer.concat([before, pax, paddingOf(pax.length), own]);
+  return Buffer.concat([paxHeader, pax, paddingOf(pax.length), header]);
 }

@@ -18,7 +18,7 @@ export const allBut = (directory: string, text: string): string[] =>
  * @param abi the policy ABI file, if the machine has it
  */
 export function defaultProfile(name: string, daemon = "unconfined", abi?: string): string {
-  const refused = [
+  const denied = [
     // This covers all of /proc except the processes and the shared memory sizes.
     "/proc/* w",
     ...["/proc/[^1-9s]**", "/proc/s[^y]**", "/proc/sy[^s]**", ...allBut("/proc/sys/", "kernel/shm")].map((path) => `${path} w`),
@@ -30,13 +30,13 @@ export function defaultProfile(name: string, daemon = "unconfined", abi?: string
   ];
   const senders = [...new Set(["unconfined", "runc", "crun", daemon])];
   // With no_new_privs the profile is stacked on that of the OCI runtime, and a stack's label lists both: "crun//&kubun-1".
-  const own = [name, `**//&${name}`, `${name}//&**`, `**//&${name}//&**`];
+  const ownLabels = [name, `**//&${name}`, `${name}//&**`, `**//&${name}//&**`];
   const rules = [
     ...["network", "capability", "file", "umount"],
     ...senders.map((peer) => `signal (receive) peer=${JSON.stringify(peer)}`),
-    ...own.map((peer) => `signal (send, receive) peer="${peer}"`),
-    ...own.map((peer) => `ptrace (trace, tracedby, read, readby) peer="${peer}"`),
-    ...refused.map((what) => `deny ${what}`),
+    ...ownLabels.map((peer) => `signal (send, receive) peer="${peer}"`),
+    ...ownLabels.map((peer) => `ptrace (trace, tracedby, read, readby) peer="${peer}"`),
+    ...denied.map((what) => `deny ${what}`),
   ];
   const head = abi ? `abi <${abi}>,\n` : "";
   return `${head}profile ${name} flags=(attach_disconnected, mediate_deleted) {\n${rules.map((rule) => `  ${rule},\n`).join("")}}\n`;

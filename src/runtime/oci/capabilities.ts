@@ -15,14 +15,14 @@ const defaults = "CHOWN DAC_OVERRIDE FSETID FOWNER MKNOD NET_RAW SETGID SETUID S
   .split(" ")
   .map((name) => `CAP_${name}`);
 
-let held: ReadonlySet<string> | undefined;
+let cachedCapabilities: ReadonlySet<string> | undefined;
 
 /** Returns this process's capabilities, which bound those of containers. */
 export function ownCapabilities(): ReadonlySet<string> {
-  if (held) return held;
+  if (cachedCapabilities) return cachedCapabilities;
   const mask = BigInt(`0x${/^CapEff:\s*([0-9a-f]+)/m.exec(readFileSync("/proc/self/status", "utf8"))?.[1] ?? "0"}`);
-  held = new Set(names.filter((_, i) => (mask >> BigInt(i)) & 1n));
-  return held;
+  cachedCapabilities = new Set(names.filter((_, i) => (mask >> BigInt(i)) & 1n));
+  return cachedCapabilities;
 }
 
 export interface CapabilityRequest {
@@ -41,11 +41,11 @@ export function capabilitySets(request: CapabilityRequest, available: ReadonlySe
   if (unknown !== undefined) throw new Error(`unknown capability ${JSON.stringify(unknown)}`);
   const add = request.add.map(canonicalName);
   const drop = request.drop.map(canonicalName);
-  const wanted = new Set(request.privileged || add.includes("CAP_ALL") ? names : defaults);
-  if (drop.includes("CAP_ALL") && !request.privileged) wanted.clear();
-  for (const name of add) wanted.add(name);
-  if (!request.privileged) for (const name of drop) if (!add.includes(name)) wanted.delete(name);
-  const set = names.filter((name) => wanted.has(name) && available.has(name));
+  const requested = new Set(request.privileged || add.includes("CAP_ALL") ? names : defaults);
+  if (drop.includes("CAP_ALL") && !request.privileged) requested.clear();
+  for (const name of add) requested.add(name);
+  if (!request.privileged) for (const name of drop) if (!add.includes(name)) requested.delete(name);
+  const set = names.filter((name) => requested.has(name) && available.has(name));
   const ambient = request.ambient.map(canonicalName).filter((name) => set.includes(name));
   return { bounding: set, effective: set, permitted: set, ...(ambient.length > 0 ? { inheritable: ambient, ambient } : {}) };
 }

@@ -49,7 +49,7 @@ const editsShape: Shape = {
 };
 const fileShape: Shape = { kind: "string", containerEdits: editsShape, devices: [{ name: "string", containerEdits: editsShape }] };
 
-interface Found {
+interface CdiDevice {
   path: string;
   edits: Edits;
   /** The spec file, whose edits apply to all its devices. */
@@ -69,8 +69,8 @@ async function read(path: string): Promise<CdiFile> {
 }
 
 /** Reads all spec files. An invalid file affects only the containers that need its devices. */
-async function devices(directories: readonly string[]): Promise<{ found: Map<string, Found>; errors: Error[] }> {
-  const found = new Map<string, Found>();
+async function devices(directories: readonly string[]): Promise<{ found: Map<string, CdiDevice>; errors: Error[] }> {
+  const found = new Map<string, CdiDevice>();
   const conflicts = new Set<string>();
   const errors: Error[] = [];
   for (const [directory, dir] of directories.entries()) {
@@ -125,10 +125,10 @@ export async function injectDevices(
     const why = errors.length > 0 ? `: ${errors.map((e) => e.message).join("; ")}` : "";
     throw new Error(`CDI device injection failed: unresolvable CDI devices ${missing.join(", ")}${why}`);
   }
-  const wanted = names.map((name) => found.get(name)!);
-  const general = new Set(wanted.map((w) => w.file));
-  for (const { containerEdits } of general) if (containerEdits) apply(spec, withHostPaths(containerEdits, hostPathOf));
-  for (const { edits } of wanted) apply(spec, withHostPaths(edits, hostPathOf));
+  const requested = names.map((name) => found.get(name)!);
+  const specFiles = new Set(requested.map((w) => w.file));
+  for (const { containerEdits } of specFiles) if (containerEdits) apply(spec, withHostPaths(containerEdits, hostPathOf));
+  for (const { edits } of requested) apply(spec, withHostPaths(edits, hostPathOf));
 }
 
 const depth = (path: string) => path.split("/").filter((part) => part !== "").length;
@@ -162,7 +162,7 @@ function apply(spec: OciSpec, edits: Edits): void {
 function addNode(spec: OciSpec, { hostPath, permissions, ...node }: DeviceNode): void {
   const { user } = spec.process;
   const at = hostPath ?? node.path;
-  const host = node.type === "p" || (node.type && node.major) ? undefined : onHost(at);
+  const host = node.type === "p" || (node.type && node.major) ? undefined : statHostDevice(at);
   if (host && node.type && node.type !== host.type)
     throw new Error(`CDI device (${JSON.stringify(node.path)}, ${JSON.stringify(at)}), host type mismatch (${node.type}, ${host.type})`);
   const { type, major, minor } = { major: 0, minor: 0, ...node, ...host } as OciDevice;
@@ -181,7 +181,7 @@ function addNode(spec: OciSpec, { hostPath, permissions, ...node }: DeviceNode):
   if (type === "c" || type === "b") allow(spec, { type, major, minor }, permissions);
 }
 
-function onHost(path: string): OciDevice {
+function statHostDevice(path: string): OciDevice {
   try {
     const found = describeDevice(path, path);
     if (found) return found;

@@ -13,12 +13,12 @@ const TIMEOUT = 60_000;
 
 /** Finds an OCI runtime in order of preference. crun refuses hybrid and v1 layouts, so it is used only with cgroup v2. */
 export function findOciRuntime(): string {
-  const wanted = cgroups().version === 2 ? ["crun", "runc"] : ["runc"];
-  for (const name of wanted) {
+  const candidates = cgroups().version === 2 ? ["crun", "runc"] : ["runc"];
+  for (const name of candidates) {
     const path = which(name, "/usr/sbin", "/usr/local/sbin");
     if (path !== undefined) return path;
   }
-  throw new Error(`no OCI runtime found: install ${wanted.join(" or ")}`);
+  throw new Error(`no OCI runtime found: install ${candidates.join(" or ")}`);
 }
 
 /** Extracts the last message from the runtime's log. */

@@ -139,10 +139,10 @@ function mounts(input: SpecInput, privileged: boolean): OciMount[] {
       ...(m.image?.image ? ["noexec"] : []),
     ],
   }));
-  const own = new Set(requested.map((m) => cleaned(m.destination)));
-  const isKept = ({ destination }: OciMount) => !own.has(destination);
+  const requestedPaths = new Set(requested.map((m) => cleaned(m.destination)));
+  const isKept = ({ destination }: OciMount) => !requestedPaths.has(destination);
   return [
-    ...kernelMounts(input, privileged).filter((m) => isKept(m) && !(own.has("/dev") && m.destination.startsWith("/dev/"))),
+    ...kernelMounts(input, privileged).filter((m) => isKept(m) && !(requestedPaths.has("/dev") && m.destination.startsWith("/dev/"))),
     // Sorted together, so that a volume at /etc does not hide resolv.conf.
     ...[...sandboxMounts(input).filter(isKept), ...requested].sort((a, b) => depth(a.destination) - depth(b.destination)),
   ];
@@ -152,7 +152,7 @@ function mounts(input: SpecInput, privileged: boolean): OciMount[] {
  * Paths in /proc that affect the whole host from any namespace. The kubelet lists them too, but other CRI clients may
  * not. Root in a user namespace cannot write them, and nested runtimes need them unmasked.
  */
-const machineWide = ["acpi", "bus", "fs", "irq", "latency_stats", "scsi", "sys", "sysrq-trigger", "timer_stats"].map(
+const hostWideProcPaths = ["acpi", "bus", "fs", "irq", "latency_stats", "scsi", "sys", "sysrq-trigger", "timer_stats"].map(
   (name) => `/proc/${name}`,
 );
 
@@ -210,7 +210,7 @@ export function containerSpec(input: SpecInput): OciSpec {
     drop: security?.capabilities?.dropCapabilities ?? [],
     ambient: security?.capabilities?.addAmbientCapabilities ?? [],
   });
-  const wantedOom = Number(config.linux?.resources?.oomScoreAdj ?? 0n);
+  const requestedOomScore = Number(config.linux?.resources?.oomScoreAdj ?? 0n);
   const limits = resources(config.linux?.resources);
   const access = (device: OciDevice) =>
     config.devices.find((d) => device.path === d.containerPath || device.path.startsWith(`${d.containerPath}/`))?.permissions || "rwm";
@@ -230,7 +230,7 @@ export function containerSpec(input: SpecInput): OciSpec {
       cwd: config.workingDir || image.config?.WorkingDir || "/",
       capabilities,
       noNewPrivileges: security?.noNewPrivs ?? false,
-      oomScoreAdj: input.oomScoreFloor === undefined ? wantedOom : Math.max(wantedOom, input.oomScoreFloor),
+      oomScoreAdj: input.oomScoreFloor === undefined ? requestedOomScore : Math.max(requestedOomScore, input.oomScoreFloor),
       ...(input.apparmorProfile ? { apparmorProfile: input.apparmorProfile } : {}),
     },
     root: { path: input.rootfs, readonly: security?.readonlyRootfs ?? false },
@@ -246,7 +246,7 @@ export function containerSpec(input: SpecInput): OciSpec {
         ? {}
         : {
             maskedPaths: [...(security?.maskedPaths ?? [])],
-            readonlyPaths: [...new Set([...(security?.readonlyPaths ?? []), ...(sandbox.users ? [] : machineWide)])],
+            readonlyPaths: [...new Set([...(security?.readonlyPaths ?? []), ...(sandbox.users ? [] : hostWideProcPaths)])],
           }),
       rootfsPropagation: rootfsPropagation(config),
       seccomp: seccomp(input, privileged, capabilities.bounding),

@@ -12,11 +12,11 @@ export function hostIdRangeOf(options: NamespaceOption | undefined): IdRange | u
 }
 
 /** The first kernel whose overlayfs supports ID-mapped layers. */
-const overlaysSince = [5, 19] as const;
+const MIN_KERNEL = [5, 19] as const;
 
 /** Whether the kernel supports user-namespaced pods. A file system may still lack ID-mapped mounts. */
 export function supportsUserNamespaces(): boolean {
   const [major = 0, minor = 0] = release().split(".").map(Number);
-  const isNew = major > overlaysSince[0] || (major === overlaysSince[0] && minor >= overlaysSince[1]);
-  return isNew && existsSync("/proc/self/ns/user") && Number(readText("/proc/sys/user/max_user_namespaces") ?? 1) > 0;
+  const isKernelSupported = major > MIN_KERNEL[0] || (major === MIN_KERNEL[0] && minor >= MIN_KERNEL[1]);
+  return isKernelSupported && existsSync("/proc/self/ns/user") && Number(readText("/proc/sys/user/max_user_namespaces") ?? 1) > 0;
 }

@@ -16,7 +16,7 @@ export async function serveExec(client: ExecSession, request: ExecRequest): Prom
   let session: Session | undefined;
   try {
     session = prepareExec(request.target, request.cmd, request.tty);
-    const code = request.tty ? await inTerminal(client, session) : await overPipes(client, session);
+    const code = request.tty ? await runInTerminal(client, session) : await runWithPipes(client, session);
     const failure = session.failure(code);
     client.finish(failure === undefined ? exitStatus(code) : failureStatus(`error executing command in container: ${failure}`));
   } catch (error) {
@@ -27,7 +27,7 @@ export async function serveExec(client: ExecSession, request: ExecRequest): Prom
 }
 
 /** As with containerd, the command continues when its client disconnects: its input ends, and its output is discarded. */
-async function overPipes(client: ExecSession, session: Session): Promise<number> {
+async function runWithPipes(client: ExecSession, session: Session): Promise<number> {
   const child = spawnPiped(session.argv, { stdin: client.stdin !== undefined });
   const { stdin } = child;
   if (client.stdin !== undefined && stdin !== undefined) {
@@ -49,7 +49,7 @@ async function overPipes(client: ExecSession, session: Session): Promise<number>
 }
 
 /** A command with a terminal is killed when its client disconnects, or each lost connection would leave a shell behind. */
-async function inTerminal(client: ExecSession, session: Session): Promise<number> {
+async function runInTerminal(client: ExecSession, session: Session): Promise<number> {
   let sent: Promise<void> = Promise.resolve();
   const terminal = spawnInTerminal(session.argv, (data) => {
     sent = sent.then(() => client.stdout?.write(data));

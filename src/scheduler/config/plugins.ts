@@ -47,10 +47,10 @@ const defaults: PluginRef[] = Object.entries(builtInPlugins).map(([name, { weigh
 
 /** Merges a profile's multiPoint set into the defaults. A reconfigured default plugin keeps its position. */
 function mergePluginSet({ enabled = [], disabled = [] }: PluginSet = {}): PluginRef[] {
-  const off = new Set(disabled.map((p) => p.name));
-  const left = off.has("*") ? [] : defaults.filter((p) => !off.has(p.name));
-  const known = new Set(left.map((p) => p.name));
-  return [...left.map((p) => enabled.find((e) => e.name === p.name) ?? p), ...enabled.filter((e) => !known.has(e.name))];
+  const disabledNames = new Set(disabled.map((p) => p.name));
+  const enabledDefaults = disabledNames.has("*") ? [] : defaults.filter((p) => !disabledNames.has(p.name));
+  const defaultNames = new Set(enabledDefaults.map((p) => p.name));
+  return [...enabledDefaults.map((p) => enabled.find((e) => e.name === p.name) ?? p), ...enabled.filter((e) => !defaultNames.has(e.name))];
 }
 
 /**
@@ -64,13 +64,13 @@ export function pluginsAt(
   const multiPoint = mergePluginSet(sets.multiPoint);
   return (point) => {
     const { enabled = [], disabled = [] } = sets[point] ?? {};
-    const off = new Set(disabled.map((p) => p.name));
-    const fromMultiPoint = off.has("*") ? [] : multiPoint.filter((p) => has(p.name, point) && !off.has(p.name));
-    const named = new Set(enabled.map((p) => p.name));
+    const disabledNames = new Set(disabled.map((p) => p.name));
+    const fromMultiPoint = disabledNames.has("*") ? [] : multiPoint.filter((p) => has(p.name, point) && !disabledNames.has(p.name));
+    const enabledNames = new Set(enabled.map((p) => p.name));
     const isMultiPoint = (p: PluginRef) => fromMultiPoint.some((g) => g.name === p.name);
     return [
       ...enabled.filter(isMultiPoint),
-      ...fromMultiPoint.filter((p) => !named.has(p.name)),
+      ...fromMultiPoint.filter((p) => !enabledNames.has(p.name)),
       ...enabled.filter((p) => !isMultiPoint(p)),
     ].map((p) => ({ name: p.name, weight: p.weight || 1 }));
   };

@@ -29,7 +29,7 @@ const schemaErrors = (value: unknown, shape: Shape, path: string): string[] =>
 export const configurationSchemaErrors = (config: unknown): string[] => schemaErrors(config, configurationShape, "");
 
 /** Plugins that v1 of the configuration removed. */
-const removed = ["AzureDiskLimits", "CinderLimits", "EBSLimits", "GCEPDLimits"];
+const REMOVED_PLUGINS = ["AzureDiskLimits", "CinderLimits", "EBSLimits", "GCEPDLimits"];
 
 /** A built-in plugin must be enabled at both extension points of each pair, or at neither. */
 const pairedPoints: Partial<Record<ExtensionPoint, ExtensionPoint>> = {
@@ -43,15 +43,15 @@ const pairedPoints: Partial<Record<ExtensionPoint, ExtensionPoint>> = {
 export function configurationErrors(config: SchedulerConfiguration, custom: readonly Extends[], gates: FeatureGates): string[] {
   const errors = new Errors(gates);
   const { profiles = [{}], podInitialBackoffSeconds: initialBackoff = 1, podMaxBackoffSeconds: maxBackoff = 10 } = config;
-  const all: string[] = [];
+  const argsSchemaErrors: string[] = [];
   profiles.forEach((profile, i) => {
     const at = `profiles[${i}]`;
     const extendsPoint = custom[i]!;
     if (!profile.schedulerName && (profiles.length > 1 || profile.schedulerName === "")) errors.required(`${at}.schedulerName`);
-    const same = profiles.findIndex((p) => p.schedulerName === profile.schedulerName);
-    if (profile.schedulerName && same < i) errors.duplicate(`${at}.schedulerName`, `profiles[${same}].schedulerName`);
+    const firstIndex = profiles.findIndex((p) => p.schedulerName === profile.schedulerName);
+    if (profile.schedulerName && firstIndex < i) errors.duplicate(`${at}.schedulerName`, `profiles[${firstIndex}].schedulerName`);
     validatePercentage(profile.percentageOfNodesToScore, `${at}.percentageOfNodesToScore`, errors);
-    all.push(...validatePluginConfig(profile, at, extendsPoint, errors));
+    argsSchemaErrors.push(...validatePluginConfig(profile, at, extendsPoint, errors));
     validatePlugins(profile, at, extendsPoint, errors);
     const sort = profile.plugins?.queueSort ?? {};
     if (!deepEqual(profiles[0]!.plugins?.queueSort ?? {}, sort))
@@ -62,7 +62,7 @@ export function configurationErrors(config: SchedulerConfiguration, custom: read
   if (maxBackoff < initialBackoff)
     errors.invalid("podMaxBackoffSeconds", maxBackoff, "must be greater than or equal to PodInitialBackoffSeconds");
   validateExtenders(config.extenders ?? [], errors);
-  return [...all, ...errors.list.map((e) => `${e.field}: ${e.message}`)];
+  return [...argsSchemaErrors, ...errors.list.map((e) => `${e.field}: ${e.message}`)];
 }
 
 function validatePercentage(value: number | undefined, at: string, errors: Errors): void {
@@ -83,7 +83,7 @@ function validatePluginConfig({ pluginConfig = [] }: ProfileConfig, path: string
         found.push(`${at}.args: args for plugin ${name} were not of type ${name}Args, got ${kind}`);
       if (found.length === 0) (argsChecks[known] as (a: object, at: string, e: Errors) => void)(args ?? {}, `${at}.args`, errors);
       malformed.push(...found);
-    } else if (removed.includes(name)) errors.invalid(at, name, WAS_REMOVED);
+    } else if (REMOVED_PLUGINS.includes(name)) errors.invalid(at, name, WAS_REMOVED);
     else if (name in builtInWith(errors.gates)) errors.invalid(at, name, "this plugin takes no arguments");
     else if (extendsPoint(name, "filter") === undefined) errors.invalid(at, name, unknown(name));
   });
@@ -107,7 +107,7 @@ function validatePlugins({ plugins: sets = {} }: ProfileConfig, path: string, ex
     const at = `${path}.plugins.${point}`;
     enabled.forEach(({ name, weight = 0 }, i) => {
       const field = `${at}.enabled[${i}]`;
-      if (removed.includes(name)) errors.invalid(field, name, WAS_REMOVED);
+      if (REMOVED_PLUGINS.includes(name)) errors.invalid(field, name, WAS_REMOVED);
       else if (!(name in builtIn) && extendsPoint(name, "filter") === undefined) errors.invalid(field, name, unknown(name));
       else if (point !== "multiPoint" && !implementsPoint(name, point)) errors.invalid(field, name, `the plugin does not extend ${point}`);
       if (enabled.findIndex((p) => p.name === name) < i) errors.duplicate(field, name);
@@ -119,22 +119,22 @@ function validatePlugins({ plugins: sets = {} }: ProfileConfig, path: string, ex
         errors.invalid(`${at}.disabled[${i}]`, name, unknown(name));
     });
   }
-  const of = pluginsAt(sets, (name, point) => implementsPoint(name, point) ?? false);
-  const names = (point: ExtensionPoint) => new Set(of(point).map((p) => p.name));
-  for (const [part, whole] of Object.entries(pairedPoints) as [ExtensionPoint, ExtensionPoint][]) {
-    const [has, needs] = [names(part), names(whole)];
+  const pluginsFor = pluginsAt(sets, (name, point) => implementsPoint(name, point) ?? false);
+  const names = (point: ExtensionPoint) => new Set(pluginsFor(point).map((p) => p.name));
+  for (const [dependentPoint, mainPoint] of Object.entries(pairedPoints) as [ExtensionPoint, ExtensionPoint][]) {
+    const [atDependentPoint, atMainPoint] = [names(dependentPoint), names(mainPoint)];
     // PreScore without Score is harmless, and most configurations disable only `score`.
     for (const [name, { points: implemented }] of Object.entries(builtIn))
       if (
-        implemented.includes(part) &&
-        implemented.includes(whole) &&
-        has.has(name) !== needs.has(name) &&
-        !(part === "preScore" && has.has(name))
+        implemented.includes(dependentPoint) &&
+        implemented.includes(mainPoint) &&
+        atDependentPoint.has(name) !== atMainPoint.has(name) &&
+        !(dependentPoint === "preScore" && atDependentPoint.has(name))
       )
         errors.invalid(
-          `${path}.plugins.${part}`,
+          `${path}.plugins.${dependentPoint}`,
           name,
-          `cannot be ${has.has(name) ? "enabled" : "disabled"} at this extension point alone: it must match ${whole}`,
+          `cannot be ${atDependentPoint.has(name) ? "enabled" : "disabled"} at this extension point alone: it must match ${mainPoint}`,
         );
   }
   const sorts = names("queueSort").size;
@@ -156,9 +156,9 @@ function validateExtenders(list: readonly ExtenderConfig[], errors: Errors): voi
       errors.invalid(`${at}.weight`, extender.weight ?? 0, "must have a positive weight applied to it");
     (extender.managedResources ?? []).forEach(({ name }, n) => {
       const field = `${at}.managedResources[${n}].name`;
-      const wrong = qualifiedName(name);
-      errors.names(field, name, wrong);
-      if (wrong.length === 0 && !isExtended(name)) errors.invalid(field, name, "is an invalid extended resource name");
+      const nameErrors = qualifiedName(name);
+      errors.names(field, name, nameErrors);
+      if (nameErrors.length === 0 && !isExtended(name)) errors.invalid(field, name, "is an invalid extended resource name");
       if (managed.has(name)) errors.invalid(field, name, "duplicate extender managed resource name");
       managed.add(name);
     });

@@ -42,8 +42,8 @@ interface ClaimState {
   /** Each request's alternatives, in order of preference. */
   readonly requests: readonly (readonly RequestData[])[];
   readonly constraints: readonly Constraint[];
-  readonly chosen: DeviceResult[];
-  readonly picked: RequestData[];
+  readonly deviceResults: DeviceResult[];
+  readonly selectedRequests: RequestData[];
 }
 
 /** "too many" means that a claim would exceed its device limit. */
@@ -64,7 +64,9 @@ export function* allocate(node: core.Node, claims: readonly resource.ResourceCla
     if (pools.some((p) => p.unusable === "invalid")) throw new InvalidPools();
     return undefined;
   }
-  return states.map(({ claim, chosen, picked }) => resultOf(claim, chosen, picked, node, context.features));
+  return states.map(({ claim, deviceResults, selectedRequests }) =>
+    resultOf(claim, deviceResults, selectedRequests, node, context.features),
+  );
 }
 
 /** Rejects only this node. */
@@ -97,20 +99,20 @@ class Allocator {
   prepareClaim(claim: resource.ResourceClaim): ClaimState {
     const name = `claim ${claim.metadata.namespace}/${claim.metadata.name}`;
     const { requests = [], constraints = [] } = claim.spec.devices ?? {};
-    const wanted = requests.map((r) =>
+    const alternatives = requests.map((r) =>
       r.exactly
         ? [this.#requestData(name, r.name, r.exactly, r.exactly.adminAccess ?? false)]
         : (r.firstAvailable ?? []).map((sub) => this.#requestData(name, `${r.name}/${sub.name}`, sub, false)),
     );
-    const minDevices = wanted.reduce((sum, choices) => sum + Math.min(...choices.map((w) => w.count)), 0);
+    const minDevices = alternatives.reduce((sum, choices) => sum + Math.min(...choices.map((w) => w.count)), 0);
     if (minDevices > MAX_DEVICES_PER_CLAIM)
       throw new AllocationError(`${name}: number of requested devices ${minDevices} exceeds the claim limit of ${MAX_DEVICES_PER_CLAIM}`);
     const parsed = constraints.map((constraint, i) => {
-      const one = constraintOf(constraint);
-      if (!one) throw new AllocationError(`${name}, constraint #${i}: empty constraint (unsupported constraint type?)`);
-      return one;
+      const parsedConstraint = constraintOf(constraint);
+      if (!parsedConstraint) throw new AllocationError(`${name}, constraint #${i}: empty constraint (unsupported constraint type?)`);
+      return parsedConstraint;
     });
-    return { claim, name, requests: wanted, constraints: parsed, chosen: [], picked: [] };
+    return { claim, name, requests: alternatives, constraints: parsed, deviceResults: [], selectedRequests: [] };
   }
 
   #requestData(claim: string, name: string, request: RequestData["request"], admin: boolean): RequestData {
@@ -121,8 +123,8 @@ class Allocator {
       throw new AllocationError(
         `${prefix}: could not retrieve device class ${deviceClassName}: deviceclass.resource.k8s.io ${JSON.stringify(deviceClassName)} not found`,
       );
-    const wanted: RequestData = { name, request, class: found, admin, count, all: undefined, selected: new Map() };
-    if (allocationMode !== "All") return wanted;
+    const requestData: RequestData = { name, request, class: found, admin, count, all: undefined, selected: new Map() };
+    if (allocationMode !== "All") return requestData;
     const all: Candidate[] = [];
     for (const pool of this.#pools) {
       if (pool.unusable) {
@@ -130,18 +132,18 @@ class Allocator {
         throw new AllocationError(`${prefix}: asks for all devices, but resource pool ${pool.id} is currently ${state}`);
       }
       for (const candidate of pool.candidates)
-        if (this.#isSelectable(claim, wanted, candidate) && this.#consumedCapacity(wanted, candidate)) all.push(candidate);
+        if (this.#isSelectable(claim, requestData, candidate) && this.#consumedCapacity(requestData, candidate)) all.push(candidate);
     }
-    return { ...wanted, count: all.length, all };
+    return { ...requestData, count: all.length, all };
   }
 
-  #isSelectable(claim: string, { class: of, request, selected }: RequestData, candidate: Candidate): boolean {
+  #isSelectable(claim: string, { class: deviceClass, request, selected }: RequestData, candidate: Candidate): boolean {
     const known = selected.get(candidate.id);
     if (known !== undefined) return known;
     const { selectors, features } = this.#context;
     const found =
       (features.bindingConditions || !candidate.device.bindingConditions?.length) &&
-      selectors.match(of.spec.selectors, candidate, `class ${of.metadata.name}`) &&
+      selectors.match(deviceClass.spec.selectors, candidate, `class ${deviceClass.metadata.name}`) &&
       selectors.match(request.selectors, candidate, claim);
     selected.set(candidate.id, found);
     return found;
@@ -155,19 +157,19 @@ class Allocator {
     return consumedBy(request.capacity, candidate.device, used, this.#context.features.fractional);
   }
 
-  *allocateRequest(states: readonly ClaimState[], claimAt: number, requestAt: number): Generator<void, Outcome> {
-    const current = states[claimAt];
+  *allocateRequest(states: readonly ClaimState[], claimIndex: number, requestIndex: number): Generator<void, Outcome> {
+    const current = states[claimIndex];
     if (!current) return "done";
-    const choices = current.requests[requestAt];
+    const choices = current.requests[requestIndex];
     if (!choices) {
-      const outcome = yield* this.allocateRequest(states, claimAt + 1, 0);
+      const outcome = yield* this.allocateRequest(states, claimIndex + 1, 0);
       // Allocating fewer devices for this claim would not help the next claim.
       return outcome === "too many" ? "none" : outcome;
     }
     let tooMany = true;
-    for (const wanted of choices) {
-      current.picked[requestAt] = wanted;
-      const outcome = yield* this.#allocateOne(states, claimAt, requestAt, 0, 0);
+    for (const requestData of choices) {
+      current.selectedRequests[requestIndex] = requestData;
+      const outcome = yield* this.#allocateOne(states, claimIndex, requestIndex, 0, 0);
       if (outcome === "done") return outcome;
       if (outcome === "none") tooMany = false;
     }
@@ -175,22 +177,28 @@ class Allocator {
   }
 
   /** `taken` is how many devices the request already has. Their order is irrelevant, so the search resumes at index `from`. */
-  *#allocateOne(states: readonly ClaimState[], claimAt: number, requestAt: number, taken: number, from: number): Generator<void, Outcome> {
+  *#allocateOne(
+    states: readonly ClaimState[],
+    claimIndex: number,
+    requestIndex: number,
+    taken: number,
+    from: number,
+  ): Generator<void, Outcome> {
     if (++this.#steps % STEPS_PER_YIELD === 0) yield;
-    const current = states[claimAt]!;
-    const wanted = current.picked[requestAt]!;
-    if (wanted.all?.length === 0) return "none";
-    if (taken >= wanted.count) return yield* this.allocateRequest(states, claimAt, requestAt + 1);
-    if (current.chosen.length + wanted.count - taken > MAX_DEVICES_PER_CLAIM) return "too many";
-    if (wanted.all) {
-      const candidate = wanted.all[taken]!;
-      const undo = this.#allocateDevice(current, wanted, candidate);
+    const current = states[claimIndex]!;
+    const requestData = current.selectedRequests[requestIndex]!;
+    if (requestData.all?.length === 0) return "none";
+    if (taken >= requestData.count) return yield* this.allocateRequest(states, claimIndex, requestIndex + 1);
+    if (current.deviceResults.length + requestData.count - taken > MAX_DEVICES_PER_CLAIM) return "too many";
+    if (requestData.all) {
+      const candidate = requestData.all[taken]!;
+      const undo = this.#allocateDevice(current, requestData, candidate);
       if (undo === "refused")
         throw new AllocationError(
-          `${current.name}, request ${wanted.name.split("/").at(-1)}: cannot add device ${candidate.id} because a claim constraint would not be satisfied`,
+          `${current.name}, request ${requestData.name.split("/").at(-1)}: cannot add device ${candidate.id} because a claim constraint would not be satisfied`,
         );
       if (!undo) return "none";
-      const outcome = yield* this.#allocateOne(states, claimAt, requestAt, taken + 1, 0);
+      const outcome = yield* this.#allocateOne(states, claimIndex, requestIndex, taken + 1, 0);
       if (outcome !== "done") undo();
       return outcome;
     }
@@ -198,10 +206,10 @@ class Allocator {
     for (const pool of this.#pools)
       for (const candidate of pool.candidates) {
         if (index++ < from) continue;
-        if (this.#deviceInUse(current, wanted, candidate) || !this.#isSelectable(current.name, wanted, candidate)) continue;
-        const undo = this.#allocateDevice(current, wanted, candidate);
+        if (this.#deviceInUse(current, requestData, candidate) || !this.#isSelectable(current.name, requestData, candidate)) continue;
+        const undo = this.#allocateDevice(current, requestData, candidate);
         if (typeof undo !== "function") continue;
-        const outcome = yield* this.#allocateOne(states, claimAt, requestAt, taken + 1, index);
+        const outcome = yield* this.#allocateOne(states, claimIndex, requestIndex, taken + 1, index);
         if (outcome === "done") return outcome;
         undo();
         if (outcome === "too many") return outcome;
@@ -210,43 +218,47 @@ class Allocator {
   }
 
   #deviceInUse(current: ClaimState, { admin }: RequestData, { id }: Candidate): boolean {
-    const by = this.#allocatingDevices.get(id);
-    return admin ? !!by?.has(current) : this.#context.inUse.has(id) || !!by?.size;
+    const consumers = this.#allocatingDevices.get(id);
+    return admin ? !!consumers?.has(current) : this.#context.inUse.has(id) || !!consumers?.size;
   }
 
   /** Returns a function that undoes the allocation, "refused" if it violates a constraint, or undefined if the device is unavailable. */
-  #allocateDevice(current: ClaimState, wanted: RequestData, candidate: Candidate): (() => void) | "refused" | undefined {
+  #allocateDevice(current: ClaimState, requestData: RequestData, candidate: Candidate): (() => void) | "refused" | undefined {
     if (candidate.slice.spec.skipNodeOperations?.length && !this.#skipsNodeOperations) return undefined;
     const { features, newId } = this.#context;
     const { device } = candidate;
-    if (this.#deviceInUse(current, wanted, candidate)) return undefined;
-    const consumed = this.#consumedCapacity(wanted, candidate);
+    if (this.#deviceInUse(current, requestData, candidate)) return undefined;
+    const consumed = this.#consumedCapacity(requestData, candidate);
     if (!consumed) return undefined;
     const isShared = features.shared && device.allowMultipleAllocations === true;
     // A shared device consumes its counters only for its first allocation.
-    const counts =
+    const consumesCounters =
       !!device.consumesCounters?.length &&
       !(isShared && (this.#allocatingCapacity.has(candidate.id) || this.#context.inUse.shared(candidate.id)));
-    if (features.taints && untoleratedTaints(wanted.request.tolerations, device.taints).length > 0) return undefined;
-    if (counts && !(features.partitionable && this.#counters.take(candidate))) return undefined;
-    const violated = current.constraints.findIndex((c) => !c.add(wanted.name, candidate));
+    if (features.taints && untoleratedTaints(requestData.request.tolerations, device.taints).length > 0) return undefined;
+    if (consumesCounters && !(features.partitionable && this.#counters.take(candidate))) return undefined;
+    const violated = current.constraints.findIndex((c) => !c.add(requestData.name, candidate));
     if (violated >= 0) {
-      for (const c of current.constraints.slice(0, violated)) c.remove(wanted.name);
-      if (counts) this.#counters.release(candidate);
+      for (const c of current.constraints.slice(0, violated)) c.remove(requestData.name);
+      if (consumesCounters) this.#counters.release(candidate);
       return "refused";
     }
     const before = this.#allocatingCapacity.get(candidate.id);
     const consumers = this.#allocatingDevices.get(candidate.id) ?? new Set();
     if (isShared) this.#allocatingCapacity.set(candidate.id, sum(before, consumed));
     else this.#allocatingDevices.set(candidate.id, consumers.add(current));
-    current.chosen.push({ wanted, candidate, ...(isShared ? { shareID: newId(), consumedCapacity: formatCapacities(consumed) } : {}) });
+    current.deviceResults.push({
+      requestData,
+      candidate,
+      ...(isShared ? { shareID: newId(), consumedCapacity: formatCapacities(consumed) } : {}),
+    });
     return () => {
-      current.chosen.pop();
+      current.deviceResults.pop();
       if (!isShared) consumers.delete(current);
       else if (before) this.#allocatingCapacity.set(candidate.id, before);
       else this.#allocatingCapacity.delete(candidate.id);
-      for (const c of current.constraints) c.remove(wanted.name);
-      if (counts) this.#counters.release(candidate);
+      for (const c of current.constraints) c.remove(requestData.name);
+      if (consumesCounters) this.#counters.release(candidate);
     };
   }
 }

@@ -51,14 +51,15 @@ export function consumedBy(
   const requested = request?.requests ?? {};
   if (Object.keys(requested).some((name) => !Object.hasOwn(capacity, name))) return undefined;
   const unit = isFractional ? MILLI : WHOLE;
-  const taken: Record<string, Quantity> = {};
-  for (const [name, of] of Object.entries(capacity)) {
-    const part = calculateConsumedCapacity(requested[name], of, unit);
-    if (!allows(of.requestPolicy, part, unit) || (used?.get(name) ?? 0n) + part.nano > nano(of.value)) return undefined;
-    taken[name] = part;
+  const consumed: Record<string, Quantity> = {};
+  for (const [name, deviceCapacity] of Object.entries(capacity)) {
+    const part = calculateConsumedCapacity(requested[name], deviceCapacity, unit);
+    if (!allows(deviceCapacity.requestPolicy, part, unit) || (used?.get(name) ?? 0n) + part.nano > nano(deviceCapacity.value))
+      return undefined;
+    consumed[name] = part;
   }
-  return taken;
+  return consumed;
 }
 
-export const formatCapacities = (taken: Readonly<Record<string, Quantity>>): Record<string, string> =>
-  Object.fromEntries(Object.entries(taken).map(([name, amount]) => [name, formatQuantity(amount)]));
+export const formatCapacities = (consumed: Readonly<Record<string, Quantity>>): Record<string, string> =>
+  Object.fromEntries(Object.entries(consumed).map(([name, amount]) => [name, formatQuantity(amount)]));

@@ -26,9 +26,9 @@ export class ClaimTracker {
   }
 
   get(key: string): Claim | undefined {
-    const known = this.#lister.get(key);
+    const cached = this.#lister.get(key);
     const assumed = this.#assumed.get(key);
-    return known && assumed && assumed.metadata.uid === known.metadata.uid && isOlder(known, assumed) ? assumed : known;
+    return cached && assumed && assumed.metadata.uid === cached.metadata.uid && isOlder(cached, assumed) ? assumed : cached;
   }
 
   /** Handles an add or update event. */
@@ -36,7 +36,7 @@ export class ClaimTracker {
     const key = keyOf(claim);
     const assumed = this.#assumed.get(key);
     if (assumed && !(assumed.metadata.uid === claim.metadata.uid && isOlder(claim, assumed))) this.#assumed.delete(key);
-    this.#count(claim);
+    this.#updateAllocatedDevices(claim);
     for (const listener of this.#listeners) listener();
   }
 
@@ -63,7 +63,7 @@ export class ClaimTracker {
   /** Reserves the devices of the claim's allocation until it is written. */
   signalPendingAllocation(claim: Claim): void {
     this.#pending.set(claim.metadata.uid!, claim);
-    this.#count(claim);
+    this.#updateAllocatedDevices(claim);
   }
 
   /** Ends a pending allocation. `written` is the stored claim, if the write succeeded. */
@@ -72,13 +72,13 @@ export class ClaimTracker {
     this.#pending.delete(uid);
     if (written) this.#assumed.set(keyOf(written), written);
     const claim = written ?? pending;
-    if (claim) this.#count(claim);
+    if (claim) this.#updateAllocatedDevices(claim);
   }
 
-  #count(claim: Claim): void {
+  #updateAllocatedDevices(claim: Claim): void {
     const { uid } = claim.metadata;
-    const now = this.#pending.get(uid!) ?? this.get(keyOf(claim));
-    this.#devices.set(uid!, now?.metadata.uid === uid ? now?.status?.allocation : undefined);
+    const current = this.#pending.get(uid!) ?? this.get(keyOf(claim));
+    this.#devices.set(uid!, current?.metadata.uid === uid ? current?.status?.allocation : undefined);
   }
 }
 
@@ -105,13 +105,13 @@ class AllocatedDevices implements AllocatedState {
 
   set(claim: string, allocation: resource.AllocationResult | undefined): void {
     // Admin access does not make a device unavailable.
-    const now = (allocation?.devices?.results ?? []).filter((r) => !r.adminAccess);
+    const current = (allocation?.devices?.results ?? []).filter((r) => !r.adminAccess);
     const before = this.#byClaim.get(claim) ?? [];
-    if (deepEqual(now, before)) return;
-    for (const { driver, pool } of [...now, ...before]) this.#versions.set(`${driver}/${pool}`, this.version(`${driver}/${pool}`) + 1);
-    for (const result of now) this.#add(result, 1);
+    if (deepEqual(current, before)) return;
+    for (const { driver, pool } of [...current, ...before]) this.#versions.set(`${driver}/${pool}`, this.version(`${driver}/${pool}`) + 1);
+    for (const result of current) this.#add(result, 1);
     for (const result of before) this.#add(result, -1);
-    if (now.length > 0) this.#byClaim.set(claim, now);
+    if (current.length > 0) this.#byClaim.set(claim, current);
     else this.#byClaim.delete(claim);
   }
 

@@ -16,9 +16,9 @@ export class Counters {
   /** Subtracts the device's consumption. Returns false, and changes nothing, if too little is left. */
   take(candidate: Candidate): boolean {
     const available = this.#available(candidate.pool);
-    const wanted = consumed(candidate);
-    if (wanted.some(([name, amount]) => (available.get(name) ?? 0n) < amount)) return false;
-    for (const [name, amount] of wanted) available.set(name, available.get(name)! - amount);
+    const consumption = consumed(candidate);
+    if (consumption.some(([name, amount]) => (available.get(name) ?? 0n) < amount)) return false;
+    for (const [name, amount] of consumption) available.set(name, available.get(name)! - amount);
     return true;
   }
 

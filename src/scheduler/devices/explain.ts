@@ -23,8 +23,8 @@ export function explainAllocationFailure(node: core.Node, claims: readonly resou
       const reason = [...new Set(reasons)].join("; or ");
       return `request ${name} of claim ${claim.metadata.name} ${reason} (${[available, ...unusable].join(", ")})`;
     }
-  const together = claims.some((c) => c.spec.devices?.constraints?.length) ? ", or not with what their constraints want" : "";
-  return `each request could be fulfilled, but not all of them at once${together} (${available})`;
+  const constraintsHint = claims.some((c) => c.spec.devices?.constraints?.length) ? ", or not with what their constraints want" : "";
+  return `each request could be fulfilled, but not all of them at once${constraintsHint} (${available})`;
 }
 
 /** Returns undefined if there are enough devices for this request alone. */
@@ -37,21 +37,21 @@ function explainRequest(
   const { deviceClassName, count = 1, allocationMode, tolerations } = request;
   const isAdmin = "adminAccess" in request && request.adminAccess;
   const excluded = { class: 0, selector: 0, taken: 0, tainted: 0 };
-  let left = 0;
+  let usable = 0;
   for (const candidate of all) {
     if (!selectors.match(classOf(deviceClassName)?.spec.selectors, candidate, `class ${deviceClassName}`)) excluded.class++;
     else if (!selectors.match(request.selectors, candidate, `claim ${claim}`)) excluded.selector++;
     else if (!isAdmin && inUse.has(candidate.id)) excluded.taken++;
     else if (features.taints && untoleratedTaints(tolerations, candidate.device.taints).length > 0) excluded.tainted++;
-    else left++;
+    else usable++;
   }
-  const wanted = allocationMode === "All" ? Math.max(1, left + excluded.taken + excluded.tainted) : count;
-  if (left >= wanted) return undefined;
+  const required = allocationMode === "All" ? Math.max(1, usable + excluded.taken + excluded.tainted) : count;
+  if (usable >= required) return undefined;
   const reasons = [
     ...formatCount(excluded.class, `not of class ${deviceClassName}`),
     ...formatCount(excluded.selector, "excluded by its selectors"),
     ...formatCount(excluded.taken, "in use"),
     ...formatCount(excluded.tainted, "tainted"),
   ];
-  return `wants ${allocationMode === "All" ? "all" : count} and can have ${left}${reasons.length > 0 ? `: ${reasons.join(", ")}` : ""}`;
+  return `wants ${allocationMode === "All" ? "all" : count} and can have ${usable}${reasons.length > 0 ? `: ${reasons.join(", ")}` : ""}`;
 }

@@ -86,18 +86,18 @@ export class DynamicResources implements SchedulerPlugin {
   /** Throws if a claim is missing, is being deleted, or belongs to another pod. */
   #claimsOf(pod: core.Pod): Claim[] {
     const { namespace, name } = pod.metadata;
-    return (pod.spec.resourceClaims ?? []).flatMap((wanted) => {
-      const generated = pod.status?.resourceClaimStatuses?.find((s) => s.name === wanted.name);
-      if (wanted.resourceClaimName === undefined && !generated)
+    return (pod.spec.resourceClaims ?? []).flatMap((podClaim) => {
+      const generated = pod.status?.resourceClaimStatuses?.find((s) => s.name === podClaim.name);
+      if (podClaim.resourceClaimName === undefined && !generated)
         throw new Error(`pod "${namespace}/${name}": ResourceClaim not created yet`);
-      const claimName = wanted.resourceClaimName ?? generated?.resourceClaimName;
+      const claimName = podClaim.resourceClaimName ?? generated?.resourceClaimName;
       // The pod's status says that no claim is needed.
       if (claimName === undefined) return [];
       const claim = this.#inventory.claims.get(`${namespace}/${claimName}`);
       if (!claim) throw new Error(`resourceclaim.resource.k8s.io ${JSON.stringify(claimName)} not found`);
       if (claim.metadata.deletionTimestamp) throw new Error(`resourceclaim ${JSON.stringify(claimName)} is being deleted`);
       const isOwn = claim.metadata.ownerReferences?.some((o) => o.controller && o.uid === pod.metadata.uid);
-      if (wanted.resourceClaimName === undefined && !isOwn)
+      if (podClaim.resourceClaimName === undefined && !isOwn)
         throw new Error(`ResourceClaim ${namespace}/${claimName} was not created for pod ${namespace}/${name} (pod is not owner)`);
       return [claim];
     });
@@ -189,7 +189,7 @@ export class DynamicResources implements SchedulerPlugin {
     const cached = toAllocate.cache.get(node);
     if (cached?.version === version) return void state.nodeAllocations.set(name, { toAllocate, allocation: cached.allocation });
     const startedAt = performance.now();
-    let since = startedAt;
+    let sliceStartedAt = startedAt;
     const { filterTimeout, gates } = this.#options;
     const allocation = (a: NodeAllocation) => {
       state.nodeAllocations.set(name, { toAllocate, allocation: a });
@@ -210,13 +210,13 @@ export class DynamicResources implements SchedulerPlugin {
           if (gates.has("DeviceTimeoutRetried")) throw new AllocationError(`node ${name}: ${TIMED_OUT}`);
           return allocation(TIMED_OUT);
         }
-        if (now - since < TIME_SLICE) continue;
+        if (now - sliceStartedAt < TIME_SLICE) continue;
         yield;
-        since = performance.now();
+        sliceStartedAt = performance.now();
       }
     } catch (error) {
-      const isReason = error instanceof InvalidPools || (this.#options.explains && error instanceof AllocationError);
-      if (!isReason) throw error;
+      const rejectsNode = error instanceof InvalidPools || (this.#options.explains && error instanceof AllocationError);
+      if (!rejectsNode) throw error;
       allocation(error.message);
     }
   }
@@ -268,10 +268,10 @@ export class DynamicResources implements SchedulerPlugin {
     if (!toAllocate || typeof allocation !== "object") return 0;
     let score = 0;
     toAllocate.claims.forEach(({ spec }, i) => {
-      const given = new Set(allocation[i]?.devices?.results?.map((r) => r.request));
+      const allocatedRequests = new Set(allocation[i]?.devices?.results?.map((r) => r.request));
       for (const { name, firstAvailable = [] } of spec.devices?.requests ?? [])
         firstAvailable.forEach((choice, index) => {
-          if (given.has(`${name}/${choice.name}`)) score += MAX_SUBREQUESTS - index;
+          if (allocatedRequests.has(`${name}/${choice.name}`)) score += MAX_SUBREQUESTS - index;
         });
     });
     return score;
@@ -339,7 +339,7 @@ export class DynamicResources implements SchedulerPlugin {
     const last = claims.push(created) - 1;
     const written = await reserve(transport, created, pod, chosen.get(placeholder));
     claims[last] = written;
-    // Until the cache has the claim, only the placeholder keeps its devices from other pods.
+    // Until the cache has the claim, only the placeholder stops other pods from allocating its devices.
     await this.#until(() => this.#inventory.claims.get(keyOf(written)) !== undefined, clock.now() + CACHE_TIMEOUT);
     this.#inventory.claims.removePendingAllocation(written.metadata.uid!, written);
     this.#inventory.claims.removePendingAllocation(placeholder);
@@ -349,9 +349,9 @@ export class DynamicResources implements SchedulerPlugin {
   async #untilReady(claim: Claim): Promise<void> {
     const { clock, bindingTimeout } = this.#options;
     const check = (): ReturnType<typeof readiness> => {
-      const now = this.#inventory.claims.get(keyOf(claim));
-      const isKept = now?.metadata.uid === claim.metadata.uid && now?.status?.allocation;
-      return isKept ? this.#readiness(now) : new Error(`claim ${keyOf(claim)} lost its devices in the meantime`);
+      const latest = this.#inventory.claims.get(keyOf(claim));
+      const isStillAllocated = latest?.metadata.uid === claim.metadata.uid && latest?.status?.allocation;
+      return isStillAllocated ? this.#readiness(latest) : new Error(`claim ${keyOf(claim)} lost its devices in the meantime`);
     };
     await this.#until(() => check() !== "waiting", bindingDeadline(claim, bindingTimeout) || clock.now() + bindingTimeout);
     const found = check();

@@ -25,10 +25,10 @@ function append<K, V>(map: Map<K, V[]>, key: K, value: V): void {
 export class Pools {
   readonly #features: Features;
   /** Node-local slices by node name. All other slices are in `#others`. */
-  readonly #ofNode = new Map<string, Slice[]>();
+  readonly #byNode = new Map<string, Slice[]>();
   readonly #others: Slice[] = [];
   readonly #byPool = new Map<string, Slice[]>();
-  readonly #found = new WeakMap<core.Node, Pool[]>();
+  readonly #poolsByNode = new WeakMap<core.Node, Pool[]>();
 
   constructor(slices: readonly Slice[], features: Features) {
     this.#features = features;
@@ -36,24 +36,24 @@ export class Pools {
       append(this.#byPool, poolOf(slice), slice);
       const { spec } = slice;
       if (!features.partitionable && (spec.perDeviceNodeSelection || spec.sharedCounters?.length)) continue;
-      if (spec.nodeName) append(this.#ofNode, spec.nodeName, slice);
+      if (spec.nodeName) append(this.#byNode, spec.nodeName, slice);
       else this.#others.push(slice);
     }
   }
 
   /** Returns the node's pools, each in its newest generation. */
   for(node: core.Node): Pool[] {
-    let pools = this.#found.get(node);
+    let pools = this.#poolsByNode.get(node);
     if (!pools) {
       pools = this.#gather(node);
-      this.#found.set(node, pools);
+      this.#poolsByNode.set(node, pools);
     }
     return pools;
   }
 
   #gather(node: core.Node): Pool[] {
     const found = new Map<string, Slice[]>();
-    for (const slice of [...(this.#ofNode.get(node.metadata.name!) ?? []), ...this.#others].sort(byName))
+    for (const slice of [...(this.#byNode.get(node.metadata.name!) ?? []), ...this.#others].sort(byName))
       if (this.#isRelevant(slice, node)) append(found, poolOf(slice), slice);
     const pools = [...found].flatMap(([id, slices]) => this.#pool(id, slices, node) ?? []);
     // Prefer devices without binding conditions.

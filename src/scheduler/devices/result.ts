@@ -4,27 +4,27 @@ import type * as resource from "../../api/gen/resource/v1.ts";
 import type { Candidate, Features, RequestData } from "./model.ts";
 
 export interface DeviceResult {
-  readonly wanted: RequestData;
+  readonly requestData: RequestData;
   readonly candidate: Candidate;
   /** Set for a shared device. */
   readonly shareID?: string;
   readonly consumedCapacity?: Record<string, string>;
 }
 
-/** `picked` has the chosen subrequest of each request. */
+/** `selectedRequests` has the chosen subrequest of each request. */
 export function resultOf(
   { spec }: resource.ResourceClaim,
-  chosen: readonly DeviceResult[],
-  picked: readonly RequestData[],
+  deviceResults: readonly DeviceResult[],
+  selectedRequests: readonly RequestData[],
   node: core.Node,
   { compactConfig }: Features,
 ): resource.AllocationResult {
-  const all = [...classConfigs(picked), ...claimConfigs(spec.devices, picked)];
-  const config = compactConfig ? compacted(all, picked) : all;
-  const nodeSelector = createNodeSelector(chosen, node);
+  const all = [...classConfigs(selectedRequests), ...claimConfigs(spec.devices, selectedRequests)];
+  const config = compactConfig ? compacted(all, selectedRequests) : all;
+  const nodeSelector = createNodeSelector(deviceResults, node);
   return {
     devices: {
-      results: chosen.map(({ wanted: { name, request, admin }, candidate, ...share }) => ({
+      results: deviceResults.map(({ requestData: { name, request, admin }, candidate, ...share }) => ({
         request: name,
         driver: candidate.driver,
         pool: candidate.pool.name,
@@ -44,10 +44,10 @@ export function resultOf(
 }
 
 /** Each class's configuration appears once, with the names of all requests that use the class. */
-function classConfigs(picked: readonly RequestData[]): resource.DeviceAllocationConfiguration[] {
-  const classes = new Map(picked.map((p) => [p.class.metadata.name, p.class]));
+function classConfigs(selectedRequests: readonly RequestData[]): resource.DeviceAllocationConfiguration[] {
+  const classes = new Map(selectedRequests.map((p) => [p.class.metadata.name, p.class]));
   return [...classes.values()].flatMap(({ metadata, spec }) => {
-    const requests = picked.filter((p) => p.class.metadata.name === metadata.name).map((p) => p.name);
+    const requests = selectedRequests.filter((p) => p.class.metadata.name === metadata.name).map((p) => p.name);
     return (spec.config ?? []).map((c) => ({ ...c, source: "FromClass" as const, requests }));
   });
 }
@@ -55,11 +55,11 @@ function classConfigs(picked: readonly RequestData[]): resource.DeviceAllocation
 /** As upstream, a claim's configuration is repeated for each chosen request that it names. */
 const claimConfigs = (
   devices: resource.DeviceClaim | undefined,
-  picked: readonly RequestData[],
+  selectedRequests: readonly RequestData[],
 ): resource.DeviceAllocationConfiguration[] =>
   (devices?.config ?? []).flatMap((c) => {
     const { requests = [] } = c;
-    const times = requests.length === 0 ? 1 : picked.filter(namedIn(requests)).length;
+    const times = requests.length === 0 ? 1 : selectedRequests.filter(namedIn(requests)).length;
     return new Array<resource.DeviceAllocationConfiguration>(times).fill({ ...c, source: "FromClaim" });
   });
 
@@ -70,17 +70,17 @@ const namedIn =
 
 const compacted = (
   config: readonly resource.DeviceAllocationConfiguration[],
-  picked: readonly RequestData[],
+  selectedRequests: readonly RequestData[],
 ): resource.DeviceAllocationConfiguration[] =>
   [...new Set(config)].map(({ requests = [], ...rest }) =>
-    requests.length === 0 || picked.every(namedIn(requests)) ? rest : { ...rest, requests },
+    requests.length === 0 || selectedRequests.every(namedIn(requests)) ? rest : { ...rest, requests },
   );
 
 /** Returns undefined if the devices are available on all nodes. */
-function createNodeSelector(chosen: readonly DeviceResult[], node: core.Node): core.NodeSelector | undefined {
+function createNodeSelector(deviceResults: readonly DeviceResult[], node: core.Node): core.NodeSelector | undefined {
   const fields: core.NodeSelectorRequirement[] = [];
   const expressions: core.NodeSelectorRequirement[] = [];
-  for (const { candidate } of chosen) {
+  for (const { candidate } of deviceResults) {
     const { nodeName, nodeSelector } = candidate.slice.spec.perDeviceNodeSelection ? candidate.device : candidate.slice.spec;
     if (nodeName || candidate.device.bindsToNode)
       return { nodeSelectorTerms: [{ matchFields: [{ key: "metadata.name", operator: "In", values: [node.metadata.name!] }] }] };

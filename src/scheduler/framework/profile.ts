@@ -104,9 +104,9 @@ function newProfile(
   managed: ReadonlySet<string> = new Set(),
 ): Profile {
   const args = <N extends keyof PluginArgs>(name: N) => (config.pluginConfig?.find((p) => p.name === name)?.args ?? {}) as PluginArgs[N];
-  const at = pluginsAt(config.plugins, (name, point) => extendsPoint(custom.get(name), point) ?? isBuiltIn(name, point, gates));
-  const names = (point: ExtensionPoint) => new Set(at(point).map((p) => p.name));
-  const weights = new Map(at("score").map((p) => [p.name, p.weight]));
+  const pluginsFor = pluginsAt(config.plugins, (name, point) => extendsPoint(custom.get(name), point) ?? isBuiltIn(name, point, gates));
+  const names = (point: ExtensionPoint) => new Set(pluginsFor(point).map((p) => p.name));
+  const weights = new Map(pluginsFor("score").map((p) => [p.name, p.weight]));
   const { ignoredResources = [], ignoredResourceGroups = [] } = args("NodeResourcesFit");
   const spread = args("PodTopologySpread");
   const affinity = args("InterPodAffinity");
@@ -116,7 +116,7 @@ function newProfile(
   const customAt = Object.fromEntries(
     extensionPoints.map((point) => [
       point,
-      at(point).flatMap(({ name, weight }) => (custom.has(name) ? [{ name, weight, plugin: custom.get(name)! }] : [])),
+      pluginsFor(point).flatMap(({ name, weight }) => (custom.has(name) ? [{ name, weight, plugin: custom.get(name)! }] : [])),
     ]),
   ) as unknown as Profile["plugins"];
   return {
@@ -164,14 +164,14 @@ export function profilesOf(
 ): ReadonlyMap<string, Profile> {
   const malformed = configurationSchemaErrors(config);
   if (malformed.length > 0) throw new Error(malformed.join(", "));
-  const all = { plugins: { multiPoint: { enabled: plugins.map(({ name }) => ({ name })) } } };
-  const profiles: ProfileConfig[] = config.profiles?.length ? config.profiles : [all];
+  const withAllPlugins = { plugins: { multiPoint: { enabled: plugins.map(({ name }) => ({ name })) } } };
+  const profiles: ProfileConfig[] = config.profiles?.length ? config.profiles : [withAllPlugins];
   const instances = profiles.map((p, i) => {
     const enabled = new Set(Object.values(p.plugins ?? {}).flatMap((set) => (set?.enabled ?? []).map((e) => e.name)));
-    const of = (name: string) => p.pluginConfig?.findIndex((c) => c.name === name) ?? -1;
+    const configIndexOf = (name: string) => p.pluginConfig?.findIndex((c) => c.name === name) ?? -1;
     return new Map(
       plugins.map(({ name, create }) => {
-        const n = of(name);
+        const n = configIndexOf(name);
         if (!enabled.has(name)) return [name, {}] as const;
         try {
           return [name, create(p.pluginConfig?.[n]?.args, handle)] as const;

@@ -41,7 +41,7 @@ export function defaultsTests(subject: () => Subject): void {
 
   test("weighs QoS classes by their requests, and never reports a resize as done before it is", async () => {
     const { node, runtime } = subject();
-    const weighs = (qos: coreV1.PodQOSClass, cpuShares: number) =>
+    const waitForCpuShares = (qos: coreV1.PodQOSClass, cpuShares: number) =>
       eventually(`${qos} has ${cpuShares} shares`, () =>
         [...limitFiles({ cpuShares }, cgroups().version)].every(
           ([file, value]) => readFileSync(`${cgroupDir("cpu", qosCgroup(runtime, qos))}/${file}`, "utf8").trim() === value,
@@ -50,8 +50,8 @@ export function defaultsTests(subject: () => Subject): void {
     const resources = (cpu: string) => ({ requests: { cpu }, limits: { cpu } });
     await node.run("weighed", "sleep 600", { resources: resources("250m") });
     await node.ready("weighed");
-    await weighs("BestEffort", 2);
-    await weighs("Burstable", 256);
+    await waitForCpuShares("BestEffort", 2);
+    await waitForCpuShares("Burstable", 256);
 
     const ref = { ...pods, namespace: "default" };
     const pod = await node.pod("weighed");
@@ -67,8 +67,8 @@ export function defaultsTests(subject: () => Subject): void {
       break;
     }
     expect(container(done).resources).toEqual(resources("500m"));
-    await weighs("Burstable", 512);
+    await waitForCpuShares("Burstable", 512);
     await node.delete("weighed");
-    await weighs("Burstable", 2);
+    await waitForCpuShares("Burstable", 2);
   });
 }

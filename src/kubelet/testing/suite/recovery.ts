@@ -19,11 +19,11 @@ export function recoveryTests(subject: () => Subject): void {
     await node.run("adopted", FOREVER, { readinessProbe: { exec: { command: ["true"] }, periodSeconds: 1, timeoutSeconds: 20 } });
     const before = container(await node.ready("adopted"));
     const unready: string[] = [];
-    const undo = node.api.writes.length;
+    const writesBefore = node.api.writes.length;
     await node.restart();
     await eventually("the pod is known again", async () => (await (await node.get("/pods")).json()).items.length > 0 || undefined);
     const after = container(await node.ready("adopted"));
-    for (const w of node.api.writes.slice(undo)) {
+    for (const w of node.api.writes.slice(writesBefore)) {
       const status = (w.object as { status?: { conditions?: { type: string; status: string }[] } }).status;
       if (
         w.target.resource === "pods" &&

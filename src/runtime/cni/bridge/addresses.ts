@@ -32,23 +32,23 @@ export class LocalAddresses {
   /** Allocates the next free IP in each subnet, round-robin. Throws if a subnet is exhausted. */
   async take(subnets: readonly Network[], container: string, ifName: string): Promise<Address[]> {
     return this.#locked(() => {
-      const taken: Address[] = [];
+      const allocated: Address[] = [];
       try {
-        for (const [i, subnet] of subnets.entries()) taken.push(this.#next(subnet, i, ownerOf(container, ifName)));
-        return taken;
+        for (const [i, subnet] of subnets.entries()) allocated.push(this.#next(subnet, i, ownerOf(container, ifName)));
+        return allocated;
       } catch (error) {
-        for (const address of taken) this.#free(formatAddress(address));
+        for (const address of allocated) this.#free(formatAddress(address));
         throw error;
       }
     });
   }
 
   #next(subnet: Network, rangeIndex: number, owner: string): Address {
-    const last = join(this.#dir, `last_reserved_ip.${rangeIndex}`);
-    const before = parseAddress((readText(last) ?? "").trim());
+    const lastReservedFile = join(this.#dir, `last_reserved_ip.${rangeIndex}`);
+    const lastReserved = parseAddress((readText(lastReservedFile) ?? "").trim());
     // The range excludes the network address, the gateway and the last address.
     const count = sizeOf(subnet) - 3n;
-    const from = before?.family === subnet.family && before.value >= subnet.base ? before.value - subnet.base - 1n : 0n;
+    const from = lastReserved?.family === subnet.family && lastReserved.value >= subnet.base ? lastReserved.value - subnet.base - 1n : 0n;
     for (let i = 0n; i < count; i++) {
       const address = nthAddress(subnet, 2n + ((from + i) % count));
       const name = formatAddress(address);
@@ -58,7 +58,7 @@ export class LocalAddresses {
         if ((error as NodeJS.ErrnoException).code === "EEXIST") continue;
         throw error;
       }
-      writeFileSync(last, name, { mode: 0o600 });
+      writeFileSync(lastReservedFile, name, { mode: 0o600 });
       return address;
     }
     throw new Error(`failed to allocate for range ${rangeIndex}: no IP addresses available in range set: ${formatNetwork(subnet)}`);

@@ -134,12 +134,12 @@ export function addAddress(index: number, address: Address, { prefix, base }: Ne
   head.writeUInt8(prefix, 1);
   head.writeUInt32LE(index, 4);
   const bytes = bytesOf(address);
-  const last = { family: address.family, value: base + (1n << BigInt(widthOf(address.family) - prefix)) - 1n };
-  const others = address.family === "IPv4" ? attribute(Ifa.broadcast, bytesOf(last)) : attribute(Ifa.flags, u32(IFA_F_NODAD));
+  const broadcast = { family: address.family, value: base + (1n << BigInt(widthOf(address.family) - prefix)) - 1n };
+  const familyAttribute = address.family === "IPv4" ? attribute(Ifa.broadcast, bytesOf(broadcast)) : attribute(Ifa.flags, u32(IFA_F_NODAD));
   return {
     type: RTM_NEWADDR,
     flags: NEW,
-    body: Buffer.concat([head, attribute(Ifa.local, bytes), attribute(Ifa.address, bytes), others]),
+    body: Buffer.concat([head, attribute(Ifa.local, bytes), attribute(Ifa.address, bytes), familyAttribute]),
   };
 }
 
