@@ -97,15 +97,15 @@ export class Manifests {
   }
 
   referrers({ repository, reference, url }: RepositoryRequest): RegistryResponse {
-    const [subject, wanted] = [checkedDigest(reference), url.searchParams.get("artifactType")];
+    const [subject, artifactTypeFilter] = [checkedDigest(reference), url.searchParams.get("artifactType")];
     const manifests = this.#storage.manifests(repository).flatMap(({ digest, mediaType, bytes }): Descriptor[] => {
       const manifest = parseManifest(bytes);
       const artifactType = manifest.artifactType || manifest.config?.mediaType;
-      if (manifest.subject?.digest !== subject || (wanted !== null && artifactType !== wanted)) return [];
+      if (manifest.subject?.digest !== subject || (artifactTypeFilter !== null && artifactType !== artifactTypeFilter)) return [];
       return [{ mediaType, digest, size: bytes.length, artifactType, annotations: manifest.annotations }];
     });
     const response = json({ schemaVersion: 2, mediaType: MediaType.index, manifests }, MediaType.index);
-    if (wanted !== null) response.headers!["oci-filters-applied"] = "artifactType";
+    if (artifactTypeFilter !== null) response.headers!["oci-filters-applied"] = "artifactType";
     return response;
   }
 

@@ -1,4 +1,4 @@
-// The registry's files. Content is stored once, and a repository has a small file for each thing in it. No part of a repository's name
+// The registry's files. Content is stored once, and a repository has a link file per blob, manifest and tag. No part of a repository's name
 // begins with an underscore.
 //
 //   blobs/ALGORITHM/HEX                  layers, configs and manifests
@@ -63,10 +63,10 @@ export class Storage {
     return true;
   }
 
-  repositories(below = ""): string[] {
-    const names = namesIn(join(this.#root, "repositories", below));
-    const nested = names.filter((name) => !name.startsWith("_")).flatMap((name) => this.repositories(join(below, name)));
-    return names.some((name) => name.startsWith("_")) ? [below, ...nested] : nested;
+  repositories(parent = ""): string[] {
+    const names = namesIn(join(this.#root, "repositories", parent));
+    const nested = names.filter((name) => !name.startsWith("_")).flatMap((name) => this.repositories(join(parent, name)));
+    return names.some((name) => name.startsWith("_")) ? [parent, ...nested] : nested;
   }
 
   /** Returns a repository's blob, if it exists. A client skips pushing a blob that it finds, so the lookup counts as a use. */

@@ -76,7 +76,7 @@ export class Simulation implements Component {
   readonly #podAddresses = Addresses.ofPods();
   readonly #nodeAddresses = Addresses.ofNodes();
   /** The addresses of the nodes whose status has none. */
-  readonly #unpublished = new Map<string, string>();
+  readonly #unpublishedIps = new Map<string, string>();
   /** The names of the nodes that have a kubelet. */
   readonly #realNodes = new Set<string>();
   readonly #configuredRules: readonly Rule[];
@@ -116,7 +116,7 @@ export class Simulation implements Component {
       delete: ({ metadata: { name = "" } }) => {
         this.#leases.remove(name);
         this.#realNodes.delete(name);
-        this.#unpublished.delete(name);
+        this.#unpublishedIps.delete(name);
       },
     });
     this.#pods.on({ add: (pod) => this.#podAddresses.markUsed(pod.status?.podIP) });
@@ -207,7 +207,7 @@ export class Simulation implements Component {
   }
 
   async #reload(): Promise<void> {
-    const rules = Map.groupBy([...this.#configuredRules, ...this.#compiled()], (rule) => rule.kind);
+    const rules = Map.groupBy([...this.#configuredRules, ...this.#compileClusterStages()], (rule) => rule.kind);
     const key = JSON.stringify([...rules].map(([kind, all]) => [kind, all.map((r) => r.name)]));
     const versions = (this.#stages?.lister.list() ?? []).map((s) => s.metadata.resourceVersion).join();
     // An earlier reload may already have covered this change.
@@ -216,22 +216,22 @@ export class Simulation implements Component {
     await Promise.all(this.#controllers.map((controller) => controller.stop()));
     this.#controllers = this.#defaultControllers(rules);
     for (const [kind, all] of rules) {
-      const of = kind === "v1/Node" ? nodes : kind === "v1/Pod" ? pods : await collectionOf(this.#api, kind).catch(() => undefined);
-      if (of) this.#controllers.push(this.#stageController(of as Collection<KubeObject>, all));
+      const resource = kind === "v1/Node" ? nodes : kind === "v1/Pod" ? pods : await collectionOf(this.#api, kind).catch(() => undefined);
+      if (resource) this.#controllers.push(this.#stageController(resource as Collection<KubeObject>, all));
       else this.#log.warn("Ignoring stages for a kind that the API server does not serve", { kind, stages: all.map((r) => r.name).join() });
     }
     for (const controller of this.#controllers) controller.start();
   }
 
   /** Creates the controllers for the kinds that have no Stages. */
-  #defaultControllers(staged: ReadonlyMap<string, unknown>): Controller[] {
+  #defaultControllers(rulesByKind: ReadonlyMap<string, unknown>): Controller[] {
     const { ingressFilter: filter, kubernetesVersion } = this.#options;
     const common = { informers: this.#informers, recorder: this.#recorder, clock: this.#clock, log: this.#log };
     const candidates = () => (this.#hasNoRealNodes ? this.#nodes.lister.list().filter((node) => this.#isFake(node)) : []);
     const publishedIp = ({ metadata }: core.Node) => (this.#hasNoRealNodes ? this.#nodeIp(metadata.name!) : undefined);
     const controllers: Controller[] = [];
-    if (!staged.has("v1/Node")) controllers.push(this.#stageController(nodes, nodeStages(publishedIp, kubernetesVersion)));
-    if (!staged.has("v1/Pod")) {
+    if (!rulesByKind.has("v1/Node")) controllers.push(this.#stageController(nodes, nodeStages(publishedIp, kubernetesVersion)));
+    if (!rulesByKind.has("v1/Pod")) {
       const kubelet = new SimulatedKubelet({
         ...common,
         nodeOf: ({ spec }) => this.#fakeNode(spec.nodeName),
@@ -244,14 +244,14 @@ export class Simulation implements Component {
       this.#podController = kubelet;
       controllers.push(kubelet);
     }
-    if (!staged.has("v1/PersistentVolumeClaim"))
+    if (!rulesByKind.has("v1/PersistentVolumeClaim"))
       controllers.push(new SimulatedVolumes({ ...common, node: (name) => this.#fakeNode(name), candidates }));
-    if (filter && !staged.has("networking.k8s.io/v1/Ingress"))
+    if (filter && !rulesByKind.has("networking.k8s.io/v1/Ingress"))
       controllers.push(new SimulatedIngresses({ ...common, filter, address: () => candidates().slice(0, 1).map(publishedIp)[0] }));
     return controllers;
   }
 
-  #compiled(): Rule[] {
+  #compileClusterStages(): Rule[] {
     return (this.#stages?.lister.list() ?? []).flatMap((stage) => {
       try {
         return compileStage(stage) ?? [];
@@ -263,12 +263,12 @@ export class Simulation implements Component {
     });
   }
 
-  #stageController(of: Collection<KubeObject>, rules: readonly Rule[]): StageController {
+  #stageController(resource: Collection<KubeObject>, rules: readonly Rule[]): StageController {
     const controller = new StageController({
-      of,
+      of: resource,
       rules,
-      informer: this.#informers.for(of),
-      isManaged: (object) => this.#isManaged(of, object),
+      informer: this.#informers.for(resource),
+      isManaged: (object) => this.#isManaged(resource, object),
       context: { nodeIp: (node) => this.#nodeIp(node), podIp: (pod) => this.#podIp(pod) },
       api: this.#api,
       recorder: this.#recorder,
@@ -276,20 +276,20 @@ export class Simulation implements Component {
       clock: this.#clock,
       log: this.#log,
     });
-    if (of === (pods as Collection<KubeObject>)) this.#podController = controller;
+    if (resource === (pods as Collection<KubeObject>)) this.#podController = controller;
     return controller;
   }
 
-  #isManaged(of: Collection<KubeObject>, object: KubeObject): boolean {
-    if (of.resource === nodes.resource && of.group === "") return this.#isFake(object as core.Node);
-    if (of.resource !== pods.resource || of.group !== "") return true;
+  #isManaged(resource: Collection<KubeObject>, object: KubeObject): boolean {
+    if (resource.resource === nodes.resource && resource.group === "") return this.#isFake(object as core.Node);
+    if (resource.resource !== pods.resource || resource.group !== "") return true;
     return this.#fakeNode((object as core.Pod).spec.nodeName) !== undefined;
   }
 
   #nodeIp(node: string): string {
     const published = internalIpOf(this.#nodes.lister.get(node));
-    if (!published && !this.#unpublished.has(node)) this.#unpublished.set(node, this.#nodeAddresses.allocate());
-    return published ?? this.#unpublished.get(node)!;
+    if (!published && !this.#unpublishedIps.has(node)) this.#unpublishedIps.set(node, this.#nodeAddresses.allocate());
+    return published ?? this.#unpublishedIps.get(node)!;
   }
 
   #podIp({ node, hostNetwork }: Parameters<StageContext["podIp"]>[0]): string | undefined {

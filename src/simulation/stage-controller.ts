@@ -102,31 +102,31 @@ export class StageController {
   /** Returns the updated object, or undefined if it was deleted. */
   async #playStage(rule: Rule, object: KubeObject): Promise<KubeObject | undefined> {
     const { context, clock } = this.#options;
-    let now: KubeObject | undefined = object;
+    let current: KubeObject | undefined = object;
     for (const step of rule.steps(object, { ...context, now: timestamp(clock.now()) })) {
       try {
-        now = await this.#step(step, object, now);
+        current = await this.#step(step, object, current);
       } catch (error) {
         if (isNotFound(error)) return undefined;
         throw error;
       }
     }
-    return now;
+    return current;
   }
 
-  async #step(step: Step, object: KubeObject, now: KubeObject | undefined): Promise<KubeObject | undefined> {
+  async #step(step: Step, object: KubeObject, current: KubeObject | undefined): Promise<KubeObject | undefined> {
     const { api, of, recorder } = this.#options;
     const { name, namespace, uid } = object.metadata;
     const target = { ...of, name: name!, ...(namespace ? { namespace } : {}) };
     if (step.type === "event") {
       const { type = "Normal", reason = "", message = "" } = step.event;
       recorder.event(referenceTo(object, { group: of.group, version: of.version, kind: of.kind }), type as EventType, reason, message);
-      return now;
+      return current;
     }
     if (step.type === "finalizers") {
-      const { finalizers = [], resourceVersion } = (now ?? object).metadata;
+      const { finalizers = [], resourceVersion } = (current ?? object).metadata;
       const next = step.next(finalizers);
-      if (next.join() === finalizers.join()) return now;
+      if (next.join() === finalizers.join()) return current;
       // The precondition protects finalizers that others have just added.
       return api.patch(target, "merge", { metadata: { finalizers: next, resourceVersion } });
     }
@@ -145,13 +145,13 @@ export class StageController {
     const found = await collectionOf(api, kind);
     if (!found) throw new Error(`the cluster has no ${kind}`);
     const { metadata } = step.object;
-    const where = { ...found, name: metadata.name!, ...(found.namespaced ? { namespace: metadata.namespace ?? namespace } : {}) };
+    const applyTarget = { ...found, name: metadata.name!, ...(found.namespaced ? { namespace: metadata.namespace ?? namespace } : {}) };
     await api.patch(
-      { ...where, ...subresource },
+      { ...applyTarget, ...subresource },
       step.patchType,
       step.object,
       step.patchType === "apply" ? { fieldManager: "kubun-simulation", force: true } : {},
     );
-    return now;
+    return current;
   }
 }

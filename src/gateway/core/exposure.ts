@@ -40,11 +40,11 @@ export function addressesOf(snapshot: Snapshot, exposure: Exposure): core.LoadBa
   const failure = snapshot.failures.get(key);
   if (failure !== undefined) return failure;
   const service = snapshot.services.get(key);
-  const served = snapshot.endpointSlices.get(key)?.ports ?? [];
-  const isSetUp = (port: number) => service?.spec.ports?.some((p) => p.port === port) && served.some((p) => p.name === portName(port));
+  const slicePorts = snapshot.endpointSlices.get(key)?.ports ?? [];
+  const isSetUp = (port: number) => service?.spec.ports?.some((p) => p.port === port) && slicePorts.some((p) => p.name === portName(port));
   if (!service || !manages(service) || !exposure.ports.every(isSetUp)) return `Waiting for Service ${key}`;
-  const balanced = service.status?.loadBalancer?.ingress ?? [];
-  return balanced.length > 0
-    ? balanced.map(({ ip, hostname }) => (ip ? { ip } : { hostname: hostname! }))
+  const loadBalancerIngress = service.status?.loadBalancer?.ingress ?? [];
+  return loadBalancerIngress.length > 0
+    ? loadBalancerIngress.map(({ ip, hostname }) => (ip ? { ip } : { hostname: hostname! }))
     : [{ ip: service.spec.clusterIP! }];
 }

@@ -42,7 +42,7 @@ export class IngressTable {
   readonly #snapshot: Snapshot;
   readonly #plan: Plan;
   /** By host and path. */
-  readonly #paths = new Map<string, Entry & { host: string; given: networking.HTTPIngressPath }>();
+  readonly #paths = new Map<string, Entry & { host: string; ingressPath: networking.HTTPIngressPath }>();
   readonly #defaults: Entry[] = [];
   readonly #appRoots = new Map<string, Rule>();
   readonly #regexHosts = new Set<string>();
@@ -68,22 +68,22 @@ export class IngressTable {
   }
 
   listener(): Listener {
-    const ranked = [...this.#paths.values()].map((entry) => this.#rankedRule(entry, entry.host, entry.given));
+    const ranked = [...this.#paths.values()].map((entry) => this.#rankedRule(entry, entry.host, entry.ingressPath));
     const defaults = this.#defaults.flatMap((entry) => hostsOf(entry.options.ingress).map((host) => this.#defaultRule(entry, host)));
     // The default backend of an Ingress with rules also serves the hosts that no Ingress names.
-    const lastResorts = this.#defaults.map((entry) => this.#defaultRule(entry, ""));
+    const catchAllRules = this.#defaults.map((entry) => this.#defaultRule(entry, ""));
     const rules = [...this.#appRoots.values(), ...ranked.sort((a, b) => b.rank - a.rank).map(({ rule }) => rule)];
-    return { hostname: "", rules, defaults: [...defaults, ...lastResorts] };
+    return { hostname: "", rules, defaults: [...defaults, ...catchAllRules] };
   }
 
   #add(options: IngressOptions): void {
     const { ingress, filters } = options;
-    for (const { host, path: given } of pathsOf(ingress)) {
-      const path = given.path || "/";
-      const id = pathId(host, given, options);
+    for (const { host, path: ingressPath } of pathsOf(ingress)) {
+      const path = ingressPath.path || "/";
+      const id = pathId(host, ingressPath, options);
       const owner = this.#paths.get(id)?.options.ingress;
       if (owner) this.warn(ingress, "PathConflict", `Ignoring ${host}${path}, which Ingress ${keyOf(owner)} already defines`);
-      else this.#paths.set(id, { options, path, backend: given.backend, host, given });
+      else this.#paths.set(id, { options, path, backend: ingressPath.backend, host, ingressPath });
       if (!owner && filters.isRegex(path)) this.#regexHosts.add(host);
     }
     const { defaultBackend: backend, tls = [] } = ingress.spec ?? {};
@@ -132,7 +132,7 @@ export class IngressTable {
     if (ignored.length > 0) this.warn(ingress, "UnsupportedAnnotation", `Ignoring annotations of a canary: ${ignored.join(", ")}`);
   }
 
-  #rankedRule(entry: Entry, hostname: string, given: networking.HTTPIngressPath): { rule: Rule; rank: number } {
+  #rankedRule(entry: Entry, hostname: string, ingressPath: networking.HTTPIngressPath): { rule: Rule; rank: number } {
     const { options, path } = entry;
     const ranked = ({ match, rank }: RankedPath, action: Action) => ({
       rule: { hostname, match: { path: match, oneLabel: true }, action },
@@ -143,7 +143,7 @@ export class IngressTable {
         const remedy = `For a prefix, write ${literalPrefix(path.replace(/\*$/, "")) || "/"}; for an expression, set nginx.ingress.kubernetes.io/use-regex`;
         this.warn(options.ingress, "LiteralPath", `The path ${path} has no wildcards, and matches only those characters. ${remedy}`);
       }
-      return ranked(plainPath(given, options.hasDefaults), this.#action(entry, hostname));
+      return ranked(plainPath(ingressPath, options.hasDefaults), this.#action(entry, hostname));
     }
     try {
       return ranked(regexPath(path), this.#action(entry, hostname));
@@ -184,8 +184,14 @@ export class IngressTable {
     };
     if (!canary) return action;
     const { isSticky, ...selection } = canary.options.canary!;
-    const own = canary.options.affinity;
-    return { ...action, canary: { ...selection, target: target(canary, { ...own, cookie: (isSticky && affinity.cookie) || own.cookie }) } };
+    const canaryAffinity = canary.options.affinity;
+    return {
+      ...action,
+      canary: {
+        ...selection,
+        target: target(canary, { ...canaryAffinity, cookie: (isSticky && affinity.cookie) || canaryAffinity.cookie }),
+      },
+    };
   }
 
   #backend({ options: { ingress }, backend: { service } }: Entry): Backend | 503 {

@@ -147,8 +147,8 @@ export function deletionSecret({ metadata }: core.PersistentVolume): core.Secret
 
 /** The requested size of a bound PVC, if it exceeds the capacity in its status. */
 export function expandedSize({ spec, status }: core.PersistentVolumeClaim): string | undefined {
-  const wanted = spec.resources?.requests?.storage ?? "0";
-  return status?.phase === "Bound" && compareQuantity(wanted, status.capacity?.storage ?? "0") > 0 ? wanted : undefined;
+  const requested = spec.resources?.requests?.storage ?? "0";
+  return status?.phase === "Bound" && compareQuantity(requested, status.capacity?.storage ?? "0") > 0 ? requested : undefined;
 }
 
 /** Keeps a VolumeAttachment until the driver has detached the volume. */

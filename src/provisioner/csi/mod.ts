@@ -218,8 +218,8 @@ export class CsiController implements Component {
     const name = volume.metadata.name!;
     const live = await transport.get<core.PersistentVolume>({ ...persistentVolumes, name }).catch(ignoreMissing);
     if (!live || live.metadata.uid !== volume.metadata.uid || !shouldDelete(live, this.#driver)) return;
-    const on = this.#attachments.lister.list().find((a) => a.spec.source.persistentVolumeName === name);
-    if (on) throw new Error(`persistentvolume ${name} is still attached to node ${on.spec.nodeName}`);
+    const attachment = this.#attachments.lister.list().find((a) => a.spec.source.persistentVolumeName === name);
+    if (attachment) throw new Error(`persistentvolume ${name} is still attached to node ${attachment.spec.nodeName}`);
     try {
       const request = { volumeId: live.spec.csi!.volumeHandle, secrets: await this.#secret(deletionSecret(live)) };
       await this.#controller.deleteVolume(request, { timeout: TIMEOUT });
@@ -230,29 +230,29 @@ export class CsiController implements Component {
     await transport.delete({ ...persistentVolumes, name }, { preconditions: { uid: live.metadata.uid } }).catch(ignoreMissing);
   }
 
-  async #attach(seen: storage.VolumeAttachment): Promise<void> {
-    const target = { ...volumeAttachments, name: seen.metadata.name! };
+  async #attach(cached: storage.VolumeAttachment): Promise<void> {
+    const target = { ...volumeAttachments, name: cached.metadata.name! };
     const { transport } = this.#options;
     const attachment = await transport.get<storage.VolumeAttachment>(target).catch(ignoreMissing);
     if (!attachment) return;
     const { metadata, spec, status } = attachment;
-    const held = finalizer(this.#driver);
-    const others = (metadata.finalizers ?? []).filter((f) => f !== held);
-    const isHeld = metadata.finalizers?.includes(held) ?? false;
+    const ownFinalizer = finalizer(this.#driver);
+    const others = (metadata.finalizers ?? []).filter((f) => f !== ownFinalizer);
+    const hasFinalizer = metadata.finalizers?.includes(ownFinalizer) ?? false;
     const isDeleting = metadata.deletionTimestamp !== undefined;
-    if (isDeleting ? !isHeld : status?.attached) return;
+    if (isDeleting ? !hasFinalizer : status?.attached) return;
     const patchStatus = (change: Partial<storage.VolumeAttachmentStatus>) =>
       transport.patch({ ...target, subresource: "status" }, "merge", { status: { attached: status?.attached ?? false, ...change } });
     const setFinalizers = (finalizers: string[]) =>
       transport.patch(target, "merge", { metadata: { finalizers, resourceVersion: metadata.resourceVersion } });
-    const what = isDeleting ? "detachError" : "attachError";
+    const errorField = isDeleting ? "detachError" : "attachError";
     try {
       const volume = await transport
         .get<core.PersistentVolume>({ ...persistentVolumes, name: spec.source.persistentVolumeName! })
         .catch((error: unknown) => (isDeleting ? ignoreMissing(error) : Promise.reject(error)));
       // Without the PV, the volume handle to detach is unknown.
       if (!volume) return void (await setFinalizers(others));
-      if (!isDeleting && !isHeld) await setFinalizers([...others, held]);
+      if (!isDeleting && !hasFinalizer) await setFinalizers([...others, ownFinalizer]);
       const context = this.#capabilities.has(Can.PUBLISH_UNPUBLISH_VOLUME)
         ? await this.#publishOrUnpublish(volume, spec.nodeName, isDeleting)
         : {};
@@ -260,7 +260,7 @@ export class CsiController implements Component {
       else await patchStatus({ attached: true, attachmentMetadata: context, attachError: null as never });
     } catch (error) {
       const errorCode = error instanceof RpcError ? error.code : null;
-      await patchStatus({ [what]: { message: message(error), errorCode, time: timestamp(Date.now()) } }).catch(ignoreMissing);
+      await patchStatus({ [errorField]: { message: message(error), errorCode, time: timestamp(Date.now()) } }).catch(ignoreMissing);
       throw error;
     }
   }
@@ -268,8 +268,8 @@ export class CsiController implements Component {
   /** Calls ControllerPublishVolume or ControllerUnpublishVolume. Returns the publish context. */
   async #publishOrUnpublish({ spec }: core.PersistentVolume, node: string, detach: boolean): Promise<Record<string, string>> {
     const csi = spec.csi!;
-    const { spec: known } = await this.#options.transport.get<storage.CSINode>({ ...csiNodes, name: node });
-    const nodeId = known.drivers?.find((d) => d.name === this.#driver)?.nodeID;
+    const { spec: csiNodeSpec } = await this.#options.transport.get<storage.CSINode>({ ...csiNodes, name: node });
+    const nodeId = csiNodeSpec.drivers?.find((d) => d.name === this.#driver)?.nodeID;
     if (!nodeId) throw new Error(`CSINode ${node} does not contain driver ${this.#driver}`);
     const request = { volumeId: csi.volumeHandle, nodeId, secrets: await this.#secret(csi.controllerPublishSecretRef) };
     if (detach) {
@@ -285,10 +285,10 @@ export class CsiController implements Component {
   }
 
   async #expand(claim: core.PersistentVolumeClaim): Promise<void> {
-    const wanted = expandedSize(claim);
+    const requested = expandedSize(claim);
     const name = claim.spec.volumeName!;
     if (
-      wanted === undefined ||
+      requested === undefined ||
       this.#volumes.lister.get(name)?.spec.csi?.driver !== this.#driver ||
       !this.#capabilities.has(Can.EXPAND_VOLUME)
     )
@@ -298,28 +298,28 @@ export class CsiController implements Component {
     const volume = await transport.get<core.PersistentVolume>({ ...persistentVolumes, name });
     const csi = volume.spec.csi!;
     // The kubelet completes the expansion on the node.
-    if (toValue(volume.spec.capacity?.storage ?? "0") >= toValue(wanted)) return;
+    if (toValue(volume.spec.capacity?.storage ?? "0") >= toValue(requested)) return;
     this.#recordEvent(claim, "Normal", "Resizing", `External resizer is resizing volume ${volume.metadata.name}`);
     const target = { ...persistentVolumeClaims, namespace: claim.metadata.namespace, name: claim.metadata.name!, subresource: "status" };
     try {
-      const answer = await this.#controller.controllerExpandVolume(
+      const response = await this.#controller.controllerExpandVolume(
         {
           volumeId: csi.volumeHandle,
-          capacityRange: { requiredBytes: BigInt(toValue(wanted)) },
+          capacityRange: { requiredBytes: BigInt(toValue(requested)) },
           secrets: await this.#secret(csi.controllerExpandSecretRef),
           volumeCapability: capabilities({ ...volume.spec, fsType: csi.fsType })[0],
         },
         { timeout: TIMEOUT },
       );
-      const size = fromValue(answer.capacityBytes || BigInt(toValue(wanted)), "BinarySI");
-      if (answer.nodeExpansionRequired) {
+      const size = fromValue(response.capacityBytes || BigInt(toValue(requested)), "BinarySI");
+      if (response.nodeExpansionRequired) {
         const condition = { type: "FileSystemResizePending", status: "True", lastTransitionTime: timestamp(Date.now()) };
         const others = (claim.status?.conditions ?? []).filter((c) => c.type !== condition.type);
         await transport.patch(target, "merge", { status: { conditions: [...others, condition] } });
       }
       // Update the PV last, because that triggers the kubelet's expansion.
       await transport.patch({ ...persistentVolumes, name: volume.metadata.name! }, "merge", { spec: { capacity: { storage: size } } });
-      if (answer.nodeExpansionRequired)
+      if (response.nodeExpansionRequired)
         return this.#recordEvent(claim, "Normal", "FileSystemResizeRequired", "Require file system resize of volume on node");
       await transport.patch(target, "merge", { status: { capacity: { storage: size } } });
       this.#recordEvent(claim, "Normal", "VolumeResizeSuccessful", "Resize volume succeeded");

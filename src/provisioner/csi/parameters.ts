@@ -26,9 +26,9 @@ function resolveTemplate(text: string, variables: Readonly<Record<string, string
 /** Throws an Error that names what is wrong. */
 export function parametersOf(all: Readonly<Record<string, string>>, claim: core.PersistentVolumeClaim, volume: string): Parameters {
   const { name, namespace, annotations = {} } = claim.metadata;
-  const inNamespace = { "pv.name": volume, "pvc.namespace": namespace };
-  const inName = {
-    ...inNamespace,
+  const namespaceVariables = { "pv.name": volume, "pvc.namespace": namespace };
+  const nameVariables = {
+    ...namespaceVariables,
     "pvc.name": name,
     ...Object.fromEntries(Object.entries(annotations).map(([key, value]) => [`pvc.annotations['${key}']`, value])),
   };
@@ -47,7 +47,7 @@ export function parametersOf(all: Readonly<Record<string, string>>, claim: core.
     });
     if (secret === undefined && secretNamespace === undefined) continue;
     if (!secret || !secretNamespace) throw new Error(`either name and namespace for ${purpose} secrets specified, Both must be specified`);
-    secrets[purpose] = { name: resolveTemplate(secret, inName), namespace: resolveTemplate(secretNamespace, inNamespace) };
+    secrets[purpose] = { name: resolveTemplate(secret, nameVariables), namespace: resolveTemplate(secretNamespace, namespaceVariables) };
   }
   const fsType = reserved.get("fstype");
   reserved.delete("fstype");

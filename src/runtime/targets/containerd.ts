@@ -42,8 +42,8 @@ export function containerdImages(socket: string): Pick<ImageTarget, "import" | "
         const images = await readArchive(file, scratch, names);
         // containerd imports only uncompressed tars, and generates names for unnamed images.
         const isPlain = names.length === 0 && !statSync(file).isDirectory() && compressionOfFile(file) === undefined;
-        const isListed = images.every(({ image }) => image.manifestBytes !== undefined) || !existsSync(join(scratch, "index.json"));
-        await ctr("import", isPlain && isListed ? file : rewriteArchive(join(scratch, "plain.tar"), images));
+        const isNamedInIndex = images.every(({ image }) => image.manifestBytes !== undefined) || !existsSync(join(scratch, "index.json"));
+        await ctr("import", isPlain && isNamedInIndex ? file : rewriteArchive(join(scratch, "plain.tar"), images));
         return images.flatMap(({ image }) => image.names.map(normalise));
       } catch (error) {
         throw new Error(`${file} can't be imported: ${message(error).replace(/^ctr .*: ctr: /s, "")}`, { cause: error });

@@ -70,7 +70,7 @@ export class TestHost implements AsyncDisposable {
     this.imports = createClient(Images, this.#channel);
   }
 
-  /** The host's ends of its pods' links. */
+  /** Lists the host-side veth interfaces of the pods. */
   async podLinks(): Promise<string[]> {
     const { stdout } = await run(["ip", "-o", "link", "show", "master", this.#bridge]);
     return stdout

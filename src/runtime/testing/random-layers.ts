@@ -24,7 +24,7 @@ const allNames = ["a", "b", "bin", "x y", "\xff\xfe", binary("ä"), "n".repeat(1
 const types: readonly EntryType[] = ["directory", "directory", "file", "file", "file", "symlink", "link", "fifo", "character-device"];
 
 /** Returns a path's parent directories. */
-const above = (name: string): string[] =>
+const parentDirs = (name: string): string[] =>
   name
     .split("/")
     .map((_, i, parts) => parts.slice(0, i).join("/"))
@@ -33,10 +33,10 @@ const above = (name: string): string[] =>
 /** Layers of an image, lowest first, each a list of entries. */
 export function randomLayers(random: () => number): RandomEntry[][] {
   const pick = <T>(list: readonly T[]): T => list[Math.floor(random() * list.length)]!;
-  const known: string[] = [];
+  const lowerDirs: string[] = [];
   const links = new Set<string>();
   const path = () => {
-    const directory = random() < 0.5 && known.length > 0 ? `${pick(known)}/` : random() < 0.4 ? `${pick(allNames)}/` : "";
+    const directory = random() < 0.5 && lowerDirs.length > 0 ? `${pick(lowerDirs)}/` : random() < 0.4 ? `${pick(allNames)}/` : "";
     return directory + pick(allNames);
   };
   const attributes = () => ({
@@ -46,29 +46,29 @@ export function randomLayers(random: () => number): RandomEntry[][] {
     mtime: BigInt(1_600_000_000 + Math.floor(random() * 1000)) * 1_000_000_000n + pick([0n, 123_456_789n]),
   });
   return Array.from({ length: 3 }, () => {
-    const made = new Map<string, RandomEntry>();
+    const entriesByName = new Map<string, RandomEntry>();
     const entries: RandomEntry[] = [];
-    const hidden = new Set<string>();
+    const whitedOut = new Set<string>();
     for (let i = 0; i < 12; i++) {
       const name = path();
       // Skip entries that containerd rejects: a path that is both file and directory, or both added and whited out.
       // Also skip paths below a lower layer's link, where containerd uses older metadata.
       if (
-        above(name).some((p) => links.has(p)) ||
-        above(name).some((p) => hidden.has(p) || (made.has(p) && made.get(p)!.type !== "directory")) ||
-        hidden.has(name)
+        parentDirs(name).some((p) => links.has(p)) ||
+        parentDirs(name).some((p) => whitedOut.has(p) || (entriesByName.has(p) && entriesByName.get(p)!.type !== "directory")) ||
+        whitedOut.has(name)
       )
         continue;
       const implied = entries.some((e) => e.name.startsWith(`${name}/`));
-      if (random() < 0.2 && !made.has(name) && !implied) {
-        hidden.add(name);
+      if (random() < 0.2 && !entriesByName.has(name) && !implied) {
+        whitedOut.add(name);
         entries.push({ name: name.replace(/[^/]+$/, (base) => `.wh.${base}`), type: "file" });
         continue;
       }
-      // containerd gives a file that took a directory's place the directory's time.
-      const type = implied || made.get(name)?.type === "directory" ? "directory" : pick(types);
+      // Never replace a directory with a file: containerd would give the file the directory's mtime.
+      const type = implied || entriesByName.get(name)?.type === "directory" ? "directory" : pick(types);
       // containerd drops the capabilities of hard-linked files.
-      const files = [...made.values()].filter((e) => e.type === "file" && e.name !== name && e.xattrs === undefined);
+      const files = [...entriesByName.values()].filter((e) => e.type === "file" && e.name !== name && e.xattrs === undefined);
       if (type === "link" && files.length === 0) continue;
       const target = type === "link" ? pick(files) : undefined;
       const entry: RandomEntry = {
@@ -86,15 +86,15 @@ export function randomLayers(random: () => number): RandomEntry[][] {
             : undefined,
         ...(type === "character-device" ? { devmajor: 1, devminor: 3 } : {}),
       };
-      for (const old of made.keys()) if (old.startsWith(`${name}/`) && type !== "directory") made.delete(old);
-      made.set(name, entry);
+      for (const old of entriesByName.keys()) if (old.startsWith(`${name}/`) && type !== "directory") entriesByName.delete(old);
+      entriesByName.set(name, entry);
       entries.push(entry);
       if (type === "symlink") links.add(name);
       // Do not make a directory opaque if it has subdirectories in lower layers, because containerd still looks into those.
-      const hides = known.some((directory) => directory.startsWith(`${name}/`));
-      if (type === "directory" && !hides && random() < 0.3) entries.push({ name: `${name}/.wh..wh..opq`, type: "file" });
+      const hasLowerSubdirs = lowerDirs.some((directory) => directory.startsWith(`${name}/`));
+      if (type === "directory" && !hasLowerSubdirs && random() < 0.3) entries.push({ name: `${name}/.wh..wh..opq`, type: "file" });
     }
-    known.push(...[...made].filter(([, e]) => e.type === "directory").map(([name]) => name));
+    lowerDirs.push(...[...entriesByName].filter(([, e]) => e.type === "directory").map(([name]) => name));
     return entries;
   });
 }
@@ -103,7 +103,7 @@ export function randomLayers(random: () => number): RandomEntry[][] {
 export function impliedDirs(layers: readonly RandomEntry[][]): Set<string> {
   const implied = layers.flatMap((entries) => {
     const names = new Set(entries.map((e) => e.name));
-    return [...names].flatMap(above).filter((directory) => !names.has(directory));
+    return [...names].flatMap(parentDirs).filter((directory) => !names.has(directory));
   });
   return new Set(implied);
 }
@@ -117,7 +117,7 @@ export function listing(root: string, untimed: ReadonlySet<string>): Record<stri
       const path = `${at}/${name}`;
       const real = bytesOf(binary(root) + path);
       const s = lstatSync(real, { bigint: true, throwIfNoEntry: false });
-      // The kernel lists a removed file where its directory is in one layer only.
+      // overlayfs returns whiteouts from readdir in a non-merged directory.
       if (s === undefined) continue;
       const first = inodes.get(s.ino) ?? path;
       inodes.set(s.ino, first);

@@ -81,7 +81,7 @@ const withArgument = (of: (input: unknown, argument: unknown) => unknown): Call 
   function* (input, [argument]) {
     for (const value of argument!(input)) yield of(input, value);
   };
-const picked = (input: unknown, args: readonly Filter[]) => {
+const predicateResults = (input: unknown, args: readonly Filter[]) => {
   const [from, test] = args.length === 2 ? [args[0]!(input), args[1]!] : [each(input), args[0] ?? ((v: unknown) => [v])];
   return [...from].flatMap((v) => [...test(v)]);
 };
@@ -113,12 +113,12 @@ const functions: Readonly<Record<string, Call>> = {
   "todate/0": simple((v) => new Date(1000 * Math.floor(v as number)).toISOString().replace(".000Z", "Z")),
   "first/0": simple((v) => at(v, 0)),
   "last/0": simple((v) => at(v, -1)),
-  "any/0": (v, args) => [picked(v, args).some(isTrue)],
-  "any/1": (v, args) => [picked(v, args).some(isTrue)],
-  "any/2": (v, args) => [picked(v, args).some(isTrue)],
-  "all/0": (v, args) => [picked(v, args).every(isTrue)],
-  "all/1": (v, args) => [picked(v, args).every(isTrue)],
-  "all/2": (v, args) => [picked(v, args).every(isTrue)],
+  "any/0": (v, args) => [predicateResults(v, args).some(isTrue)],
+  "any/1": (v, args) => [predicateResults(v, args).some(isTrue)],
+  "any/2": (v, args) => [predicateResults(v, args).some(isTrue)],
+  "all/0": (v, args) => [predicateResults(v, args).every(isTrue)],
+  "all/1": (v, args) => [predicateResults(v, args).every(isTrue)],
+  "all/2": (v, args) => [predicateResults(v, args).every(isTrue)],
   "first/1": function* (v, [of]) {
     for (const value of of!(v)) return yield value;
   },

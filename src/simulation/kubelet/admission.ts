@@ -13,7 +13,7 @@ import { findContainer } from "../../pod/runtime-pod.ts";
 import { SysctlAllowlist } from "../../pod/sysctls.ts";
 import { isObserved, restoredRuntime, statusesOf } from "./runtime.ts";
 
-export function placeOf(node: core.Node, gates: FeatureGates): AdmissionContext {
+export function admissionContextOf(node: core.Node, gates: FeatureGates): AdmissionContext {
   const { pods = "0", cpu = "0", memory = "0", ...rest } = node.status?.allocatable ?? {};
   return {
     allocatable: { "ephemeral-storage": "0", ...rest, pods: amount("pods", pods), cpu, memory },
@@ -26,19 +26,19 @@ export function placeOf(node: core.Node, gates: FeatureGates): AdmissionContext 
 
 const amountsOf = ({ requests, limits }: core.ResourceRequirements = {}) => ({ requests: requests ?? {}, limits: limits ?? {} });
 
-/** The pod with the resources that its status reports in place of those that a resize asks for. Otherwise the same object. */
+/** Returns the pod with the allocated resources from its status in its spec, or the same object if no resize is pending. */
 export function withReportedResources(pod: core.Pod, gates: FeatureGates): core.Pod {
   if (!pod.status?.startTime || (isObserved(pod) && !condition(pod, "PodResizePending"))) return pod;
   const [rt, statuses] = [restoredRuntime(pod), statusesOf(pod)];
-  const held = new Map<string, core.ResourceRequirements>();
+  const allocated = new Map<string, core.ResourceRequirements>();
   for (const { name } of longRunningContainers(pod.spec)) {
-    const [run, reported] = [findContainer(rt, name), statuses.find((status) => status.name === name)?.resources];
-    // A status also has limits that the container inherits, so it is compared with the status of the wanted resources.
-    const wanted = run && new ActuatedResources().resourcesOf(run);
-    if (reported && wanted && !deepEqual(amountsOf(reported), amountsOf(wanted))) held.set(name, reported);
+    const [container, reported] = [findContainer(rt, name), statuses.find((status) => status.name === name)?.resources];
+    // The status includes limits inherited from the pod, so compare it with the status that the desired resources would produce.
+    const desired = container && new ActuatedResources().resourcesOf(container);
+    if (reported && desired && !deepEqual(amountsOf(reported), amountsOf(desired))) allocated.set(name, reported);
   }
   const { resources, allocatedResources } = pod.status;
   if (pod.spec.resources && resources && !deepEqual(allocatedResources, podResourcesStatus(pod.spec, undefined, gates).allocatedResources))
-    held.set(POD_LEVEL, resources);
-  return withAllocation(pod, held);
+    allocated.set(POD_LEVEL, resources);
+  return withAllocation(pod, allocated);
 }

@@ -20,7 +20,7 @@ export interface Behavior {
   readonly error?: string;
 }
 
-const words: ReadonlyMap<string, Behavior> = new Map([
+const keywords: ReadonlyMap<string, Behavior> = new Map([
   ["crash-loop", { exit: 1 }],
   ["fail", { exit: 1, failsPod: true }],
   ["out-of-memory", { exit: 137, isOutOfMemory: true }],
@@ -34,14 +34,14 @@ const settings: ReadonlyMap<string, [field: keyof Behavior, Option<number>]> = n
   ["times", ["times", integer("N", 0, "", [0, 1_000_000])]],
 ]);
 
-const allowed = [...words.keys(), ...[...settings].map(([name, [, { placeholder }]]) => `${name}=${placeholder}`)].join(", ");
+const allowed = [...keywords.keys(), ...[...settings].map(([name, [, { placeholder }]]) => `${name}=${placeholder}`)].join(", ");
 
 function parseItem(item: string): Behavior {
   const [, name = "", value = ""] = /^([^=]*)=(.*)$/s.exec(item) ?? [];
   const [field, option] = settings.get(name) ?? [];
   if (field && option) return { [field]: option.parse(value) };
-  if (!words.has(item)) throw new Error(`must be one of ${allowed}`);
-  return words.get(item)!;
+  if (!keywords.has(item)) throw new Error(`must be one of ${allowed}`);
+  return keywords.get(item)!;
 }
 
 function parse(annotation: string, text: string): Behavior {
@@ -69,18 +69,20 @@ export function behaviorOf({ metadata: { annotations }, spec }: core.Pod, contai
   return annotation === undefined ? none : parse(annotation, annotations[annotation]!);
 }
 
-const isOfJob = ({ metadata }: core.Pod): boolean => metadata.ownerReferences?.some(({ kind }) => kind === "Job") === true;
+const isOwnedByJob = ({ metadata }: core.Pod): boolean => metadata.ownerReferences?.some(({ kind }) => kind === "Job") === true;
 
 const isHelmHook = ({ metadata, spec }: core.Pod): boolean =>
   metadata.annotations?.["helm.sh/hook"] !== undefined && spec.restartPolicy !== "Always";
 
 /** Tests often set only a Job owner on a pod. Such a pod completes too, although it has the default restart policy. */
 export const completable = (pod: core.Pod): core.Pod =>
-  (pod.spec.restartPolicy ?? "Always") === "Always" && isOfJob(pod) ? { ...pod, spec: { ...pod.spec, restartPolicy: "OnFailure" } } : pod;
+  (pod.spec.restartPolicy ?? "Always") === "Always" && isOwnedByJob(pod)
+    ? { ...pod, spec: { ...pod.spec, restartPolicy: "OnFailure" } }
+    : pod;
 
 /** Whether a container exits with 0 by itself: an init container, or one of a Job's pod or of a Helm hook. */
 export function completes(pod: core.Pod, container: core.Container): boolean {
-  if (pod.spec.containers.includes(container)) return isOfJob(pod) || isHelmHook(pod);
+  if (pod.spec.containers.includes(container)) return isOwnedByJob(pod) || isHelmHook(pod);
   return pod.spec.initContainers?.includes(container) === true && !isSidecar(container);
 }
 

@@ -36,19 +36,19 @@ export interface KubeletOptions {
 const MAX_WAIT = 86_400_000;
 
 /** The keys of pods that wait for a change in a namespace or on a node. */
-class Waiting {
+class WaitingPods {
   readonly #keys = new Map<string, Set<string>>();
 
-  add(place: string, key: string): void {
-    this.#keys.set(place, (this.#keys.get(place) ?? new Set<string>()).add(key));
+  add(scope: string, key: string): void {
+    this.#keys.set(scope, (this.#keys.get(scope) ?? new Set<string>()).add(key));
   }
 
-  delete(place: string, key: string): void {
-    if (this.#keys.get(place)?.delete(key) && this.#keys.get(place)!.size === 0) this.#keys.delete(place);
+  delete(scope: string, key: string): void {
+    if (this.#keys.get(scope)?.delete(key) && this.#keys.get(scope)!.size === 0) this.#keys.delete(scope);
   }
 
-  in(place = ""): Iterable<string> {
-    return this.#keys.get(place) ?? [];
+  in(scope = ""): Iterable<string> {
+    return this.#keys.get(scope) ?? [];
   }
 }
 
@@ -58,9 +58,9 @@ export class SimulatedKubelet {
   readonly #queue: WorkQueue;
   readonly #removeHandlers: (() => void)[] = [];
   /** By namespace, the pods that lack an object. */
-  readonly #blocked = new Waiting();
+  readonly #blocked = new WaitingPods();
   /** By node, the pods whose resize does not fit yet. */
-  readonly #deferred = new Waiting();
+  readonly #deferred = new WaitingPods();
   /** Resolves when the objects that pods refer to are cached. Only strict nodes need them. */
   #referencesSynced: Promise<unknown> | undefined;
   readonly #stopped = Promise.withResolvers<void>();
@@ -116,9 +116,9 @@ export class SimulatedKubelet {
     const [old, { uid, generation, deletionTimestamp, annotations }] = [before.metadata, pod.metadata];
     if (uid !== old.uid || generation !== old.generation || deletionTimestamp || !deepEqual(annotations, old.annotations)) return true;
     if (pod.status?.phase === "Pending" || pod.spec.readinessGates?.length || isStrict(node)) return true;
-    // The node lifecycle controller may mark the pods of a node after it has returned.
-    const hasReturned = () => isReady(node) && (condition(node, "Ready")?.lastTransitionTime ?? "") > (pod.status?.startTime ?? "");
-    return !isReady(pod) && isReady(before) && hasReturned();
+    // The node lifecycle controller may mark pods as not ready even after their node has become Ready again.
+    const hasNodeRecovered = () => isReady(node) && (condition(node, "Ready")?.lastTransitionTime ?? "") > (pod.status?.startTime ?? "");
+    return !isReady(pod) && isReady(before) && hasNodeRecovered();
   }
 
   async #sync(key: string): Promise<Outcome> {
@@ -129,8 +129,8 @@ export class SimulatedKubelet {
     const { name, namespace, uid, deletionTimestamp, deletionGracePeriodSeconds, finalizers } = pod.metadata;
     try {
       // Skip the final status of a pod that is about to be removed, to save a write.
-      const isReported = !deletionTimestamp || finalizers?.length || isStrict(node);
-      const nextIn = isReported && !isTerminal(pod) ? await this.#report(pod, node) : Number.POSITIVE_INFINITY;
+      const needsStatus = !deletionTimestamp || finalizers?.length || isStrict(node);
+      const nextIn = needsStatus && !isTerminal(pod) ? await this.#report(pod, node) : Number.POSITIVE_INFINITY;
       if (deletionTimestamp && !(deletionGracePeriodSeconds === 0 && finalizers?.length))
         await api.delete({ ...pods, namespace, name: name! }, { gracePeriodSeconds: 0, preconditions: { uid } });
       if (Number.isFinite(nextIn)) return { requeueAfter: Math.min(nextIn, MAX_WAIT) };
@@ -170,19 +170,26 @@ export class SimulatedKubelet {
 
   async #startErrors(pod: core.Pod): Promise<StartErrors> {
     const { informers } = this.#options;
-    const [maps, keys, claims] = [informers.for(configMaps), informers.for(secrets), informers.for(persistentVolumeClaims)];
-    this.#referencesSynced ??= Promise.race([this.#stopped.promise, Promise.all([maps, keys, claims].map((each) => this.#follow(each)))]);
+    const [configMapInformer, secretInformer, claimInformer] = [
+      informers.for(configMaps),
+      informers.for(secrets),
+      informers.for(persistentVolumeClaims),
+    ];
+    this.#referencesSynced ??= Promise.race([
+      this.#stopped.promise,
+      Promise.all([configMapInformer, secretInformer, claimInformer].map((each) => this.#follow(each))),
+    ]);
     await this.#referencesSynced;
     const namespace = pod.metadata.namespace!;
     // Register the pod before the lookups, so that an object that arrives meanwhile is not missed.
     this.#blocked.add(namespace, keyOf(pod));
-    const obstacles = await startErrorsOf(pod, {
-      configmap: (name) => maps.lister.get(`${namespace}/${name}`),
-      secret: (name) => keys.lister.get(`${namespace}/${name}`),
-      claim: (name) => claims.lister.get(`${namespace}/${name}`),
+    const startErrors = await startErrorsOf(pod, {
+      configmap: (name) => configMapInformer.lister.get(`${namespace}/${name}`),
+      secret: (name) => secretInformer.lister.get(`${namespace}/${name}`),
+      claim: (name) => claimInformer.lister.get(`${namespace}/${name}`),
     });
-    if (obstacles.mounts.length + obstacles.configs.size === 0) this.#blocked.delete(namespace, keyOf(pod));
-    return obstacles;
+    if (startErrors.mounts.length + startErrors.configs.size === 0) this.#blocked.delete(namespace, keyOf(pod));
+    return startErrors;
   }
 
   /** Retries blocked pods when an object in their namespace changes. Resolves when the informer has synced. */

@@ -23,12 +23,12 @@ export interface StartErrors {
   readonly configs: ReadonlyMap<string, string>;
 }
 
-type Keyed = Pick<core.ConfigMapProjection, "name" | "items" | "optional">;
+type KeyProjection = Pick<core.ConfigMapProjection, "name" | "items" | "optional">;
 
 function missingFrom(
   objects: ReferencedObjects,
   kind: "configmap" | "secret",
-  { name = "", items = [], optional }: Keyed,
+  { name = "", items = [], optional }: KeyProjection,
 ): string | undefined {
   if (optional) return undefined;
   const found: Pick<core.ConfigMap, "data" | "binaryData"> | undefined = objects[kind](name);
@@ -43,8 +43,8 @@ function mountError(pod: core.Pod, volume: core.Volume, objects: ReferencedObjec
     const phase = objects.claim(claim)?.status?.phase;
     return phase === "Bound" ? undefined : `PVC ${pod.metadata.namespace}/${claim} is not bound`;
   }
-  const own = { configMap: volume.configMap, secret: volume.secret && { ...volume.secret, name: volume.secret.secretName } };
-  return [own, ...(volume.projected?.sources ?? [])]
+  const directSource = { configMap: volume.configMap, secret: volume.secret && { ...volume.secret, name: volume.secret.secretName } };
+  return [directSource, ...(volume.projected?.sources ?? [])]
     .map(({ configMap, secret }) =>
       configMap ? missingFrom(objects, "configmap", configMap) : secret && missingFrom(objects, "secret", secret),
     )

@@ -17,7 +17,7 @@ import type { ProbeResults } from "../../pod/probe-results.ts";
 import { backoffKey, crashLoop, crashLoopWait } from "../../pod/restarts.ts";
 import { findContainer, isLive, type RuntimeContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
 import { podStatus } from "../../pod/status.ts";
-import { placeOf, withReportedResources } from "./admission.ts";
+import { admissionContextOf, withReportedResources } from "./admission.ts";
 import { type Behavior, behaviorOf, completable, completes, isStrict } from "./behavior.ts";
 import type { StartErrors } from "./references.ts";
 import { newContainer, newSandbox, RUNTIME_NAME, restoredRuntime } from "./runtime.ts";
@@ -49,7 +49,7 @@ export interface SyncResult {
 
 /** The exit code of a container that is stopped: 128 + SIGTERM. */
 const STOPPED = 143;
-/** Milliseconds that a pod runs before a step that has no backoff, so that repeating it does not take the whole CPU. */
+/** The minimum run time in milliseconds before an eviction or a restart of all containers. They have no backoff, and would busy-loop. */
 const MIN_LOOP_PERIOD = 1000;
 /** The number of restarts after which the backoff is at its limit. */
 const maxDoublings = Math.ceil(Math.log2(crashLoop.max / crashLoop.initial)) + 1;
@@ -63,34 +63,34 @@ class PodSync {
   readonly #reasons = new Map<string, WaitReason>();
   readonly #events = new Map<string, PodEvent>();
   /** The containers that this sync has started. */
-  readonly #fresh = new Set<RuntimeContainer>();
+  readonly #justStarted = new Set<RuntimeContainer>();
   /** The pod, with its allocated resources and its newest status. */
   #pod: core.Pod;
   #pendingResize: PendingResize | undefined;
-  #ended: TerminationCause | undefined;
+  #termination: TerminationCause | undefined;
   #nextIn = Number.POSITIVE_INFINITY;
 
   constructor(pod: core.Pod, input: SyncInput) {
     this.#input = input;
-    const held = withReportedResources(pod, input.gates);
-    this.#rt = restoredRuntime(held);
-    this.#pod = held === pod ? pod : this.#resized(pod, held);
+    const allocated = withReportedResources(pod, input.gates);
+    this.#rt = restoredRuntime(allocated);
+    this.#pod = allocated === pod ? pod : this.#allocateResize(pod, allocated);
   }
 
   run(): SyncResult {
     this.#admit();
     const atDeletion = this.#pod.metadata.deletionTimestamp ? this.#pod.status : undefined;
     // A new pod has nothing to report before its first actions.
-    if (this.#rt.sandboxes.length === 0 && !this.#isOver()) this.#act();
+    if (this.#rt.sandboxes.length === 0 && !this.#isTerminating()) this.#applyActions();
     do {
       this.#exitContainers();
-      this.#report();
-    } while (!this.#isOver() && this.#act());
-    if (this.#isOver()) {
+      this.#updateStatus();
+    } while (!this.#isTerminating() && this.#applyActions());
+    if (this.#isTerminating()) {
       this.#stopAll();
       this.#reasons.clear();
       this.#nextIn = Number.POSITIVE_INFINITY;
-      this.#report({ terminal: true, statusAtDeletion: atDeletion });
+      this.#updateStatus({ terminal: true, statusAtDeletion: atDeletion });
     }
     return { status: this.#pod.status!, events: [...this.#events.values()], nextIn: this.#nextIn };
   }
@@ -109,22 +109,22 @@ class PodSync {
   #admit(): void {
     const { node, gates, others } = this.#input;
     if (this.#pod.status?.startTime || this.#pod.metadata.deletionTimestamp || !isStrict(node)) return;
-    const refused = admissionFailure(this.#pod, others(), placeOf(node, gates));
-    if (!refused) return;
-    this.#event("Warning", refused.reason, refused.message);
-    this.#ended = { reason: refused.reason, message: `Pod was rejected: ${refused.message}`, rejected: true };
+    const failure = admissionFailure(this.#pod, others(), admissionContextOf(node, gates));
+    if (!failure) return;
+    this.#event("Warning", failure.reason, failure.message);
+    this.#termination = { reason: failure.reason, message: `Pod was rejected: ${failure.message}`, rejected: true };
   }
 
-  /** Returns the pod with the resources that it asks for if they fit, and with those that it holds otherwise. */
-  #resized(wanted: core.Pod, held: core.Pod): core.Pod {
+  /** Returns the pod with its desired resources if they fit on the node, and with its allocated resources otherwise. */
+  #allocateResize(desired: core.Pod, allocated: core.Pod): core.Pod {
     const { node, gates, others } = this.#input;
     const allocations = new Allocations();
-    allocations.add(held);
-    const { pod, pending, resized } = allocations.allocate(wanted, others(), placeOf(node, gates));
+    allocations.add(allocated);
+    const { pod, pending, resized } = allocations.allocate(desired, others(), admissionContextOf(node, gates));
     this.#pendingResize = pending;
-    const before = condition(wanted, "PodResizePending");
-    if (pending && (before?.reason !== pending.reason || before.observedGeneration !== wanted.metadata.generation))
-      this.#event("Warning", `Resize${pending.reason}`, resizeMessage(pending.reason, wanted, pending.message, gates));
+    const before = condition(desired, "PodResizePending");
+    if (pending && (before?.reason !== pending.reason || before.observedGeneration !== desired.metadata.generation))
+      this.#event("Warning", `Resize${pending.reason}`, resizeMessage(pending.reason, desired, pending.message, gates));
     if (resized) {
       this.#event("Normal", "ResizeStarted", resizeMessage("started", pod, undefined, gates));
       this.#event("Normal", "ResizeCompleted", resizeMessage("completed", pod, undefined, gates));
@@ -132,13 +132,13 @@ class PodSync {
     return pod;
   }
 
-  #isOver(): boolean {
+  #isTerminating(): boolean {
     const pod = this.#pod;
-    if (this.#ended || pod.metadata.deletionTimestamp || isTerminal(pod)) return true;
+    if (this.#termination || pod.metadata.deletionTimestamp || isTerminal(pod)) return true;
     const left = timeLeft(pod, pod.status, this.#input.now);
     if (left === undefined || !this.#isDue(this.#input.now + left)) return false;
-    this.#ended = { reason: "DeadlineExceeded", message: "Pod was active on the node longer than the specified deadline" };
-    this.#event("Normal", this.#ended.reason, this.#ended.message);
+    this.#termination = { reason: "DeadlineExceeded", message: "Pod was active on the node longer than the specified deadline" };
+    this.#event("Normal", this.#termination.reason, this.#termination.message);
     return true;
   }
 
@@ -146,7 +146,7 @@ class PodSync {
     return allContainers(this.#pod.spec).find((spec) => spec.name === name)!;
   }
 
-  #report(end?: { terminal: true; statusAtDeletion: core.PodStatus | undefined }): void {
+  #updateStatus(end?: { terminal: true; statusAtDeletion: core.PodStatus | undefined }): void {
     const { gates, now, hostIP } = this.#input;
     const isReady = (id: string) => !behaviorOf(this.#pod, this.#specOf(this.#rt.containers.find((run) => run.id === id)!)).isUnready;
     const status = podStatus(this.#pod, this.#rt, {
@@ -162,7 +162,7 @@ class PodSync {
       supportsRecursiveReadOnly: true,
       terminal: false,
       ...(end ?? { pendingResize: this.#pendingResize }),
-      termination: end || this.#ended?.rejected ? this.#ended : undefined,
+      termination: end || this.#termination?.rejected ? this.#termination : undefined,
     });
     this.#pod = { ...this.#pod, status };
   }
@@ -185,19 +185,19 @@ class PodSync {
       const { exit = 0, runFor, failsPod, isOutOfMemory } = exitBehavior;
       if (exitBehavior.exit === undefined && runFor === undefined && !completes(this.#pod, spec)) continue;
       // Watchers see a pod run before it succeeds.
-      if (exit === 0 && this.#fresh.has(run) && !runFor && this.#pod.spec.containers.includes(spec)) {
+      if (exit === 0 && this.#justStarted.has(run) && !runFor && this.#pod.spec.containers.includes(spec)) {
         this.#nextIn = 0;
         continue;
       }
       const evicts = failsPod && restartsAfter(spec, this.#pod.spec, exit);
       if (!this.#isDue(run.startedAt + (runFor ?? (evicts ? MIN_LOOP_PERIOD : 0)))) continue;
       this.#exit(run, exit, isOutOfMemory ? "OOMKilled" : "");
-      if (evicts) this.#ended = { reason: "Evicted", message: `Container ${run.name} failed, as its annotation asks.` };
+      if (evicts) this.#termination = { reason: "Evicted", message: `Container ${run.name} failed, as its annotation asks.` };
     }
   }
 
   /** Carries out the kubelet's actions, and returns whether they changed anything. */
-  #act(): boolean {
+  #applyActions(): boolean {
     const [pod, rt] = [this.#pod, this.#rt];
     const actions = computePodActions(pod, rt, probeResults);
     if (actions.reset) return this.#removeAll(actions.reset);
@@ -237,7 +237,7 @@ class PodSync {
         continue;
       }
       const run = newContainer(pod, rt, spec, now);
-      this.#fresh.add(run);
+      this.#justStarted.add(run);
       this.#reasons.delete(spec.name);
       rt.containers.unshift(run);
       hasChanged = true;

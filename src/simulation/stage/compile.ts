@@ -37,11 +37,11 @@ function expression({ cel: byCel, jq, key = jq?.key, operator = jq?.operator, va
   const run = query(key);
   const has = (object: KubeObject) => run(object)?.some((v) => typeof v !== "object" && values.includes(String(v))) ?? false;
   const exists = (object: KubeObject) => (run(object)?.length ?? 0) > 0;
-  const isSet = operator === "In" || operator === "NotIn";
-  if (!isSet && operator !== "Exists" && operator !== "DoesNotExist")
+  const isSetOperator = operator === "In" || operator === "NotIn";
+  if (!isSetOperator && operator !== "Exists" && operator !== "DoesNotExist")
     throw new Error(`${key}: operator ${JSON.stringify(operator)} is not supported`);
-  if (isSet && values.length === 0) throw new Error(`${key}: for 'in', 'notin' operators, values set can't be empty`);
-  if (!isSet && values.length > 0) throw new Error(`${key}: values set must be empty for exists and does not exist`);
+  if (isSetOperator && values.length === 0) throw new Error(`${key}: for 'in', 'notin' operators, values set can't be empty`);
+  if (!isSetOperator && values.length > 0) throw new Error(`${key}: values set must be empty for exists and does not exist`);
   if (operator === "In") return has;
   if (operator === "NotIn") return (object) => !has(object);
   if (operator === "Exists") return exists;
@@ -49,9 +49,9 @@ function expression({ cel: byCel, jq, key = jq?.key, operator = jq?.operator, va
 }
 
 const hasAll =
-  (wanted: Readonly<Record<string, string>>, of: "labels" | "annotations"): Test =>
+  (required: Readonly<Record<string, string>>, field: "labels" | "annotations"): Test =>
   ({ metadata }) =>
-    Object.entries(wanted).every(([key, value]) => metadata[of]?.[key] === value);
+    Object.entries(required).every(([key, value]) => metadata[field]?.[key] === value);
 
 /** The first value that an expression gives; undefined for none. */
 function valueFrom(from: ExpressionFrom | undefined): ((object: KubeObject) => unknown) | undefined {
@@ -72,11 +72,11 @@ function milliseconds(
   const value = valueFrom(from);
   if (!value) return () => fixed;
   return (object, now) => {
-    const given = value(object);
-    if (typeof given !== "string" || given === "") return given === "" ? undefined : fixed;
-    if (/^\d{4}-/.test(given)) return Date.parse(given) - now;
+    const evaluated = value(object);
+    if (typeof evaluated !== "string" || evaluated === "") return evaluated === "" ? undefined : fixed;
+    if (/^\d{4}-/.test(evaluated)) return Date.parse(evaluated) - now;
     try {
-      return time.parse(given);
+      return time.parse(evaluated);
     } catch {
       // As in KWOK, an invalid value is ignored.
       return fixed;
@@ -129,10 +129,10 @@ function patch({ subresource, root, template: text = "", type = "", impersonatio
 
 function step(s: StageStep, builtInKind: boolean): StepBuilder[] {
   const builders: StepBuilder[] = [];
-  const { event, finalizers: wanted, apply } = s;
+  const { event, finalizers: finalizerChanges, apply } = s;
   if (event) builders.push(() => [{ type: "event", event }]);
-  if (wanted) {
-    const next = finalizers(wanted);
+  if (finalizerChanges) {
+    const next = finalizers(finalizerChanges);
     builders.push(() => [{ type: "finalizers", next }]);
   }
   if (s.delete) builders.push(() => [{ type: "delete" }]);
@@ -169,7 +169,7 @@ function checkFields(stage: Stage): void {
 /** The steps that `next` stands for. */
 function stepsOf({ spec: { steps = [], next } }: Stage): StageStep[] {
   if (steps.length > 0 || !next) return steps;
-  const { event, finalizers: wanted, patches = [], statusTemplate, statusSubresource = "status", statusPatchAs } = next;
+  const { event, finalizers: finalizerChanges, patches = [], statusTemplate, statusSubresource = "status", statusPatchAs } = next;
   const status: StagePatch[] = statusTemplate
     ? [
         {
@@ -182,7 +182,7 @@ function stepsOf({ spec: { steps = [], next } }: Stage): StageStep[] {
     : [];
   return [
     ...(event ? [{ event }] : []),
-    ...(wanted ? [{ finalizers: wanted }] : []),
+    ...(finalizerChanges ? [{ finalizers: finalizerChanges }] : []),
     ...(patches.length > 0 ? patches : status).map((p) => ({ patch: p })),
     ...(next.delete ? [{ delete: true }] : []),
   ];
@@ -214,9 +214,9 @@ export function compileStage(stage: Stage): Rule | undefined {
       immediate: spec.immediateNextStage ?? false,
       matches: (object) => tests.every((test) => test(object)),
       weight(object) {
-        const given = weight?.(object);
-        if (given === undefined || given === null) return spec.weight ?? 0;
-        return Number.isNaN(Number(given)) ? undefined : Math.trunc(Number(given));
+        const evaluated = weight?.(object);
+        if (evaluated === undefined || evaluated === null) return spec.weight ?? 0;
+        return Number.isNaN(Number(evaluated)) ? undefined : Math.trunc(Number(evaluated));
       },
       delay(object, now, random) {
         const [from, to] = [minDelay(object, now), maxDelay(object, now)];

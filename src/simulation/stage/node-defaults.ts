@@ -48,7 +48,7 @@ const KUBELET_PORT = 10_250;
 export function nodeStatus(node: core.Node, now: string, internalIp?: string, kubernetesVersion = DEFAULT_VERSION): core.NodeStatus {
   const { allocatable, capacity, nodeInfo, daemonEndpoints, addresses = [] } = node.status ?? {};
   const name = node.metadata.name!;
-  const own = Object.entries({ InternalIP: internalIp, Hostname: name }).flatMap(([type, address]) =>
+  const missingAddresses = Object.entries({ InternalIP: internalIp, Hostname: name }).flatMap(([type, address]) =>
     address && !addresses.some((a) => a.type === type) ? [{ type, address }] : [],
   );
   const machineID = hash("sha256", name).slice(0, 32);
@@ -57,7 +57,7 @@ export function nodeStatus(node: core.Node, now: string, internalIp?: string, ku
     // KWOK's Stages select nodes by this field.
     phase: "Running",
     conditions: heartbeatConditions(node, now),
-    addresses: [...addresses, ...own],
+    addresses: [...addresses, ...missingAddresses],
     daemonEndpoints: { kubeletEndpoint: { Port: daemonEndpoints?.kubeletEndpoint?.Port || KUBELET_PORT } },
     allocatable: allocatable ?? capacity ?? defaultCapacity,
     capacity: capacity ?? allocatable ?? defaultCapacity,

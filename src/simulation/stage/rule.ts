@@ -40,15 +40,15 @@ export interface Rule {
 export function matchStage(rules: readonly Rule[], object: KubeObject, random: () => number): Rule | undefined {
   const found = rules.filter((rule) => rule.matches(object));
   if (found.length < 2) return found[0];
-  const weighed = found.map((rule) => ({ rule, weight: rule.weight(object) }));
-  const total = weighed.reduce((sum, { weight = 0 }) => sum + weight, 0);
+  const weighted = found.map((rule) => ({ rule, weight: rule.weight(object) }));
+  const total = weighted.reduce((sum, { weight = 0 }) => sum + weight, 0);
   if (total === 0) {
-    const known = weighed.filter((w) => w.weight !== undefined);
-    const left = known.length > 0 ? known : weighed;
-    return left[Math.floor(random() * left.length)]!.rule;
+    const known = weighted.filter((w) => w.weight !== undefined);
+    const candidates = known.length > 0 ? known : weighted;
+    return candidates[Math.floor(random() * candidates.length)]!.rule;
   }
   let rest = random() * total;
-  for (const { rule, weight = 0 } of weighed) {
+  for (const { rule, weight = 0 } of weighted) {
     rest -= weight;
     if (weight > 0 && rest < 0) return rule;
   }

@@ -48,12 +48,12 @@ function tokenize(text: string): string[] {
 class Action {
   readonly #text: string;
   readonly #words: string[];
-  readonly #known: (name: string) => boolean;
+  readonly #isDefined: (name: string) => boolean;
 
-  constructor(text: string, known: (name: string) => boolean) {
+  constructor(text: string, isDefined: (name: string) => boolean) {
     this.#text = text;
     this.#words = tokenize(text);
-    this.#known = known;
+    this.#isDefined = isDefined;
   }
 
   fail(reason: string): never {
@@ -69,7 +69,7 @@ class Action {
     if (this.#words.length > 0) this.fail(`unexpected ${this.#words[0]}`);
   }
 
-  pipe(closed = false): Pipe {
+  pipe(inParentheses = false): Pipe {
     const variables: string[] = [];
     let declares = false;
     const sign = this.#words[1] === "," ? this.#words[3] : this.#words[1];
@@ -84,7 +84,7 @@ class Action {
     const stages: Value[] = [];
     do stages.push(this.#command());
     while (this.first === "|" && this.take());
-    if (closed ? this.take() !== ")" : this.#words.length > 0) this.fail(`unexpected ${this.first ?? "end"}`);
+    if (inParentheses ? this.take() !== ")" : this.#words.length > 0) this.fail(`unexpected ${this.first ?? "end"}`);
     return { variables, declares, stages };
   }
 
@@ -98,7 +98,7 @@ class Action {
       return value;
     }
     const name = this.take()!;
-    if (!this.#known(name)) this.fail(`function ${JSON.stringify(name)} not defined`);
+    if (!this.#isDefined(name)) this.fail(`function ${JSON.stringify(name)} not defined`);
     const args: Value[] = [];
     while (this.first !== undefined && this.first !== "|" && this.first !== ")") args.push(this.#operand());
     return { type: "call", name, args };
@@ -123,7 +123,7 @@ class Action {
     if (word.startsWith("`")) return { type: "constant", value: word.slice(1, -1) };
     if (word.startsWith('"')) return { type: "constant", value: JSON.parse(word) };
     if (/^[A-Za-z_]/.test(word)) {
-      if (!this.#known(word)) this.fail(`function ${JSON.stringify(word)} not defined`);
+      if (!this.#isDefined(word)) this.fail(`function ${JSON.stringify(word)} not defined`);
       return { type: "call", name: word, args: [] };
     }
     return this.fail(`unexpected ${word}`);
@@ -141,8 +141,8 @@ interface OpenBlock {
   otherwise?: (action: Action) => void;
 }
 
-/** @param known Whether a function with this name exists. */
-export function parse(text: string, known: (name: string) => boolean): Template {
+/** @param isDefined Whether a function with this name exists. */
+export function parse(text: string, isDefined: (name: string) => boolean): Template {
   const defined = new Map<string, Node[]>();
   const open: OpenBlock[] = [{ nodes: [], close: () => {} }];
   const top = () => open.at(-1)!;
@@ -159,11 +159,11 @@ export function parse(text: string, known: (name: string) => boolean): Template 
       otherwise(action) {
         open.pop();
         open.push({ nodes: node.otherwise, close });
-        const more = action.take();
-        if (more === undefined) return;
-        if (more !== "if" && more !== "with") action.fail(`unexpected ${more} after else`);
+        const keyword = action.take();
+        if (keyword === undefined) return;
+        if (keyword !== "if" && keyword !== "with") action.fail(`unexpected ${keyword} after else`);
         // One {{end}} closes the whole chain.
-        begin(more as "if" | "with", action.pipe(), ends + 1);
+        begin(keyword as "if" | "with", action.pipe(), ends + 1);
       },
     };
     open.push(part);
@@ -211,7 +211,7 @@ export function parse(text: string, known: (name: string) => boolean): Template 
     trims = found[3] !== undefined;
     last = found.index + found[0].length;
     const inside = found[2]!;
-    if (!inside.startsWith("/*")) act(new Action(inside, known));
+    if (!inside.startsWith("/*")) act(new Action(inside, isDefined));
   }
   const rest = text.slice(last);
   if (rest.includes("{{")) throw new Error(`unclosed action: ${JSON.stringify(rest.slice(rest.indexOf("{{"), rest.indexOf("{{") + 40))}`);
