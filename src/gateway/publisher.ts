@@ -41,7 +41,7 @@ export class Publisher {
   readonly #family: "IPv4" | "IPv6";
   readonly #events: EventRecorder;
   /** The last apply of each object. It is repeated only if the live object or the desired state has changed. */
-  readonly #applied = new Map<string, { wanted: object; result: KubeObject; at: number }>();
+  readonly #applied = new Map<string, { desired: object; result: KubeObject; at: number }>();
   #warned = new Set<string>();
 
   constructor(options: PublisherOptions) {
@@ -57,9 +57,9 @@ export class Publisher {
   async publish(plan: Plan): Promise<number | undefined> {
     if (plan.exposures.some((exposure) => this.#isContested(keyOf(exposure)))) return RECLAIM_DELAY;
     this.#warn(plan);
-    const wanted = new Set(plan.exposures.map(keyOf));
-    for (const key of this.failures.keys()) if (!wanted.has(key)) this.failures.delete(key);
-    const stale = this.#options.services.list().filter((service) => isOwn(service) && !wanted.has(keyOf(service)));
+    const desired = new Set(plan.exposures.map(keyOf));
+    for (const key of this.failures.keys()) if (!desired.has(key)) this.failures.delete(key);
+    const stale = this.#options.services.list().filter((service) => isOwn(service) && !desired.has(keyOf(service)));
     const changed = plan.statuses.filter(({ object, status }) => !deepEqual(object.status, status));
     const writes = [
       ...plan.exposures.map((exposure) => () => this.#expose(exposure)),
@@ -148,17 +148,17 @@ export class Publisher {
     };
   }
 
-  async #apply(of: Collection, live: KubeObject | undefined, wanted: KubeObject): Promise<KubeObject> {
-    const id = `${of.kind} ${keyOf(wanted)}`;
+  async #apply(of: Collection, live: KubeObject | undefined, desired: KubeObject): Promise<KubeObject> {
+    const id = `${of.kind} ${keyOf(desired)}`;
     const last = this.#applied.get(id);
-    if (live && last?.result.metadata.resourceVersion === live.metadata.resourceVersion && deepEqual(last?.wanted, wanted)) return live;
+    if (live && last?.result.metadata.resourceVersion === live.metadata.resourceVersion && deepEqual(last?.desired, desired)) return live;
     if (live && !manages(live)) throw new Error(`a ${of.kind} of that name exists, and is not the controller's`);
-    const { namespace, name } = wanted.metadata;
-    const result = await resource(this.#options.transport, of, namespace).patch(name!, "apply", wanted, {
+    const { namespace, name } = desired.metadata;
+    const result = await resource(this.#options.transport, of, namespace).patch(name!, "apply", desired, {
       fieldManager: FIELD_MANAGER,
       force: true,
     });
-    this.#applied.set(id, { wanted, result, at: performance.now() });
+    this.#applied.set(id, { desired, result, at: performance.now() });
     return result;
   }
 

@@ -9,7 +9,7 @@ const DEFAULT_MAX_AGE = 1_728_000;
 const ABSOLUTE_URL = /^(https?:\/\/|\$scheme)/;
 
 /** What ingress-nginx sends beyond the X-Forwarded-* headers that every backend gets. */
-const usualHeaders: AnnotationStep = {
+const defaultHeaders: AnnotationStep = {
   type: "setHeaders",
   headers: [
     ["x-request-id", template("$req_id")],
@@ -35,8 +35,8 @@ function readCors(reader: AnnotationReader): StaticCors | undefined {
   };
 }
 
-function readRedirect(reader: AnnotationReader, name: string, usualStatus: number): AnnotationStep | undefined {
-  const status = reader.get(`${name}-code`, (value) => Number(matching(/^30[0-8]$/, "a status from 300 to 308")(value))) ?? usualStatus;
+function readRedirect(reader: AnnotationReader, name: string, defaultStatus: number): AnnotationStep | undefined {
+  const status = reader.get(`${name}-code`, (value) => Number(matching(/^30[0-8]$/, "a status from 300 to 308")(value))) ?? defaultStatus;
   const location = reader.get(name, (url) => template(matching(ABSOLUTE_URL, "an http or https URL")(url)));
   return location && { type: "redirectTo", status, location };
 }
@@ -67,8 +67,8 @@ export class Filters {
   readonly #rewrite: ((path: string) => AnnotationStep) | undefined;
   readonly #forwardedPrefix: AnnotationStep | undefined;
   readonly #https: { always: boolean; withTls: boolean; step: AnnotationStep };
-  readonly #first: readonly (AnnotationStep | undefined)[];
-  readonly #last: readonly (AnnotationStep | undefined)[];
+  readonly #beforeRewrite: readonly (AnnotationStep | undefined)[];
+  readonly #afterRewrite: readonly (AnnotationStep | undefined)[];
 
   /** @param hasDefaults the Ingress expects what ingress-nginx does without annotations */
   constructor(reader: AnnotationReader, hasDefaults: boolean) {
@@ -86,9 +86,9 @@ export class Filters {
     };
     const cors = readCors(reader);
     const [temporal, permanent] = [readRedirect(reader, "temporal-redirect", 302), readRedirect(reader, "permanent-redirect", 301)];
-    this.#first = [cors && { type: "staticCors", cors }, temporal ?? permanent];
+    this.#beforeRewrite = [cors && { type: "staticCors", cors }, temporal ?? permanent];
     const host = reader.get("upstream-vhost", template);
-    this.#last = [host && { type: "setHost", host }, hasDefaults ? usualHeaders : undefined];
+    this.#afterRewrite = [host && { type: "setHost", host }, hasDefaults ? defaultHeaders : undefined];
   }
 
   /** Whether a path makes all paths of its host regular expressions. */
@@ -104,7 +104,7 @@ export class Filters {
     const { always, withTls, step } = this.#https;
     const rewrite = this.#rewrites(path) ? [this.#rewrite!(path), this.#forwardedPrefix] : [];
     const redirect = https !== "exempt" && (always || (withTls && https)) ? step : undefined;
-    return [...this.#first, ...rewrite, redirect, ...this.#last].filter((each) => each !== undefined);
+    return [...this.#beforeRewrite, ...rewrite, redirect, ...this.#afterRewrite].filter((each) => each !== undefined);
   }
 
   #rewrites(path: string): boolean {

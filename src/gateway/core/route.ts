@@ -24,7 +24,7 @@ export interface CompiledRoute {
 }
 
 /** These headers frame the message, so changing them would let a route smuggle requests. */
-const fixedHeaders = new Set(["connection", "content-length", "keep-alive", "proxy-connection", "te", "transfer-encoding", "upgrade"]);
+const framingHeaders = new Set(["connection", "content-length", "keep-alive", "proxy-connection", "te", "transfer-encoding", "upgrade"]);
 const PATH = /^(\/[\x21\x22\x24-\x3e\x40-\x7e]*)?$/;
 const units: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
 /** Timers overflow above this. */
@@ -45,10 +45,10 @@ const policyOf = ({ timeouts, retry }: RouteRule<unknown>): ForwardPolicy => ({
   retry: retry && { attempts: retry.attempts ?? 1, codes: retry.codes ?? [], backoff: milliseconds(retry.backoff) },
 });
 
-function headerName(given: string): string {
-  const name = given.toLowerCase();
+function headerName(rawName: string): string {
+  const name = rawName.toLowerCase();
   if (name === "host") throw new UnsupportedValue("A header modifier cannot change Host: use a URLRewrite filter");
-  if (fixedHeaders.has(name) || name.startsWith(":")) throw new UnsupportedValue(`A header modifier cannot change ${given}`);
+  if (framingHeaders.has(name) || name.startsWith(":")) throw new UnsupportedValue(`A header modifier cannot change ${rawName}`);
   return name;
 }
 

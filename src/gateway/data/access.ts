@@ -37,7 +37,7 @@ const valuesOf = (fields: readonly string[], name: string): string[] => fields.f
 
 function send(auth: ExternalAuth, { variables, balancer, route }: AccessContext): Subrequest {
   const { scheme, authority, path, query, method, id, ip } = variables;
-  const own = Object.entries({
+  const authHeaders = Object.entries({
     "x-original-url": `${scheme}://${authority}${path}${query}`,
     "x-original-uri": path + query,
     "x-original-method": method,
@@ -48,7 +48,7 @@ function send(auth: ExternalAuth, { variables, balancer, route }: AccessContext)
     "x-real-ip": ip,
   });
   const received = withoutFields(variables.headers, (name) => bodyHeaders.has(name) || name.includes("_"));
-  const headers = withHop(setHeaders(received, own.flat()));
+  const headers = withHop(setHeaders(received, authHeaders.flat()));
   if (!headers) throw new Error("the request is in a loop");
   const request = { method: auth.method, path: asTarget(auth.path(variables)), authority: auth.authority(variables), headers };
   if (!HOST.test(request.authority)) throw new Error("the host is not valid");
@@ -71,7 +71,7 @@ function send(auth: ExternalAuth, { variables, balancer, route }: AccessContext)
   );
 }
 
-async function askServer(auth: ExternalAuth, context: AccessContext): Promise<Denial | undefined> {
+async function checkExternalAuth(auth: ExternalAuth, context: AccessContext): Promise<Denial | undefined> {
   context.subrequest = send(auth, context);
   const head = await context.subrequest.head;
   const status = Number(head[1]);
@@ -92,7 +92,7 @@ async function checkPassword({ users, realm }: NonNullable<Access["basic"]>, { v
   return result ? undefined : { status: 401, headers: ["www-authenticate", `Basic realm="${realm.replace(/["\\]/g, "\\$&")}"`] };
 }
 
-/** Removes the password, and what the client sent under the names that the backend trusts. */
+/** Removes the Authorization header of basic auth, and client-supplied copies of the auth-response-headers, which the backend trusts. */
 function removeCredentials({ basic, external }: Access, request: ProxyRequest): void {
   const names = new Set(
     [...(external?.responseHeaders ?? []), ...(basic ? ["authorization"] : [])].map((name) => name.replaceAll("_", "-")),
@@ -107,7 +107,7 @@ async function check(access: Access, context: AccessContext): Promise<Denial | u
   const checks = [
     (isDenied || allow) && (async () => (isDenied ? { status: 403 } : undefined)),
     basic && (() => checkPassword(basic, context)),
-    external && (() => askServer(external, context)),
+    external && (() => checkExternalAuth(external, context)),
   ];
   let denial: Denial | undefined;
   for (const next of checks) {

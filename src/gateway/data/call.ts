@@ -76,7 +76,7 @@ export class Call implements Destination, Outcome {
   #origin: Origin | undefined;
   #fields = noFields;
   /** For consistent hashing. */
-  #key: string | undefined;
+  #hashKey: string | undefined;
   #session: StickySession | undefined;
   #responseChanges: readonly HeaderChange[] | undefined;
   #copies: Filtered["copies"] | undefined;
@@ -127,7 +127,7 @@ export class Call implements Destination, Outcome {
     this.#responseChanges = responseChanges;
     if (response) return this.#respondDirectly(response);
     this.#copies = copies;
-    this.#key = target.hashBy?.(context.variables);
+    this.#hashKey = target.hashBy?.(context.variables);
     return access ? this.#authorize(access, context, () => this.#forward(target, end)) : this.#forward(target, end);
   }
 
@@ -178,13 +178,13 @@ export class Call implements Destination, Outcome {
     const backend = (isHttps && target.secureBackend) || target.backend;
     if (typeof backend === "number") return this.#refuse(backend, "the backend reference is missing or invalid");
     if (backend.external) {
-      const counted = withHop(request.headers);
-      if (!counted) return this.#refuse(508);
-      request.headers = counted;
+      const withLoopHeader = withHop(request.headers);
+      if (!withLoopHeader) return this.#refuse(508);
+      request.headers = withLoopHeader;
     }
     const isUpgrade = !end && fieldValue(request.headers, "upgrade") !== undefined;
     this.#pool = this.#port.balancer.pool(backend);
-    if (backend.affinity) this.#key ??= this.#client.ip;
+    if (backend.affinity) this.#hashKey ??= this.#client.ip;
     if (target.cookie) this.#session = new StickySession(target.cookie, headers, isHttps);
     this.http2 = !isUpgrade && (grpc || usesHttp2(backend));
     // Upgraded connections and gRPC streams may be idle indefinitely.
@@ -215,13 +215,13 @@ export class Call implements Destination, Outcome {
 
   pick(failed: Origin | undefined): Origin | undefined {
     if (failed) this.#port.telemetry.retried(this.source);
-    this.#origin = this.#session ? this.#session.pick(this.#pool!, failed) : this.#pool!.pick(this.#key, failed);
+    this.#origin = this.#session ? this.#session.pick(this.#pool!, failed) : this.#pool!.pick(this.#hashKey, failed);
     return this.#origin;
   }
 
-  respond(given: readonly string[]): readonly string[] {
-    this.status = Number(given[1]);
-    const fields = this.#responseChanges ? this.#responseChanges.reduce(changeHeaders, withDate(given)) : withDate(given);
+  respond(responseFields: readonly string[]): readonly string[] {
+    this.status = Number(responseFields[1]);
+    const fields = this.#responseChanges ? this.#responseChanges.reduce(changeHeaders, withDate(responseFields)) : withDate(responseFields);
     if (!this.#session && !this.#auth) return fields;
     const cookies = [this.#session?.setCookie, ...(this.#auth && (this.#auth.always || this.status < 400) ? this.#auth.cookies : [])];
     return [...fields, ...cookies.flatMap((cookie) => (cookie ? ["set-cookie", cookie] : []))];

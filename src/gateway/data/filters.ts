@@ -43,14 +43,14 @@ export function locationOf(
 
 function allowsOrigin(pattern: string, origin: string): boolean {
   if (pattern === "*") return true;
-  const [allowed, given] = [pattern, origin].map((text) => ORIGIN.exec(text.toLowerCase()));
-  if (!allowed || !given) return false;
+  const [allowed, actual] = [pattern, origin].map((text) => ORIGIN.exec(text.toLowerCase()));
+  if (!allowed || !actual) return false;
   const portOf = ([, scheme, , port]: RegExpExecArray) => Number(port ?? wellKnownPorts[scheme!]);
   const host = allowed[2]!;
   return (
-    allowed[1] === given[1] &&
-    portOf(allowed) === portOf(given) &&
-    (host[0] === "*" ? given[2]!.endsWith(host.slice(1)) : host === given[2])
+    allowed[1] === actual[1] &&
+    portOf(allowed) === portOf(actual) &&
+    (host[0] === "*" ? actual[2]!.endsWith(host.slice(1)) : host === actual[2])
   );
 }
 

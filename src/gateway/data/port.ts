@@ -96,7 +96,7 @@ export class Port implements PortContext {
    * @param port 0 picks a free one
    */
   async listen(hosts: readonly string[], port: number): Promise<void> {
-    if (this.tls) this.#certificate = this.#plainCertificate();
+    if (this.tls) this.#certificate = this.#certificateWithoutSni();
     this.number = port;
     try {
       for (const host of hosts) {
@@ -112,7 +112,7 @@ export class Port implements PortContext {
 
   async update(router: Router): Promise<void> {
     this.router = router;
-    const certificate = this.tls ? this.#plainCertificate() : undefined;
+    const certificate = this.tls ? this.#certificateWithoutSni() : undefined;
     if (!certificate || certificate === this.#certificate) return;
     this.#certificate = certificate;
     for (const listener of this.#listeners) await listener.useCertificate({ cert: certificate.cert, key: certificate.key });
@@ -123,9 +123,9 @@ export class Port implements PortContext {
     await Promise.all(this.#listeners.splice(0).map((listener) => listener.close(grace)));
   }
 
-  #plainCertificate(): KeyPair {
-    const given = this.router.certificate("");
-    return given && contextOf(given) ? given : defaultCertificate();
+  #certificateWithoutSni(): KeyPair {
+    const configured = this.router.certificate("");
+    return configured && contextOf(configured) ? configured : defaultCertificate();
   }
 
   #options(): ListenOptions {

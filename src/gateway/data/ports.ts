@@ -38,17 +38,17 @@ export class ServicePorts {
     hostPorts: ReadonlyMap<number, number>,
     published: (frontend: Frontend) => number | undefined,
   ): Promise<void> {
-    const wanted = Map.groupBy(frontends, ({ service, port }) => keyOf(service, port));
+    const desired = Map.groupBy(frontends, ({ service, port }) => keyOf(service, port));
     for (const [key, port] of this.#ports) {
-      if (wanted.get(key)?.[0]?.tls === port.tls) continue;
+      if (desired.get(key)?.[0]?.tls === port.tls) continue;
       this.#ports.delete(key);
       void port.close(DRAIN);
     }
-    for (const [key, shared] of wanted) {
+    for (const [key, shared] of desired) {
       const frontend = shared[0]!;
       const router = new Router(shared);
-      const open = this.#ports.get(key);
-      if (open) await open.update(router);
+      const existing = this.#ports.get(key);
+      if (existing) await existing.update(router);
       else {
         const ports = frontend.service === `${localhostService.namespace}/${localhostService.name}` ? hostPorts : undefined;
         const port = new Port(this.#path, router, { tls: frontend.tls, publicPort: frontend.port, ports });
@@ -92,13 +92,13 @@ export class HostPorts {
     for (const scheme of ["http", "https"] as const) {
       const served = frontends.filter((frontend) => isOnLocalhost(frontend) && frontend.port === standardPorts[scheme]);
       const candidates = served.length > 0 ? candidatePorts(scheme, this.#preferred[scheme], pods) : [];
-      const open = this.#ports.get(scheme);
-      if (open && candidates.includes(open.number)) {
-        await open.update(new Router(served));
+      const existing = this.#ports.get(scheme);
+      if (existing && candidates.includes(existing.number)) {
+        await existing.update(new Router(served));
         continue;
       }
       this.#ports.delete(scheme);
-      void open?.close(DRAIN);
+      void existing?.close(DRAIN);
       if (candidates.length > 0) await this.#open(scheme, new Router(served), candidates);
     }
   }

@@ -44,8 +44,8 @@ export function hostOf(authority: string): string {
 /** Returns undefined if the host or the path is not acceptable. */
 export function attributesOf({ method, path: target, authority, headers }: ProxyRequest): RequestAttributes | undefined {
   const mark = target.indexOf("?");
-  const given = mark < 0 ? target : target.slice(0, mark);
-  const path = INVALID_IN_PATH.test(given) ? undefined : normalizePath(given);
+  const rawPath = mark < 0 ? target : target.slice(0, mark);
+  const path = INVALID_IN_PATH.test(rawPath) ? undefined : normalizePath(rawPath);
   const host = hostOf(authority);
   if (path === undefined || host.length > MAX_HOST_LENGTH) return undefined;
   const grpc = method === "POST" && GRPC.test(fieldValue(headers, "content-type") ?? "");
@@ -92,7 +92,8 @@ export function withForwarded({ headers, authority }: ProxyRequest, { ip, truste
     else if (trusted || !isSpoofable(name)) kept.push(name, headers[i + 1]!);
   }
   kept.push("x-forwarded-for", chain + ip);
-  const seen = ["x-forwarded-proto", scheme, "x-forwarded-host", authority, "x-forwarded-port", String(port), "x-real-ip", ip];
-  for (let i = 0; i < seen.length; i += 2) if (!trusted || fieldValue(kept, seen[i]!) === undefined) kept.push(seen[i]!, seen[i + 1]!);
+  const forwardedHeaders = ["x-forwarded-proto", scheme, "x-forwarded-host", authority, "x-forwarded-port", String(port), "x-real-ip", ip];
+  for (let i = 0; i < forwardedHeaders.length; i += 2)
+    if (!trusted || fieldValue(kept, forwardedHeaders[i]!) === undefined) kept.push(forwardedHeaders[i]!, forwardedHeaders[i + 1]!);
   return kept;
 }

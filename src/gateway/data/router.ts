@@ -21,7 +21,7 @@ export interface RequestAttributes extends Budget {
 }
 
 function matchesPath(match: PathMatch, subject: RequestAttributes): boolean {
-  const { path: given, canonicalPath: path } = subject;
+  const { path: rawPath, canonicalPath: path } = subject;
   switch (match.type) {
     case "prefix": {
       const { length } = match.value;
@@ -30,7 +30,7 @@ function matchesPath(match: PathMatch, subject: RequestAttributes): boolean {
     case "start":
       return path.startsWith(match.value);
     case "regex":
-      return matchesValue(subject, match.value, given) || (path !== given && matchesValue(subject, match.value, path));
+      return matchesValue(subject, match.value, rawPath) || (path !== rawPath && matchesValue(subject, match.value, path));
     default:
       return matchesValue(subject, match.value, path);
   }
@@ -49,8 +49,8 @@ function headersOf({ headers, host }: RequestAttributes): Map<string, string> {
 /** Parses the query. If a parameter is repeated, its first value is used. */
 const parametersOf = ({ query }: RequestAttributes): Map<string, string> => new Map([...new URLSearchParams(query)].reverse());
 
-const matchesAll = (wanted: readonly ValueMatch[], values: ReadonlyMap<string, string>, budget: Budget): boolean =>
-  wanted.every(({ name, value }) => values.has(name) && matchesValue(budget, value, values.get(name)!));
+const matchesAll = (required: readonly ValueMatch[], values: ReadonlyMap<string, string>, budget: Budget): boolean =>
+  required.every(({ name, value }) => values.has(name) && matchesValue(budget, value, values.get(name)!));
 
 function matches({ hostname, match }: Rule, subject: RequestAttributes): boolean {
   const { host } = subject;
