@@ -32,10 +32,10 @@ export interface ControllerManagerOptions extends Partial<ManagerSettings> {
 type UsedInformers = Set<Pick<Informer<KubeObject>, "synced" | "unserved" | "hasSynced">>;
 
 /** Wraps the shared informers to record which of them a controller uses. */
-const trackingInformers = (informers: InformerFactory, needs: UsedInformers): ControllerContext["informers"] => ({
+const trackingInformers = (informers: InformerFactory, usedInformers: UsedInformers): ControllerContext["informers"] => ({
   for(of, selection) {
     const informer = informers.for(of, selection);
-    needs.add(informer);
+    usedInformers.add(informer);
     return informer;
   },
   has: (of) => informers.has(of),
@@ -84,7 +84,7 @@ export class ControllerManager implements Component {
       metrics: this.metrics.queues,
       events: (component) => this.#recorder(component),
     };
-    const rows = enabledControllers(this.#options.controllers ?? ["*"]);
+    const names = enabledControllers(this.#options.controllers ?? ["*"]);
     const { rootCaPem, tokenKeyPem, signingCaOf, admitsNodes, components, loadBalancerClaims } = this.#options;
     const settings: ManagerSettings = {
       ...withDefaults(managerOptions, this.#options),
@@ -96,30 +96,31 @@ export class ControllerManager implements Component {
       loadBalancerClaims,
     };
     const build = async (name: string) => {
-      const row = controllerDescriptors[name]!;
-      const needs: UsedInformers = new Set();
-      const controllerTransport = row.account && transportAs ? this.metrics.requests.wrap(transportAs(row.account)) : transport;
-      const controller = await row.make(
-        { ...ctx, transport: controllerTransport, informers: trackingInformers(informers, needs) },
+      const descriptor = controllerDescriptors[name]!;
+      const usedInformers: UsedInformers = new Set();
+      const controllerTransport =
+        descriptor.account && transportAs ? this.metrics.requests.wrap(transportAs(descriptor.account)) : transport;
+      const controller = await descriptor.make(
+        { ...ctx, transport: controllerTransport, informers: trackingInformers(informers, usedInformers) },
         settings,
       );
-      return controller ? [{ name, controller, needs: [...needs] }] : [];
+      return controller ? [{ name, controller, usedInformers: [...usedInformers] }] : [];
     };
-    const built = (await Promise.all(rows.map(build))).flat();
+    const built = (await Promise.all(names.map(build))).flat();
     this.#controllers = built.map(({ controller }) => controller);
     informers.start();
     const { signal } = this.#stop;
     await Promise.race([
-      Promise.all(built.flatMap(({ needs }) => needs.map(({ synced, unserved }) => Promise.race([synced, unserved])))),
+      Promise.all(built.flatMap(({ usedInformers }) => usedInformers.map(({ synced, unserved }) => Promise.race([synced, unserved])))),
       new Promise((resolve) => signal.addEventListener("abort", resolve, { once: true })),
     ]);
     if (signal.aborted) return;
-    for (const { name, controller, needs } of built) {
-      if (needs.every(({ hasSynced }) => hasSynced)) controller.start();
+    for (const { name, controller, usedInformers } of built) {
+      if (usedInformers.every(({ hasSynced }) => hasSynced)) controller.start();
       else {
         // As upstream, a disabled API version blocks only the controllers that read it.
         this.#log.warn("Controller is waiting for a resource that the API server does not serve", { controller: name });
-        void Promise.all(needs.map(({ synced }) => synced)).then(() => signal.aborted || controller.start());
+        void Promise.all(usedInformers.map(({ synced }) => synced)).then(() => signal.aborted || controller.start());
       }
     }
     this.#state = "running";

@@ -105,13 +105,13 @@ export class Cluster {
       if (this.#incarnation !== incarnation || this.isDead) throw new Error("this process is dead");
       const fault = this.#faults.shift();
       if (fault?.when === "before") throw new Error("the connection was refused");
-      const answer = await work();
+      const response = await work();
       this.writes++;
       this.#writesUntilCrash--;
       const violation = this.#check(this);
       if (violation) this.violations.push(violation);
       if (fault || this.isDead) throw new Error("the connection was lost");
-      return answer;
+      return response;
     };
     const read = async <T>(work: () => Promise<T>): Promise<T> => {
       if (this.#incarnation !== incarnation || this.isDead) throw new Error("this process is dead");
@@ -185,14 +185,14 @@ export const kubelet =
         ...pod,
         status: { ...pod.status, phase, podIP: "10.0.0.1", conditions: [{ type: "Ready", status: ready, lastTransitionTime: time }] },
       });
-      const isOver = pod.status?.phase === "Succeeded" || pod.status?.phase === "Failed";
+      const hasFinished = pod.status?.phase === "Succeeded" || pod.status?.phase === "Failed";
       try {
         if (deletionTimestamp) {
-          if (!isOver && pod.spec.nodeName) await podClient.updateStatus(status("Failed", "False"));
+          if (!hasFinished && pod.spec.nodeName) await podClient.updateStatus(status("Failed", "False"));
           await podClient.delete(name, { gracePeriodSeconds: 0 });
         } else if (!pod.spec.nodeName) await podClient.update({ ...pod, spec: { ...pod.spec, nodeName: nodeFor(pod) } });
         else if (!pod.status?.phase) await podClient.updateStatus(status("Running", "True"));
-        else if (!isOver && end(pod)) await podClient.updateStatus(status(end(pod)!, "False"));
+        else if (!hasFinished && end(pod)) await podClient.updateStatus(status(end(pod)!, "False"));
       } catch (error) {
         if (!isNotFound(error)) throw error;
       }

@@ -89,11 +89,11 @@ class AttachDetachController implements Controller {
         this.#recordAttachEvents(before, after);
         enqueueAttachment(after);
       },
-      delete: (gone) => {
-        this.#detachRequestedAt.delete(gone.metadata.name!);
-        enqueueAttachment(gone);
+      delete: (deleted) => {
+        this.#detachRequestedAt.delete(deleted.metadata.name!);
+        enqueueAttachment(deleted);
         // Another node may wait for the volume.
-        const volume = this.#volumes.lister.get(gone.spec.source.persistentVolumeName ?? "");
+        const volume = this.#volumes.lister.get(deleted.spec.source.persistentVolumeName ?? "");
         if (volume) enqueueVolume(volume);
       },
     });
@@ -178,12 +178,13 @@ class AttachDetachController implements Controller {
   #recordAttachEvents(before: storage.VolumeAttachment, after: storage.VolumeAttachment): void {
     const volume = after.spec.source.persistentVolumeName;
     const error = after.status?.attachError?.message;
-    const isDone = !before.status?.attached && after.status?.attached;
-    if (!isDone && (!error || error === before.status?.attachError?.message)) return;
+    const becameAttached = !before.status?.attached && after.status?.attached;
+    if (!becameAttached && (!error || error === before.status?.attachError?.message)) return;
     for (const pod of this.#desiredVolumes(after.spec.nodeName).get(after.metadata.name!)?.pods ?? []) {
-      const to = referenceTo(pod, pods);
-      if (isDone) this.#events.event(to, "Normal", "SuccessfulAttachVolume", `AttachVolume.Attach succeeded for volume "${volume}" `);
-      else this.#events.event(to, "Warning", "FailedAttachVolume", `AttachVolume.Attach failed for volume "${volume}" : ${error}`);
+      const podRef = referenceTo(pod, pods);
+      if (becameAttached)
+        this.#events.event(podRef, "Normal", "SuccessfulAttachVolume", `AttachVolume.Attach succeeded for volume "${volume}" `);
+      else this.#events.event(podRef, "Warning", "FailedAttachVolume", `AttachVolume.Attach failed for volume "${volume}" : ${error}`);
     }
   }
 }

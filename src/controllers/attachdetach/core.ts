@@ -61,7 +61,7 @@ export function reconcileNode(input: NodeInput): NodePlan {
   const attached: string[] = [];
   const detaches: Write[] = [];
   const attaches: Write[] = [];
-  let soonest: number | undefined;
+  let nextCheck: number | undefined;
   for (const attachment of attachments) {
     const { name = "", deletionTimestamp } = attachment.metadata;
     const csi = input.volume(attachment.spec.source.persistentVolumeName ?? "")?.spec.csi;
@@ -71,12 +71,12 @@ export function reconcileNode(input: NodeInput): NodePlan {
       if (csi && attachment.status?.attached) attached.push(uniqueVolumeName(csi));
       continue;
     }
-    const left = input.unusedSince(name) + MAX_WAIT_FOR_UNMOUNT - now;
+    const untilForceDetach = input.unusedSince(name) + MAX_WAIT_FOR_UNMOUNT - now;
     const isMounted = !node || (csi !== undefined && inUse.has(uniqueVolumeName(csi)));
-    const isForced = isOutOfService || (input.forceDetachOnTimeout && left <= 0 && !(node && isReady(node)));
+    const isForced = isOutOfService || (input.forceDetachOnTimeout && untilForceDetach <= 0 && !(node && isReady(node)));
     if (isMounted && !isForced) {
       if (csi && attachment.status?.attached) attached.push(uniqueVolumeName(csi));
-      soonest = Math.min(soonest ?? MAX_WAIT_FOR_UNMOUNT, Math.max(1000, left));
+      nextCheck = Math.min(nextCheck ?? MAX_WAIT_FOR_UNMOUNT, Math.max(1000, untilForceDetach));
     } else if (!deletionTimestamp) detaches.push(remove(volumeAttachments, attachment));
   }
   for (const [name, { volume, pods: users }] of desired) {
@@ -89,7 +89,7 @@ export function reconcileNode(input: NodeInput): NodePlan {
   }
   return {
     writes: [...updateVolumesAttached(node, attached), ...detaches, ...attaches],
-    ...(soonest === undefined ? {} : { requeueAfter: soonest }),
+    ...(nextCheck === undefined ? {} : { requeueAfter: nextCheck }),
   };
 }
 
@@ -103,14 +103,14 @@ const newAttachment = (name: string, { metadata, spec }: core.PersistentVolume, 
 /** The kubelet mounts only the volumes in `status.volumesAttached`. */
 function updateVolumesAttached(node: core.Node | undefined, names: readonly string[]): Write[] {
   if (!node) return [];
-  const present = node.status?.volumesAttached ?? [];
-  const others = present.filter((v) => !v.name.startsWith(CSI));
+  const current = node.status?.volumesAttached ?? [];
+  const others = current.filter((v) => !v.name.startsWith(CSI));
   const next = [...others, ...[...names].sort().map((name) => ({ name, devicePath: "" }))];
   const key = (list: readonly core.AttachedVolume[]) =>
     list
       .map((v) => v.name)
       .sort()
       .join("\n");
-  if (key(next) === key(present)) return [];
+  if (key(next) === key(current)) return [];
   return [patch(nodes, node, "merge", { metadata: { uid: node.metadata.uid }, status: { volumesAttached: next } }, "status")];
 }

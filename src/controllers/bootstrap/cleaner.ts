@@ -14,8 +14,8 @@ export function tokenCleaner(ctx: ControllerContext): Controller {
     async (key) => {
       const token = tokens.lister.get(key);
       if (!token) return;
-      const left = bootstrapTokenExpiration(token) - ctx.clock.now();
-      if (left > 0) return Number.isFinite(left) ? { requeueAfter: left } : undefined;
+      const ttl = bootstrapTokenExpiration(token) - ctx.clock.now();
+      if (ttl > 0) return Number.isFinite(ttl) ? { requeueAfter: ttl } : undefined;
       try {
         await execute(ctx.transport, sink, remove(secrets, token));
       } catch (error) {

@@ -51,18 +51,18 @@ export function bootstrapSigner(ctx: ControllerContext): Controller {
   const queue = new WorkQueue(
     "bootstrap_signer_queue",
     async (key) => {
-      const present = info.lister.get(key);
-      if (!present) return;
+      const configMap = info.lister.get(key);
+      if (!configMap) return;
       const now = ctx.clock.now();
-      const next = signConfigMap(present, tokens.lister.list(), now);
+      const next = signConfigMap(configMap, tokens.lister.list(), now);
       if (next) await execute(ctx.transport, sink, update(configMaps, next));
-      const end = Math.min(
+      const nextExpiration = Math.min(
         ...tokens.lister
           .list()
           .map(bootstrapTokenExpiration)
           .filter((at) => at > now),
       );
-      return Number.isFinite(end) ? { requeueAfter: end - now } : undefined;
+      return Number.isFinite(nextExpiration) ? { requeueAfter: nextExpiration - now } : undefined;
     },
     queueOptions(ctx, 1),
   );

@@ -21,8 +21,8 @@ export function certificateCleanerController(ctx: ControllerContext): Controller
       const request = lister.get(name);
       if (!request) return;
       const { certificate } = request.status ?? {};
-      const end = certificate ? notAfterOf(Buffer.from(certificate, "base64").toString()) : undefined;
-      if (isExpired(request, end, ctx.clock.now())) await execute(ctx.transport, sink, remove(certificateSigningRequests, request));
+      const notAfter = certificate ? notAfterOf(Buffer.from(certificate, "base64").toString()) : undefined;
+      if (isExpired(request, notAfter, ctx.clock.now())) await execute(ctx.transport, sink, remove(certificateSigningRequests, request));
     },
     queueOptions(ctx, 1),
   );

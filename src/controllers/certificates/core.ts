@@ -25,10 +25,10 @@ export const hasCondition = ({ status }: Request, type: string): boolean =>
 const NODE_GROUP = "system:nodes";
 const NODE_PREFIX = "system:node:";
 
-const sameUsages = (given: readonly string[], ...wanted: string[]) => {
-  const usages = new Set(given);
+const sameUsages = (actual: readonly string[], ...required: string[]) => {
+  const usages = new Set(actual);
   usages.delete("key encipherment");
-  return usages.size === wanted.length && wanted.every((u) => usages.has(u));
+  return usages.size === required.length && required.every((u) => usages.has(u));
 };
 
 /** Returns why the CSR is not valid for a kubelet, or undefined if it is valid. */
@@ -83,14 +83,14 @@ export function recognizeNodeClient({ spec }: Request, csr: CsrIdentity): "selfn
 
 /** Whether the CSR can be deleted. `notAfter` is the expiry of its certificate, if one was issued. */
 export function isExpired({ metadata, status }: Request, notAfter: Date | undefined, now: number): boolean {
-  const older = (time: string | undefined, age: number) => time !== undefined && now - Date.parse(time) > age;
+  const isOlderThan = (time: string | undefined, age: number) => time !== undefined && now - Date.parse(time) > age;
   const { conditions = [], certificate } = status ?? {};
-  if (conditions.length === 0) return older(metadata.creationTimestamp, expirations.pending);
+  if (conditions.length === 0) return isOlderThan(metadata.creationTimestamp, expirations.pending);
   return conditions.some(({ type, lastUpdateTime }) => {
-    if (type === "Denied") return older(lastUpdateTime, expirations.denied);
-    if (type === "Failed") return older(lastUpdateTime, expirations.failed);
+    if (type === "Denied") return isOlderThan(lastUpdateTime, expirations.denied);
+    if (type === "Failed") return isOlderThan(lastUpdateTime, expirations.failed);
     if (type !== "Approved") return false;
-    if (!certificate) return older(lastUpdateTime, expirations.pending);
-    return older(lastUpdateTime, expirations.issued) || (notAfter !== undefined && now > notAfter.getTime());
+    if (!certificate) return isOlderThan(lastUpdateTime, expirations.pending);
+    return isOlderThan(lastUpdateTime, expirations.issued) || (notAfter !== undefined && now > notAfter.getTime());
   });
 }

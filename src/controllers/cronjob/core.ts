@@ -43,7 +43,7 @@ export function reconcileCronJob(cron: CronJob, owned: readonly Job[], now: numb
     return { writes, status: { ...rest, ...(active.length > 0 ? { active } : {}) }, ...overrides };
   };
 
-  const tooMany = jobsOverHistoryLimit(cron, owned);
+  const overHistoryLimit = jobsOverHistoryLimit(cron, owned);
   for (const job of owned) {
     const done = finishedCondition(job);
     if (!done) {
@@ -54,18 +54,18 @@ export function reconcileCronJob(cron: CronJob, owned: readonly Job[], now: numb
     if (inActiveList(cron, job)) {
       active = active.filter((a) => a.uid !== job.metadata.uid);
       // A Job that is deleted right away gets only the deletion event.
-      if (!tooMany.includes(job))
+      if (!overHistoryLimit.includes(job))
         recordEvent("Normal", "SawCompletedJob", `Saw completed job: ${job.metadata.name}, condition: ${done.type}`);
     }
     const { completionTime } = job.status ?? {};
     if (done.type === "Complete" && completionTime && completionTime > (status.lastSuccessfulTime ?? ""))
       status.lastSuccessfulTime = completionTime;
   }
-  for (const gone of active.filter((a) => !owned.some((j) => j.metadata.uid === a.uid))) {
-    active = active.filter((a) => a !== gone);
-    recordEvent("Normal", "MissingJob", `Active job went missing: ${gone.name}`);
+  for (const missing of active.filter((a) => !owned.some((j) => j.metadata.uid === a.uid))) {
+    active = active.filter((a) => a !== missing);
+    recordEvent("Normal", "MissingJob", `Active job went missing: ${missing.name}`);
   }
-  for (const job of tooMany) {
+  for (const job of overHistoryLimit) {
     writes.push(remove(jobs, job, { propagationPolicy: "Background" }));
     recordEvent("Normal", "SuccessfulDelete", `Deleted job ${job.metadata.name}`);
   }
@@ -182,10 +182,10 @@ function jobsOverHistoryLimit(cron: CronJob, owned: readonly Job[]): Job[] {
   const limits = { Complete: cron.spec.successfulJobsHistoryLimit ?? 3, Failed: cron.spec.failedJobsHistoryLimit ?? 1 };
   // A Job that never started counts as the newest.
   const startTime = (j: Job) => Date.parse(j.status?.startTime ?? "") || Number.POSITIVE_INFINITY;
-  const older = (a: Job, b: Job) =>
+  const byStartTime = (a: Job, b: Job) =>
     startTime(a) === startTime(b) ? ((a.metadata.name ?? "") < (b.metadata.name ?? "") ? -1 : 1) : startTime(a) - startTime(b);
   return Object.entries(limits).flatMap(([type, limit]) => {
-    const done = owned.filter((j) => finishedCondition(j)?.type === type && !j.metadata.deletionTimestamp).sort(older);
+    const done = owned.filter((j) => finishedCondition(j)?.type === type && !j.metadata.deletionTimestamp).sort(byStartTime);
     return done.slice(0, Math.max(0, done.length - limit));
   });
 }

@@ -111,24 +111,28 @@ class DaemonSetController implements Controller {
       const failed = await this.#control.createAndRemove(key, set, plan.create, plan.remove);
       if (failed) throw failed.error;
     }
-    const { conditions: _, ...present } = set.status ?? {};
-    if (!deepEqual(present, plan.status))
+    const { conditions: _, ...currentStatus } = set.status ?? {};
+    if (!deepEqual(currentStatus, plan.status))
       await execute(this.#ctx.transport, this.#events, updateStatus(daemonSets, { ...set, status: plan.status }));
-    const live = new Set(pods.map((p) => p.metadata.labels?.[REVISION_LABEL] ?? ""));
-    await executeAll(this.#ctx.transport, this.#events, truncateHistory(history.old, live, set.spec.revisionHistoryLimit ?? 10, "all"));
+    const liveHashes = new Set(pods.map((p) => p.metadata.labels?.[REVISION_LABEL] ?? ""));
+    await executeAll(
+      this.#ctx.transport,
+      this.#events,
+      truncateHistory(history.old, liveHashes, set.spec.revisionHistoryLimit ?? 10, "all"),
+    );
     const requeueAfter = untilAvailable(pods, set.spec.minReadySeconds ?? 0, now);
     if (!satisfied) return { requeueAfter: Math.min(requeueAfter ?? RECHECK_INTERVAL, RECHECK_INTERVAL) };
     return requeueAfter === undefined ? undefined : { requeueAfter };
   }
 
   #recordTerminatedPod(set: appsV1.DaemonSet, pod: coreV1.Pod, backoffKey: string, key: string): void {
-    const found = `daemon pod ${pod.metadata.namespace}/${pod.metadata.name} on node ${pod.spec.nodeName}`;
+    const description = `daemon pod ${pod.metadata.namespace}/${pod.metadata.name} on node ${pod.spec.nodeName}`;
     const owner = referenceTo(set, daemonSets);
     if (pod.status?.phase === "Succeeded") {
-      this.#events.event(owner, "Normal", "SucceededDaemonPod", `Found succeeded ${found}, will try to delete it`);
+      this.#events.event(owner, "Normal", "SucceededDaemonPod", `Found succeeded ${description}, will try to delete it`);
       return;
     }
-    this.#events.event(owner, "Warning", "FailedDaemonPod", `Found failed ${found}, will try to kill it`);
+    this.#events.event(owner, "Warning", "FailedDaemonPod", `Found failed ${description}, will try to kill it`);
     const wait = this.#failedPodsBackoff.when(backoffKey);
     this.#retryAt.set(backoffKey, this.#ctx.clock.elapsed() + wait);
     this.#queue.addAfter(key, wait);

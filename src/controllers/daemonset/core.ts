@@ -91,40 +91,40 @@ function podsShouldBeOnNode(
   create: () => void,
   mayReplace: boolean,
 ): void {
-  const present = pods.filter((pod) => !pod.metadata.deletionTimestamp);
+  const notDeleted = pods.filter((pod) => !pod.metadata.deletionTimestamp);
   if (!shouldContinueRunning) {
-    plan.remove.push(...present);
+    plan.remove.push(...notDeleted);
     return;
   }
   if (shouldRun && pods.length === 0) {
     create();
     return;
   }
-  for (const pod of present) {
+  for (const pod of notDeleted) {
     // A failed pod waits for its backoff, because the kubelet may reject the replacement too.
     if (!isTerminal(pod) || (pod.status?.phase === "Failed" && !mayReplace)) continue;
     plan.remove.push(pod);
     plan.terminated.push(pod);
   }
-  const alive = present.filter((pod) => !isTerminal(pod));
+  const running = notDeleted.filter((pod) => !isTerminal(pod));
   if (rollout.surge === 0) {
-    plan.remove.push(...alive.slice(1));
+    plan.remove.push(...running.slice(1));
     return;
   }
-  if (shouldRun && alive.length === 0) create();
-  if (alive.length <= 1) return;
+  if (shouldRun && running.length === 0) create();
+  if (running.length <= 1) return;
   // During a surge, the old pod stays until the new one is available.
-  const [fresh, ...extraNew] = alive.filter(rollout.isNew);
-  const [old, ...extraOld] = alive.filter((pod) => !rollout.isNew(pod));
+  const [fresh, ...extraNew] = running.filter(rollout.isNew);
+  const [old, ...extraOld] = running.filter((pod) => !rollout.isNew(pod));
   plan.remove.push(...extraNew, ...extraOld);
   if (fresh && old && (!isReady(old) || rollout.isAvailable(fresh))) plan.remove.push(old);
 }
 
 /** The node's new pod and old pod, or undefined if it has several of either. */
 function findUpdatedPodsOnNode({ pods }: NodePods, { isNew }: Rollout): { fresh?: coreV1.Pod; old?: coreV1.Pod } | undefined {
-  const present = pods.filter((pod) => !pod.metadata.deletionTimestamp);
-  const [fresh, ...extraNew] = present.filter(isNew);
-  const [old, ...extraOld] = present.filter((pod) => !isNew(pod));
+  const notDeleted = pods.filter((pod) => !pod.metadata.deletionTimestamp);
+  const [fresh, ...extraNew] = notDeleted.filter(isNew);
+  const [old, ...extraOld] = notDeleted.filter((pod) => !isNew(pod));
   return extraNew.length + extraOld.length > 0 ? undefined : { ...(fresh ? { fresh } : {}), ...(old ? { old } : {}) };
 }
 
@@ -150,9 +150,9 @@ function oldPodsToDelete(nodePods: readonly NodePods[], rollout: Rollout): coreV
 
 /** A rolling update with surge: returns the nodes that get a new pod beside the old one, and plans the deletion of unneeded old pods. */
 function nodesToSurge(nodePods: readonly NodePods[], rollout: Rollout, plan: DaemonPlan): string[] {
-  const unserved: string[] = [];
-  const served: string[] = [];
-  const misplaced: coreV1.Pod[] = [];
+  const allowedNewNodes: string[] = [];
+  const candidateNewNodes: string[] = [];
+  const shouldNotRunPods: coreV1.Pod[] = [];
   let surging = 0;
   let available = 0;
   for (const entry of nodePods) {
@@ -160,17 +160,17 @@ function nodesToSurge(nodePods: readonly NodePods[], rollout: Rollout, plan: Dae
     const { fresh, old } = found ?? {};
     if (!found) surging++;
     const first = old ?? fresh;
-    const serves = !!first && rollout.isAvailable(first);
-    if (serves) available++;
+    const hasAvailablePod = !!first && rollout.isAvailable(first);
+    if (hasAvailablePod) available++;
     if (!old) continue;
     if (fresh) surging += rollout.isAvailable(fresh) ? 0 : 1;
-    else if (entry.shouldRun) (serves ? served : unserved).push(entry.name);
-    else if (serves) misplaced.push(old);
+    else if (entry.shouldRun) (hasAvailablePod ? candidateNewNodes : allowedNewNodes).push(entry.name);
+    else if (hasAvailablePod) shouldNotRunPods.push(old);
     else plan.remove.push(old);
   }
   // A pod on a node that no longer matches stays until enough others are available.
-  plan.remove.push(...misplaced.slice(0, Math.max(0, available - rollout.desired)));
-  return [...unserved, ...served.slice(0, Math.max(0, rollout.surge - surging))];
+  plan.remove.push(...shouldNotRunPods.slice(0, Math.max(0, available - rollout.desired)));
+  return [...allowedNewNodes, ...candidateNewNodes.slice(0, Math.max(0, rollout.surge - surging))];
 }
 
 /** Sorts scheduled pods first, then by age. */

@@ -199,26 +199,26 @@ class Rollout {
       const unhealthy = replicasOf(rs) - (rs.status?.availableReplicas ?? 0);
       if (maxScaledDown <= 0) break;
       if (replicasOf(rs) === 0 || unhealthy <= 0) continue;
-      const down = Math.min(maxScaledDown, unhealthy);
-      changed = this.#scaleReplicaSet(rs, replicasOf(rs) - down) || changed;
-      maxScaledDown -= down;
+      const scaleDownCount = Math.min(maxScaledDown, unhealthy);
+      changed = this.#scaleReplicaSet(rs, replicasOf(rs) - scaleDownCount) || changed;
+      maxScaledDown -= scaleDownCount;
     }
-    let spare = availableAfterScaleDown(this.#all) - minAvailable;
+    let totalScaleDownCount = availableAfterScaleDown(this.#all) - minAvailable;
     for (const rs of [...this.#old].sort(byCreation)) {
-      if (spare <= 0) break;
+      if (totalScaleDownCount <= 0) break;
       if (replicasOf(rs) === 0) continue;
-      const down = Math.min(replicasOf(rs), spare);
-      changed = this.#scaleReplicaSet(rs, replicasOf(rs) - down) || changed;
-      spare -= down;
+      const scaleDownCount = Math.min(replicasOf(rs), totalScaleDownCount);
+      changed = this.#scaleReplicaSet(rs, replicasOf(rs) - scaleDownCount) || changed;
+      totalScaleDownCount -= scaleDownCount;
     }
     return changed;
   }
 
   rolloutRecreate(): Plan {
     this.#syncNewSet(false);
-    let shrunk = false;
-    for (const rs of this.#old.filter(isActiveSet)) shrunk = this.#scaleReplicaSet(rs, 0) || shrunk;
-    if (shrunk || this.#oldPodsRunning()) return this.finish(true);
+    let scaledDown = false;
+    for (const rs of this.#old.filter(isActiveSet)) scaledDown = this.#scaleReplicaSet(rs, 0) || scaledDown;
+    if (scaledDown || this.#oldPodsRunning()) return this.finish(true);
     if (!this.#new) this.#syncNewSet(true);
     this.#scaleReplicaSet(this.#new!, replicasOf(this.#d));
     this.#cleanUpWhenDone();
@@ -263,15 +263,15 @@ class Rollout {
     else if (toAdd < 0) active.sort(bySizeOlder);
     let added = 0;
     const sizes = active.map((rs) => {
-      const part = getReplicaSetProportion(rs, d, toAdd, added);
-      added += part;
-      return replicasOf(rs) + part;
+      const proportion = getReplicaSetProportion(rs, d, toAdd, added);
+      added += proportion;
+      return replicasOf(rs) + proportion;
     });
     // The rounding remainder goes to the largest ReplicaSet.
     if (toAdd !== 0 && sizes.length > 0) sizes[0] = Math.max(0, sizes[0]! + toAdd - added);
     active.forEach((rs, i) => {
-      const sized = withReplicasAnnotations(rs, d);
-      if (!this.#scaleReplicaSet(rs, sizes[i]!) && sized !== rs) this.#replace(rs, sized);
+      const annotated = withReplicasAnnotations(rs, d);
+      if (!this.#scaleReplicaSet(rs, sizes[i]!) && annotated !== rs) this.#replace(rs, annotated);
     });
   }
 
@@ -298,8 +298,8 @@ class Rollout {
     if (limit === undefined || limit === 2147483647) return;
     const alive = this.#old.filter((rs) => !rs.metadata.deletionTimestamp);
     for (const rs of alive.sort(byRevision).slice(0, Math.max(0, alive.length - limit))) {
-      const busy = (rs.status?.replicas ?? 0) !== 0 || replicasOf(rs) !== 0;
-      if (busy || (rs.metadata.generation ?? 0) > (rs.status?.observedGeneration ?? 0)) continue;
+      const hasReplicas = (rs.status?.replicas ?? 0) !== 0 || replicasOf(rs) !== 0;
+      if (hasReplicas || (rs.metadata.generation ?? 0) > (rs.status?.observedGeneration ?? 0)) continue;
       this.#writes.push(remove(replicaSets, rs));
     }
   }
@@ -308,11 +308,11 @@ class Rollout {
   finish(rolling: boolean): Plan {
     const d = this.#d;
     const collisions = d.status?.collisionCount;
-    const counted: DeploymentStatus = rolling
+    const baseStatus: DeploymentStatus = rolling
       ? rolloutStatus(d, this.#all, this.#new, this.#conditions, collisions, this.#now)
       : calculateStatus(d, this.#all, this.#new, this.#conditions, collisions, this.#now);
     const terminatingReplicas = this.#input.reportsTerminating ? terminatingReplicaCount(this.#all) : undefined;
-    const status = terminatingReplicas === undefined ? counted : { ...counted, terminatingReplicas };
+    const status = terminatingReplicas === undefined ? baseStatus : { ...baseStatus, terminatingReplicas };
     const sameRevision = this.#revision === d.metadata.annotations?.[annotations.revision];
     const writes = [...this.#writes, ...this.#events];
     if (sameRevision && deepEqual(status, d.status)) {

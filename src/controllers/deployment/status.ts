@@ -43,9 +43,9 @@ export const withoutCondition = (conditions: readonly Condition[], type: string)
 
 /** Keeps the existing condition if status and reason are unchanged, and its transition time if the status is. */
 export function withCondition(conditions: readonly Condition[], next: Condition): Condition[] {
-  const present = conditionOf(conditions, next.type);
-  if (present && present.status === next.status && present.reason === next.reason) return [...conditions];
-  const kept = present && present.status === next.status ? { ...next, lastTransitionTime: present.lastTransitionTime } : next;
+  const current = conditionOf(conditions, next.type);
+  if (current && current.status === next.status && current.reason === next.reason) return [...conditions];
+  const kept = current && current.status === next.status ? { ...next, lastTransitionTime: current.lastTransitionTime } : next;
   return [...withoutCondition(conditions, next.type), kept];
 }
 
@@ -126,17 +126,17 @@ export function rolloutStatus(
   const current = conditionOf(conditions, "Progressing");
   const complete = (status.replicas ?? 0) === (status.updatedReplicas ?? 0) && current?.reason === reasons.newSetAvailable;
   if (hasProgressDeadline(d) && !complete) {
-    const what = newSet ? `ReplicaSet ${JSON.stringify(newSet.metadata.name)}` : `Deployment ${JSON.stringify(d.metadata.name)}`;
+    const subject = newSet ? `ReplicaSet ${JSON.stringify(newSet.metadata.name)}` : `Deployment ${JSON.stringify(d.metadata.name)}`;
     if (isComplete(d, status)) {
-      const next = newCondition("Progressing", "True", reasons.newSetAvailable, `${what} has successfully progressed.`, now);
+      const next = newCondition("Progressing", "True", reasons.newSetAvailable, `${subject} has successfully progressed.`, now);
       status.conditions = withCondition(status.conditions!, next);
     } else if (isProgressing(d.status ?? {}, status)) {
-      const next = newCondition("Progressing", "True", reasons.updated, `${what} is progressing.`, now);
+      const next = newCondition("Progressing", "True", reasons.updated, `${subject} is progressing.`, now);
       // Each step advances `lastUpdateTime`, from which the deadline counts.
       if (current?.status === "True") next.lastTransitionTime = current.lastTransitionTime;
       status.conditions = [...withoutCondition(status.conditions!, "Progressing"), next];
     } else if (isTimedOut(d, status, now)) {
-      const next = newCondition("Progressing", "False", reasons.timedOut, `${what} has timed out progressing.`, now);
+      const next = newCondition("Progressing", "False", reasons.timedOut, `${subject} has timed out progressing.`, now);
       status.conditions = withCondition(status.conditions!, next);
     }
   }

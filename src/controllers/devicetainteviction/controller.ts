@@ -170,11 +170,11 @@ class DeviceTaintEviction implements Controller {
     const published = [...Map.groupBy(this.#slices.lister.list(), poolOf).values()].flatMap((slices) =>
       currentDevices(slices).map(({ name }) => ({ driver: slices[0]!.spec.driver, pool: slices[0]!.spec.pool.name, device: name })),
     );
-    const selected = (devices: readonly Parameters<typeof ruleSelects>[1][]): number =>
-      devices.filter((at) => ruleSelects(rule, at)).length;
+    const countSelected = (devices: readonly Parameters<typeof ruleSelects>[1][]): number =>
+      devices.filter((device) => ruleSelects(rule, device)).length;
     return {
-      publishedDevices: selected(published),
-      allocatedDevices: selected(this.#claims.lister.list().flatMap(resultsOf)),
+      publishedDevices: countSelected(published),
+      allocatedDevices: countSelected(this.#claims.lister.list().flatMap(resultsOf)),
       pods: this.#pods.lister.list().filter((pod) => evictionOf(pod, evicting, this.#ctx.gates)?.rules.length),
       evicted: this.#evicted.get(rule.metadata.uid!) ?? 0,
     };

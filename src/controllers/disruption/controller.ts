@@ -30,8 +30,8 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
   const budgets = ctx.informers.for(podDisruptionBudgets);
   const allPods = ctx.informers.for(pods);
   const owners = new Map<string, Informer<KubeObject>>();
-  for (const of of [replicaSets, replicationControllers, statefulSets, deployments])
-    owners.set(of.kind, ctx.informers.for<KubeObject>(of as never));
+  for (const collection of [replicaSets, replicationControllers, statefulSets, deployments])
+    owners.set(collection.kind, ctx.informers.for<KubeObject>(collection as never));
 
   const replicas = (o: KubeObject) => (o as { spec?: { replicas?: number } }).spec?.replicas ?? 1;
 
@@ -60,9 +60,9 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
         continue;
       }
       try {
-        const wanted = owners.has(ref.kind) ? undefined : await scales.of(ref, pod.metadata.namespace);
-        if (wanted === undefined) return new Error(`found no controllers for pod ${JSON.stringify(pod.metadata.name)}`);
-        found.set(ref.uid, wanted);
+        const scale = owners.has(ref.kind) ? undefined : await scales.of(ref, pod.metadata.namespace);
+        if (scale === undefined) return new Error(`found no controllers for pod ${JSON.stringify(pod.metadata.name)}`);
+        found.set(ref.uid, scale);
       } catch (error) {
         return error as Error;
       }
@@ -70,7 +70,7 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
     return [...found.values()].reduce((n, r) => n + r, 0);
   };
 
-  const stale = new WorkQueue(
+  const staleQueue = new WorkQueue(
     "stale_pod_disruption",
     async (key) => {
       const pod = allPods.lister.get(key);
@@ -82,14 +82,14 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
     queueOptions(ctx, 1),
   );
   const enqueueIfStale = (pod: coreV1.Pod) => {
-    if (syncStalePodDisruption(pod, ctx.clock.now())) stale.add(keyOf(pod));
+    if (syncStalePodDisruption(pod, ctx.clock.now())) staleQueue.add(keyOf(pod));
   };
 
   /** UIDs of the pods that already have a MultiplePodDisruptionBudgets event. */
   const warned = new Set<string>();
-  const warnOfMultipleBudgets = (budget: policyV1.PodDisruptionBudget, own: readonly coreV1.Pod[]) => {
+  const warnOfMultipleBudgets = (budget: policyV1.PodDisruptionBudget, budgetPods: readonly coreV1.Pod[]) => {
     const others = budgets.lister.list(budget.metadata.namespace).flatMap((b) => (b === budget ? [] : labelMatcher(b.spec.selector)));
-    for (const pod of others.length > 0 ? own : []) {
+    for (const pod of others.length > 0 ? budgetPods : []) {
       const { uid = "", namespace, name, labels } = pod.metadata;
       if (warned.has(uid) || !others.some((matches) => matches(labels))) continue;
       warned.add(uid);
@@ -150,10 +150,10 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
   return {
     start() {
       queue.start();
-      stale.start();
+      staleQueue.start();
     },
     async stop() {
-      await Promise.all([queue.stop(), stale.stop()]);
+      await Promise.all([queue.stop(), staleQueue.stop()]);
     },
   };
 }

@@ -26,11 +26,11 @@ export const needsExpectedScale = ({ spec }: Budget) => spec.maxUnavailable !== 
 export function reconcileBudget(input: DisruptionInput): { status: policyV1.PodDisruptionBudgetStatus; requeueAfter?: number } {
   const { budget, pods, now } = input;
   const { minAvailable, maxUnavailable } = budget.spec;
-  const plain = !needsExpectedScale(budget);
-  if (!plain && input.scale instanceof Error) return { status: failSafe(budget, input.scale.message, now) };
+  const usesPodCount = !needsExpectedScale(budget);
+  if (!usesPodCount && input.scale instanceof Error) return { status: failSafe(budget, input.scale.message, now) };
   // A budget with neither minAvailable nor maxUnavailable expects no pods, and allows no disruption.
   const present = minAvailable === undefined ? 0 : pods.length;
-  const expected = plain ? present : (input.scale as number);
+  const expected = usesPodCount ? present : (input.scale as number);
   const desired =
     maxUnavailable !== undefined
       ? Math.max(0, expected - scaledValueFromIntOrPercent(maxUnavailable, expected, true))
@@ -44,10 +44,10 @@ export function reconcileBudget(input: DisruptionInput): { status: policyV1.PodD
     const name = pod.metadata.name ?? "";
     const since = budget.status?.disruptedPods?.[name];
     if (since === undefined || pod.metadata.deletionTimestamp) continue;
-    const left = Date.parse(since) + DELETION_TIMEOUT - now;
-    if (left <= 0) continue;
+    const untilTimeout = Date.parse(since) + DELETION_TIMEOUT - now;
+    if (untilTimeout <= 0) continue;
     disrupted[name] = since;
-    requeueAfter = Math.min(requeueAfter ?? left, left);
+    requeueAfter = Math.min(requeueAfter ?? untilTimeout, untilTimeout);
   }
   const healthy = pods.filter((p) => !p.metadata.deletionTimestamp && !(p.metadata.name! in disrupted) && isReady(p)).length;
   const allowed = expected <= 0 ? 0 : Math.max(0, healthy - desired);
@@ -67,10 +67,10 @@ export function reconcileBudget(input: DisruptionInput): { status: policyV1.PodD
 function failSafe(budget: Budget, message: string, now: number): policyV1.PodDisruptionBudgetStatus {
   const present = budget.status ?? { currentHealthy: 0, desiredHealthy: 0, expectedPods: 0 };
   // The counts remain those of the last successful sync.
-  const seen = budget.status?.observedGeneration;
+  const lastObservedGeneration = budget.status?.observedGeneration;
   return {
     ...present,
     disruptionsAllowed: 0,
-    conditions: withDisruptionAllowed(budget, now, seen, { status: "False", reason: SYNC_FAILED, message }),
+    conditions: withDisruptionAllowed(budget, now, lastObservedGeneration, { status: "False", reason: SYNC_FAILED, message }),
   };
 }

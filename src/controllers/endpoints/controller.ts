@@ -20,7 +20,7 @@ export function endpointsController(ctx: ControllerContext, workers: number, mon
   const allPods = ctx.informers.for(pods);
   const allEndpoints = ctx.informers.for(endpoints);
 
-  const times = new TriggerTimeTracker();
+  const triggerTimes = new TriggerTimeTracker();
   const throttle = new SyncThrottle(ctx.clock);
   const components: Components | undefined = watchComponents(ctx, monitored, (key) => queue.add(key));
 
@@ -28,18 +28,18 @@ export function endpointsController(ctx: ControllerContext, workers: number, mon
     "endpoint",
     async (key) => {
       const service = allServices.lister.get(key);
-      const present = allEndpoints.lister.get(key);
+      const current = allEndpoints.lister.get(key);
       try {
         if (!service) {
-          times.forget(key);
+          triggerTimes.forget(key);
           throttle.forget(key);
           // This also deletes manually written Endpoints, which a new Service of the same name must not inherit.
-          if (present) await execute(ctx.transport, sink, remove(endpoints, present));
+          if (current) await execute(ctx.transport, sink, remove(endpoints, current));
           return;
         }
         const selector = service.spec?.selector;
         if (components && key === DNS_SERVICE && !selector) {
-          const write = reconcileDnsEndpoints(service, components.dnsSlices(), present);
+          const write = reconcileDnsEndpoints(service, components.dnsSlices(), current);
           if (write) await execute(ctx.transport, sink, write);
           return;
         }
@@ -48,7 +48,12 @@ export function endpointsController(ctx: ControllerContext, workers: number, mon
         if (wait !== undefined) return { requeueAfter: wait };
         const write = throttle.run(key, () => {
           const matching = allPods.lister.list(splitKey(key).namespace).filter((p) => matchesLabels(selector, p.metadata.labels));
-          return reconcileEndpoints(service, components?.podsOf(service, matching) ?? matching, present, times.next(service, matching));
+          return reconcileEndpoints(
+            service,
+            components?.podsOf(service, matching) ?? matching,
+            current,
+            triggerTimes.next(service, matching),
+          );
         });
         if (write) await execute(ctx.transport, sink, write);
       } catch (error) {

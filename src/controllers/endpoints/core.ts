@@ -30,7 +30,7 @@ const MAX_CAPACITY = 1000;
 export function reconcileEndpoints(
   service: coreV1.Service,
   pods: readonly coreV1.Pod[],
-  present: coreV1.Endpoints | undefined,
+  current: coreV1.Endpoints | undefined,
   changedAt?: string,
 ): Write | undefined {
   const { subsets, isTruncated } = truncate(subsetsOf(service, pods));
@@ -42,7 +42,7 @@ export function reconcileEndpoints(
     const annotations = withTriggerTime(isTruncated ? { ...others, [OVER_CAPACITY]: "truncated" } : others, changedAt);
     return Object.keys(annotations).length > 0 ? { annotations } : {};
   };
-  if (!present) {
+  if (!current) {
     return create(endpoints, {
       apiVersion: "v1",
       kind: "Endpoints",
@@ -55,12 +55,12 @@ export function reconcileEndpoints(
       ...(subsets.length > 0 ? { subsets } : {}),
     });
   }
-  const { annotations, ...metadata } = present.metadata;
+  const { annotations, ...metadata } = current.metadata;
   const { [OVER_CAPACITY]: overCapacity, ...others } = annotations ?? {};
   const sameTruncation = (overCapacity === "truncated") === isTruncated;
-  if (sameTruncation && deepEqual(sorted(present.subsets ?? []), subsets) && deepEqual(present.metadata.labels ?? {}, desired))
+  if (sameTruncation && deepEqual(sorted(current.subsets ?? []), subsets) && deepEqual(current.metadata.labels ?? {}, desired))
     return undefined;
-  return update(endpoints, { ...present, metadata: { ...metadata, labels: desired, ...annotated(others) }, subsets });
+  return update(endpoints, { ...current, metadata: { ...metadata, labels: desired, ...annotated(others) }, subsets });
 }
 
 /**
@@ -68,9 +68,9 @@ export function reconcileEndpoints(
  * Endpoints from another manager are left alone.
  */
 export function reconcileDnsEndpoints(
-  { metadata: { name, namespace, labels: own } }: coreV1.Service,
+  { metadata: { name, namespace, labels: serviceLabels } }: coreV1.Service,
   slices: readonly discoveryV1.EndpointSlice[],
-  present: coreV1.Endpoints | undefined,
+  current: coreV1.Endpoints | undefined,
 ): Write | undefined {
   const subsets = sorted(
     slices.flatMap(({ endpoints: all, ports }): coreV1.EndpointSubset[] => {
@@ -80,13 +80,13 @@ export function reconcileDnsEndpoints(
         : [];
     }),
   );
-  const desired = { ...own, [labels.skipMirror]: "true", [MANAGED_BY]: "kubun.dev" };
-  if (!present)
+  const desired = { ...serviceLabels, [labels.skipMirror]: "true", [MANAGED_BY]: "kubun.dev" };
+  if (!current)
     return subsets.length > 0
       ? create(endpoints, { apiVersion: "v1", kind: "Endpoints", metadata: { name, namespace, labels: desired }, subsets })
       : undefined;
-  if (present.metadata.labels?.[MANAGED_BY] !== "kubun.dev" || deepEqual(sorted(present.subsets ?? []), subsets)) return undefined;
-  return update(endpoints, { ...present, subsets });
+  if (current.metadata.labels?.[MANAGED_BY] !== "kubun.dev" || deepEqual(sorted(current.subsets ?? []), subsets)) return undefined;
+  return update(endpoints, { ...current, subsets });
 }
 
 function subsetsOf(service: coreV1.Service, pods: readonly coreV1.Pod[]): coreV1.EndpointSubset[] {
@@ -118,9 +118,9 @@ function subsetsOf(service: coreV1.Service, pods: readonly coreV1.Pod[]): coreV1
       ...(pod.spec.nodeName ? { nodeName: pod.spec.nodeName } : {}),
       ...targetOf(pod),
     };
-    const where = unready || isReady(pod) ? "addresses" : "notReadyAddresses";
-    subset[where] ??= [];
-    subset[where].push(address);
+    const field = unready || isReady(pod) ? "addresses" : "notReadyAddresses";
+    subset[field] ??= [];
+    subset[field].push(address);
   }
   return sorted([...byPorts.values()]);
 }
@@ -144,14 +144,14 @@ function truncate(subsets: coreV1.EndpointSubset[]): { subsets: coreV1.EndpointS
   const count = (key: "addresses" | "notReadyAddresses") => subsets.reduce((n, s) => n + (s[key]?.length ?? 0), 0);
   const [ready, unready] = [count("addresses"), count("notReadyAddresses")];
   if (ready + unready <= MAX_CAPACITY) return { subsets, isTruncated: false };
-  const short = ready > MAX_CAPACITY ? "addresses" : "notReadyAddresses";
-  const [capacity, total] = short === "addresses" ? [MAX_CAPACITY, ready] : [MAX_CAPACITY - ready, unready];
-  let left = capacity;
+  const truncatedField = ready > MAX_CAPACITY ? "addresses" : "notReadyAddresses";
+  const [capacity, total] = truncatedField === "addresses" ? [MAX_CAPACITY, ready] : [MAX_CAPACITY - ready, unready];
+  let remaining = capacity;
   const kept = subsets.map((subset) => {
-    const all = subset[short] ?? [];
-    const part = all.slice(0, Math.min(left, Math.ceil((all.length / total) * capacity)));
-    left -= part.length;
-    return short === "addresses" ? { ...subset, addresses: part, notReadyAddresses: [] } : { ...subset, notReadyAddresses: part };
+    const all = subset[truncatedField] ?? [];
+    const part = all.slice(0, Math.min(remaining, Math.ceil((all.length / total) * capacity)));
+    remaining -= part.length;
+    return truncatedField === "addresses" ? { ...subset, addresses: part, notReadyAddresses: [] } : { ...subset, notReadyAddresses: part };
   });
   return { subsets: sorted(kept.filter((s) => s.addresses?.length || s.notReadyAddresses?.length)), isTruncated: true };
 }

@@ -74,15 +74,15 @@ function reconcileType(input: SliceInput, type: AddressType): Write[] {
     group.endpoints.set(endpointKey(endpoint), endpoint);
   }
   const events = hintsEnabled(service) ? [addHints(input, type, groups)] : [];
-  const present = new Map<string, Slice[]>();
+  const existing = new Map<string, Slice[]>();
   for (const slice of input.slices) {
     if (slice.addressType !== type) continue;
     const key = portsKey(slice.ports ?? []);
-    present.set(key, [...(present.get(key) ?? []), slice]);
+    existing.set(key, [...(existing.get(key) ?? []), slice]);
   }
   const plan = new SlicePlan(input, type);
-  for (const [key, group] of groups) plan.fill(group, present.get(key) ?? []);
-  for (const [key, slices] of present) if (!groups.has(key)) plan.drop(slices);
+  for (const [key, group] of groups) plan.fill(group, existing.get(key) ?? []);
+  for (const [key, slices] of existing) if (!groups.has(key)) plan.drop(slices);
   return [...plan.finish(), ...events];
 }
 
@@ -95,14 +95,14 @@ function addHints({ service, slices, shares }: SliceInput, type: AddressType, gr
     slices.flatMap((s) => (s.addressType === type ? (s.endpoints ?? []).map((e) => [endpointKey(e), hintedZone(e)]) : [])),
   );
   const ready = [...groups.values()].flatMap((g) => [...g.endpoints]).filter(([, e]) => e.conditions?.ready);
-  const allotted = allocateZones(
+  const zoneHints = allocateZones(
     ready.map(([key, { zone }]) => ({ key, zone, hint: before.get(key) })),
     shares,
   );
   const hintsEvent = (kind: "Normal" | "Warning", reason: string, message: string) =>
     event(services, service, kind, reason, `${message}, addressType: ${type}`);
-  if (typeof allotted === "string") return hintsEvent("Warning", "TopologyAwareHintsDisabled", allotted);
-  for (const [, e] of ready) e.hints = { forZones: [{ name: allotted.get(endpointKey(e))! }] };
+  if (typeof zoneHints === "string") return hintsEvent("Warning", "TopologyAwareHintsDisabled", zoneHints);
+  for (const [, e] of ready) e.hints = { forZones: [{ name: zoneHints.get(endpointKey(e))! }] };
   return hintsEvent("Normal", "TopologyAwareHintsEnabled", HINTS_ENABLED);
 }
 
@@ -126,35 +126,35 @@ class SlicePlan {
   }
 
   /** Endpoints stay in their slices. New ones go first to slices that change anyway, then to others with free capacity. */
-  fill(group: Group, present: readonly Slice[]): void {
-    const left = new Map(group.endpoints);
-    const drafts = present.map((slice) => {
+  fill(group: Group, existing: readonly Slice[]): void {
+    const unassigned = new Map(group.endpoints);
+    const drafts = existing.map((slice) => {
       const endpoints: Endpoint[] = [];
       for (const e of slice.endpoints ?? []) {
-        const desired = left.get(endpointKey(e));
+        const desired = unassigned.get(endpointKey(e));
         if (!desired) continue;
-        left.delete(endpointKey(e));
+        unassigned.delete(endpointKey(e));
         endpoints.push(deepEqual(desired, e) ? e : desired);
       }
       const old = slice.endpoints ?? [];
       const changed = endpoints.length !== old.length || endpoints.some((e, i) => e !== old[i]);
       return { slice, endpoints, changed };
     });
-    const rest = [...left.values()];
-    const take = (draft: (typeof drafts)[number]) => {
+    const rest = [...unassigned.values()];
+    const fillDraft = (draft: (typeof drafts)[number]) => {
       const moved = rest.splice(0, this.#limit - draft.endpoints.length);
       if (moved.length > 0) draft.changed = true;
       draft.endpoints.push(...moved);
     };
-    for (const draft of drafts) if (draft.changed && draft.endpoints.length > 0) take(draft);
+    for (const draft of drafts) if (draft.changed && draft.endpoints.length > 0) fillDraft(draft);
     // Prefer the fullest unchanged slice that can hold all remaining endpoints to creating a slice.
     while (rest.length > 0) {
       const sliceToFill = drafts
         .filter((d) => !d.changed && d.endpoints.length > 0 && d.endpoints.length + Math.min(rest.length, this.#limit) <= this.#limit)
         .sort((a, b) => b.endpoints.length - a.endpoints.length)[0];
       const empty = drafts.find((d) => d.endpoints.length === 0);
-      if (sliceToFill) take(sliceToFill);
-      else if (empty) take(empty);
+      if (sliceToFill) fillDraft(sliceToFill);
+      else if (empty) fillDraft(empty);
       else this.#toCreate.push(this.#newSlice(group.ports, rest.splice(0, this.#limit)));
     }
     for (const { slice, endpoints, changed } of drafts) {

@@ -63,19 +63,19 @@ export function allocateZones(
   if ([...minimum].every(([zone, n]) => (previousCounts.get(zone) ?? 0) >= n && (previousCounts.get(zone) ?? 0) <= n + spare))
     return before;
 
-  const allotted = new Map(ready.map((e) => [e.key, e.zone!]));
+  const hints = new Map(ready.map((e) => [e.key, e.zone!]));
   const { giving, receiving } = getGivingAndReceivingZones(
-    count(allotted.values()),
+    count(hints.values()),
     new Map([...shares].map(([zone, share]) => [zone, Math.max(share * ready.length, minimum.get(zone)!)])),
   );
   for (const { key, zone } of ready) {
     const [to] = [...receiving].find(([, n]) => n > 0) ?? [];
     if (to === undefined || (giving.get(zone!) ?? 0) === 0) continue;
-    allotted.set(key, to);
+    hints.set(key, to);
     giving.set(zone!, giving.get(zone!)! - 1);
     receiving.set(to, receiving.get(to)! - 1);
   }
-  return allotted;
+  return hints;
 }
 
 /** How many whole endpoints each zone gives to others, and gets from them. */
@@ -85,13 +85,13 @@ function getGivingAndReceivingZones(actual: ReadonlyMap<string, number>, target:
   const giving = new Map<string, number>();
   const receiving = new Map<string, number>();
   for (;;) {
-    const [from, more] = largest(over);
-    const [to, less] = largest(under);
-    if ((more < 1 && less < 1) || more < 0.5 || less < 0.5) return { giving, receiving };
+    const [from, surplus] = largest(over);
+    const [to, deficit] = largest(under);
+    if ((surplus < 1 && deficit < 1) || surplus < 0.5 || deficit < 0.5) return { giving, receiving };
     giving.set(from, (giving.get(from) ?? 0) + 1);
     receiving.set(to, (receiving.get(to) ?? 0) + 1);
-    over.set(from, more - 1);
-    under.set(to, less - 1);
+    over.set(from, surplus - 1);
+    under.set(to, deficit - 1);
   }
 }
 
@@ -102,9 +102,9 @@ const largest = (zones: ReadonlyMap<string, number>): [zone: string, n: number] 
 const sum = (numbers: Iterable<number>) => [...numbers].reduce((a, b) => a + b, 0);
 
 function count(zones: Iterable<string>): Map<string, number> {
-  const found = new Map<string, number>();
-  for (const zone of zones) found.set(zone, (found.get(zone) ?? 0) + 1);
-  return found;
+  const counts = new Map<string, number>();
+  for (const zone of zones) counts.set(zone, (counts.get(zone) ?? 0) + 1);
+  return counts;
 }
 
 export const hintedZone = (endpoint: discoveryV1.Endpoint): string | undefined => endpoint.hints?.forZones?.[0]?.name;

@@ -12,7 +12,7 @@ type Slice = discoveryV1.EndpointSlice;
 
 export const MIRROR_MANAGER = "endpointslicemirroring-controller.k8s.io";
 /** Annotations that are about the Endpoints object alone. */
-const ownAnnotations: ReadonlySet<string> = new Set([
+const annotationsToSkip: ReadonlySet<string> = new Set([
   "endpoints.kubernetes.io/last-change-trigger-time",
   "kubectl.kubernetes.io/last-applied-configuration",
 ]);
@@ -27,7 +27,7 @@ export interface MirrorInput {
 
 export function mirror({ endpoints, slices, limit }: MirrorInput): Write[] {
   const { desired, invalid, skipped } = desiredSlices(endpoints, limit);
-  const present = Map.groupBy(slices, sliceKey);
+  const existing = Map.groupBy(slices, sliceKey);
   const keep = (slice: Slice, next: Slice): Write[] => {
     const { labels, annotations, ownerReferences } = next.metadata;
     const metadata = { ...slice.metadata, labels, annotations, ownerReferences };
@@ -37,12 +37,12 @@ export function mirror({ endpoints, slices, limit }: MirrorInput): Write[] {
   const writes: Write[] = [];
   const toCreate: Slice[] = [];
   for (const slice of desired) {
-    const found = present.get(sliceKey(slice))?.shift();
+    const found = existing.get(sliceKey(slice))?.shift();
     if (found) writes.push(...keep(found, slice));
     else toCreate.push(slice);
   }
   // Turn a deletion and a creation into one update.
-  const toDelete = [...present.values()].flat();
+  const toDelete = [...existing.values()].flat();
   for (const slice of toCreate) {
     const at = toDelete.findIndex((d) => d.addressType === slice.addressType);
     writes.push(...(at < 0 ? [create(endpointSlices, slice)] : keep(toDelete.splice(at, 1)[0]!, slice)));
@@ -66,9 +66,9 @@ function desiredSlices(endpoints: coreV1.Endpoints, limit: number): { desired: S
   let [invalid, skipped] = [0, 0];
   for (const { ports, addresses } of repackSubsets(endpoints.subsets ?? [])) {
     const byType = new Map<AddressType, discoveryV1.Endpoint[]>();
-    let taken = 0;
+    let mirroredCount = 0;
     for (const entry of addresses) {
-      if (taken === limit) {
+      if (mirroredCount === limit) {
         skipped++;
         continue;
       }
@@ -77,7 +77,7 @@ function desiredSlices(endpoints: coreV1.Endpoints, limit: number): { desired: S
         invalid++;
         continue;
       }
-      taken++;
+      mirroredCount++;
       byType.set(ip.family, [...(byType.get(ip.family) ?? []), endpointOf(entry, formatAddress(ip))]);
     }
     for (const [type, list] of byType) desired.push(newSlice(endpoints, type, list, ports));
@@ -131,18 +131,23 @@ const endpointOf = ({ address: { hostname, targetRef, nodeName }, ready }: Addre
   ...(nodeName ? { nodeName } : {}),
 });
 
-function newSlice(of: coreV1.Endpoints, addressType: AddressType, list: discoveryV1.Endpoint[], ports: discoveryV1.EndpointPort[]): Slice {
-  const { name = "", namespace, annotations = {} } = of.metadata;
-  const kept = Object.entries(annotations).filter(([key]) => !ownAnnotations.has(key));
+function newSlice(
+  endpoints: coreV1.Endpoints,
+  addressType: AddressType,
+  list: discoveryV1.Endpoint[],
+  ports: discoveryV1.EndpointPort[],
+): Slice {
+  const { name = "", namespace, annotations = {} } = endpoints.metadata;
+  const kept = Object.entries(annotations).filter(([key]) => !annotationsToSkip.has(key));
   return {
     apiVersion: "discovery.k8s.io/v1",
     kind: "EndpointSlice",
     metadata: {
       generateName: `${name}-`,
       namespace,
-      labels: { ...of.metadata.labels, [labels.serviceName]: name, [labels.managedBy]: MIRROR_MANAGER },
+      labels: { ...endpoints.metadata.labels, [labels.serviceName]: name, [labels.managedBy]: MIRROR_MANAGER },
       annotations: kept.length > 0 ? Object.fromEntries(kept) : undefined,
-      ownerReferences: [controllerReference(endpointsCollection, of)],
+      ownerReferences: [controllerReference(endpointsCollection, endpoints)],
     },
     addressType,
     endpoints: list,

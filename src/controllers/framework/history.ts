@@ -69,8 +69,8 @@ export function syncHistory<T extends KubeObject>(input: HistoryInput<T>): Histo
   if (found) {
     const old = sorted.filter((r) => r !== found);
     if (found === sorted.at(-1)) return { current: found, old, writes: [] };
-    const moved = { ...found, revision: next };
-    return { current: moved, old, writes: [update(controllerRevisions, moved)] };
+    const renumbered = { ...found, revision: next };
+    return { current: renumbered, old, writes: [update(controllerRevisions, renumbered)] };
   }
   const hash = computeHash(input.template, input.collisions);
   const created: Revision = {
@@ -80,7 +80,7 @@ export function syncHistory<T extends KubeObject>(input: HistoryInput<T>): Histo
       name: `${input.owner.metadata.name}-${hash}`,
       namespace: input.owner.metadata.namespace,
       labels: { ...input.labels, [input.hashLabel]: hash },
-      ...(input.owner.metadata.annotations ? { annotations: ownAnnotations(input.owner.metadata.annotations) } : {}),
+      ...(input.owner.metadata.annotations ? { annotations: withoutLastApplied(input.owner.metadata.annotations) } : {}),
       ownerReferences: [controllerReference(input.of, input.owner)],
     },
     data,
@@ -89,7 +89,7 @@ export function syncHistory<T extends KubeObject>(input: HistoryInput<T>): Histo
   return { current: created, old: sorted, writes: [create(controllerRevisions, created)] };
 }
 
-function ownAnnotations(all: Record<string, string>): Record<string, string> {
+function withoutLastApplied(all: Record<string, string>): Record<string, string> {
   const { "kubectl.kubernetes.io/last-applied-configuration": _, ...rest } = all;
   return rest;
 }
@@ -99,6 +99,6 @@ function ownAnnotations(all: Record<string, string>): Record<string, string> {
  * @param counted Which old revisions count toward the limit: all for a DaemonSet, the unused ones for a StatefulSet.
  */
 export function truncateHistory(old: readonly Revision[], live: ReadonlySet<string>, limit: number, counted: "all" | "unused"): Write[] {
-  const dead = old.filter((r) => !live.has(r.metadata.name ?? "") && !live.has(hashOf(r)));
-  return dead.slice(0, Math.max(0, (counted === "all" ? old : dead).length - limit)).map((r) => remove(controllerRevisions, r));
+  const unused = old.filter((r) => !live.has(r.metadata.name ?? "") && !live.has(hashOf(r)));
+  return unused.slice(0, Math.max(0, (counted === "all" ? old : unused).length - limit)).map((r) => remove(controllerRevisions, r));
 }

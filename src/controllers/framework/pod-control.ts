@@ -135,13 +135,13 @@ export class PodControl<T extends KubeObject> {
   }
 
   /** Creates the pods in slow-start batches. */
-  async create(key: string, owner: T, wanted: readonly coreV1.Pod[]): Promise<PodControlFailure | undefined> {
+  async create(key: string, owner: T, toCreate: readonly coreV1.Pod[]): Promise<PodControlFailure | undefined> {
     const { events } = this.#options;
     const { generation } = owner.metadata;
     const before = this.#accepted.get(key);
     const createPod = async (i: number) => {
       try {
-        const created = await execute(this.#ctx.transport, events, create(pods, wanted[i]!));
+        const created = await execute(this.#ctx.transport, events, create(pods, toCreate[i]!));
         if (created) this.#expectations.wrote(key, created);
         this.#recordEvent(owner, "Normal", "SuccessfulCreate", `Created pod: ${created?.metadata.name}`);
       } catch (error) {
@@ -152,8 +152,8 @@ export class PodControl<T extends KubeObject> {
       }
     };
     // The API server has just accepted pods from this template, so the slow start need not begin at one.
-    const { error } = await slowStartBatch(wanted.length, createPod, before?.generation === generation ? before?.count : 1);
-    if (error === undefined && wanted.length > 0) this.#accepted.set(key, { generation, count: wanted.length });
+    const { error } = await slowStartBatch(toCreate.length, createPod, before?.generation === generation ? before?.count : 1);
+    if (error === undefined && toCreate.length > 0) this.#accepted.set(key, { generation, count: toCreate.length });
     else if (error !== undefined) this.#accepted.delete(key);
     if (error === undefined) return undefined;
     return { reason: "FailedCreate", message: messageOf(error), error };
@@ -163,11 +163,11 @@ export class PodControl<T extends KubeObject> {
   async remove(
     key: string,
     owner: T,
-    victims: readonly coreV1.Pod[],
+    toDelete: readonly coreV1.Pod[],
     prepare?: (pod: coreV1.Pod) => Promise<void>,
   ): Promise<PodControlFailure | undefined> {
     const results = await Promise.allSettled(
-      victims.map(async (pod) => {
+      toDelete.map(async (pod) => {
         await prepare?.(pod);
         try {
           await execute(this.#ctx.transport, this.#options.events, remove(pods, pod));
@@ -188,12 +188,12 @@ export class PodControl<T extends KubeObject> {
   async createAndRemove(
     key: string,
     owner: T,
-    wanted: readonly coreV1.Pod[],
-    victims: readonly coreV1.Pod[],
+    toCreate: readonly coreV1.Pod[],
+    toDelete: readonly coreV1.Pod[],
     prepare?: (pod: coreV1.Pod) => Promise<void>,
   ): Promise<PodControlFailure | undefined> {
-    if (wanted.length === 0 && victims.length === 0) return undefined;
-    const [created, deleted] = await Promise.all([this.create(key, owner, wanted), this.remove(key, owner, victims, prepare)]);
+    if (toCreate.length === 0 && toDelete.length === 0) return undefined;
+    const [created, deleted] = await Promise.all([this.create(key, owner, toCreate), this.remove(key, owner, toDelete, prepare)]);
     return created ?? deleted;
   }
 

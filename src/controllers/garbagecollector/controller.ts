@@ -281,8 +281,8 @@ class GarbageCollector implements Controller {
 
   #removeOwnerReference(dependent: Identity, owner: string): Promise<void> {
     return this.#patchMetadata(dependent, ({ ownerReferences = [] }) => {
-      const left = ownerReferences.filter((o) => o.uid !== owner);
-      return left.length < ownerReferences.length ? { ownerReferences: left } : undefined;
+      const remaining = ownerReferences.filter((o) => o.uid !== owner);
+      return remaining.length < ownerReferences.length ? { ownerReferences: remaining } : undefined;
     });
   }
 

@@ -82,12 +82,12 @@ export class Graph {
     node.owners = owners;
     for (const o of owners) if (!before.some((b) => b.uid === o.uid)) this.#addDependentToOwner(node, o, effects);
     for (const b of before) {
-      const now = owners.find((o) => o.uid === b.uid);
-      if (!now) this.#nodes.get(b.uid)?.dependents.delete(node);
+      const current = owners.find((o) => o.uid === b.uid);
+      if (!current) this.#nodes.get(b.uid)?.dependents.delete(node);
       // This dependent no longer blocks its owner's deletion, and may have been the last one that did.
-      if (b.blockOwnerDeletion && !now?.blockOwnerDeletion) this.#enqueueWaitingOwner(b.uid, effects);
+      if (b.blockOwnerDeletion && !current?.blockOwnerDeletion) this.#enqueueWaitingOwner(b.uid, effects);
       // The reference has a new kind or name, so it may be dangling now.
-      if (now && !isSame(ownerIdentity(b, undefined), ownerIdentity(now, undefined))) effects.attemptToDelete.add(node);
+      if (current && !isSame(ownerIdentity(b, undefined), ownerIdentity(current, undefined))) effects.attemptToDelete.add(node);
     }
   }
 

@@ -48,13 +48,13 @@ export const finishedCondition = (job: Job): Condition | undefined => findTrueCo
 
 /** Plans one sync of a Job that has not finished. */
 export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: JobInput): JobPlan {
-  const { status: present = {}, spec } = job;
+  const { status: currentStatus = {}, spec } = job;
   const active = pods.filter(isActive);
-  let conditions = present.conditions ?? [];
+  let conditions = currentStatus.conditions ?? [];
   const wasSuspended = findTrueCondition(conditions, "Suspended");
   // Suspending stops the timer of activeDeadlineSeconds, and resuming resets it.
   const resumed = wasSuspended && !spec.suspend;
-  let startTime = present.startTime ?? (spec.suspend ? undefined : timestamp(now));
+  let startTime = currentStatus.startTime ?? (spec.suspend ? undefined : timestamp(now));
   let target = findTrueCondition(conditions, "SuccessCriteriaMet") ?? findTrueCondition(conditions, "FailureTarget");
   let counts = trackJobStatus(job, pods, targetType(target));
   const plan: JobPlan = {
@@ -76,7 +76,7 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: Job
 
   if (target) {
     conditions = withCondition(conditions, target);
-    const uncountedFailed = new Set(present.uncountedTerminatedPods?.failed);
+    const uncountedFailed = new Set(currentStatus.uncountedTerminatedPods?.failed);
     if (target.type === "FailureTarget")
       plan.remove = active.filter((p) => !hasTrackingFinalizer(p) || uncountedFailed.has(p.metadata.uid ?? ""));
     else plan.removeUncounted = active;
@@ -105,8 +105,8 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: Job
     }
   }
 
-  const leaving = new Set([...plan.remove, ...plan.removeUncounted]);
-  const remaining = active.filter((p) => !leaving.has(p));
+  const deleting = new Set([...plan.remove, ...plan.removeUncounted]);
+  const remaining = active.filter((p) => !deleting.has(p));
   plan.status = {
     ...counts.status,
     ...(conditions.length > 0 ? { conditions } : {}),
@@ -114,7 +114,7 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: Job
     ...(plan.finished?.type === "Complete" ? { completionTime: notBefore(startTime, plan.finished.lastTransitionTime!) } : {}),
     ...(remaining.length + plan.create.length > 0 ? { active: remaining.length + plan.create.length } : {}),
     ready: remaining.filter(isReady).length,
-    terminating: pods.filter(isTerminating).length + leaving.size,
+    terminating: pods.filter(isTerminating).length + deleting.size,
   };
   return plan;
 }
@@ -170,9 +170,9 @@ function manageJob(
   plan: JobPlan,
 ): void {
   const { parallelism = 1, completions, backoffLimitPerIndex } = job.spec;
-  const left = completions === undefined ? Number.POSITIVE_INFINITY : Math.max(0, completions - counts.succeeded);
+  const remainingCompletions = completions === undefined ? Number.POSITIVE_INFINITY : Math.max(0, completions - counts.succeeded);
   // Without `completions`, one success is enough, and running pods are left to finish.
-  const desired = completions === undefined && counts.succeeded > 0 ? active.length : Math.min(parallelism, left);
+  const desired = completions === undefined && counts.succeeded > 0 ? active.length : Math.min(parallelism, remainingCompletions);
   plan.removeUncounted = activePodsForRemoval(job, active, active.length - desired, now).slice(0, MAX_POD_CREATE_DELETE_PER_SYNC);
   if (plan.removeUncounted.length > 0) return;
 
@@ -188,11 +188,15 @@ function manageJob(
     plan.create = Array.from({ length: missing }, () => newPod(job));
     return;
   }
-  const busy = [...active, ...terminatingPods].map((p) => getCompletionIndex(p, completions ?? 0)).filter((i) => i !== undefined);
-  for (const index of firstPendingIndexes(new Set([...busy, ...counts.completed, ...counts.failedIndexes]), missing, completions ?? 0)) {
+  const activeIndexes = [...active, ...terminatingPods].map((p) => getCompletionIndex(p, completions ?? 0)).filter((i) => i !== undefined);
+  for (const index of firstPendingIndexes(
+    new Set([...activeIndexes, ...counts.completed, ...counts.failedIndexes]),
+    missing,
+    completions ?? 0,
+  )) {
     const before = counts.delayedDeletion.get(index);
-    const pause = before ? getRemainingTime({ failures: absoluteFailureCount(before) + 1, lastFailure: finishedAt(before) }, now) : 0;
-    if (pause > 0) requeueWithin(plan, pause);
+    const delay = before ? getRemainingTime({ failures: absoluteFailureCount(before) + 1, lastFailure: finishedAt(before) }, now) : 0;
+    if (delay > 0) requeueWithin(plan, delay);
     else plan.create.push(newPod(job, index, failureAnnotations(job, before)));
   }
 }
@@ -203,10 +207,10 @@ function activePodsForRemoval(job: Job, active: readonly coreV1.Pod[], count: nu
   const out: coreV1.Pod[] = [];
   if (job.spec.completionMode === "Indexed") {
     const byIndex = Map.groupBy(active, (p) => getCompletionIndex(p, job.spec.completions ?? 0));
-    for (const [index, same] of byIndex) {
-      const extra = podsToDelete(same, [], index === undefined ? same.length : same.length - 1, now);
+    for (const [index, podsOfIndex] of byIndex) {
+      const extra = podsToDelete(podsOfIndex, [], index === undefined ? podsOfIndex.length : podsOfIndex.length - 1, now);
       out.push(...extra);
-      rest.push(...same.filter((p) => !extra.includes(p)));
+      rest.push(...podsOfIndex.filter((p) => !extra.includes(p)));
     }
   } else rest.push(...active);
   return count > out.length ? [...out, ...podsToDelete(rest, [], count - out.length, now)] : out;

@@ -58,19 +58,19 @@ export function trackJobStatus(job: batchV1.Job, pods: readonly coreV1.Pod[], ta
   }
   const before = { succeeded: counted.succeeded + uncounted.succeeded.length, failed: counted.failed + uncounted.failed.length };
 
-  const stored = new Set(indexed ? parseIndexes(status.completedIndexes, completions) : []);
-  const completed = new Set(stored);
+  const storedIndexes = new Set(indexed ? parseIndexes(status.completedIndexes, completions) : []);
+  const completed = new Set(storedIndexes);
   const found = { newlySucceeded: [] as coreV1.Pod[], newlyFailed: [] as coreV1.Pod[] };
-  const full = () => uncounted.succeeded.length + uncounted.failed.length >= MAX_UNCOUNTED_PODS;
+  const isUncountedFull = () => uncounted.succeeded.length + uncounted.failed.length >= MAX_UNCOUNTED_PODS;
   const failedPods: coreV1.Pod[] = [];
   for (const [uid, pod] of tracked) {
     const index = indexed ? getCompletionIndex(pod, completions) : undefined;
     if (pod.status?.phase === "Succeeded") {
-      if (indexed && (index === undefined || stored.has(index))) release.push(pod);
+      if (indexed && (index === undefined || storedIndexes.has(index))) release.push(pod);
       else {
         found.newlySucceeded.push(pod);
         if (index !== undefined) completed.add(index);
-        else if (!full()) uncounted.succeeded.push(uid);
+        else if (!isUncountedFull()) uncounted.succeeded.push(uid);
       }
     } else if (isPodFailed(job, pod) || target === "FailureTarget") {
       if (indexed && index === undefined) release.push(pod);
@@ -85,15 +85,21 @@ export function trackJobStatus(job: batchV1.Job, pods: readonly coreV1.Pod[], ta
     for (const { pod, action, counts } of matches)
       if (isPodFailed(job, pod) && (action === "FailIndex" || (counts && parseCount(pod, FAILURE_COUNT) >= perIndex)))
         failedIndexes.add(getCompletionIndex(pod, completions)!);
-  const settled = new Set([...completed, ...failedIndexes, ...pods.filter(isActive).map((p) => getCompletionIndex(p, completions))]);
+  const needNoReplacement = new Set([
+    ...completed,
+    ...failedIndexes,
+    ...pods.filter(isActive).map((p) => getCompletionIndex(p, completions)),
+  ]);
   const delayedDeletion =
-    perIndex === undefined || target ? new Map<number, coreV1.Pod>() : podsWithDelayedDeletionPerIndex(failedPods, completions, settled);
-  const held = new Set(delayedDeletion.values());
+    perIndex === undefined || target
+      ? new Map<number, coreV1.Pod>()
+      : podsWithDelayedDeletionPerIndex(failedPods, completions, needNoReplacement);
+  const delayedPods = new Set(delayedDeletion.values());
   for (const { pod, counts } of matches) {
     if (isPodFailed(job, pod)) found.newlyFailed.push(pod);
-    if (held.has(pod)) continue;
+    if (delayedPods.has(pod)) continue;
     if (!counts) release.push(pod);
-    else if (!full()) uncounted.failed.push(pod.metadata.uid ?? "");
+    else if (!isUncountedFull()) uncounted.failed.push(pod.metadata.uid ?? "");
   }
 
   const succeeded = indexed ? completed.size : counted.succeeded;
@@ -122,12 +128,12 @@ export function trackJobStatus(job: batchV1.Job, pods: readonly coreV1.Pod[], ta
 function podsWithDelayedDeletionPerIndex(
   failedPods: readonly coreV1.Pod[],
   completions: number,
-  settled: ReadonlySet<number | undefined>,
+  needNoReplacement: ReadonlySet<number | undefined>,
 ): Map<number, coreV1.Pod> {
   const last = new Map<number, coreV1.Pod>();
   for (const pod of failedPods) {
     const index = getCompletionIndex(pod, completions)!;
-    if (settled.has(index)) continue;
+    if (needNoReplacement.has(index)) continue;
     const other = last.get(index);
     if (
       !other ||

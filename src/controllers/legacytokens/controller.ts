@@ -30,7 +30,7 @@ export function legacyTokenCleaner(ctx: ControllerContext, period: number): Cont
       if (!isTracked(await trackedSince(), now, period)) return { requeueAfter: INTERVAL };
       for (const secret of tokens.lister.list()) {
         const { namespace = "", name = "", uid, resourceVersion } = secret.metadata;
-        const account = (of: string) => accounts.lister.get(`${namespace}/${of}`);
+        const account = (accountName: string) => accounts.lister.get(`${namespace}/${accountName}`);
         const isMounted = () => allPods.lister.list(namespace).some((pod) => secretsOf(pod).has(name));
         const action = evaluateToken({ secret, account, isMounted, now, period });
         if (action === "keep") continue;

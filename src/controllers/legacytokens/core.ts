@@ -29,13 +29,13 @@ export function evaluateToken({ secret, account, isMounted, now, period }: Token
   const { metadata: m } = secret;
   const cutoff = now - period;
   if (!(Date.parse(m.creationTimestamp ?? "") < cutoff) || m.deletionTimestamp) return "keep";
-  const used = m.labels?.[LAST_USED];
-  if (used !== undefined && (!isDay(used) || used >= dayOf(cutoff))) return "keep";
+  const lastUsed = m.labels?.[LAST_USED];
+  if (lastUsed !== undefined && (!isDay(lastUsed) || lastUsed >= dayOf(cutoff))) return "keep";
   const owner = account(m.annotations?.[ACCOUNT_NAME] ?? "");
   const uid = m.annotations?.[ACCOUNT_UID];
   // Only auto-generated tokens are listed in the ServiceAccount. Tokens that users created are kept.
   if (!owner || (uid && uid !== owner.metadata.uid) || !owner.secrets?.some((s) => s.name === m.name) || isMounted()) return "keep";
-  const invalid = m.labels?.[INVALID_SINCE];
-  if (!isDay(invalid)) return "mark";
-  return invalid >= dayOf(cutoff) ? "keep" : "delete";
+  const invalidSince = m.labels?.[INVALID_SINCE];
+  if (!isDay(invalidSince)) return "mark";
+  return invalidSince >= dayOf(cutoff) ? "keep" : "delete";
 }

@@ -55,31 +55,33 @@ export function loadBalancerController(ctx: ControllerContext, ranges: string, n
 
   const reconcile = async (key: string): Promise<void> => {
     const service = all.lister.get(key);
-    const held = addresses.lister.byIndex(INDEX, key);
-    const fresh = new Map(expectations.pending(INDEX, addresses).map((a) => [a.metadata.name!, holderOf(a as networking.IPAddress)]));
-    const own = [...fresh].flatMap(([ip, holder]) => (holder === key ? [ip] : []));
-    const isTaken = (ip: string) => fresh.has(ip) || addresses.lister.get(ip) !== undefined;
+    const allocated = addresses.lister.byIndex(INDEX, key);
+    const pendingHolders = new Map(
+      expectations.pending(INDEX, addresses).map((a) => [a.metadata.name!, holderOf(a as networking.IPAddress)]),
+    );
+    const pendingIps = [...pendingHolders].flatMap(([ip, holder]) => (holder === key ? [ip] : []));
+    const isTaken = (ip: string) => pendingHolders.has(ip) || addresses.lister.get(ip) !== undefined;
     const shared = nodeIp
       ? { ip: nodeIp, users: loadBalancers().filter((other) => other !== service && hasAddress(other, nodeIp)) }
       : undefined;
     const isClaimed = service && claims?.has(service);
-    const next = plan({ service, held: [...held.map((a) => a.metadata.name!), ...own], isTaken, isClaimed, networks, shared });
+    const next = plan({ service, held: [...allocated.map((a) => a.metadata.name!), ...pendingIps], isTaken, isClaimed, networks, shared });
     for (const ip of next.take) await allocate(key, ip);
     if (service && next.ingress) {
       const { ingress } = next;
       // The precondition keeps this patch from overwriting an address that the other controller has just written.
-      const unchanged = claims && { metadata: { resourceVersion: service.metadata.resourceVersion } };
+      const precondition = claims && { metadata: { resourceVersion: service.metadata.resourceVersion } };
       await execute(
         ctx.transport,
         sink,
-        patch(services, service, "merge", { ...unchanged, status: { loadBalancer: { ingress } } }, "status"),
+        patch(services, service, "merge", { ...precondition, status: { loadBalancer: { ingress } } }, "status"),
       );
       if (ingress.length > 0)
         await execute(ctx.transport, sink, event(services, service, "Normal", "EnsuredLoadBalancer", "Ensured load balancer"));
     }
     if (service && next.warning)
       await execute(ctx.transport, sink, event(services, service, "Warning", "LoadBalancerIPIgnored", next.warning));
-    for (const address of held)
+    for (const address of allocated)
       if (next.free.includes(address.metadata.name!)) await execute(ctx.transport, sink, remove(ipAddresses, address));
   };
 

@@ -52,14 +52,14 @@ function lastFree(network: Network, isTaken: (ip: string) => boolean): string {
 const reservedPorts = [22, 6443, 10250];
 
 const portsOf = ({ spec }: coreV1.Service): string[] => (spec?.ports ?? []).map(({ port, protocol = "TCP" }) => `${port}/${protocol}`);
-const age = ({ metadata }: coreV1.Service) => `${metadata.creationTimestamp} ${metadata.namespace}/${metadata.name}`;
+const creationOrder = ({ metadata }: coreV1.Service) => `${metadata.creationTimestamp} ${metadata.namespace}/${metadata.name}`;
 
 export const hasAddress = (service: coreV1.Service, address: string): boolean =>
   service.status?.loadBalancer?.ingress?.some(({ ip }) => ip === address) === true;
 
 /** Returns why a Service cannot use the shared address. A port's current user keeps it, and the older Service wins a tie. */
 function portConflict(service: coreV1.Service, { ip, users }: NonNullable<Input["shared"]>): string | undefined {
-  const competitors = hasAddress(service, ip) ? users.filter((other) => age(other) < age(service)) : users;
+  const competitors = hasAddress(service, ip) ? users.filter((other) => creationOrder(other) < creationOrder(service)) : users;
   for (const port of portsOf(service)) {
     if (reservedPorts.some((reserved) => port === `${reserved}/TCP`)) return `port ${port} of ${ip} is reserved for the node`;
     const { namespace, name } = competitors.find((other) => portsOf(other).includes(port))?.metadata ?? {};
@@ -92,19 +92,19 @@ export function plan({ service, held, isTaken, isClaimed, networks, shared }: In
     }
     return current.find((ip) => networkOf(ip) === network) ?? lastFree(network, isTaken);
   };
-  const wanted = familiesOf(service.spec).flatMap((family) => networks.find((n) => n.family === (family as Family)) ?? []);
-  const ips = wanted.map(choose);
+  const serviceNetworks = familiesOf(service.spec).flatMap((family) => networks.find((n) => n.family === (family as Family)) ?? []);
+  const ips = serviceNetworks.map(choose);
   const sharing = shared && familiesOf(service.spec).includes(parseAddress(shared.ip)!.family) ? shared : undefined;
-  const blocked = sharing && portConflict(service, sharing);
+  const conflict = sharing && portConflict(service, sharing);
   // The Service's own address stays in the status, so that this controller recognizes it after the node's address changes.
-  const all = sharing && !blocked ? [sharing.ip, ...ips] : ips;
-  const isUpToDate = ingress.length === all.length && ingress.every(({ ip }, i) => ip === all[i]);
+  const ingressIps = sharing && !conflict ? [sharing.ip, ...ips] : ips;
+  const isUpToDate = ingress.length === ingressIps.length && ingress.every(({ ip }, i) => ip === ingressIps[i]);
   const isUnknown = requested !== undefined && !networkOf(requested) && requested !== sharing?.ip;
-  const reason = isUnknown ? `spec.loadBalancerIP ${requested} is not in ${networks.map(formatNetwork).join(" or ")}` : blocked;
+  const reason = isUnknown ? `spec.loadBalancerIP ${requested} is not in ${networks.map(formatNetwork).join(" or ")}` : conflict;
   return {
     take: ips.filter((ip) => !held.includes(ip)),
     free: held.filter((ip) => !ips.includes(ip)),
-    ...(isUpToDate ? {} : { ingress: all.map((ip) => ({ ip, ipMode: "VIP" })) }),
-    ...(reason && !isUpToDate ? { warning: `${reason}, so the Service has ${all.join(" and ")}` } : {}),
+    ...(isUpToDate ? {} : { ingress: ingressIps.map((ip) => ({ ip, ipMode: "VIP" })) }),
+    ...(reason && !isUpToDate ? { warning: `${reason}, so the Service has ${ingressIps.join(" and ")}` } : {}),
   };
 }

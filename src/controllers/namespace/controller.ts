@@ -93,18 +93,18 @@ async function deleteAllContent(ctx: ControllerContext, namespace: string, delet
     finalizers: new Map(),
   };
   let wait = 0;
-  const recordRemaining = (r: GroupVersionResource, left: readonly KubeObject[]) => {
-    if (left.length > 0) sweep.remaining.set(`${r.resource}.${r.group}`, left.length);
-    for (const o of left) for (const f of o.metadata.finalizers ?? []) sweep.finalizers.set(f, (sweep.finalizers.get(f) ?? 0) + 1);
+  const recordRemaining = (r: GroupVersionResource, remaining: readonly KubeObject[]) => {
+    if (remaining.length > 0) sweep.remaining.set(`${r.resource}.${r.group}`, remaining.length);
+    for (const o of remaining) for (const f of o.metadata.finalizers ?? []) sweep.finalizers.set(f, (sweep.finalizers.get(f) ?? 0) + 1);
   };
   const fail = (r: GroupVersionResource, error: unknown) =>
     sweep.deletionFailures.push(`${r.resource}.${r.group}: ${error instanceof Error ? error.message : String(error)}`);
   // Delete pods first: until they exit, they need their configuration and their NetworkPolicies.
   try {
-    const left = await deleteCollection(ctx, { ...pods, verbs: ["deletecollection"] }, namespace);
-    recordRemaining(pods, left);
-    for (const pod of left) wait = Math.max(wait, graceOf(pod as coreV1.Pod));
-    if (left.length > 0) return { sweep, wait };
+    const remaining = await deleteCollection(ctx, { ...pods, verbs: ["deletecollection"] }, namespace);
+    recordRemaining(pods, remaining);
+    for (const pod of remaining) wait = Math.max(wait, graceOf(pod as coreV1.Pod));
+    if (remaining.length > 0) return { sweep, wait };
   } catch (error) {
     fail(pods, error);
     return { sweep, wait };

@@ -14,7 +14,7 @@ export interface Sweep {
 
 type Condition = coreV1.NamespaceCondition;
 
-const rows = [
+const conditionTypes = [
   {
     type: "NamespaceDeletionDiscoveryFailure",
     bad: "DiscoveryFailed",
@@ -65,25 +65,25 @@ function list(entries: Map<string, number>, text: (key: string, n: number) => st
 }
 
 /** The namespace's conditions after a sweep; the same array when nothing changes. */
-export function nextConditions(present: readonly Condition[] | undefined, sweep: Sweep, now: number): readonly Condition[] {
+export function nextConditions(current: readonly Condition[] | undefined, sweep: Sweep, now: number): readonly Condition[] {
   let changed = false;
-  const kept = [...(present ?? [])];
-  for (const row of rows) {
-    const message = row.message(sweep);
-    const at = kept.findIndex((c) => c.type === row.type);
+  const conditions = [...(current ?? [])];
+  for (const conditionType of conditionTypes) {
+    const message = conditionType.message(sweep);
+    const index = conditions.findIndex((c) => c.type === conditionType.type);
     const next: Condition = {
-      type: row.type,
+      type: conditionType.type,
       status: message === undefined ? "False" : "True",
       lastTransitionTime: timestamp(now),
-      reason: message === undefined ? row.good[0] : row.bad,
-      message: message ?? row.good[1],
+      reason: message === undefined ? conditionType.good[0] : conditionType.bad,
+      message: message ?? conditionType.good[1],
     };
-    const before = kept[at];
+    const before = conditions[index];
     if (before && before.status === next.status && before.reason === next.reason && before.message === next.message) continue;
     if (before && before.status === next.status) next.lastTransitionTime = before.lastTransitionTime;
-    if (before) kept[at] = next;
-    else kept.push(next);
+    if (before) conditions[index] = next;
+    else conditions.push(next);
     changed = true;
   }
-  return changed || !present ? kept : present;
+  return changed || !current ? conditions : current;
 }

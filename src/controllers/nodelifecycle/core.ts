@@ -58,8 +58,8 @@ export function unknownConditions(node: Node, now: number): Condition[] | undefi
   const next = [...(node.status?.conditions ?? [])];
   for (const type of kubeletConditions) {
     const at = next.findIndex((c) => c.type === type);
-    const present = next[at];
-    if (!present) {
+    const current = next[at];
+    if (!current) {
       next.push({
         type: type as Condition["type"],
         status: "Unknown",
@@ -69,9 +69,9 @@ export function unknownConditions(node: Node, now: number): Condition[] | undefi
         lastTransitionTime: time,
       });
       changed = true;
-    } else if (present.status !== "Unknown") {
+    } else if (current.status !== "Unknown") {
       next[at] = {
-        ...present,
+        ...current,
         status: "Unknown",
         reason: "NodeStatusUnknown",
         message: "Kubelet stopped posting node status.",
@@ -88,7 +88,7 @@ export function unknownConditions(node: Node, now: number): Condition[] | undefi
  * @param evict Whether an unready node's NoExecute taint is added ("now"), only kept ("later"), or removed ("never").
  */
 export function nextTaints(node: Node, evict: "now" | "later" | "never", now: number): Taint[] | undefined {
-  const present = node.spec?.taints ?? [];
+  const current = node.spec?.taints ?? [];
   const desired: Taint[] = [];
   for (const [type, status, key] of conditionTaints)
     if (conditionOf(node, type)?.status === status) desired.push({ key, effect: "NoSchedule" });
@@ -97,22 +97,22 @@ export function nextTaints(node: Node, evict: "now" | "later" | "never", now: nu
   const key = ready === "False" ? nodeTaints.notReady : ready === "Unknown" ? nodeTaints.unreachable : undefined;
   if (key) {
     const other = key === nodeTaints.notReady ? nodeTaints.unreachable : nodeTaints.notReady;
-    const marked = present.some((t) => t.effect === "NoExecute" && (t.key === key || t.key === other));
-    if (evict === "now" || (evict === "later" && marked)) desired.push({ key, effect: "NoExecute" });
+    const hasNoExecuteTaint = current.some((t) => t.effect === "NoExecute" && (t.key === key || t.key === other));
+    if (evict === "now" || (evict === "later" && hasNoExecuteTaint)) desired.push({ key, effect: "NoExecute" });
   }
   const managed = (t: Taint) =>
     managedTaintKeys.has(t.key) && (t.effect === "NoSchedule" || (t.effect === "NoExecute" && isReadiness(t.key)));
-  const kept = present.filter((t) => {
+  const kept = current.filter((t) => {
     if (!managed(t)) return true;
     // The not-ready taint from the node's registration stays until its first status report.
     if (ready === undefined && t.key === nodeTaints.notReady && t.effect === "NoSchedule") return true;
     return desired.some((w) => w.key === t.key && w.effect === t.effect);
   });
   const added = desired
-    .filter((w) => !present.some((t) => t.key === w.key && t.effect === w.effect))
+    .filter((w) => !current.some((t) => t.key === w.key && t.effect === w.effect))
     .map((w): Taint => ({ ...w, timeAdded: timestamp(now) }));
   const next = [...kept, ...added];
-  return deepEqual(next, present) ? undefined : next;
+  return deepEqual(next, current) ? undefined : next;
 }
 
 const isReadiness = (key: string) => key === nodeTaints.notReady || key === nodeTaints.unreachable;
@@ -144,6 +144,6 @@ const betaLabels = { "kubernetes.io/os": "beta.kubernetes.io/os", "kubernetes.io
 
 /** Returns the beta labels that are missing or differ from the stable ones, or undefined. */
 export function reconcileBetaLabels({ metadata: { labels = {} } }: Node): Record<string, string> | undefined {
-  const wrong = Object.entries(betaLabels).filter(([stable, beta]) => labels[stable] !== undefined && labels[stable] !== labels[beta]);
-  return wrong.length === 0 ? undefined : Object.fromEntries(wrong.map(([stable, beta]) => [beta, labels[stable]!]));
+  const outdated = Object.entries(betaLabels).filter(([stable, beta]) => labels[stable] !== undefined && labels[stable] !== labels[beta]);
+  return outdated.length === 0 ? undefined : Object.fromEntries(outdated.map(([stable, beta]) => [beta, labels[stable]!]));
 }

@@ -129,13 +129,13 @@ export function monitorNodeHealth(before: State, input: NodeInput, settings: Set
     ...(taints ? { spec: { taints: taints.length ? taints : null } } : {}),
   };
   // A kubelet that reports NotReady itself still maintains its pods' status.
-  const lost =
+  const podsToMarkNotReady =
     conditionOf(node, "Ready")?.status === "Unknown"
       ? input.podsOfNode().filter((p) => !isTerminal(p) && condition(p, "Ready")?.status === "True")
       : [];
   return {
     state,
     writes: taints || labels ? [patch(nodes, node, "merge", body)] : [],
-    podWrites: lost.map((pod) => markPodNotReady(pod, time)),
+    podWrites: podsToMarkNotReady.map((pod) => markPodNotReady(pod, time)),
   };
 }

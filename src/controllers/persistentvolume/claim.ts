@@ -36,17 +36,27 @@ export const defaultStorageClass = (classes: readonly storage.StorageClass[]): s
 /** Takes one step. Each write requeues the PVC for the next. */
 export function syncClaim(input: ClaimInput): Write[] {
   const { claim, volumes } = input;
-  const named = volumes.find((v) => v.metadata.name === claim.spec.volumeName);
-  if (claim.metadata.annotations?.[volumeAnnotations.bindCompleted] !== undefined) return syncBoundClaim(claim, named);
+  const requested = volumes.find((v) => v.metadata.name === claim.spec.volumeName);
+  if (claim.metadata.annotations?.[volumeAnnotations.bindCompleted] !== undefined) return syncBoundClaim(claim, requested);
   if (!claim.spec.volumeName) return syncUnboundClaim(input);
-  if (!named) return pending(claim);
-  if (!named.spec.claimRef) {
-    const wrong = mismatch(named, claim);
-    if (wrong === undefined) return bind(claim, named);
-    return pending(claim, "Warning", "VolumeMismatch", `Cannot bind to requested volume ${JSON.stringify(named.metadata.name)}: ${wrong}`);
+  if (!requested) return pending(claim);
+  if (!requested.spec.claimRef) {
+    const cause = mismatch(requested, claim);
+    if (cause === undefined) return bind(claim, requested);
+    return pending(
+      claim,
+      "Warning",
+      "VolumeMismatch",
+      `Cannot bind to requested volume ${JSON.stringify(requested.metadata.name)}: ${cause}`,
+    );
   }
-  if (isVolumeBoundToClaim(named, claim)) return bind(claim, named);
-  return pending(claim, "Warning", "FailedBinding", `volume ${JSON.stringify(named.metadata.name)} already bound to a different claim.`);
+  if (isVolumeBoundToClaim(requested, claim)) return bind(claim, requested);
+  return pending(
+    claim,
+    "Warning",
+    "FailedBinding",
+    `volume ${JSON.stringify(requested.metadata.name)} already bound to a different claim.`,
+  );
 }
 
 function syncBoundClaim(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume | undefined): Write[] {
@@ -107,7 +117,9 @@ function provisionClaim(claim: core.PersistentVolumeClaim, provisioner: string):
 function bind(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume): Write[] {
   const { metadata } = claim;
   if (volume.spec.claimRef?.uid !== metadata.uid) {
-    const chosen: Record<string, string> = isVolumeBoundToClaim(volume, claim) ? {} : { [volumeAnnotations.boundByController]: "yes" };
+    const boundByController: Record<string, string> = isVolumeBoundToClaim(volume, claim)
+      ? {}
+      : { [volumeAnnotations.boundByController]: "yes" };
     const claimRef: core.ObjectReference = {
       kind: "PersistentVolumeClaim",
       namespace: metadata.namespace,
@@ -116,7 +128,7 @@ function bind(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume):
       apiVersion: "v1",
       resourceVersion: metadata.resourceVersion,
     };
-    const annotations = { ...volume.metadata.annotations, ...chosen };
+    const annotations = { ...volume.metadata.annotations, ...boundByController };
     return [update(persistentVolumes, { ...volume, metadata: { ...volume.metadata, annotations }, spec: { ...volume.spec, claimRef } })];
   }
   const annotations = {

@@ -114,9 +114,9 @@ class PodAutoscaler implements Controller {
   }
 
   /** Retries conflicts at once. They are common, because the target's controller keeps updating its status. */
-  async #rescale(target: Target & { name: string }, seen: Scale, replicas: number): Promise<void> {
+  async #rescale(target: Target & { name: string }, currentScale: Scale, replicas: number): Promise<void> {
     const { transport } = this.#ctx;
-    for (let attempt = 1, scale = seen; ; attempt++) {
+    for (let attempt = 1, scale = currentScale; ; attempt++) {
       try {
         return void (await transport.update(target, { ...scale, spec: { replicas } }));
       } catch (error) {
@@ -137,11 +137,16 @@ class PodAutoscaler implements Controller {
 
     const { scaleTargetRef } = autoscaler.spec;
     const target = { namespace: autoscaler.metadata.namespace, name: scaleTargetRef.name, subresource: "scale" };
-    let of: Collection;
+    let collection: Collection;
     let scale: Scale;
     try {
-      of = await this.#collection(scaleTargetRef);
-      scale = await this.#ctx.transport.get<Scale>({ group: of.group, version: of.version, resource: of.resource, ...target });
+      collection = await this.#collection(scaleTargetRef);
+      scale = await this.#ctx.transport.get<Scale>({
+        group: collection.group,
+        version: collection.version,
+        resource: collection.resource,
+        ...target,
+      });
     } catch (error) {
       const cause = error instanceof Error ? error.message : String(error);
       warn("FailedGetScale", cause);
@@ -159,18 +164,22 @@ class PodAutoscaler implements Controller {
     const history = this.#histories.get(key) ?? new History();
     this.#histories.set(key, history);
     history.recordInitialRecommendation(now, current);
-    const { metrics, ...decided } = await this.#computeDesiredReplicas(autoscaler, scale, history, conditions, warn);
+    const { metrics, ...decision } = await this.#computeDesiredReplicas(autoscaler, scale, history, conditions, warn);
     const status = {
       ...(autoscaler.status?.lastScaleTime ? { lastScaleTime: autoscaler.status.lastScaleTime } : {}),
       currentReplicas: current,
-      desiredReplicas: decided.replicas ?? autoscaler.status?.desiredReplicas ?? 0,
+      desiredReplicas: decision.replicas ?? autoscaler.status?.desiredReplicas ?? 0,
       currentMetrics: metrics ?? null,
       ...(this.#ctx.gates.enabled("HPAGeneration") ? { observedGeneration: autoscaler.metadata.generation ?? 0 } : {}),
     };
-    if (decided.replicas !== undefined && decided.replicas !== current) {
-      const size = `New size: ${decided.replicas}; reason: ${decided.reason}`;
+    if (decision.replicas !== undefined && decision.replicas !== current) {
+      const size = `New size: ${decision.replicas}; reason: ${decision.reason}`;
       try {
-        await this.#rescale({ group: of.group, version: of.version, resource: of.resource, ...target }, scale, decided.replicas);
+        await this.#rescale(
+          { group: collection.group, version: collection.version, resource: collection.resource, ...target },
+          scale,
+          decision.replicas,
+        );
       } catch (error) {
         const cause = error instanceof Error ? error.message : String(error);
         warn("FailedRescale", `${size}; error: ${cause}`);
@@ -183,13 +192,13 @@ class PodAutoscaler implements Controller {
         "AbleToScale",
         true,
         "SucceededRescale",
-        `the HPA controller was able to update the target scale to ${decided.replicas}`,
+        `the HPA controller was able to update the target scale to ${decision.replicas}`,
       );
       if (!this.#reportsScaledToZero) conditions.remove("ScaledToZero");
-      else if (decided.replicas === 0)
+      else if (decision.replicas === 0)
         conditions.set("ScaledToZero", true, "ScaledToZero", "the HPA controller scaled the workload to zero");
       else conditions.set("ScaledToZero", false, "NotScaledToZero", "the HPA controller did not scale the workload to zero");
-      history.storeScaleEvent(now, current, decided.replicas, autoscaler.spec.behavior);
+      history.storeScaleEvent(now, current, decision.replicas, autoscaler.spec.behavior);
       status.lastScaleTime = timestamp(now);
     }
     await this.#updateStatusIfNeeded(autoscaler, status, conditions);
@@ -271,15 +280,15 @@ class PodAutoscaler implements Controller {
         initialReadiness: this.#settings.horizontalPodAutoscalerInitialReadinessDelay,
       },
     };
-    const found = await Promise.all(
+    const results = await Promise.all(
       metrics.map((spec) => computeReplicasForMetric(this.#metrics, target, spec).catch((error: unknown) => error)),
     );
-    const errors = found.filter((f) => f instanceof MetricError);
-    const other = found.find((f) => f instanceof Error && !(f instanceof MetricError));
+    const errors = results.filter((f) => f instanceof MetricError);
+    const other = results.find((f) => f instanceof Error && !(f instanceof MetricError));
     if (other) throw other;
-    const proposals = found.filter((f) => !(f instanceof Error)) as MetricProposal[];
+    const proposals = results.filter((f) => !(f instanceof Error)) as MetricProposal[];
     // A failed metric keeps its position in the list.
-    const statuses = found.map((f) => (f instanceof Error ? { type: "" } : (f as MetricProposal).status)) as autoscaling.MetricStatus[];
+    const statuses = results.map((f) => (f instanceof Error ? { type: "" } : (f as MetricProposal).status)) as autoscaling.MetricStatus[];
     for (const error of errors) warn(error.reason, error.detail);
     const largest = proposals.reduce((a, b) => (b.replicas > a.replicas ? b : a), proposals[0]!);
     const [first] = errors;
@@ -314,10 +323,10 @@ class PodAutoscaler implements Controller {
     );
     if (others.length === 0) return selected;
     const keys = [key, ...others.map(([other]) => other)].sort();
-    const by = this.#ctx.gates.has("HPAAmbiguousSelectorMessage")
+    const autoscalers = this.#ctx.gates.has("HPAAmbiguousSelectorMessage")
       ? `more than one HPA (e.g. [${keys.slice(0, 2).join(" ")}])`
       : `multiple HPAs: [${keys.join(" ")}]`;
-    return `pods by selector ${selector} are controlled by ${by}`;
+    return `pods by selector ${selector} are controlled by ${autoscalers}`;
   }
 
   async #updateStatusIfNeeded(

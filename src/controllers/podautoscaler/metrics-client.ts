@@ -40,8 +40,8 @@ const milliseconds = (duration: string): number => {
 const selectorText = (selector: meta.LabelSelector | undefined): string => (selector ? labelSelectorAsSelector(selector).toString() : "");
 
 const query = (values: Record<string, string>): string => {
-  const given = new URLSearchParams(Object.entries(values).filter(([, v]) => v !== "")).toString();
-  return given && `?${given}`;
+  const encoded = new URLSearchParams(Object.entries(values).filter(([, v]) => v !== "")).toString();
+  return encoded && `?${encoded}`;
 };
 
 export class RestMetricsClient implements MetricsClient {
@@ -93,13 +93,13 @@ export class RestMetricsClient implements MetricsClient {
   }
 
   async object(namespace: string, object: autoscaling.CrossVersionObjectReference, metric: autoscaling.MetricIdentifier): Promise<number> {
-    const of = await this.#resourceOf(object);
-    const resource = of.group === "" ? of.resource : `${of.resource}.${of.group}`;
+    const resourceType = await this.#resourceOf(object);
+    const resource = resourceType.group === "" ? resourceType.resource : `${resourceType.resource}.${resourceType.group}`;
     // A namespace's own metrics have a different path.
     const objectPath =
-      object.kind === "Namespace" && of.group === ""
+      object.kind === "Namespace" && resourceType.group === ""
         ? `namespaces/${object.name}/metrics`
-        : `${of.namespaced ? `namespaces/${namespace}/` : ""}${resource}/${object.name}`;
+        : `${resourceType.namespaced ? `namespaces/${namespace}/` : ""}${resource}/${object.name}`;
     const { items = [] } = await this.#custom(`${objectPath}/${metric.name}`, metric, {});
     if (items.length === 0) throw new Error(`no metrics returned from custom metrics API for ${object.kind} ${object.name}`);
     return toMilli(items[0]!.value);

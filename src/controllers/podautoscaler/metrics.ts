@@ -94,33 +94,33 @@ async function getResourceReplicas(
   { namespace, selector, pods, replicas, tolerances, timing }: Target,
   { name: resource, target, container }: autoscaling.ResourceMetricSource & { container?: string },
 ): Promise<ResourceProposal> {
-  const calculate = async (given: Pick<Parameters<typeof calculateReplicas>[0], "ratio" | "fallbackValue">): Promise<Proposal> =>
-    calculateReplicas({ current: replicas.spec, pods, samples, isCpu: resource === "cpu", tolerances, timing, ...given });
+  const calculate = async (overrides: Pick<Parameters<typeof calculateReplicas>[0], "ratio" | "fallbackValue">): Promise<Proposal> =>
+    calculateReplicas({ current: replicas.spec, pods, samples, isCpu: resource === "cpu", tolerances, timing, ...overrides });
   const { averageValue, averageUtilization = 0 } = target;
   const samples = await source.resource(namespace, selector, resource, container);
   if (averageValue !== undefined) {
-    const wanted = toMilli(averageValue);
-    const found = await calculate({ ratio: metricUsageRatio(wanted), fallbackValue: () => wanted });
-    return { replicas: found.replicas, name: `${resource} resource`, current: { averageValue: quantity(found.average) } };
+    const targetUsage = toMilli(averageValue);
+    const proposal = await calculate({ ratio: metricUsageRatio(targetUsage), fallbackValue: () => targetUsage });
+    return { replicas: proposal.replicas, name: `${resource} resource`, current: { averageValue: quantity(proposal.average) } };
   }
   const requests = requestsOf(pods, resource, container);
   const share = Math.max(100, averageUtilization) / 100;
-  const found = await calculate({
+  const proposal = await calculate({
     ratio: resourceUtilizationRatio(averageUtilization, requests),
     fallbackValue: (pod) => requests.get(pod)! * share,
   });
   return {
-    replicas: found.replicas,
+    replicas: proposal.replicas,
     name: `${resource} ${container === undefined ? "" : "container "}resource utilization (percentage of request)`,
-    current: { averageUtilization: found.utilization, averageValue: quantity(found.average) },
+    current: { averageUtilization: proposal.utilization, averageValue: quantity(proposal.average) },
   };
 }
 
 /** Evaluates an object or external metric against a Value or AverageValue target. */
 function computeValueMetric(total: number, target: autoscaling.MetricTarget, { replicas, tolerances, pods }: Target, what: string) {
   if (target.averageValue !== undefined) {
-    const found = perPodMetricReplicas(replicas.status, total, toMilli(target.averageValue), tolerances);
-    return { replicas: found.replicas, current: { averageValue: quantity(found.average) } };
+    const proposal = perPodMetricReplicas(replicas.status, total, toMilli(target.averageValue), tolerances);
+    return { replicas: proposal.replicas, current: { averageValue: quantity(proposal.average) } };
   }
   if (target.value === undefined)
     throw new Error(`invalid ${what} metric source: neither a value target nor an average value target was set`);
@@ -138,8 +138,8 @@ const metricTypes: Record<
     reason: "FailedGetResourceMetric",
     errorPrefix: ({ resource }) => `failed to get ${resource?.name} resource metric value`,
     async measure(source, target, { type, resource }) {
-      const { current, ...found } = await computeResourceMetric(source, target, resource!);
-      return { ...found, status: { type, resource: { name: resource!.name, current } } };
+      const { current, ...proposal } = await computeResourceMetric(source, target, resource!);
+      return { ...proposal, status: { type, resource: { name: resource!.name, current } } };
     },
   },
   ContainerResource: {
@@ -147,8 +147,8 @@ const metricTypes: Record<
     errorPrefix: ({ containerResource }) => `failed to get ${containerResource?.container} container metric value`,
     async measure(source, target, { type, containerResource }) {
       const { name, container } = containerResource!;
-      const { current, ...found } = await computeResourceMetric(source, target, containerResource!);
-      return { ...found, status: { type, containerResource: { name, container, current } } };
+      const { current, ...proposal } = await computeResourceMetric(source, target, containerResource!);
+      return { ...proposal, status: { type, containerResource: { name, container, current } } };
     },
   },
   Pods: {
@@ -156,12 +156,12 @@ const metricTypes: Record<
     errorPrefix: () => "failed to get pods metric value",
     async measure(source, { namespace, selector, pods, replicas, tolerances, timing }, { type, pods: spec }) {
       const { metric, target } = spec!;
-      const wanted = toMilli(target.averageValue ?? "0");
+      const targetUsage = toMilli(target.averageValue ?? "0");
       const samples = await wrapError(`unable to get metric ${metric.name}`, source.pods(namespace, selector, metric));
-      const given = { ratio: metricUsageRatio(wanted), fallbackValue: () => wanted, isCpu: false };
-      const found = calculateReplicas({ current: replicas.spec, pods, samples, tolerances, timing, ...given });
-      const current = { averageValue: quantity(found.average) };
-      return { replicas: found.replicas, name: `pods metric ${metric.name}`, status: { type, pods: { metric, current } } };
+      const overrides = { ratio: metricUsageRatio(targetUsage), fallbackValue: () => targetUsage, isCpu: false };
+      const proposal = calculateReplicas({ current: replicas.spec, pods, samples, tolerances, timing, ...overrides });
+      const current = { averageValue: quantity(proposal.average) };
+      return { replicas: proposal.replicas, name: `pods metric ${metric.name}`, status: { type, pods: { metric, current } } };
     },
   },
   Object: {

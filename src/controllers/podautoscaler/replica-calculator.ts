@@ -79,19 +79,19 @@ export function calculateReplicas({ current, pods, samples, isCpu, ratio, fallba
   }
   if (values.size === 0) throw new Error("did not receive metrics for targeted pods (pods might be unready)");
   const first = ratio(values);
-  const keep = { ...first, replicas: current };
+  const unchanged = { ...first, replicas: current };
   const withUnready = unready.length > 0 && first.ratio > 1;
   if (!withUnready && missing.length === 0)
-    return isWithinTolerance(first.ratio, tolerances) ? keep : { ...first, replicas: Math.ceil(first.ratio * values.size) };
+    return isWithinTolerance(first.ratio, tolerances) ? unchanged : { ...first, replicas: Math.ceil(first.ratio * values.size) };
 
   // Fill in missing values conservatively, so that they dampen the change.
   if (first.ratio !== 1) for (const name of missing) values.set(name, first.ratio < 1 ? fallbackValue(name) : 0);
   if (withUnready) for (const name of unready) values.set(name, 0);
-  const second = ratio(values).ratio;
-  const changesDirection = (first.ratio < 1 && second > 1) || (first.ratio > 1 && second < 1);
-  if (isWithinTolerance(second, tolerances) || changesDirection) return keep;
-  const replicas = Math.ceil(second * values.size);
-  return (second < 1 && replicas > current) || (second > 1 && replicas < current) ? keep : { ...first, replicas };
+  const newRatio = ratio(values).ratio;
+  const changesDirection = (first.ratio < 1 && newRatio > 1) || (first.ratio > 1 && newRatio < 1);
+  if (isWithinTolerance(newRatio, tolerances) || changesDirection) return unchanged;
+  const replicas = Math.ceil(newRatio * values.size);
+  return (newRatio < 1 && replicas > current) || (newRatio > 1 && replicas < current) ? unchanged : { ...first, replicas };
 }
 
 const sum = (values: Iterable<number>): number => {
@@ -127,9 +127,9 @@ export function requestsOf(pods: readonly core.Pod[], resource: string, containe
 
 function requestOf({ metadata, spec }: core.Pod, resource: string, container?: string): number {
   if (container === undefined && spec.resources?.requests && Object.keys(spec.resources.requests).length > 0) {
-    const whole = podRequests(spec).get(resource);
-    if (whole === undefined) throw new Error(`missing pod-level request for ${resource} in Pod ${metadata.name}`);
-    return resource === "cpu" ? whole : whole * 1000;
+    const podLevel = podRequests(spec).get(resource);
+    if (podLevel === undefined) throw new Error(`missing pod-level request for ${resource} in Pod ${metadata.name}`);
+    return resource === "cpu" ? podLevel : podLevel * 1000;
   }
   const all = [...spec.containers, ...sidecarsOf(spec)].filter((c) => container === undefined || c.name === container);
   if (all.length === 0) throw new Error(`container ${container} not found in Pod ${metadata.name}`);

@@ -27,7 +27,7 @@ export function collect(input: PodGcInput): { toDelete: PodToDelete[]; check: st
   const toDelete = new Map<coreV1.Pod, PodToDelete>();
   const nodes = new Map(input.nodes.map((n) => [n.metadata.name ?? "", n]));
   const check = new Set<string>();
-  const named = new Set<string>();
+  const missingNodes = new Set<string>();
   const finished: coreV1.Pod[] = [];
   for (const pod of input.pods) {
     const nodeName = pod.spec.nodeName;
@@ -38,7 +38,7 @@ export function collect(input: PodGcInput): { toDelete: PodToDelete[]; check: st
     }
     const node = nodes.get(nodeName);
     if (!node) {
-      named.add(nodeName);
+      missingNodes.add(nodeName);
       const since = input.missing.get(nodeName);
       if (since === undefined) input.missing.set(nodeName, input.now);
       else if (input.now - since >= QUARANTINE_TIME) {
@@ -49,12 +49,14 @@ export function collect(input: PodGcInput): { toDelete: PodToDelete[]; check: st
       toDelete.set(pod, { pod, reason: "out-of-service" });
     }
   }
-  for (const name of [...input.missing.keys()]) if (!named.has(name)) input.missing.delete(name);
+  for (const name of [...input.missing.keys()]) if (!missingNodes.has(name)) input.missing.delete(name);
   const excess = input.threshold > 0 ? finished.length - input.threshold : 0;
   if (excess > 0) {
-    const age = (p: coreV1.Pod) => Date.parse(p.metadata.creationTimestamp ?? "") || 0;
+    const createdAt = (p: coreV1.Pod) => Date.parse(p.metadata.creationTimestamp ?? "") || 0;
     const evicted = (p: coreV1.Pod) => (p.status?.reason === "Evicted" ? 0 : 1);
-    finished.sort((a, b) => evicted(a) - evicted(b) || age(a) - age(b) || ((a.metadata.name ?? "") < (b.metadata.name ?? "") ? -1 : 1));
+    finished.sort(
+      (a, b) => evicted(a) - evicted(b) || createdAt(a) - createdAt(b) || ((a.metadata.name ?? "") < (b.metadata.name ?? "") ? -1 : 1),
+    );
     for (const pod of finished.slice(0, excess)) if (!toDelete.has(pod)) toDelete.set(pod, { pod, reason: "terminated" });
   }
   return { toDelete: [...toDelete.values()], check: [...check] };

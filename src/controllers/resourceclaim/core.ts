@@ -28,14 +28,14 @@ export const isForPod = (claim: resource.ResourceClaim, pod: core.Pod): boolean 
 
 export function newClaim(pod: core.Pod, name: string, { spec }: resource.ResourceClaimTemplate): resource.ResourceClaim {
   const { name: podName = "", namespace, uid = "" } = pod.metadata;
-  const whole = `${podName}-${name}-`;
+  const generateName = `${podName}-${name}-`;
   // Truncate both names in proportion, so that each stays recognizable.
-  const cut = (text: string) => text.slice(0, Math.floor((text.length * MAX_BASE_LENGTH) / whole.length));
+  const truncate = (text: string) => text.slice(0, Math.floor((text.length * MAX_BASE_LENGTH) / generateName.length));
   return {
     apiVersion: apiVersion(resourceClaims),
     kind: "ResourceClaim",
     metadata: {
-      generateName: whole.length > MAX_BASE_LENGTH ? `${cut(podName)}-${cut(name)}` : whole,
+      generateName: generateName.length > MAX_BASE_LENGTH ? `${truncate(podName)}-${truncate(name)}` : generateName,
       namespace,
       annotations: { ...spec.metadata?.annotations, [POD_CLAIM]: name },
       ...(spec.metadata?.labels ? { labels: spec.metadata.labels } : {}),
@@ -61,6 +61,6 @@ export function removeConsumers(claim: resource.ResourceClaim, finished: Readonl
   const deallocates =
     !!status.allocation && remaining.length === 0 && isProtected && (reservedFor.length > 0 || !!claim.metadata.deletionTimestamp);
   if (remaining.length === reservedFor.length && !deallocates) return undefined;
-  const { allocation: _, ...without } = status;
-  return { ...claim, status: { ...(deallocates ? without : status), ...(remaining.length > 0 ? { reservedFor: remaining } : {}) } };
+  const { allocation: _, ...deallocated } = status;
+  return { ...claim, status: { ...(deallocates ? deallocated : status), ...(remaining.length > 0 ? { reservedFor: remaining } : {}) } };
 }

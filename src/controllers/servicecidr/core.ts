@@ -29,12 +29,12 @@ const within = (outer: Network, inner: Network) =>
 
 /** Whether deleting the CIDR would leave an allocated address outside all ServiceCIDRs. */
 function isNeeded(cidr: Cidr, others: readonly Cidr[], addresses: Iterable<string>): boolean {
-  const own = networksOf(cidr);
-  const rest = others.flatMap(networksOf);
-  if (own.every((network) => rest.some((other) => within(other, network)))) return false;
+  const networks = networksOf(cidr);
+  const otherNetworks = others.flatMap(networksOf);
+  if (networks.every((network) => otherNetworks.some((other) => within(other, network)))) return false;
   for (const text of addresses) {
     const address = parseAddress(text);
-    if (address && own.some((n) => contains(n, address)) && !rest.some((n) => contains(n, address))) return true;
+    if (address && networks.some((n) => contains(n, address)) && !otherNetworks.some((n) => contains(n, address))) return true;
   }
   return false;
 }

@@ -94,8 +94,12 @@ class StatefulSetController implements Controller {
     if (!deepEqual(set.status, plan.status))
       await execute(this.#ctx.transport, this.#events, updateStatus(statefulSets, { ...set, status: plan.status }));
     if (failure !== undefined) throw failure;
-    const live = new Set([current.name, ...owned.map((p) => p.metadata.labels?.[REVISION_LABEL] ?? "")]);
-    await executeAll(this.#ctx.transport, this.#events, truncateHistory(history.old, live, set.spec.revisionHistoryLimit ?? 10, "unused"));
+    const liveRevisions = new Set([current.name, ...owned.map((p) => p.metadata.labels?.[REVISION_LABEL] ?? "")]);
+    await executeAll(
+      this.#ctx.transport,
+      this.#events,
+      truncateHistory(history.old, liveRevisions, set.spec.revisionHistoryLimit ?? 10, "unused"),
+    );
     const requeueAfter = untilAvailable(owned, set.spec.minReadySeconds ?? 0, now);
     return requeueAfter === undefined ? undefined : { requeueAfter };
   }
@@ -116,9 +120,9 @@ class StatefulSetController implements Controller {
 
   async #createStatefulPod(set: appsV1.StatefulSet, pod: coreV1.Pod, claims: readonly coreV1.PersistentVolumeClaim[]): Promise<void> {
     for (const claim of claims) {
-      const present = this.#claims.lister.get(keyOf(claim));
+      const existing = this.#claims.lister.get(keyOf(claim));
       // The PVC's deletion requeues the StatefulSet.
-      if (present && isClaimStale(set, present, pod)) return;
+      if (existing && isClaimStale(set, existing, pod)) return;
     }
     await this.#withEvent(set, "Create", `Pod ${pod.metadata.name}`, async () => {
       await this.#createClaims(set, pod, claims);
@@ -128,9 +132,9 @@ class StatefulSetController implements Controller {
 
   async #createClaims(set: appsV1.StatefulSet, pod: coreV1.Pod, claims: readonly coreV1.PersistentVolumeClaim[]): Promise<void> {
     for (const claim of claims) {
-      const present = this.#claims.lister.get(keyOf(claim));
-      if (present?.metadata.deletionTimestamp) throw new Error(`pvc ${claim.metadata.name} is being deleted`);
-      if (present) continue;
+      const existing = this.#claims.lister.get(keyOf(claim));
+      if (existing?.metadata.deletionTimestamp) throw new Error(`pvc ${claim.metadata.name} is being deleted`);
+      if (existing) continue;
       const make = () => execute(this.#ctx.transport, this.#events, create(persistentVolumeClaims, claim));
       await this.#withEvent(
         set,
@@ -149,16 +153,16 @@ class StatefulSetController implements Controller {
     const claims = claimsOf(set, name);
     if (pod.status?.phase === "Pending" && !pod.metadata.deletionTimestamp) await this.#createClaims(set, pod, claims);
     for (const claim of claims) {
-      const present = this.#claims.lister.get(keyOf(claim));
-      const { owners, isForeign } = present ? ownership(set, present, pod, podInOrdinalRange(set, pod)) : {};
-      if (!present || !owners) continue;
+      const existing = this.#claims.lister.get(keyOf(claim));
+      const { owners, isForeign } = existing ? ownership(set, existing, pod, podInOrdinalRange(set, pod)) : {};
+      if (!existing || !owners) continue;
       if (isForeign) {
         const conflict =
           "has a conflicting OwnerReference that acts as a manging controller, the retention policy is ignored for this claim";
         this.#recordEvent(set, "Warning", "ConflictingController", `PersistentVolumeClaim ${claim.metadata.name} ${conflict}`);
       }
-      const metadata = { ...present.metadata, ownerReferences: owners };
-      await execute(transport, this.#events, update(persistentVolumeClaims, { ...present, metadata }));
+      const metadata = { ...existing.metadata, ownerReferences: owners };
+      await execute(transport, this.#events, update(persistentVolumeClaims, { ...existing, metadata }));
     }
     if (labels[POD_NAME_LABEL] === name || pod.metadata.deletionTimestamp) return;
     const identity = { metadata: { uid: pod.metadata.uid, labels: identityLabels(set, pod) } };
@@ -166,10 +170,16 @@ class StatefulSetController implements Controller {
   }
 
   /** Runs `work` and records its outcome as an event, unless it returns false. */
-  async #withEvent(set: appsV1.StatefulSet, verb: string, what: string, work: () => Promise<unknown>, done = "successful"): Promise<void> {
+  async #withEvent(
+    set: appsV1.StatefulSet,
+    verb: string,
+    what: string,
+    work: () => Promise<unknown>,
+    successText = "successful",
+  ): Promise<void> {
     const message = `${verb} ${what} in StatefulSet ${set.metadata.name}`;
     try {
-      if ((await work()) !== false) this.#recordEvent(set, "Normal", `Successful${verb}`, `${message} ${done}`);
+      if ((await work()) !== false) this.#recordEvent(set, "Normal", `Successful${verb}`, `${message} ${successText}`);
     } catch (error) {
       this.#recordEvent(set, "Warning", `Failed${verb}`, `${message} failed error: ${messageOf(error)}`);
       throw error;

@@ -160,15 +160,15 @@ function recreate(input: StatefulInput, plan: StatefulPlan): boolean {
 
 function setProgressing(
   { set, now }: StatefulInput,
-  into: appsV1.StatefulSetStatus,
+  setStatus: appsV1.StatefulSetStatus,
   status: "True" | "False",
   reason: string,
   message: string,
 ): void {
   const before = condition(set, "Progressing");
   const lastTransitionTime = before?.status === status ? before.lastTransitionTime : timestamp(now);
-  const others = (into.conditions ?? []).filter(({ type }) => type !== "Progressing");
-  into.conditions = [...others, { type: "Progressing", status, lastTransitionTime, reason, message }];
+  const others = (setStatus.conditions ?? []).filter(({ type }) => type !== "Progressing");
+  setStatus.conditions = [...others, { type: "Progressing", status, lastTransitionTime, reason, message }];
 }
 
 const isRunning = (pod: coreV1.Pod) => pod.status?.phase === "Running";
@@ -217,33 +217,33 @@ function completeRollingUpdate(input: StatefulInput, status: appsV1.StatefulSetS
 function newPod(input: StatefulInput, ordinal: number): { pod: coreV1.Pod; claims: coreV1.PersistentVolumeClaim[] } {
   const { set } = input;
   const rolling = set.spec.updateStrategy?.rollingUpdate;
-  const kept = getStartOrdinal(set) + (rolling ? (rolling.partition ?? 0) : (set.status?.currentReplicas ?? 0));
-  const old = isRolling(set) && ordinal < kept;
+  const firstUpdatedOrdinal = getStartOrdinal(set) + (rolling ? (rolling.partition ?? 0) : (set.status?.currentReplicas ?? 0));
+  const old = isRolling(set) && ordinal < firstUpdatedOrdinal;
   const revision = old ? input.current : input.update;
   const name = `${set.metadata.name}-${ordinal}`;
-  const bare = podFromTemplate(statefulSets, set, revision.template);
+  const fromTemplate = podFromTemplate(statefulSets, set, revision.template);
   const templates = set.spec.volumeClaimTemplates ?? [];
   const claims = claimsOf(set, name);
   const volumes = [
     ...templates.map((t, i): coreV1.Volume => {
       return { name: t.metadata.name ?? "", persistentVolumeClaim: { claimName: claims[i]!.metadata.name! } };
     }),
-    ...(bare.spec.volumes ?? []).filter((v) => !templates.some((t) => t.metadata.name === v.name)),
+    ...(fromTemplate.spec.volumes ?? []).filter((v) => !templates.some((t) => t.metadata.name === v.name)),
   ];
   const pod: coreV1.Pod = {
-    ...bare,
+    ...fromTemplate,
     metadata: {
-      ...bare.metadata,
+      ...fromTemplate.metadata,
       name,
       labels: {
-        ...bare.metadata.labels,
+        ...fromTemplate.metadata.labels,
         ...identityLabels(set, { metadata: { name } }),
         [REVISION_LABEL]: revision.name,
       },
       ownerReferences: [controllerReference(statefulSets, set)],
     },
     spec: {
-      ...bare.spec,
+      ...fromTemplate.spec,
       hostname: name,
       ...(set.spec.serviceName ? { subdomain: set.spec.serviceName } : {}),
       ...(volumes.length > 0 ? { volumes } : {}),

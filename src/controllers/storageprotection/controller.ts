@@ -47,7 +47,7 @@ function protectionController<T extends KubeObject>(
     queueOptions(ctx, 2),
   );
   const enqueue = (object: T) => queue.add(keyOf(object));
-  all.on({ add: enqueue, update: (_, now) => enqueue(now) });
+  all.on({ add: enqueue, update: (_, object) => enqueue(object) });
   onRelease?.((keys) => {
     for (const key of keys) queue.add(key);
   });
@@ -55,27 +55,27 @@ function protectionController<T extends KubeObject>(
 }
 
 export function pvcProtectionController(ctx: ControllerContext): Controller {
-  const running = ctx.informers.for(pods);
-  running.addIndex("kept claims", protectedClaims);
+  const allPods = ctx.informers.for(pods);
+  allPods.addIndex("kept claims", protectedClaims);
   const reportsUnused = ctx.gates.enabled("PersistentVolumeClaimUnusedSinceTime");
   const usedBy = reportsUnused ? claimsInUse : () => [];
-  running.addIndex("used claims", usedBy);
+  allPods.addIndex("used claims", usedBy);
   return protectionController<core.PersistentVolumeClaim>(ctx, {
     name: "persistentvolumeclaim-protection-controller",
     of: persistentVolumeClaims,
     finalizer: storageFinalizers.persistentvolumeclaims,
     async isUsed(claim) {
       const key = keyOf(claim);
-      if (running.lister.byIndex("kept claims", key).length > 0) return true;
+      if (allPods.lister.byIndex("kept claims", key).length > 0) return true;
       // Deleting a PVC can delete its data, so also check for pods that the cache has not seen.
       const { items } = await ctx.transport.list<core.Pod>({ ...pods, namespace: claim.metadata.namespace });
       return items.some((pod) => protectedClaims(pod).includes(key));
     },
     withStatus: (claim) =>
-      reportsUnused ? withUnused(claim, running.lister.byIndex("used claims", keyOf(claim)).length > 0, ctx.clock.now()) : undefined,
+      reportsUnused ? withUnused(claim, allPods.lister.byIndex("used claims", keyOf(claim)).length > 0, ctx.clock.now()) : undefined,
     onRelease(enqueue) {
       const changed = (pod: core.Pod) => enqueue([...protectedClaims(pod), ...usedBy(pod)]);
-      running.on({ add: (pod) => enqueue(usedBy(pod)), update: changed, delete: changed });
+      allPods.on({ add: (pod) => enqueue(usedBy(pod)), update: changed, delete: changed });
     },
   });
 }

@@ -68,11 +68,11 @@ export function crdStatus(
   ];
   const running = `Migration ${migration} is running`;
   if (state === "Running") return { conditions: conditions("MigrationRunning", running) };
-  const own = all.find(({ type, message }) => type === MIGRATING && message === running);
-  if (!own) return undefined;
+  const runningCondition = all.find(({ type, message }) => type === MIGRATING && message === running);
+  if (!runningCondition) return undefined;
   if (state === "Failed") return { conditions: conditions("MigrationFailed", "The migration has failed") };
   const succeeded = (detail: string) => conditions("MigrationSucceeded", `The migration has succeeded ${detail}`);
-  if (own.observedGeneration !== generation)
+  if (runningCondition.observedGeneration !== generation)
     return { conditions: succeeded("but the stored versions have not been updated due to a generation mismatch") };
   const storedVersions = spec.versions.filter(({ storage }) => storage).map(({ name }) => name);
   return { conditions: succeeded("and the stored versions have been updated"), storedVersions };

@@ -7,7 +7,7 @@ import { MAX_TIMER_DELAY } from "../../platform/time/clock.ts";
 import { type Cri, rpcMessage } from "../cri/client.ts";
 import type { RecordEvent } from "../images/manager.ts";
 import { resolvePort } from "../probes/actions.ts";
-import { hostPort, httpGet, IncompleteBodyError, NoResponseError } from "../probes/http-get.ts";
+import { BrokenAnswer, hostPort, httpGet, NoAnswer } from "../probes/http-get.ts";
 
 /** A hook failed; the message is the event's. */
 export class HookError extends Error {
@@ -45,7 +45,7 @@ async function http(action: coreV1.HTTPGetAction, { container, podIP, version, r
   };
   try {
     await httpGet(target).catch(async (error: unknown) => {
-      if (!(error instanceof NoResponseError && error.withoutTls)) throw error;
+      if (!(error instanceof NoAnswer && error.withoutTls)) throw error;
       const httpHeaders = action.httpHeaders?.filter((h) => h.name.toLowerCase() !== "authorization");
       await httpGet({ ...target, action: { ...action, scheme: "HTTP", httpHeaders } });
       const where = hostPort(target.host, target.port);
@@ -53,7 +53,7 @@ async function http(action: coreV1.HTTPGetAction, { container, podIP, version, r
       record("Warning", "LifecycleHTTPFallback", message);
     });
   } catch (error) {
-    if (!(error instanceof IncompleteBodyError)) throw error;
+    if (!(error instanceof BrokenAnswer)) throw error;
   }
 }
 

@@ -7,7 +7,7 @@ import { lookup } from "../../platform/runtime/lookup.ts";
 import { MAX_TIMER_DELAY } from "../../platform/time/clock.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { type Cri, rpcMessage } from "../cri/client.ts";
-import { hostPort, httpGet, IncompleteBodyError, isRefused, NoResponseError } from "./http-get.ts";
+import { BrokenAnswer, hostPort, httpGet, isRefused, NoAnswer } from "./http-get.ts";
 import type { Outcome } from "./outcome.ts";
 
 /** Resolves a port number or the name of a container port. Throws if it is invalid. */
@@ -41,8 +41,8 @@ async function http(
     if (status >= 300) return { ok: true, warning: true, output: `Probe terminated redirects, Response body: ${body}` };
     return { ok: true, output: body };
   } catch (error) {
-    if (error instanceof IncompleteBodyError) return { ok: false, output: error.message, errored: "failure" };
-    if (!(error instanceof NoResponseError)) throw error;
+    if (error instanceof BrokenAnswer) return { ok: false, output: error.message, errored: "failure" };
+    if (!(error instanceof NoAnswer)) throw error;
     return { ok: false, output: error.message, ...(error.refused ? { refused: true } : {}) };
   }
 }

@@ -22,8 +22,8 @@ export interface HttpResult {
 }
 
 /** No response arrived. The message matches Go's. */
-export class NoResponseError extends Error {
-  override name = "NoResponseError";
+export class NoAnswer extends Error {
+  override name = "NoAnswer";
   /** The connection was refused. */
   readonly refused: boolean;
   /** An HTTPS request met a server without TLS. */
@@ -36,8 +36,8 @@ export class NoResponseError extends Error {
 }
 
 /** The response body was incomplete. */
-export class IncompleteBodyError extends Error {
-  override name = "IncompleteBodyError";
+export class BrokenAnswer extends Error {
+  override name = "BrokenAnswer";
 }
 
 const NOT_TLS = "ERR_SSL_WRONG_VERSION_NUMBER";
@@ -106,7 +106,7 @@ async function send(address: Address, headers: Record<string, string | string[]>
       request.end();
     });
   } catch (error) {
-    throw new NoResponseError(`Get ${JSON.stringify(urlOf(address))}: ${reason(error, address)}`, error);
+    throw new NoAnswer(`Get ${JSON.stringify(urlOf(address))}: ${reason(error, address)}`, error);
   }
 }
 
@@ -122,7 +122,7 @@ async function read(response: Response, signal: AbortSignal | undefined): Promis
     }
   } catch (error) {
     const timeoutMessage = "context deadline exceeded (Client.Timeout or context cancellation while reading body)";
-    throw new IncompleteBodyError(signal?.aborted ? timeoutMessage : "unexpected EOF", { cause: error });
+    throw new BrokenAnswer(signal?.aborted ? timeoutMessage : "unexpected EOF", { cause: error });
   }
   return Buffer.concat(chunks).subarray(0, MAX_BODY).toString("utf8");
 }
@@ -133,7 +133,7 @@ function follow(location: string, from: Address): Address | undefined {
   try {
     next = new URL(location, urlOf(from));
   } catch (error) {
-    throw new NoResponseError(`Get ${JSON.stringify(urlOf(from))}: failed to parse Location header ${JSON.stringify(location)}`, error);
+    throw new NoAnswer(`Get ${JSON.stringify(urlOf(from))}: failed to parse Location header ${JSON.stringify(location)}`, error);
   }
   if (next.hostname.replace(/^\[|\]$/g, "") !== from.host.toLowerCase()) return undefined;
   const tls = next.protocol === "https:";
@@ -153,7 +153,7 @@ export interface HttpGet {
   signal?: AbortSignal;
 }
 
-/** Sends the request and follows redirects on the same host. Throws NoResponseError or IncompleteBodyError. */
+/** Sends the request and follows redirects on the same host. Throws NoAnswer or BrokenAnswer. */
 export async function httpGet(request: HttpGet): Promise<HttpResult> {
   const { action, host, port, purpose, version, signal } = request;
   const headers = requestHeaders(action, purpose, version);
@@ -165,7 +165,7 @@ export async function httpGet(request: HttpGet): Promise<HttpResult> {
     const next = location === undefined ? undefined : follow(location, address);
     if (next === undefined) return { status, body: await read(response, signal) };
     response.destroy();
-    if (i >= MAX_REDIRECTS) throw new NoResponseError(`Get ${JSON.stringify(urlOf(next))}: stopped after 10 redirects`);
+    if (i >= MAX_REDIRECTS) throw new NoAnswer(`Get ${JSON.stringify(urlOf(next))}: stopped after 10 redirects`);
     headers.Referer = urlOf(address);
     address = next;
   }
