@@ -7,7 +7,7 @@ export interface PodAddresses {
   hostIPs: string[];
 }
 
-const SHORT_ESCAPES: Record<string, string> = {
+const shortEscapes: Record<string, string> = {
   '"': '\\"',
   "\\": "\\\\",
   "\x07": "\\a",
@@ -22,7 +22,7 @@ const SHORT_ESCAPES: Record<string, string> = {
 /** Quotes a string like Go's %q, whose escapes differ from JSON's. */
 export function goQuoted(text: string): string {
   const escaped = Array.from(text, (c) => {
-    if (SHORT_ESCAPES[c]) return SHORT_ESCAPES[c];
+    if (shortEscapes[c]) return shortEscapes[c];
     if (/[\p{L}\p{M}\p{N}\p{P}\p{S} ]/u.test(c)) return c;
     const code = c.codePointAt(0)!;
     // A lone surrogate.

@@ -13,7 +13,7 @@ const columnsAt = Math.ceil((PODS_AT + MAX_BATCH * L.POD_BYTES) / 64) * 64;
 /** A row has the f64 columns, followed by four i32 columns. */
 const BYTES_PER_ROW = (2 * L.RESOURCES_MAX + 2) * 8 + 4 * 4;
 
-const FIXED_SLOT_RESOURCES = ["cpu", "memory", "ephemeral-storage", "pods"];
+const fixedSlotResources = ["cpu", "memory", "ephemeral-storage", "pods"];
 
 /** A pod's requests. Resources without a slot are in `others`, and are checked in TypeScript. */
 export interface Usage {
@@ -27,7 +27,7 @@ export class Columns {
   readonly pods = PODS_AT;
   readonly #memory = new WebAssembly.Memory({ initial: 1 });
   readonly #kernel: Kernel;
-  readonly #slots = new Map(FIXED_SLOT_RESOURCES.map((name, i) => [name, i]));
+  readonly #slots = new Map(fixedSlotResources.map((name, i) => [name, i]));
   readonly #taintSets = new Map<string, number>([["[]", 0]]);
   readonly #taints: (readonly coreV1.Taint[])[] = [[]];
   readonly #free: number[] = [];

@@ -34,7 +34,7 @@ export interface BuildOptions {
   base: (name: string) => Promise<Base>;
 }
 
-const DEFAULT_DOCKERFILES = ["Dockerfile", "dockerfile", "Containerfile"];
+const defaultDockerfiles = ["Dockerfile", "dockerfile", "Containerfile"];
 const OTHER_DOCKERFILE = /^(docker|container)file([._-]|$)|\.(docker|container)file$/i;
 const DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
@@ -286,7 +286,7 @@ function portsOf(word: string): string[] {
 export function findDockerfile(dir: string, given: string | undefined): string | undefined {
   if (!existsSync(dir) || !statSync(dir).isDirectory()) throw new Error(`${dir}: no such directory`);
   if (given !== undefined && !existsSync(given)) throw new Error(`${given}: no such file`);
-  const found = given ?? DEFAULT_DOCKERFILES.map((f) => join(dir, f)).find((f) => existsSync(f));
+  const found = given ?? defaultDockerfiles.map((f) => join(dir, f)).find((f) => existsSync(f));
   // Such a directory is a source tree, and must not become a root file system.
   const other =
     found === undefined &&

@@ -29,7 +29,7 @@ const schemaErrors = (value: unknown, shape: Shape, path: string): string[] =>
 export const configurationSchemaErrors = (config: unknown): string[] => schemaErrors(config, configurationShape, "");
 
 /** Plugins that v1 of the configuration removed. */
-const REMOVED_PLUGINS = ["AzureDiskLimits", "CinderLimits", "EBSLimits", "GCEPDLimits"];
+const removedPlugins = ["AzureDiskLimits", "CinderLimits", "EBSLimits", "GCEPDLimits"];
 
 /** A built-in plugin must be enabled at both extension points of each pair, or at neither. */
 const pairedPoints: Partial<Record<ExtensionPoint, ExtensionPoint>> = {
@@ -83,7 +83,7 @@ function validatePluginConfig({ pluginConfig = [] }: ProfileConfig, path: string
         found.push(`${at}.args: args for plugin ${name} were not of type ${name}Args, got ${kind}`);
       if (found.length === 0) (argsChecks[known] as (a: object, at: string, e: Errors) => void)(args ?? {}, `${at}.args`, errors);
       malformed.push(...found);
-    } else if (REMOVED_PLUGINS.includes(name)) errors.invalid(at, name, WAS_REMOVED);
+    } else if (removedPlugins.includes(name)) errors.invalid(at, name, WAS_REMOVED);
     else if (name in builtInWith(errors.gates)) errors.invalid(at, name, "this plugin takes no arguments");
     else if (extendsPoint(name, "filter") === undefined) errors.invalid(at, name, unknown(name));
   });
@@ -107,7 +107,7 @@ function validatePlugins({ plugins: sets = {} }: ProfileConfig, path: string, ex
     const at = `${path}.plugins.${point}`;
     enabled.forEach(({ name, weight = 0 }, i) => {
       const field = `${at}.enabled[${i}]`;
-      if (REMOVED_PLUGINS.includes(name)) errors.invalid(field, name, WAS_REMOVED);
+      if (removedPlugins.includes(name)) errors.invalid(field, name, WAS_REMOVED);
       else if (!(name in builtIn) && extendsPoint(name, "filter") === undefined) errors.invalid(field, name, unknown(name));
       else if (point !== "multiPoint" && !implementsPoint(name, point)) errors.invalid(field, name, `the plugin does not extend ${point}`);
       if (enabled.findIndex((p) => p.name === name) < i) errors.duplicate(field, name);
