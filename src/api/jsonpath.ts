@@ -198,14 +198,14 @@ const comparisons: Readonly<Record<string, (a: string | number | boolean, b: str
 };
 
 function filter(left: Step, operator: string | undefined, right: Step): Step {
-  const one = (found: Json[]) => {
+  const atMostOne = (found: Json[]) => {
     if (found.length > 1) throw new PathError("can only compare one element at a time");
     return found;
   };
   const passes = (item: Json): boolean => {
     if (operator === undefined) return left([item]).length > 0;
-    const [a] = one(left([item]));
-    const [b] = one(right([item]));
+    const [a] = atMostOne(left([item]));
+    const [b] = atMostOne(right([item]));
     if (a === undefined || b === undefined) return false;
     const compare = comparisons[operator];
     if (!compare) throw new PathError(`unrecognized filter operator ${operator}`);

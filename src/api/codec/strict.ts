@@ -43,14 +43,14 @@ function parse(text: string, read: (text: string) => unknown): StrictJson {
     // Reached only if the walker has a bug and accepts text that JSON.parse rejects.
     throw new JsonSyntaxError(error instanceof Error ? error.message : String(error), 0, { cause: error });
   }
-  if (colons(text) === members(value)) return { value, duplicates: [] };
+  if (countColons(text) === countMembers(value)) return { value, duplicates: [] };
   const walker = new Walker(text);
   walker.run();
   return { value, duplicates: walker.duplicates };
 }
 
 /** Counts the colons outside strings: one per member. The text must be valid JSON. */
-function colons(text: string): number {
+function countColons(text: string): number {
   let count = 0;
   let at = 0;
   for (;;) {
@@ -73,15 +73,15 @@ function colons(text: string): number {
 export const MAX_DEPTH = 10_000;
 
 /** Counts members. Throws a RangeError if the value is too deep, because later code has less stack left. */
-function members(value: unknown, depth = 1): number {
+function countMembers(value: unknown, depth = 1): number {
   if (typeof value !== "object" || value === null) return 0;
   if (depth > MAX_DEPTH) throw new RangeError("too deep");
   let count = 0;
-  if (Array.isArray(value)) for (const v of value) count += members(v, depth + 1);
+  if (Array.isArray(value)) for (const v of value) count += countMembers(v, depth + 1);
   else
     for (const key in value) {
       const v = (value as Record<string, unknown>)[key];
-      count += typeof v === "object" && v !== null ? 1 + members(v, depth + 1) : 1;
+      count += typeof v === "object" && v !== null ? 1 + countMembers(v, depth + 1) : 1;
     }
   return count;
 }

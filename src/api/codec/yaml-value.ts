@@ -35,7 +35,7 @@ export class YamlConverter {
   /** Undefined while the anchored node is being converted. */
   readonly #anchors = new Map<string, Anchored | undefined>();
   #size = 0;
-  #aliased = 0;
+  #aliasedBytes = 0;
   #deepest = 0;
 
   /** Aliases share the value of their anchor. Throws a YamlValueError. */
@@ -49,11 +49,11 @@ export class YamlConverter {
     const value = this.#plain(node, path, depth);
     // A node inside this one may have redefined the anchor, and the later definition counts.
     if (!this.#anchors.get(anchor)) this.#anchors.set(anchor, { value, size: this.#size - size, height: this.#deepest - depth });
-    this.#reach(deepest);
+    this.#recordDepth(deepest);
     return value;
   }
 
-  #reach(depth: number): void {
+  #recordDepth(depth: number): void {
     if (depth > MAX_YAML_DEPTH) throw new YamlValueError(`exceeded max depth of ${MAX_YAML_DEPTH}`);
     this.#deepest = Math.max(this.#deepest, depth);
   }
@@ -63,10 +63,10 @@ export class YamlConverter {
     if (!anchored)
       throw new YamlValueError(this.#anchors.has(name) ? `anchor '${name}' value contains itself` : `unknown anchor '${name}' referenced`);
     this.#size += anchored.size;
-    this.#aliased += anchored.size;
-    if (this.#aliased > MAX_EXPANSION_BYTES)
+    this.#aliasedBytes += anchored.size;
+    if (this.#aliasedBytes > MAX_EXPANSION_BYTES)
       throw new YamlValueError(`document contains excessive aliasing: aliases may add at most ${MAX_EXPANSION_BYTES} bytes`);
-    this.#reach(depth + anchored.height);
+    this.#recordDepth(depth + anchored.height);
     return anchored.value;
   }
 
@@ -79,7 +79,7 @@ export class YamlConverter {
       return scalar;
     }
     if (!node) return null;
-    this.#reach(depth + 1);
+    this.#recordDepth(depth + 1);
     if (isSeq(node)) return node.items.map((item, i) => this.convert(item, `${path}[${i}]`, depth + 1));
     // The items of !!omap and !!pairs are bare pairs.
     return this.#map(isMap(node) ? node.items : [node].filter(isPair), path, depth + 1);

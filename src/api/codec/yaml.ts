@@ -78,13 +78,13 @@ const FENCE = /^[ \t]*(```|~~~)/m;
 function checkSize(text: string, maxTokens: number): void {
   // Most texts are too short to exceed either limit, and skip this pass.
   if (text.length <= maxTokens && (text.match(/[[{?-]/g)?.length ?? 0) <= MAX_YAML_DEPTH) return;
-  let [flow, line, tokens] = [0, 0, 0];
+  let [flowDepth, line, tokens] = [0, 0, 0];
   for (const token of new Lexer().lex(text)) {
     if (token === "\n") line = 0;
-    else if (token === "]" || token === "}") flow--;
-    else if (token === "[" || token === "{") flow++;
+    else if (token === "]" || token === "}") flowDepth--;
+    else if (token === "[" || token === "{") flowDepth++;
     else if (token === "-" || token === "?") line++;
-    if (flow + line > MAX_YAML_DEPTH) throw new YamlError(`yaml: exceeded max depth of ${MAX_YAML_DEPTH}`);
+    if (flowDepth + line > MAX_YAML_DEPTH) throw new YamlError(`yaml: exceeded max depth of ${MAX_YAML_DEPTH}`);
     if (++tokens > maxTokens) throw new YamlError(`yaml: document has more than ${maxTokens} tokens; send it as JSON`);
   }
 }

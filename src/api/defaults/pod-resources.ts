@@ -15,28 +15,28 @@ function fill(
     if (isPodLevel(name) && to[part]?.[name] === undefined) to[part] = { ...to[part], [name]: formatQuantity(quantity) };
 }
 
-const isHuge = (name: string) => name.startsWith("hugepages-");
+const isHugePages = (name: string) => name.startsWith("hugepages-");
 
 /** If a pod has pod-level resources, its requests default to its containers' total, or else to its limits. */
 export function defaultPodResources(spec: core.PodSpec, gates: Pick<FeatureGates, "enabled">): void {
   if (Object.keys({ ...spec.resources?.limits, ...spec.resources?.requests }).length === 0) return;
   const podLevel = { ...spec.resources };
   spec.resources = podLevel;
-  const isFixed = gates.enabled("PodLevelResourcesFixDefaulting");
+  const hasDefaultingFix = gates.enabled("PodLevelResourcesFixDefaulting");
   const limits = [...containerLimits(spec)];
   fill(
     podLevel,
     "limits",
-    limits.filter(([name]) => isHuge(name) && podLevel.requests?.[name] === undefined),
+    limits.filter(([name]) => isHugePages(name) && podLevel.requests?.[name] === undefined),
   );
-  if (!isFixed && Object.keys(podLevel.limits ?? {}).length === 0) return;
+  if (!hasDefaultingFix && Object.keys(podLevel.limits ?? {}).length === 0) return;
   fill(
     podLevel,
     "requests",
-    [...containerRequests(spec)].filter(([name]) => !isHuge(name)),
+    [...containerRequests(spec)].filter(([name]) => !isHugePages(name)),
   );
   fill(podLevel, "requests", quantities(podLevel.limits));
-  if (!isFixed) return;
+  if (!hasDefaultingFix) return;
   // A resource that every container limits is limited for the pod too, to no less than its request.
   const containers = allContainers(spec);
   for (const [name, sum] of limits) {

@@ -118,7 +118,7 @@ export class Discovery {
       return g;
     };
     for (const kind of resources) {
-      const { versions } = groupOf(kind.group, customPriority.group - Number(isSecondName(kind)));
+      const { versions } = groupOf(kind.group, customPriority.group - Number(isCalicoAliasGroup(kind)));
       versions.set(kind.version, [...(versions.get(kind.version) ?? []), kind]);
     }
     for (const served of remote) {
@@ -247,5 +247,5 @@ function aggregate(info: Kind) {
 }
 
 /** `kubectl get ippools` shows the first group that has them, which should be the one that Calico documents. */
-const isSecondName = ({ group, definition }: Kind): boolean =>
+const isCalicoAliasGroup = ({ group, definition }: Kind): boolean =>
   group === V1_GROUP && definition?.metadata.annotations?.[STORED_IN] !== undefined;

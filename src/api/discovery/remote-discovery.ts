@@ -45,10 +45,16 @@ export function aggregateRemote({ group, version, resources }: RemoteVersion): R
     const [, parent, subresource] = /^([^/]+)\/(.+)$/s.exec(r.name) ?? [];
     if (!parent) continue;
     // Metrics servers list subresources without their parent.
-    const bare = { resource: parent, responseKind: { group: "", version: "", kind: "" }, scope: scope(r), singularResource: "", verbs: [] };
-    const above: ResourceDiscovery = found.get(parent) ?? bare;
-    const own = { subresource, responseKind: responseKind(r), verbs: r.verbs ?? [] };
-    found.set(parent, { ...above, subresources: [...(above.subresources ?? []), own] });
+    const placeholder = {
+      resource: parent,
+      responseKind: { group: "", version: "", kind: "" },
+      scope: scope(r),
+      singularResource: "",
+      verbs: [],
+    };
+    const parentResource: ResourceDiscovery = found.get(parent) ?? placeholder;
+    const entry = { subresource, responseKind: responseKind(r), verbs: r.verbs ?? [] };
+    found.set(parent, { ...parentResource, subresources: [...(parentResource.subresources ?? []), entry] });
   }
   return [...found.values()];
 }

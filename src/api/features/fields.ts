@@ -70,7 +70,7 @@ export function reachable(schema: MessageSchema): Set<MessageSchema> {
 /** Selects the direct fields of a message to check. */
 type Select = (message: MessageSchema, gates: FeatureGates, root: MessageSchema) => Pick<Plan, "off" | "whole">;
 
-const disabled: Select = (message, gates, root) => ({
+const selectDisabled: Select = (message, gates, root) => ({
   off: message.jsonFields.flatMap((field) => {
     if (!field.featureGate || gates.allEnabled(field.featureGate)) return [];
     const name = fieldName(message, field);
@@ -83,7 +83,7 @@ const disabled: Select = (message, gates, root) => ({
       : undefined,
 });
 
-const withoutEffect: Select = (message, gates) => ({
+const selectUnimplemented: Select = (message, gates) => ({
   off: message.jsonFields
     .filter(({ featureGate = "" }) => unimplemented.has(featureGate) && gates.allEnabled(featureGate))
     .map((field) => ({ field })),
@@ -114,18 +114,18 @@ function makePlan(schema: MessageSchema, gates: FeatureGates, select: Select): P
 function planner(select: Select): (schema: MessageSchema, gates: FeatureGates) => Plan | undefined {
   const plans = new WeakMap<FeatureGates, WeakMap<MessageSchema, Plan | undefined>>();
   return (schema, gates) => {
-    let own = plans.get(gates);
-    if (!own) {
-      own = new WeakMap();
-      plans.set(gates, own);
+    let bySchema = plans.get(gates);
+    if (!bySchema) {
+      bySchema = new WeakMap();
+      plans.set(gates, bySchema);
     }
-    if (!own.has(schema)) own.set(schema, makePlan(schema, gates, select));
-    return own.get(schema);
+    if (!bySchema.has(schema)) bySchema.set(schema, makePlan(schema, gates, select));
+    return bySchema.get(schema);
   };
 }
 
-const planOf = planner(disabled);
-const warningPlanOf = planner(withoutEffect);
+const planOf = planner(selectDisabled);
+const warningPlanOf = planner(selectUnimplemented);
 
 /** The messages in a field: one, a list's or a map's. */
 function messagesIn({ list, map }: FieldSchema, value: unknown): Json[] {

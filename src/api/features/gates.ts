@@ -43,7 +43,7 @@ const stageNames: Partial<Record<Stage, string>> = { "": "GA", DEPRECATED: "depr
 export class FeatureGates {
   readonly version: KubernetesVersion;
   readonly #gates: ReadonlyMap<string, Gate>;
-  readonly #given: ReadonlyMap<string, boolean>;
+  readonly #overrides: ReadonlyMap<string, boolean>;
   readonly #changes: ReadonlySet<string>;
   readonly #on = new Set<string>();
 
@@ -54,11 +54,11 @@ export class FeatureGates {
     if (!tables.has(version)) tables.set(version, gatesIn(version));
     const gates = tables.get(version)!;
     this.#gates = gates;
-    this.#given = new Map(Object.entries(given));
-    check(gates, this.#given);
-    const ofStage = new Map([...groups].map(([group, stage]) => [stage, this.#given.get(group)]));
+    this.#overrides = new Map(Object.entries(given));
+    check(gates, this.#overrides);
+    const stageOverrides = new Map([...groups].map(([group, stage]) => [stage, this.#overrides.get(group)]));
     for (const [name, { stage, on, removed }] of gates)
-      if (removed ? on : (this.#given.get(name) ?? ofStage.get(stage) ?? on)) this.#on.add(name);
+      if (removed ? on : (this.#overrides.get(name) ?? stageOverrides.get(stage) ?? on)) this.#on.add(name);
     const errors: string[] = [];
     for (const name of this.#on) {
       const off = (gates.get(name)?.needs ?? []).filter((other) => !this.#on.has(other));
@@ -69,7 +69,7 @@ export class FeatureGates {
 
   /** The settings that the gates were constructed with. */
   get features(): Features {
-    return { kubernetesVersion: this.version, featureGates: Object.fromEntries(this.#given) };
+    return { kubernetesVersion: this.version, featureGates: Object.fromEntries(this.#overrides) };
   }
 
   /** Whether this version has a change of behavior that has no gate. */
@@ -84,7 +84,7 @@ export class FeatureGates {
 
   /** Whether the user enabled the gate explicitly. */
   requested(feature: Feature): boolean {
-    return this.#on.has(feature) && (this.#given.has(feature) || !this.#gates.get(feature)!.on);
+    return this.#on.has(feature) && (this.#overrides.has(feature) || !this.#gates.get(feature)!.on);
   }
 
   /** Whether all gates in a field's comma-separated list are enabled. */
@@ -94,14 +94,14 @@ export class FeatureGates {
 
   /** Gates that were given another value than their default. */
   get changed(): string[] {
-    return [...this.#given].flatMap(([name, on]) => (this.#gates.get(name)?.on === !on ? [name] : []));
+    return [...this.#overrides].flatMap(([name, on]) => (this.#gates.get(name)?.on === !on ? [name] : []));
   }
 
   /** Warnings for explicitly set gates that will be removed. */
   get warnings(): string[] {
-    return [...this.#given].flatMap(([name, on]) => {
-      const word = stageNames[this.#gates.get(name)?.stage ?? "ALPHA"];
-      return word ? [`Setting ${word} feature gate ${name}=${on}. It will be removed in a future release.`] : [];
+    return [...this.#overrides].flatMap(([name, on]) => {
+      const stageName = stageNames[this.#gates.get(name)?.stage ?? "ALPHA"];
+      return stageName ? [`Setting ${stageName} feature gate ${name}=${on}. It will be removed in a future release.`] : [];
     });
   }
 
@@ -109,7 +109,7 @@ export class FeatureGates {
   metrics(): string {
     const set = new MetricSet();
     const value = set.gauge("kubernetes_feature_enabled", "Whether a feature gate is enabled, by name and stage.");
-    for (const name of groups.keys()) value.set(this.#given.get(name) ? 1 : 0, { name, stage: groups.get(name)! });
+    for (const name of groups.keys()) value.set(this.#overrides.get(name) ? 1 : 0, { name, stage: groups.get(name)! });
     for (const [name, { stage, removed }] of this.#gates) if (!removed) value.set(this.#on.has(name) ? 1 : 0, { name, stage });
     return set.text();
   }

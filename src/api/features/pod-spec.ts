@@ -25,20 +25,20 @@ const usesRestartRules = (spec: coreV1.PodSpec) =>
 
 const isUnmasked = (container: Container) => (container.securityContext?.procMount ?? "Default") !== "Default";
 
-const losesPodNetwork = (gates: FeatureGates): boolean => gates.has("PodNetworkGated") && !gates.allEnabled("NetworkIsolatedPods");
+const dropsPodNetwork = (gates: FeatureGates): boolean => gates.has("PodNetworkGated") && !gates.allEnabled("NetworkIsolatedPods");
 
 /** Whether one of these features is off. */
 export const hasDisabledPodFeatures = (gates: FeatureGates): boolean =>
   !gates.allEnabled("ImageVolume") ||
   !gates.allEnabled("ContainerRestartRules") ||
   !gates.enabled("ProcMountType") ||
-  losesPodNetwork(gates);
+  dropsPodNetwork(gates);
 
 export function dropFromPodSpec(spec: coreV1.PodSpec, old: coreV1.PodSpec | undefined, gates: FeatureGates): void {
   if (!gates.allEnabled("ImageVolume") && !old?.volumes?.some((volume) => volume.image)) dropImageVolumes(spec);
   if (!gates.allEnabled("ContainerRestartRules") && !(old && usesRestartRules(old)))
     for (const container of allContainers(spec)) if (restartsByRule(spec, container)) delete container.restartPolicy;
-  if (spec.podNetwork === "Default" && old?.podNetwork === undefined && losesPodNetwork(gates)) delete spec.podNetwork;
+  if (spec.podNetwork === "Default" && old?.podNetwork === undefined && dropsPodNetwork(gates)) delete spec.podNetwork;
   if (!gates.enabled("ProcMountType") && !(old && allContainers(old).some(isUnmasked)))
     for (const container of allContainers(spec)) if (isUnmasked(container)) container.securityContext!.procMount = "Default";
 }

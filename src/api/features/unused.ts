@@ -14,7 +14,9 @@ export function gatesOfFields(): Set<string> {
 
 /** The gates in `given` that none of these components reads. */
 export function unusedGates(components: readonly string[], given: readonly string[]): string[] {
-  const own = new Set<string>(Object.entries(gatesByComponent).flatMap(([name, gates]) => (components.includes(name) ? gates : [])));
+  const componentGates = new Set<string>(
+    Object.entries(gatesByComponent).flatMap(([name, gates]) => (components.includes(name) ? gates : [])),
+  );
   const fields = components.includes("apiserver") && given.length > 0 ? gatesOfFields().difference(unimplemented) : new Set();
-  return given.filter((name) => !own.has(name) && !fields.has(name));
+  return given.filter((name) => !componentGates.has(name) && !fields.has(name));
 }

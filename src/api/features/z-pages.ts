@@ -57,14 +57,14 @@ function statusz({ gates, paths: others }: ComponentInfo): Content {
   const startTime = timestamp(performance.timeOrigin);
   const paths = [...others, ...zPaths(gates)].sort();
   const binaryVersion = releaseOf(gates.version).slice(1);
-  const two = (n: number) => String(Math.floor(n) % 60).padStart(2, "0");
+  const twoDigits = (n: number) => String(Math.floor(n) % 60).padStart(2, "0");
   return {
     kind: "Statusz",
     fields: { startTime, uptimeSeconds: seconds, goVersion: "", binaryVersion, emulationVersion: gates.version, paths },
     lines: [
       "",
       `Started: ${startTime}`,
-      `Up: ${Math.floor(seconds / 3600)} hr ${two(seconds / 60)} min ${two(seconds)} sec`,
+      `Up: ${Math.floor(seconds / 3600)} hr ${twoDigits(seconds / 60)} min ${twoDigits(seconds)} sec`,
       `Binary version: ${binaryVersion}`,
       `Emulation version: ${gates.version}`,
       `Paths: ${paths.join(" ")}`,

@@ -10,29 +10,29 @@ import { type Kind, makeKind, type Rules } from "./model/kind.ts";
 const cache = new Map<string, Kind>();
 
 /** Builds a kind on first use. Most kinds are lists and options. */
-function named(name: string): Kind | undefined {
+function lookUpKind(name: string): Kind | undefined {
   const cached = cache.get(name);
   const row = cached ? undefined : kindRows.get(name);
   if (!row) return cached;
   const { message, ...names } = row;
   // The generated table type-checks each kind's rules.
-  const { storedAs, ...own } = (rules[name as keyof Kinds] ?? {}) as Rules<KubeObject>;
+  const { storedAs, ...kindRules } = (rules[name as keyof Kinds] ?? {}) as Rules<KubeObject>;
   const info = { ...names, schema: messageSchema(message), listSchema: messageSchema(`${message}List`) };
-  const kind = makeKind(info, { ...own, ...(storedAs ? { storedAs: named(storedAs)! } : {}) });
+  const kind = makeKind(info, { ...kindRules, ...(storedAs ? { storedAs: lookUpKind(storedAs)! } : {}) });
   cache.set(name, kind);
   return kind;
 }
 
 /** A built-in kind by its name, such as "apps/v1/Deployment". */
-export const kindNamed = (name: keyof Kinds): Kind => named(name)!;
+export const kindNamed = (name: keyof Kinds): Kind => lookUpKind(name)!;
 
-export const kindOf = (gvk: GroupVersionKind): Kind | undefined => named(rowName(gvk));
+export const kindOf = (gvk: GroupVersionKind): Kind | undefined => lookUpKind(rowName(gvk));
 
 /** Kinds that can be served as resources. */
-export const resourceKinds: readonly Kind[] = [...kindRows].flatMap(([name, { plural }]) => (plural === "" ? [] : [named(name)!]));
+export const resourceKinds: readonly Kind[] = [...kindRows].flatMap(([name, { plural }]) => (plural === "" ? [] : [lookUpKind(name)!]));
 
 /** The resources that are served in every version, regardless of feature gates. */
 export const kinds: readonly Kind[] = resourceKinds.filter((kind) => !kind.gate && !kind.since);
 
 /** All kinds, including lists and options. */
-export const allKinds = (): Kind[] => [...kindRows.keys()].map((name) => named(name)!);
+export const allKinds = (): Kind[] => [...kindRows.keys()].map((name) => lookUpKind(name)!);

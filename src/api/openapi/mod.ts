@@ -68,8 +68,10 @@ class Builder {
       a.name < b.name ? -1 : 1,
     );
     // A document has each name once, even if a custom kind takes that of a built-in schema.
-    const named = new Map(schemas.map((schema) => [definitionName(schema.name), schema]));
-    const definitions = await cachedMap(named.values(), this.#definitions, (s) => format.definition(definitionName(s.name), define(s)));
+    const schemasByName = new Map(schemas.map((schema) => [definitionName(schema.name), schema]));
+    const definitions = await cachedMap(schemasByName.values(), this.#definitions, (s) =>
+      format.definition(definitionName(s.name), define(s)),
+    );
     return format.document(
       releaseOf(version),
       paths.map((p) => p.part),

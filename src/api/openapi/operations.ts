@@ -74,7 +74,7 @@ const fieldManager = query("fieldManager", "string", "The name of the actor that
 const fieldValidation = query("fieldValidation", "string", "What to do about unknown and duplicate fields: Ignore, Warn or Strict.");
 const force = query("force", "boolean", "Force an apply to take over conflicting fields from other managers.");
 
-const write = [dryRun, fieldManager, fieldValidation];
+const writeParameters = [dryRun, fieldManager, fieldValidation];
 const listParameters = [
   query("allowWatchBookmarks", "boolean", "Request watch events of type BOOKMARK."),
   query("continue", "string", "The token of the previous page of a list."),
@@ -95,14 +95,14 @@ const deleteParameters = [
   query("propagationPolicy", "string", "How dependents are garbage collected: Orphan, Background or Foreground."),
 ];
 
-const camel = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
+const capitalize = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
 const groupName = (group: string) =>
   group === ""
     ? "core"
     : group
         .replace(/\.k8s\.io$/, "")
         .split(/[.-]/)
-        .map((p, i) => (i === 0 ? p : camel(p)))
+        .map((p, i) => (i === 0 ? p : capitalize(p)))
         .join("");
 
 /** Query parameters from the fields of an options message, such as PodLogOptions. */
@@ -150,8 +150,8 @@ export function pathsOf(info: Kind): Path[] {
   return out;
 }
 
-const identify = (verb: string, info: Kind, suffix: string, forAll = false) =>
-  `${verb}${camel(groupName(info.group))}${camel(info.version)}${info.namespaced && !forAll ? "Namespaced" : ""}${info.kind}${suffix}`;
+const operationId = (verb: string, info: Kind, suffix: string, forAll = false) =>
+  `${verb}${capitalize(groupName(info.group))}${capitalize(info.version)}${info.namespaced && !forAll ? "Namespaced" : ""}${info.kind}${suffix}`;
 
 const common = (info: Kind, kind: GroupVersionKind) => ({
   tag: `${groupName(info.group)}_${info.version}`,
@@ -164,7 +164,7 @@ const list = (info: Kind, suffix: string): Operation => ({
   ...common(info, info),
   method: "get",
   action: "list",
-  id: identify("list", info, suffix, suffix !== ""),
+  id: operationId("list", info, suffix, suffix !== ""),
   description: `list or watch objects of kind ${info.kind}`,
   parameters: listParameters,
   response: info.listSchema,
@@ -176,9 +176,9 @@ const create = (info: Kind): Operation => ({
   ...common(info, info),
   method: "post",
   action: "post",
-  id: identify("create", info, ""),
+  id: operationId("create", info, ""),
   description: `create a ${info.kind}`,
-  parameters: write,
+  parameters: writeParameters,
   body: info.schema,
   response: info.schema,
   codes: [200, 201, 202],
@@ -188,7 +188,7 @@ const deleteCollection = (info: Kind): Operation => ({
   ...common(info, info),
   method: "delete",
   action: "deletecollection",
-  id: identify("delete", { ...info, kind: `Collection${info.namespaced ? "Namespaced" : ""}${info.kind}`, namespaced: false }, ""),
+  id: operationId("delete", { ...info, kind: `Collection${info.namespaced ? "Namespaced" : ""}${info.kind}`, namespaced: false }, ""),
   description: `delete collection of ${info.kind}`,
   parameters: [...deleteParameters, ...listParameters.filter((p) => p.name !== "allowWatchBookmarks" && p.name !== "watch")],
   body: deleteOptionsSchema,
@@ -200,7 +200,7 @@ const read = (info: Kind, suffix: string, kind: GroupVersionKind): Operation => 
   ...common(info, kind),
   method: "get",
   action: "get",
-  id: identify("read", info, suffix),
+  id: operationId("read", info, suffix),
   description: `read ${suffix ? `${suffix.toLowerCase()} of ` : ""}the specified ${info.kind}`,
   parameters: [],
   response: schemaOf(info, kind),
@@ -211,9 +211,9 @@ const replace = (info: Kind, suffix: string, kind: GroupVersionKind): Operation 
   ...common(info, kind),
   method: "put",
   action: "put",
-  id: identify("replace", info, suffix),
+  id: operationId("replace", info, suffix),
   description: `replace ${suffix ? `${suffix.toLowerCase()} of ` : ""}the specified ${info.kind}`,
-  parameters: write,
+  parameters: writeParameters,
   body: schemaOf(info, kind),
   response: schemaOf(info, kind),
   codes: [200, 201],
@@ -223,9 +223,9 @@ const patch = (info: Kind, suffix: string, kind: GroupVersionKind): Operation =>
   ...common(info, kind),
   method: "patch",
   action: "patch",
-  id: identify("patch", info, suffix),
+  id: operationId("patch", info, suffix),
   description: `partially update ${suffix ? `${suffix.toLowerCase()} of ` : ""}the specified ${info.kind}`,
-  parameters: [...write, force],
+  parameters: [...writeParameters, force],
   body: "patch",
   response: schemaOf(info, kind),
   codes: [200, 201],
@@ -235,7 +235,7 @@ const remove = (info: Kind): Operation => ({
   ...common(info, info),
   method: "delete",
   action: "delete",
-  id: identify("delete", info, ""),
+  id: operationId("delete", info, ""),
   description: `delete a ${info.kind}`,
   parameters: deleteParameters,
   body: deleteOptionsSchema,
@@ -249,13 +249,13 @@ const connectMethods: Record<string, Method> = { create: "post", get: "get", upd
 
 function subresource(info: Kind, name: string): Operation[] {
   const { verbs, kind } = subresourceOf(info, name);
-  const suffix = camel(name);
+  const suffix = capitalize(name);
   if (connectSubresources.has(name)) {
     return verbs.map((verb) => ({
       ...common(info, kind),
       method: connectMethods[verb]!,
       action: "connect",
-      id: `connect${camel(groupName(info.group))}${camel(info.version)}${camel(connectMethods[verb]!)}${info.namespaced ? "Namespaced" : ""}${info.kind}${suffix}`,
+      id: `connect${capitalize(groupName(info.group))}${capitalize(info.version)}${capitalize(connectMethods[verb]!)}${info.namespaced ? "Namespaced" : ""}${info.kind}${suffix}`,
       description: `connect ${connectMethods[verb]!.toUpperCase()} requests to ${name} of ${info.kind}`,
       parameters: optionParameters(schemaOf(info, kind)),
       response: "string",
@@ -272,7 +272,7 @@ function subresource(info: Kind, name: string): Operation[] {
     operations.push({
       ...create(info),
       ...common(info, kind),
-      id: identify("create", info, suffix),
+      id: operationId("create", info, suffix),
       body: schemaOf(info, kind),
       response: schemaOf(info, kind),
     });

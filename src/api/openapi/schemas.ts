@@ -101,7 +101,7 @@ export const typeMeta: Json = {
   kind: { type: "string", description: "What kind of object this is, in camel case." },
 };
 
-const everywhere = new Set(["DeleteOptions", "WatchEvent"]);
+const kindsOfEveryGroup = new Set(["DeleteOptions", "WatchEvent"]);
 
 /** Finds the built-in and served kinds that use a message. */
 type KindsOf = (schema: MessageSchema) => readonly GroupVersionKind[];
@@ -110,15 +110,16 @@ let builtin: Map<MessageSchema, Kind[]> | undefined;
 
 function kindsAmong(served: readonly Kind[]): KindsOf {
   builtin ??= Map.groupBy(allKinds(), (k) => k.schema);
-  const known = builtin;
-  const defined = served.filter((k) => !known.has(k.schema));
+  const builtinKinds = builtin;
+  const customKinds = served.filter((k) => !builtinKinds.has(k.schema));
   return (schema) =>
-    known.get(schema) ?? defined.flatMap((k) => (k.schema === schema ? [k] : k.listSchema === schema ? [{ ...k, kind: k.listKind }] : []));
+    builtinKinds.get(schema) ??
+    customKinds.flatMap((k) => (k.schema === schema ? [k] : k.listSchema === schema ? [{ ...k, kind: k.listKind }] : []));
 }
 
 function groupVersionKinds(schema: MessageSchema, kindsOf: KindsOf): Json[] {
   const short = schema.name.slice(schema.name.lastIndexOf(".") + 1);
-  if (everywhere.has(short) && schema.name.includes(".meta.v1.")) {
+  if (kindsOfEveryGroup.has(short) && schema.name.includes(".meta.v1.")) {
     const groups = new Set(kinds.map((k) => apiVersion(k)));
     return [...groups].sort().map((gv) => {
       const [group, version] = gv.includes("/") ? gv.split("/") : ["", gv];

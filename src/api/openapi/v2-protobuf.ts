@@ -100,11 +100,11 @@ const queryParameter: Fields = { ...pathParameter, type: [6, text], uniqueItems:
 
 const parameter: Write = (w, v) => {
   const where = (v as Json).in;
-  const own =
+  const writeByLocation =
     where === "body"
       ? wrap(1, struct(bodyParameter))
       : wrap(2, where === "path" ? wrap(4, struct(pathParameter)) : wrap(3, struct(queryParameter)));
-  wrap(1, own)(w, v);
+  wrap(1, writeByLocation)(w, v);
 };
 
 const response = struct({ description: [1, text], schema: [2, wrap(1, schema)] });

@@ -26,8 +26,8 @@ export const settingsOf = <O extends Options>(options: O, flags: Readonly<Record
 
 /** Fills in the defaults of the settings that `given` omits. */
 export function withDefaults<O extends Options>(options: O, given: Partial<Settings<O>>): Settings<O> {
-  const of = given as Record<string, unknown>;
-  return Object.fromEntries(Object.entries(options).map(([name, { fallback }]) => [name, of[name] ?? fallback])) as Settings<O>;
+  const values = given as Record<string, unknown>;
+  return Object.fromEntries(Object.entries(options).map(([name, { fallback }]) => [name, values[name] ?? fallback])) as Settings<O>;
 }
 
 /** Values as text, by the names of their flags. */

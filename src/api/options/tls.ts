@@ -14,9 +14,9 @@ export function openSslNames(suites: readonly string[]): string[] {
   return suites
     .filter((name) => !FIXED_SUITE.test(name))
     .map((name) => {
-      const [, exchange, signed, bits, mode, hash, chacha] = SUITE.exec(name) ?? [];
-      if (!signed) throw new UsageError(`unexpected TLS cipher suite ${JSON.stringify(name)}`);
-      const head = exchange ? `${exchange}-${signed}-` : "";
+      const [, exchange, signature, bits, mode, hash, chacha] = SUITE.exec(name) ?? [];
+      if (!signature) throw new UsageError(`unexpected TLS cipher suite ${JSON.stringify(name)}`);
+      const head = exchange ? `${exchange}-${signature}-` : "";
       return head + (chacha ? "CHACHA20-POLY1305" : `AES${bits}-${mode === "GCM" ? "GCM-" : ""}${hash}`);
     });
 }

@@ -26,27 +26,27 @@ function sortBy(list: unknown[], indexOf: IndexOf): unknown[] {
     .map((x) => x.element);
 }
 
-function interleave(named: unknown[], others: unknown[], inLive: IndexOf): unknown[] {
+function interleave(patchItems: unknown[], serverOnlyItems: unknown[], inLive: IndexOf): unknown[] {
   const out: unknown[] = [];
   let i = 0;
-  for (const element of named) {
+  for (const element of patchItems) {
     const at = inLive(element);
-    while (at >= 0 && i < others.length) {
-      const other = inLive(others[i]);
+    while (at >= 0 && i < serverOnlyItems.length) {
+      const other = inLive(serverOnlyItems[i]);
       if (other < 0 || other >= at) break;
-      out.push(others[i++]);
+      out.push(serverOnlyItems[i++]);
     }
     out.push(element);
   }
-  return [...out, ...others.slice(i)];
+  return [...out, ...serverOnlyItems.slice(i)];
 }
 
 /** Orders `merged` by a $setElementOrder list, which holds elements or their merge keys. */
 export function orderBySetElementOrder(merged: unknown[], order: unknown[], live: unknown[], key: string): unknown[] {
   const [inOrder, inLive] = [indexer(order, key), indexer(live, key)];
-  const named = merged.filter((x) => inOrder(x) >= 0);
-  const others = merged.filter((x) => inOrder(x) < 0);
-  return interleave(sortBy(named, inOrder), sortBy(others, inLive), inLive);
+  const patchItems = merged.filter((x) => inOrder(x) >= 0);
+  const serverOnlyItems = merged.filter((x) => inOrder(x) < 0);
+  return interleave(sortBy(patchItems, inOrder), sortBy(serverOnlyItems, inLive), inLive);
 }
 
 /** Orders `merged` by the elements of the patch itself. */

@@ -87,11 +87,11 @@ export const accessModes = (list: readonly string[] = []) =>
     .flatMap(([mode, short]) => (list.includes(mode) ? [short] : []))
     .join(",");
 
-const FEW = 3;
+const MAX_LISTED = 3;
 
 /** The first few values, and a count of the rest. */
-export const listWithMore = (values: readonly string[], all = values.length): string =>
-  values.length > FEW ? `${values.slice(0, FEW).join(",")} + ${all - FEW} more...` : values.join(",");
+export const listWithMore = (values: readonly string[], total = values.length): string =>
+  values.length > MAX_LISTED ? `${values.slice(0, MAX_LISTED).join(",")} + ${total - MAX_LISTED} more...` : values.join(",");
 
 /** The distinct IPs and hostnames of a load balancer, sorted. */
 export const balancerAddresses = (ingress: readonly { ip?: string; hostname?: string }[] = []): string[] =>

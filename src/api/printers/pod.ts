@@ -24,9 +24,9 @@ function terminatedReason(t: core.ContainerStateTerminated): string {
 const isSidecar = (pod: core.Pod, name: string) => sidecarsOf(pod.spec).some((c) => c.name === name);
 
 /** The status of the first init container that blocks the pod, or undefined if none does. Later ones are ignored. */
-function initializing(pod: core.Pod, s: Summary): string | undefined {
+function summarizeInitContainers(pod: core.Pod, s: Summary): string | undefined {
   for (const [i, c] of (pod.status?.initContainerStatuses ?? []).entries()) {
-    count(c, s);
+    addRestarts(c, s);
     const sidecar = isSidecar(pod, c.name);
     const ended = c.state?.terminated;
     if (ended?.exitCode === 0) continue;
@@ -41,16 +41,16 @@ function initializing(pod: core.Pod, s: Summary): string | undefined {
   return undefined;
 }
 
-function count(c: core.ContainerStatus, s: Summary): void {
+function addRestarts(c: core.ContainerStatus, s: Summary): void {
   s.restarts += c.restartCount;
   s.lastRestart = Math.max(s.lastRestart, lastTerminationTime(c));
 }
 
-function running(pod: core.Pod, s: Summary): void {
+function summarizeContainers(pod: core.Pod, s: Summary): void {
   let hasRunning = false;
   let failure = "";
   for (const c of [...(pod.status?.containerStatuses ?? [])].reverse()) {
-    count(c, s);
+    addRestarts(c, s);
     const ended = c.state?.terminated;
     if (c.state?.waiting?.reason) s.reason = c.state.waiting.reason;
     else if (ended) {
@@ -78,15 +78,15 @@ export function summary(pod: core.Pod): Summary {
     total: (pod.spec.containers?.length ?? 0) + sidecars,
   };
   if (status.conditions?.some((c) => c.type === "PodScheduled" && c.reason === "SchedulingGated")) s.reason = "SchedulingGated";
-  const blocked = initializing(pod, s);
+  const blocked = summarizeInitContainers(pod, s);
   const initialized = status.conditions?.some((c) => c.type === "Initialized" && c.status === "True");
   if (blocked !== undefined) s.reason = blocked;
   if (blocked === undefined || initialized) {
     // Restarts of init containers count only during initialization. Restarts of sidecars always count.
     s.restarts = 0;
     s.lastRestart = 0;
-    for (const c of status.initContainerStatuses ?? []) if (isSidecar(pod, c.name)) count(c, s);
-    running(pod, s);
+    for (const c of status.initContainerStatuses ?? []) if (isSidecar(pod, c.name)) addRestarts(c, s);
+    summarizeContainers(pod, s);
   }
   if (pod.metadata.deletionTimestamp && status.reason === "NodeLost") s.reason = "Unknown";
   else if (pod.metadata.deletionTimestamp && !isTerminal(pod)) s.reason = "Terminating";
@@ -100,7 +100,7 @@ function readinessGates(pod: core.Pod): string {
   return `${met}/${gates.length}`;
 }
 
-const done: Record<string, string> = { Succeeded: "The pod has completed successfully.", Failed: "The pod failed." };
+const completionMessages: Record<string, string> = { Succeeded: "The pod has completed successfully.", Failed: "The pod failed." };
 
 export const pod: Printer<core.Pod> = {
   columns: [
@@ -132,6 +132,8 @@ export const pod: Printer<core.Pod> = {
   },
   conditions(p) {
     const phase = p.status?.phase ?? "";
-    return done[phase] ? [{ type: "Completed", status: "True", reason: phase, message: done[phase] }] : undefined;
+    return completionMessages[phase]
+      ? [{ type: "Completed", status: "True", reason: phase, message: completionMessages[phase] }]
+      : undefined;
   },
 };

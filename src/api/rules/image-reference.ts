@@ -53,9 +53,9 @@ export function parseReference(text: string): Reference {
   if (name !== name.toLowerCase()) throw new InvalidReference(text, `${FORMAT}: repository name (${name}) must be lowercase`);
 
   const [, path = "", tag, digest] = /^([^:@]*)(?::([^@]*))?(?:@(.*))?$/s.exec(rest) ?? [];
-  const isFormed =
+  const isWellFormed =
     DOMAIN.test(domain) && PATH.test(path) && (tag === undefined || TAG.test(tag)) && (digest === undefined || DIGEST.test(digest));
-  if (!isFormed) throw new InvalidReference(text, FORMAT);
+  if (!isWellFormed) throw new InvalidReference(text, FORMAT);
   if (path.length > MAX_PATH_LENGTH)
     throw new InvalidReference(text, `repository name must not be more than ${MAX_PATH_LENGTH} characters`);
   const why = digest && digestError(digest);

@@ -18,12 +18,12 @@ function compile(selector: metaV1.LabelSelector): LabelSelector {
 
 function selectorOf(selector: metaV1.LabelSelector | undefined): LabelSelector {
   if (!selector) return nothing;
-  let known = compiled.get(selector);
-  if (!known) {
-    known = compile(selector);
-    compiled.set(selector, known);
+  let cached = compiled.get(selector);
+  if (!cached) {
+    cached = compile(selector);
+    compiled.set(selector, cached);
   }
-  return known;
+  return cached;
 }
 
 /** An absent selector matches nothing, an empty one everything. */
@@ -48,10 +48,10 @@ export function requiredLabels(selector: metaV1.LabelSelector | undefined): Labe
 
 /** Equality on every label of `wanted`, as a Service's or ReplicationController's selector; an empty one matches nothing. */
 export function matchesLabels(wanted: Record<string, string> | undefined, labels: Labels): boolean {
-  let any = false;
+  let hasLabels = false;
   for (const key in wanted) {
-    any = true;
+    hasLabels = true;
     if (labels?.[key] !== wanted[key]) return false;
   }
-  return any;
+  return hasLabels;
 }

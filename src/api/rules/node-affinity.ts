@@ -62,8 +62,8 @@ export function namedNodes(spec: coreV1.PodSpec): ReadonlySet<string> | undefine
 /** A cache key for the pod's node constraints, equal for pods of one template; undefined if it has none. */
 export function requiredKey(spec: coreV1.PodSpec): string | undefined {
   const required = spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
-  const selects = required || (spec.nodeSelector && Object.keys(spec.nodeSelector).length > 0);
-  return selects ? JSON.stringify([spec.nodeSelector, required]) : undefined;
+  const hasConstraints = required || (spec.nodeSelector && Object.keys(spec.nodeSelector).length > 0);
+  return hasConstraints ? JSON.stringify([spec.nodeSelector, required]) : undefined;
 }
 
 export function preferredKey(affinity: coreV1.NodeAffinity | undefined): string | undefined {

@@ -5,7 +5,7 @@ import { allContainers } from "./pods.ts";
 
 type Named = { readonly name?: string } | undefined;
 
-const present = (names: readonly (string | undefined)[]): Set<string> =>
+const nonEmptyNames = (names: readonly (string | undefined)[]): Set<string> =>
   new Set(names.filter((name) => name !== undefined && name !== "") as string[]);
 
 /** The Secrets that a volume mounts or authenticates with. */
@@ -22,7 +22,7 @@ function volumeSecrets(v: core.Volume): (string | undefined)[] {
 
 /** Names of the Secrets in the pod's namespace. */
 export function secretsOf({ spec }: Pick<core.Pod, "spec">): Set<string> {
-  return present([
+  return nonEmptyNames([
     ...(spec.imagePullSecrets ?? []).map((ref) => ref.name),
     ...allContainers(spec).flatMap((c) => [
       ...(c.envFrom ?? []).map((from) => from.secretRef?.name),
@@ -34,7 +34,7 @@ export function secretsOf({ spec }: Pick<core.Pod, "spec">): Set<string> {
 
 /** Names of the ConfigMaps in the pod's namespace. */
 export function configMapsOf({ spec }: Pick<core.Pod, "spec">): Set<string> {
-  return present([
+  return nonEmptyNames([
     ...allContainers(spec).flatMap((c) => [
       ...(c.envFrom ?? []).map((from) => from.configMapRef?.name),
       ...(c.env ?? []).map((env) => env.valueFrom?.configMapKeyRef?.name),
@@ -49,12 +49,12 @@ export const claimOf = ({ metadata }: Pick<core.Pod, "metadata">, volume: core.V
 
 /** Names of the PersistentVolumeClaims in the pod's namespace. */
 export const claimsOf = (pod: Pick<core.Pod, "metadata" | "spec">): Set<string> =>
-  present((pod.spec.volumes ?? []).map((volume) => claimOf(pod, volume)));
+  nonEmptyNames((pod.spec.volumes ?? []).map((volume) => claimOf(pod, volume)));
 
 /** The names of the pod's ResourceClaims, except those not yet created from their templates. */
 export function resourceClaimsOf({ spec, status }: Pick<core.Pod, "spec" | "status">): Set<string> {
   const generatedNames = new Map((status?.resourceClaimStatuses ?? []).map((s) => [s.name, s.resourceClaimName]));
-  return present([
+  return nonEmptyNames([
     ...(spec.resourceClaims ?? []).map((claim) => claim.resourceClaimName ?? generatedNames.get(claim.name)),
     status?.extendedResourceClaimStatus?.resourceClaimName,
   ]);
@@ -65,12 +65,12 @@ export function volumeSecretsOf({ spec }: Pick<core.PersistentVolume, "spec">): 
   const { azureFile, csi } = spec;
   const refs = [spec.cinder?.secretRef, csi?.nodePublishSecretRef, csi?.nodeStageSecretRef, csi?.nodeExpandSecretRef];
   // The namespace of these references defaults to the PVC's.
-  const older = [
+  const inTreeRefs = [
     ...[spec.cephfs, spec.flexVolume, spec.rbd, spec.scaleIO, spec.iscsi, spec.storageos].map((source) => source?.secretRef),
     azureFile && { name: azureFile.secretName, namespace: azureFile.secretNamespace },
   ];
-  const home = spec.claimRef?.namespace;
-  return [...refs, ...older.map((ref) => ref && { ...ref, namespace: ref.namespace || home })].flatMap((ref) =>
+  const claimNamespace = spec.claimRef?.namespace;
+  return [...refs, ...inTreeRefs.map((ref) => ref && { ...ref, namespace: ref.namespace || claimNamespace })].flatMap((ref) =>
     ref?.name && ref.namespace ? [{ namespace: ref.namespace, name: ref.name }] : [],
   );
 }

@@ -8,17 +8,17 @@ const isPositive = (quantity: string | undefined): quantity is string => quantit
 
 /** Pod-level resources decide the class if they are set, even to an empty value. Otherwise the containers' do. */
 export function qosClass(spec: Partial<Pick<coreV1.PodSpec, "containers" | "initContainers" | "resources">>): coreV1.PodQOSClass {
-  let any = false;
+  let hasResources = false;
   let guaranteed = true;
   for (const { resources } of spec.resources ? [spec] : [...(spec.containers ?? []), ...(spec.initContainers ?? [])]) {
     for (const name of qosResources) {
       const limit = resources?.limits?.[name];
       const request = resources?.requests?.[name];
-      if (isPositive(limit) || isPositive(request)) any = true;
+      if (isPositive(limit) || isPositive(request)) hasResources = true;
       if (!isPositive(limit) || (request !== undefined && compareQuantity(request, limit) !== 0)) guaranteed = false;
     }
   }
-  return !any ? "BestEffort" : guaranteed ? "Guaranteed" : "Burstable";
+  return !hasResources ? "BestEffort" : guaranteed ? "Guaranteed" : "Burstable";
 }
 
 /** The class that a new or resized pod gets. From 1.37 on, empty pod-level resources do not count. */

@@ -13,8 +13,8 @@ export type Amounts = Map<string, number>;
 
 export const amount = (name: string, quantity: string | number): number => (name === "cpu" ? toMilli(quantity) : toValue(quantity));
 
-const amounts = (of: Quantities): Amounts =>
-  new Map(Array.from(of, ([name, quantity]) => [name, name === "cpu" ? milliOfQuantity(quantity) : valueOfQuantity(quantity)]));
+const amounts = (exact: Quantities): Amounts =>
+  new Map(Array.from(exact, ([name, quantity]) => [name, name === "cpu" ? milliOfQuantity(quantity) : valueOfQuantity(quantity)]));
 
 export const quantities = (list: ResourceList): Quantities =>
   new Map(Object.entries(list ?? {}).map(([name, quantity]) => [name, parseQuantity(quantity)]));
@@ -34,21 +34,21 @@ function raiseToMax(to: Quantities, from: Quantities): void {
 }
 
 /** The peak usage: containers and sidecars together, or an init container with the sidecars before it (KEP-753). */
-function aggregate(spec: coreV1.PodSpec, of: (container: coreV1.Container) => ResourceList): Quantities {
+function aggregate(spec: coreV1.PodSpec, resourcesOf: (container: coreV1.Container) => ResourceList): Quantities {
   const total: Quantities = new Map();
   // Admission runs before validation, so containers may be missing.
-  for (const container of spec.containers ?? []) add(total, quantities(of(container)));
+  for (const container of spec.containers ?? []) add(total, quantities(resourcesOf(container)));
   const sidecars: Quantities = new Map();
   const init: Quantities = new Map();
   for (const container of spec.initContainers ?? []) {
-    const own = quantities(of(container));
+    const resources = quantities(resourcesOf(container));
     if (isSidecar(container)) {
-      add(total, own);
-      add(sidecars, own);
+      add(total, resources);
+      add(sidecars, resources);
       raiseToMax(init, sidecars);
     } else {
-      add(own, sidecars);
-      raiseToMax(init, own);
+      add(resources, sidecars);
+      raiseToMax(init, resources);
     }
   }
   raiseToMax(total, init);
@@ -62,8 +62,8 @@ export const isNative = (name: string): boolean => !name.includes("/") || name.i
 export const isPodLevel = (name: string): boolean => name === "cpu" || name === "memory" || name.startsWith("hugepages-");
 
 /** Pod-level resources replace the containers' total. */
-function override(total: Quantities, whole: ResourceList): void {
-  for (const [name, quantity] of quantities(whole)) if (isPodLevel(name)) total.set(name, quantity);
+function override(total: Quantities, podLevel: ResourceList): void {
+  for (const [name, quantity] of quantities(podLevel)) if (isPodLevel(name)) total.set(name, quantity);
 }
 
 /** The containers' total requests. `missing` has the values to assume for unset requests. */
@@ -102,27 +102,31 @@ export function usageDuringResize(
   { spec, status }: coreV1.Pod,
   missing?: Readonly<Record<string, string>>,
 ): { requests: Quantities; limits: Quantities } {
-  const refused = status?.conditions?.find(({ type }) => type === "PodResizePending")?.reason === "Infeasible";
+  const isInfeasible = status?.conditions?.find(({ type }) => type === "PodResizePending")?.reason === "Infeasible";
   const longRunning = new Set([...spec.containers, ...(spec.initContainers ?? []).filter(isSidecar)].map(({ name }) => name));
-  const known = new Map([...(status?.containerStatuses ?? []), ...(status?.initContainerStatuses ?? [])].map((c) => [c.name, c]));
+  const statuses = new Map([...(status?.containerStatuses ?? []), ...(status?.initContainerStatuses ?? [])].map((c) => [c.name, c]));
   const max = (what: "requests" | "limits") => (container: coreV1.Container) => {
-    const wanted = container.resources?.[what];
-    const has = known.get(container.name);
-    if (!has?.resources || !longRunning.has(container.name)) return wanted;
-    return maxResourceList(refused ? undefined : wanted, has.resources[what], what === "requests" ? has.allocatedResources : undefined);
+    const desired = container.resources?.[what];
+    const containerStatus = statuses.get(container.name);
+    if (!containerStatus?.resources || !longRunning.has(container.name)) return desired;
+    return maxResourceList(
+      isInfeasible ? undefined : desired,
+      containerStatus.resources[what],
+      what === "requests" ? containerStatus.allocatedResources : undefined,
+    );
   };
   const requests = aggregate(spec, (container) => ({ ...missing, ...max("requests")(container) }));
-  const whole = (what: "requests" | "limits") => {
-    const wanted = spec.resources?.[what];
-    if (!wanted || !status?.resources) return wanted;
+  const podLevel = (what: "requests" | "limits") => {
+    const desired = spec.resources?.[what];
+    if (!desired || !status?.resources) return desired;
     const all = maxResourceList(
-      refused ? undefined : wanted,
+      isInfeasible ? undefined : desired,
       status.resources[what],
       what === "requests" ? status.allocatedResources : undefined,
     );
-    return Object.fromEntries(Object.entries(all).filter(([name]) => name in wanted));
+    return Object.fromEntries(Object.entries(all).filter(([name]) => name in desired));
   };
-  const resized = { ...spec, resources: { requests: whole("requests"), limits: whole("limits") } };
+  const resized = { ...spec, resources: { requests: podLevel("requests"), limits: podLevel("limits") } };
   return { requests: requestsOfPod(requests, resized), limits: limitsOfPod(aggregate(spec, max("limits")), resized) };
 }
 

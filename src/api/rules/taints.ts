@@ -16,7 +16,7 @@ export function tolerates(toleration: coreV1.Toleration, taint: coreV1.Taint): b
       return true;
     case "Lt":
     case "Gt":
-      return numeric(toleration, taint);
+      return toleratesNumerically(toleration, taint);
     default:
       return false;
   }
@@ -26,10 +26,10 @@ export function tolerates(toleration: coreV1.Toleration, taint: coreV1.Taint): b
 const plainInteger = (text = "") => (/^(0|-?[1-9]\d*)$/.test(text) ? parseInt64(text) : undefined);
 
 /** KEP-5471: "Gt" tolerates taints whose value is greater than the toleration's. */
-function numeric(toleration: coreV1.Toleration, taint: coreV1.Taint): boolean {
-  const [ours, theirs] = [plainInteger(toleration.value), plainInteger(taint.value)];
-  if (ours === undefined || theirs === undefined) return false;
-  return toleration.operator === "Gt" ? theirs > ours : theirs < ours;
+function toleratesNumerically(toleration: coreV1.Toleration, taint: coreV1.Taint): boolean {
+  const [threshold, taintValue] = [plainInteger(toleration.value), plainInteger(taint.value)];
+  if (threshold === undefined || taintValue === undefined) return false;
+  return toleration.operator === "Gt" ? taintValue > threshold : taintValue < threshold;
 }
 
 const tolerated = (tolerations: readonly coreV1.Toleration[], taint: coreV1.Taint) => tolerations.some((t) => tolerates(t, taint));

@@ -11,15 +11,15 @@ const MAX_PERIOD_SECONDS = 1800;
 
 /** @param hasGroup whether apiVersion must include a group */
 function validateReference(
-  to: autoscaling.CrossVersionObjectReference | undefined,
+  ref: autoscaling.CrossVersionObjectReference | undefined,
   field: string,
   hasGroup: boolean,
   errors: Errors,
 ): void {
   for (const key of ["kind", "name"] as const)
-    if (to?.[key]) errors.names(`${field}.${key}`, to[key], pathSegment(to[key]));
+    if (ref?.[key]) errors.names(`${field}.${key}`, ref[key], pathSegment(ref[key]));
     else errors.required(`${field}.${key}`);
-  const version = to?.apiVersion ?? "";
+  const version = ref?.apiVersion ?? "";
   if (version.split("/").length > 2) errors.invalid(`${field}.apiVersion`, version, `unexpected GroupVersion string: ${version}`);
   else if (hasGroup && !/^[^/]+\//.test(version)) errors.invalid(`${field}.apiVersion`, version, "apiVersion must specify API group");
 }
@@ -140,9 +140,9 @@ export function validateAutoscalerSpec(
   if (min !== undefined && max < min) errors.invalid("spec.maxReplicas", max, "must be greater than or equal to `minReplicas`");
   // An unchanged reference is exempt, so that the rest can still be updated.
   const before = old?.spec.scaleTargetRef;
-  const isKept = before !== undefined && before.apiVersion === scaleTargetRef?.apiVersion && before.kind === scaleTargetRef?.kind;
+  const isUnchanged = before !== undefined && before.apiVersion === scaleTargetRef?.apiVersion && before.kind === scaleTargetRef?.kind;
   // ReplicationController is the only scalable kind of the core group.
-  validateReference(scaleTargetRef, "spec.scaleTargetRef", !isKept && scaleTargetRef?.kind !== "ReplicationController", errors);
+  validateReference(scaleTargetRef, "spec.scaleTargetRef", !isUnchanged && scaleTargetRef?.kind !== "ReplicationController", errors);
   metrics.forEach((m, i) => validateMetricSpec(m, `spec.metrics[${i}]`, errors));
   if (min === 0 && !metrics.some((m) => m.type === "Object" || m.type === "External"))
     errors.forbidden("spec.metrics", "must specify at least one Object or External metric to support scaling to zero replicas");

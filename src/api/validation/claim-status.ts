@@ -124,9 +124,9 @@ export function validateResourceClaimStatus(claim: resource.ResourceClaim, old: 
   validateConsumers(status, errors);
   validateDeviceStatuses(status, errors);
   if (status.reservedFor?.length) {
-    const known = new Set(before.reservedFor?.map((r) => r.uid));
+    const oldConsumers = new Set(before.reservedFor?.map((r) => r.uid));
     if (!status.allocation) errors.forbidden("status.reservedFor", "may not be specified when `allocated` is not set");
-    else if (claim.metadata.deletionTimestamp && status.reservedFor.some((r) => !known.has(r.uid)))
+    else if (claim.metadata.deletionTimestamp && status.reservedFor.some((r) => !oldConsumers.has(r.uid)))
       errors.forbidden("status.reservedFor", "new entries may not be added while `deallocationRequested` or `deletionTimestamp` are set");
   }
   if (!status.allocation) return;
@@ -144,7 +144,7 @@ export function validateResourceClaimStatus(claim: resource.ResourceClaim, old: 
 export function withoutStaleReports(next: resource.ResourceClaimStatus, old: resource.ResourceClaimStatus): resource.ResourceClaimStatus {
   const { devices, ...rest } = next;
   const allocated = new Set((next.allocation?.devices?.results ?? []).map(identity));
-  const gone = new Set((old.allocation?.devices?.results ?? []).map(identity)).difference(allocated);
-  const left = (devices ?? []).filter((d) => !gone.has(identity(d)));
-  return { ...rest, ...(left.length > 0 ? { devices: left } : {}) };
+  const deallocated = new Set((old.allocation?.devices?.results ?? []).map(identity)).difference(allocated);
+  const remaining = (devices ?? []).filter((d) => !deallocated.has(identity(d)));
+  return { ...rest, ...(remaining.length > 0 ? { devices: remaining } : {}) };
 }

@@ -115,12 +115,12 @@ function validateAction(h: Handler, field: string, errors: Errors): void {
   if (grpc) errors.port(`${field}.grpc.port`, grpc.port);
 }
 
-function validateProbe(p: core.Probe | undefined, field: string, errors: Errors, once: boolean): void {
+function validateProbe(p: core.Probe | undefined, field: string, errors: Errors, requiresSingleSuccess: boolean): void {
   if (!p) return;
   validateHandler(p, field, errors);
   for (const key of ["initialDelaySeconds", "timeoutSeconds", "periodSeconds", "successThreshold", "failureThreshold"] as const)
     errors.nonNegative(`${field}.${key}`, p[key]);
-  if (once && p.successThreshold !== undefined && p.successThreshold !== 1)
+  if (requiresSingleSuccess && p.successThreshold !== undefined && p.successThreshold !== 1)
     errors.invalid(`${field}.successThreshold`, p.successThreshold, "must be 1");
   if (p.terminationGracePeriodSeconds !== undefined && p.terminationGracePeriodSeconds <= 0) {
     errors.invalid(`${field}.terminationGracePeriodSeconds`, p.terminationGracePeriodSeconds, "must be greater than 0");

@@ -43,8 +43,8 @@ type Colliding = Counted<{ readonly collisionCount?: number }>;
 
 /** collisionCount cannot decrease: it is hashed into revision names, so a reused value would collide again. */
 export function validateCollisionCount({ status }: Colliding, old: Colliding | undefined, errors: Errors): void {
-  const [now, before] = [status?.collisionCount, old?.status?.collisionCount];
-  errors.nonNegative("status.collisionCount", now);
-  if (before !== undefined && (now === undefined || now < before))
-    errors.invalid("status.collisionCount", now ?? 0, "cannot be decremented");
+  const [count, oldCount] = [status?.collisionCount, old?.status?.collisionCount];
+  errors.nonNegative("status.collisionCount", count);
+  if (oldCount !== undefined && (count === undefined || count < oldCount))
+    errors.invalid("status.collisionCount", count ?? 0, "cannot be decremented");
 }

@@ -42,13 +42,13 @@ const descriptors: Record<string, string> = {
 export function parseSchedule(text: string, zone?: Zone): Schedule {
   if (text === "") throw new RangeError("empty spec string");
   let spec = text;
-  let place = zone;
+  let location = zone;
   if (/^(CRON_)?TZ=/.test(text)) {
     const end = text.indexOf(" ");
     if (end < 0) throw new RangeError(`invalid schedule format: nothing follows the time zone: ${text}`);
     const name = text.slice(text.indexOf("=") + 1, end);
     try {
-      place = loadZone(name);
+      location = loadZone(name);
     } catch (error) {
       throw new RangeError(`provided bad location ${name}: ${(error as Error).message}`);
     }
@@ -63,7 +63,7 @@ export function parseSchedule(text: string, zone?: Zone): Schedule {
   if (texts.length !== bounds.length)
     throw new RangeError(`expected exactly ${bounds.length} fields, found ${texts.length}: [${texts.join(" ")}]`);
   const [minute, hour, day, month, weekday] = texts.map((t, i) => field(t, bounds[i]!)) as [Field, Field, Field, Field, Field];
-  return new FieldSchedule({ minute, hour, day, month, weekday }, place ?? localZone());
+  return new FieldSchedule({ minute, hour, day, month, weekday }, location ?? localZone());
 }
 
 function every(spec: string): Schedule {
@@ -83,11 +83,11 @@ interface Field {
   star: boolean;
 }
 
-function field(text: string, of: Bounds): Field {
+function field(text: string, limits: Bounds): Field {
   const values = new Set<number>();
   let star = false;
   for (const expression of text.split(",").filter((e) => e !== "")) {
-    const r = range(expression, of);
+    const r = range(expression, limits);
     for (let n = r.start; n <= r.end; n += r.step) values.add(n);
     star ||= r.star;
   }
@@ -212,8 +212,8 @@ class FieldSchedule implements Schedule {
 
   /** Converts local time to an instant. Ambiguous and skipped times resolve as in Go's time.Date. */
   #at(year: number, month: number, day: number, time = 0): number {
-    const shown = Date.UTC(year, month, day) + time;
-    return shown - this.#zone.offset(shown - this.#zone.offset(shown));
+    const localTime = Date.UTC(year, month, day) + time;
+    return localTime - this.#zone.offset(localTime - this.#zone.offset(localTime));
   }
 }
 

@@ -29,14 +29,14 @@ const semver = new RegExp(
 const LONG_NUMBER = /^(?:[^+]*\.|[\d.]+-)?\d{19,}(?:$|[.+])|^\d+\.\d+\.\d{19,}/;
 
 /** The path of a map's entry. A key that is longer than a valid one loses its middle. */
-function entry(field: string, key: string, max = MAX_DOMAIN_LENGTH + 1 + MAX_NAME_LENGTH): string {
+function entryPath(field: string, key: string, max = MAX_DOMAIN_LENGTH + 1 + MAX_NAME_LENGTH): string {
   const kept = (max - 3) / 2;
   return `${field}[${key.length > max ? `${key.slice(0, Math.ceil(kept))}...${key.slice(-Math.floor(kept))}` : key}]`;
 }
 
 /** Where an invalid key of a map is reported. */
 const keyPath = (field: string, key: string, errors: Errors, max?: number): string =>
-  errors.gates.has("DeviceKeyErrorPath") ? field : entry(field, key, max);
+  errors.gates.has("DeviceKeyErrorPath") ? field : entryPath(field, key, max);
 
 const quoted = (names: readonly string[]) => names.map((name) => `\`${name}\``).join(", ");
 
@@ -142,20 +142,20 @@ function validateNamedItems<T>(
 type NodeSelection = Pick<resource.Device, "nodeName" | "nodeSelector" | "allNodes">;
 
 /** Validates the node selection fields, and returns those that are set. */
-function validateNodeSelection(of: NodeSelection & { perDeviceNodeSelection?: boolean }, field: string, errors: Errors): string[] {
-  const found: string[] = [];
-  if (of.nodeName) {
-    found.push("nodeName");
-    errors.names(`${field}.nodeName`, of.nodeName, dns1123Subdomain(of.nodeName));
-  } else if (of.nodeName === "") errors.invalid(`${field}.nodeName`, "", "must be either unset or set to a non-empty string");
-  if (of.nodeSelector) {
-    found.push("nodeSelector");
-    validateNodeSelector(of.nodeSelector, `${field}.nodeSelector`, errors);
+function validateNodeSelection(selection: NodeSelection & { perDeviceNodeSelection?: boolean }, field: string, errors: Errors): string[] {
+  const setFields: string[] = [];
+  if (selection.nodeName) {
+    setFields.push("nodeName");
+    errors.names(`${field}.nodeName`, selection.nodeName, dns1123Subdomain(selection.nodeName));
+  } else if (selection.nodeName === "") errors.invalid(`${field}.nodeName`, "", "must be either unset or set to a non-empty string");
+  if (selection.nodeSelector) {
+    setFields.push("nodeSelector");
+    validateNodeSelector(selection.nodeSelector, `${field}.nodeSelector`, errors);
   }
   for (const key of ["allNodes", "perDeviceNodeSelection"] as const)
-    if (of[key]) found.push(key);
-    else if (of[key] === false) errors.invalid(`${field}.${key}`, false, "must be either unset or set to true");
-  return found;
+    if (selection[key]) setFields.push(key);
+    else if (selection[key] === false) errors.invalid(`${field}.${key}`, false, "must be either unset or set to true");
+  return setFields;
 }
 
 /** Requires a single term, so that the selectors of several devices can be combined. */
@@ -208,16 +208,16 @@ function validateDevice(d: resource.Device, field: string, errors: Errors, perDe
   const properties = Object.keys(attributes).length + Object.keys(capacity).length;
   if (properties > MAX_PROPERTIES)
     errors.invalid(field, properties, `the total number of attributes and capacities must not exceed ${MAX_PROPERTIES}`);
-  const values = Object.values(attributes).flatMap((one) => Object.values(one).flat()).length;
+  const values = Object.values(attributes).flatMap((attribute) => Object.values(attribute).flat()).length;
   if (errors.gates.enabled("DRAListTypeAttributes") && values > MAX_ATTRIBUTE_VALUES)
     errors.invalid(field, values, `the total number of attribute values must not exceed ${MAX_ATTRIBUTE_VALUES}`);
   for (const [name, value] of Object.entries(attributes)) {
     validateQualifiedName(name, keyPath(`${field}.attributes`, name, errors), errors);
-    validateAttribute(value, entry(`${field}.attributes`, name), errors);
+    validateAttribute(value, entryPath(`${field}.attributes`, name), errors);
   }
   for (const [name, { value = "0", requestPolicy: policy }] of Object.entries(capacity)) {
     validateQualifiedName(name, keyPath(`${field}.capacity`, name, errors), errors);
-    const at = `${entry(`${field}.capacity`, name)}.requestPolicy`;
+    const at = `${entryPath(`${field}.capacity`, name)}.requestPolicy`;
     if (policy && !d.allowMultipleAllocations) errors.forbidden(at, "allowMultipleAllocations must be true");
     else if (policy) validateRequestPolicy(policy, value, at, errors);
   }
@@ -235,17 +235,17 @@ function validateDevice(d: resource.Device, field: string, errors: Errors, perDe
       validateCounters(used, `${at}.counters`, errors);
     },
   );
-  const found = perDeviceNodeSelection ? validateNodeSelection(d, field, errors) : [];
+  const setFields = perDeviceNodeSelection ? validateNodeSelection(d, field, errors) : [];
   if (perDeviceNodeSelection && errors.gates.has("DeviceNodeSelectorOneTerm")) validateSingleTermSelector(d, field, errors);
-  const one = `exactly one of ${quoted(["nodeName", "nodeSelector"])}, or \`allNodes\` is required when \`perDeviceNodeSelection\` is set to true in the ResourceSlice spec`;
+  const exactlyOneMessage = `exactly one of ${quoted(["nodeName", "nodeSelector"])}, or \`allNodes\` is required when \`perDeviceNodeSelection\` is set to true in the ResourceSlice spec`;
   if (!perDeviceNodeSelection && (d.nodeName ?? d.nodeSelector ?? d.allNodes) !== undefined)
     errors.invalid(
       field,
       undefined,
       "`nodeName`, `nodeSelector` and `allNodes` can only be set if `perDeviceNodeSelection` is set to true in the ResourceSlice spec",
     );
-  else if (perDeviceNodeSelection && found.length === 0) errors.required(field, one);
-  else if (found.length > 1) errors.invalid(field, `{${quoted(found)}}`, one);
+  else if (perDeviceNodeSelection && setFields.length === 0) errors.required(field, exactlyOneMessage);
+  else if (setFields.length > 1) errors.invalid(field, `{${quoted(setFields)}}`, exactlyOneMessage);
   validateBindingConditions(d, field, errors);
 }
 
@@ -259,10 +259,10 @@ export function validateSkippedOperations(skipped: readonly string[] = [], field
 
 export function validateResourceSliceSpec(spec: resource.ResourceSliceSpec, field: string, errors: Errors): void {
   validateDriverName(spec.driver, `${field}.driver`, errors);
-  const found = validateNodeSelection(spec, field, errors);
-  const one = "exactly one of `nodeName`, `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is required";
-  if (found.length === 0) errors.required(field, one);
-  else if (found.length > 1) errors.invalid(field, `{${quoted(found)}}`, `${one}, but multiple fields are set`);
+  const setFields = validateNodeSelection(spec, field, errors);
+  const exactlyOneMessage = "exactly one of `nodeName`, `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is required";
+  if (setFields.length === 0) errors.required(field, exactlyOneMessage);
+  else if (setFields.length > 1) errors.invalid(field, `{${quoted(setFields)}}`, `${exactlyOneMessage}, but multiple fields are set`);
   validateSingleTermSelector(spec, field, errors);
   validateSkippedOperations(spec.skipNodeOperations, `${field}.skipNodeOperations`, errors);
   if (spec.sharedCounters && spec.devices) errors.invalid(field, "", "only one of `sharedCounters` or `devices` is allowed");

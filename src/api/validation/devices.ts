@@ -32,7 +32,7 @@ export function validateSelectors(list: readonly resource.DeviceSelector[] | und
 
 export function validateClassConfigurations(list: readonly resource.DeviceConfiguration[] = [], field: string, errors: Errors): void {
   if (list.length > MAX_ITEMS) errors.tooMany(field, list.length, MAX_ITEMS);
-  else list.forEach((one, i) => validateConfiguration(one, `${field}[${i}]`, errors));
+  else list.forEach((item, i) => validateConfiguration(item, `${field}[${i}]`, errors));
 }
 
 export function validateConfiguration({ opaque }: resource.DeviceConfiguration, field: string, errors: Errors): void {
@@ -58,7 +58,7 @@ function validateRequest(r: Request, field: string, errors: Errors): void {
     if (count !== 0) errors.invalid(`${field}.count`, count, "must not be specified when allocationMode is 'All'");
   } else if (mode !== "ExactCount") errors.notSupported(`${field}.allocationMode`, mode, ["All", "ExactCount"]);
   else if (count <= 0) errors.invalid(`${field}.count`, count, "must be greater than zero");
-  r.tolerations?.forEach((one, i) => validateToleration(one, `${field}.tolerations[${i}]`, errors));
+  r.tolerations?.forEach((item, i) => validateToleration(item, `${field}.tolerations[${i}]`, errors));
   if (r.capacity?.requests && errors.gates.has("DeviceAmountsValidated"))
     validateCapacityRequests(r.capacity.requests, `${field}.capacity.requests`, errors);
 }
@@ -125,7 +125,7 @@ export function validateDeviceClaim(claim: resource.DeviceClaim | undefined, fie
   const [requests, constraints, config] = [claim?.requests ?? [], claim?.constraints ?? [], claim?.config ?? []];
   const names = requestNames(claim);
   const seen = new Set<string>();
-  const once = (name: string, at: string, list: Set<string>) => {
+  const validateUniqueName = (name: string, at: string, list: Set<string>) => {
     errors.names(`${at}.name`, name, dns1123Label(name));
     if (list.has(name)) errors.duplicate(at, name);
     list.add(name);
@@ -134,18 +134,18 @@ export function validateDeviceClaim(claim: resource.DeviceClaim | undefined, fie
     if (list.length > MAX_ITEMS) errors.tooMany(`${field}.${key}`, list.length, MAX_ITEMS);
   requests.forEach((r, i) => {
     const at = `${field}.requests[${i}]`;
-    once(r.name ?? "", at, seen);
+    validateUniqueName(r.name ?? "", at, seen);
     const choices = r.firstAvailable ?? [];
     if (r.exactly && choices.length) {
       errors.invalid(at, undefined, "exactly one of `exactly` or `firstAvailable` is required, but multiple fields are set");
       errors.skip(at);
     } else if (r.exactly) validateRequest(r.exactly, `${at}.exactly`, errors);
     else if (choices.length === 0) errors.required(at, "exactly one of `exactly` or `firstAvailable` is required");
-    const own = new Set<string>();
+    const subrequestNames = new Set<string>();
     if (r.exactly) return;
     if (choices.length > MAX_SUBREQUESTS) return errors.tooMany(`${at}.firstAvailable`, choices.length, MAX_SUBREQUESTS);
     choices.forEach((choice, j) => {
-      once(choice.name ?? "", `${at}.firstAvailable[${j}]`, own);
+      validateUniqueName(choice.name ?? "", `${at}.firstAvailable[${j}]`, subrequestNames);
       validateRequest(choice, `${at}.firstAvailable[${j}]`, errors);
     });
   });

@@ -69,8 +69,8 @@ const cache = new WeakMap<MessageSchema, readonly EnumField[]>();
 
 /** The fields of a message that are enums, or that contain enums. */
 function enumFields(schema: MessageSchema): readonly EnumField[] {
-  const known = cache.get(schema);
-  if (known) return known;
+  const cached = cache.get(schema);
+  if (cached) return cached;
   // Stops the recursion for recursive messages, such as JSONSchemaProps.
   cache.set(schema, []);
   const found: EnumField[] = [];
@@ -78,7 +78,7 @@ function enumFields(schema: MessageSchema): readonly EnumField[] {
     for (const f of schema.jsonFields) {
       const name = `${schema.name.split(".").at(-1)}.${f.json}`;
       if (validatedByKind.has(name) || unchecked.has(name)) continue;
-      const place = {
+      const field = {
         json: f.json,
         list: f.list === true,
         map: f.map === true,
@@ -86,8 +86,8 @@ function enumFields(schema: MessageSchema): readonly EnumField[] {
         values: undefined,
         below: undefined,
       };
-      if (f.values?.closed) found.push({ ...place, values: f.values });
-      else if (f.message && enumFields(f.message).length > 0) found.push({ ...place, below: enumFields(f.message) });
+      if (f.values?.closed) found.push({ ...field, values: f.values });
+      else if (f.message && enumFields(f.message).length > 0) found.push({ ...field, below: enumFields(f.message) });
     }
   }
   cache.set(schema, found);
@@ -113,24 +113,24 @@ function inValue({ values, below }: EnumField, value: unknown, found: Unlisted[]
   else if (!values!.values.includes(value as string) || values!.since?.[value as string]) found.push({ path: "", value, type: values! });
 }
 
-function inMessage(all: readonly EnumField[], object: unknown, found: Unlisted[], old: unknown): void {
+function inMessage(fields: readonly EnumField[], object: unknown, found: Unlisted[], old: unknown): void {
   if (object === null || typeof object !== "object") return;
-  for (const place of all) {
-    const value = (object as Json)[place.json];
-    if (value === undefined || value === null || (value === "" && !place.pointer)) continue;
-    const before = (old as Json | undefined)?.[place.json];
+  for (const field of fields) {
+    const value = (object as Json)[field.json];
+    if (value === undefined || value === null || (value === "" && !field.pointer)) continue;
+    const before = (old as Json | undefined)?.[field.json];
     if (value === before) continue;
     const first = found.length;
-    if (place.list || place.map) {
-      const keys = place.map ? Object.keys(value) : undefined;
+    if (field.list || field.map) {
+      const keys = field.map ? Object.keys(value) : undefined;
       const items = (keys ? Object.values(value) : value) as unknown[];
       for (let i = 0; i < items.length; i++) {
         const from = found.length;
-        inValue(place, items[i], found);
+        inValue(field, items[i], found);
         if (found.length > from) prefix(found, from, `[${keys?.[i] ?? i}]`);
       }
-    } else inValue(place, value, found, before);
-    if (found.length > first) prefix(found, first, `.${place.json}`);
+    } else inValue(field, value, found, before);
+    if (found.length > first) prefix(found, first, `.${field.json}`);
   }
 }
 

@@ -85,9 +85,9 @@ export class Errors {
   skip(field: string): void {
     this.skipped.add(field);
   }
-  /** Adds one Invalid for each sentence that a name check returned. */
-  names(field: string, value: string, sentences: readonly string[]): void {
-    for (const s of sentences) this.invalid(field, value, s);
+  /** Adds one Invalid for each message that a name check returned. */
+  names(field: string, value: string, messages: readonly string[]): void {
+    for (const s of messages) this.invalid(field, value, s);
   }
   /** Adds an error unless the number is zero or more. */
   nonNegative(field: string, value: number | undefined): void {

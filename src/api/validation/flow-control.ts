@@ -14,20 +14,20 @@ const HASH_BITS = 60;
 
 function validateSubject(s: flowcontrol.Subject, field: string, errors: Errors): void {
   const kinds = { Group: "group", ServiceAccount: "serviceAccount", User: "user" } as const;
-  const own = kinds[s.kind as keyof typeof kinds];
-  if (!own) return errors.notSupported(`${field}.kind`, s.kind ?? "", Object.keys(kinds));
-  const member = s[own];
-  const at = `${field}.${own}`;
-  if (!member) errors.required(at, `${own} is required when subject kind is '${s.kind}'`);
+  const memberKey = kinds[s.kind as keyof typeof kinds];
+  if (!memberKey) return errors.notSupported(`${field}.kind`, s.kind ?? "", Object.keys(kinds));
+  const member = s[memberKey];
+  const at = `${field}.${memberKey}`;
+  if (!member) errors.required(at, `${memberKey} is required when subject kind is '${s.kind}'`);
   else if (!member.name) errors.required(`${at}.name`);
-  else if (own === "serviceAccount" && member.name !== ALL) errors.names(`${at}.name`, member.name, dns1123Subdomain(member.name));
-  if (own === "serviceAccount" && s.serviceAccount) {
+  else if (memberKey === "serviceAccount" && member.name !== ALL) errors.names(`${at}.name`, member.name, dns1123Subdomain(member.name));
+  if (memberKey === "serviceAccount" && s.serviceAccount) {
     const { namespace } = s.serviceAccount;
     if (namespace) errors.names(`${at}.namespace`, namespace, dns1123Label(namespace));
     else errors.required(`${at}.namespace`, "must specify namespace for service account");
   }
   for (const [kind, other] of Object.entries(kinds))
-    if (other !== own && s[other]) errors.forbidden(`${field}.${other}`, `${other} is forbidden when subject kind is not '${kind}'`);
+    if (other !== memberKey && s[other]) errors.forbidden(`${field}.${other}`, `${other} is forbidden when subject kind is not '${kind}'`);
 }
 
 /** Validates that a list is not empty, and that a wildcard is its only entry. */
@@ -61,13 +61,13 @@ function validateRule(r: flowcontrol.PolicyRulesWithSubjects, field: string, err
   (r.subjects ?? []).forEach((s, i) => validateSubject(s, `${field}.subjects[${i}]`, errors));
   if (!r.resourceRules?.length && !r.nonResourceRules?.length)
     errors.required(field, "at least one of resourceRules and nonResourceRules has to be non-empty");
-  (r.resourceRules ?? []).forEach((each, i) => {
+  (r.resourceRules ?? []).forEach((rule, i) => {
     const at = `${field}.resourceRules[${i}]`;
-    validateVerbList(each.verbs, `${at}.verbs`, errors);
-    validateList(each.apiGroups, `${at}.apiGroups`, ["resource rules must supply at least one api group", "api groups"], errors);
-    validateList(each.resources, `${at}.resources`, ["resource rules must supply at least one resource", "resources"], errors);
-    const namespaces = each.namespaces ?? [];
-    if (namespaces.length === 0 && !each.clusterScope)
+    validateVerbList(rule.verbs, `${at}.verbs`, errors);
+    validateList(rule.apiGroups, `${at}.apiGroups`, ["resource rules must supply at least one api group", "api groups"], errors);
+    validateList(rule.resources, `${at}.resources`, ["resource rules must supply at least one resource", "resources"], errors);
+    const namespaces = rule.namespaces ?? [];
+    if (namespaces.length === 0 && !rule.clusterScope)
       errors.required(`${at}.namespaces`, "resource rules that are not cluster scoped must supply at least one namespace");
     else if (namespaces.includes(ALL)) validateList(namespaces, `${at}.namespaces`, ["", "namespaces"], errors);
     else
@@ -76,17 +76,17 @@ function validateRule(r: flowcontrol.PolicyRulesWithSubjects, field: string, err
           errors.invalid(`${at}.namespaces[${j}]`, n, `each member of this list must be '*' or a DNS-1123 label; ${problem}`);
       });
   });
-  (r.nonResourceRules ?? []).forEach((each, i) => {
+  (r.nonResourceRules ?? []).forEach((rule, i) => {
     const at = `${field}.nonResourceRules[${i}]`;
-    validateVerbList(each.verbs, `${at}.verbs`, errors);
+    validateVerbList(rule.verbs, `${at}.verbs`, errors);
     validateList(
-      each.nonResourceURLs,
+      rule.nonResourceURLs,
       `${at}.nonResourceURLs`,
       ["nonResourceURLs must contain at least one value", "non-resource URLs"],
       errors,
     );
-    if (each.nonResourceURLs?.includes(ALL)) return;
-    (each.nonResourceURLs ?? []).forEach((path, j) => {
+    if (rule.nonResourceURLs?.includes(ALL)) return;
+    (rule.nonResourceURLs ?? []).forEach((path, j) => {
       const problem = pathProblem(path);
       if (problem) errors.invalid(`${at}.nonResourceURLs[${j}]`, path, problem);
     });
@@ -104,8 +104,9 @@ export function validateFlowSchema({ metadata, spec }: flowcontrol.FlowSchema, e
   if (level?.name) errors.names("spec.priorityLevelConfiguration.name", level.name, dns1123Subdomain(level.name));
   else errors.required("spec.priorityLevelConfiguration.name", "must reference a priority level");
   (rules ?? []).forEach((r, i) => validateRule(r, `spec.rules[${i}]`, errors));
-  const fixed = mandatoryFlowSchemas.get(metadata.name ?? "");
-  if (fixed && !deepEqual(spec, fixed)) errors.invalid("spec", spec, `spec of '${metadata.name}' must equal the fixed value`);
+  const mandatorySpec = mandatoryFlowSchemas.get(metadata.name ?? "");
+  if (mandatorySpec && !deepEqual(spec, mandatorySpec))
+    errors.invalid("spec", spec, `spec of '${metadata.name}' must equal the fixed value`);
 }
 
 /** The bits of entropy that shuffle sharding needs for this hand size and number of queues. */
@@ -167,12 +168,12 @@ export function validatePriorityLevel({ metadata, spec }: flowcontrol.PriorityLe
     validateUnknownType(type, "spec.type", ["Exempt", "Limited"], errors);
     for (const key of ["exempt", "limited"] as const) validateUnselectedMember(spec?.[key], `spec.${key}`, errors);
   }
-  const fixed = mandatoryPriorityLevels.get(metadata.name ?? "");
-  if (fixed && !deepEqual(fixed.exempt ? { ...spec, exempt: fixed.exempt } : spec, fixed))
+  const mandatorySpec = mandatoryPriorityLevels.get(metadata.name ?? "");
+  if (mandatorySpec && !deepEqual(mandatorySpec.exempt ? { ...spec, exempt: mandatorySpec.exempt } : spec, mandatorySpec))
     errors.invalid(
       "spec",
       spec,
-      `spec of '${metadata.name}' ${fixed.exempt ? "except the 'spec.exempt' field " : ""}must equal the fixed value`,
+      `spec of '${metadata.name}' ${mandatorySpec.exempt ? "except the 'spec.exempt' field " : ""}must equal the fixed value`,
     );
 }
 

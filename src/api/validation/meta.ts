@@ -31,19 +31,19 @@ function validateOwnerReferences(refs: readonly metaV1.OwnerReference[] | undefi
   // Before 1.37, upstream names the list and not the element.
   const isIndexed = errors.gates.has("OwnerReferenceErrorIndex");
   (refs ?? []).forEach((r, i) => {
-    const own = isIndexed ? `${at}[${i}]` : at;
-    const empty = (key: string) =>
-      isIndexed ? errors.required(`${own}.${key}`, "must not be empty") : errors.invalid(`${own}.${key}`, "", "must not be empty");
-    if (isIndexed && !r.apiVersion) empty("apiVersion");
+    const field = isIndexed ? `${at}[${i}]` : at;
+    const reportEmpty = (key: string) =>
+      isIndexed ? errors.required(`${field}.${key}`, "must not be empty") : errors.invalid(`${field}.${key}`, "", "must not be empty");
+    if (isIndexed && !r.apiVersion) reportEmpty("apiVersion");
     else if (!hasVersion(r.apiVersion))
       errors.invalid(
-        `${own}.apiVersion`,
+        `${field}.apiVersion`,
         r.apiVersion ?? "",
         isIndexed ? "must be <group>/<version> or <version>" : "version must not be empty",
       );
-    for (const key of ["kind", "name", "uid"] as const) if (!r[key]) empty(key);
+    for (const key of ["kind", "name", "uid"] as const) if (!r[key]) reportEmpty(key);
     // Events expire, and their dependents would be garbage collected.
-    if (r.apiVersion === "v1" && r.kind === "Event") errors.invalid(own, r, "/v1, Kind=Event is disallowed from being an owner");
+    if (r.apiVersion === "v1" && r.kind === "Event") errors.invalid(field, r, "/v1, Kind=Event is disallowed from being an owner");
   });
   if (controllers.length > 1) {
     errors.invalid(
@@ -133,8 +133,8 @@ export function validateLabelSelector(selector: metaV1.LabelSelector | undefined
   }
   (selector.matchExpressions ?? []).forEach((e, i) => {
     const at = `${field}.matchExpressions[${i}]`;
-    const many = e.operator === "In" || e.operator === "NotIn";
-    if (many && !e.values?.length) errors.required(`${at}.values`, "must be specified when `operator` is 'In' or 'NotIn'");
+    const needsValues = e.operator === "In" || e.operator === "NotIn";
+    if (needsValues && !e.values?.length) errors.required(`${at}.values`, "must be specified when `operator` is 'In' or 'NotIn'");
     if (["Exists", "DoesNotExist"].includes(e.operator) && e.values?.length)
       errors.forbidden(`${at}.values`, "may not be specified when `operator` is 'Exists' or 'DoesNotExist'");
     if (!["In", "NotIn", "Exists", "DoesNotExist"].includes(e.operator))

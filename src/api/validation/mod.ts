@@ -11,14 +11,14 @@ import { Errors, IMMUTABLE, type Validator } from "./errors.ts";
 import { type NamingRules, validateObjectMeta, validateObjectMetaUpdate } from "./meta.ts";
 
 /** The parts of a Kind that validation uses. */
-interface Checked extends NamingRules {
+interface ValidatedKind extends NamingRules {
   readonly schema: MessageSchema;
   readonly immutable: readonly string[];
   defaults?(object: object, gates: FeatureGates): void;
   validate?(...args: Parameters<Validator<KubeObject>>): void;
 }
 
-function validateImmutable(kind: Checked, object: KubeObject, old: KubeObject, errors: Errors): void {
+function validateImmutable(kind: ValidatedKind, object: KubeObject, old: KubeObject, errors: Errors): void {
   for (const field of kind.immutable) {
     const value = fieldAt(object, field);
     if (deepEqual(value, fieldAt(old, field))) continue;
@@ -33,7 +33,13 @@ function validateImmutable(kind: Checked, object: KubeObject, old: KubeObject, e
 const isWithin = (field: string, parts: ReadonlySet<string>): boolean =>
   field.matchAll(/[.[]|$/g).some(({ index }) => parts.has(field.slice(0, index)));
 
-function check(kind: Checked, object: KubeObject, old: KubeObject | undefined, subresource: string, gates?: FeatureGates): FieldError[] {
+function check(
+  kind: ValidatedKind,
+  object: KubeObject,
+  old: KubeObject | undefined,
+  subresource: string,
+  gates?: FeatureGates,
+): FieldError[] {
   const errors = new Errors(gates);
   if (old) {
     validateObjectMetaUpdate(object.metadata, old.metadata, errors);
@@ -57,7 +63,7 @@ const textOf = ({ field, message }: FieldError) => `${field}: ${message}`;
  * @param subresource the target of an update
  * @param gates defaults to the feature gates of 1.35
  */
-export function validate(kind: Checked, object: KubeObject, old?: KubeObject, subresource = "", gates?: FeatureGates): FieldError[] {
+export function validate(kind: ValidatedKind, object: KubeObject, old?: KubeObject, subresource = "", gates?: FeatureGates): FieldError[] {
   const found = check(kind, object, old, subresource, gates);
   if (!old || found.length === 0) return found;
   const before = new Set(check(kind, old, old, subresource, gates).map(textOf));

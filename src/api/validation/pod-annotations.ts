@@ -59,17 +59,17 @@ function validateSameProfile(
 /** In a new pod or a template, a profile's annotation and field must agree. */
 export function validateAnnotationsMatchFields(annotations: Annotations, spec: core.PodSpec, field: string, errors: Errors): void {
   if (!annotations) return;
-  const ofPod = spec.securityContext;
-  validateSameProfile("seccomp", annotations[POD_SECCOMP], ofPod?.seccompProfile, `${field}.securityContext.seccompProfile`, errors);
-  for (const [{ name, securityContext: own }, at] of containersWithPaths(spec, field)) {
+  const podContext = spec.securityContext;
+  validateSameProfile("seccomp", annotations[POD_SECCOMP], podContext?.seccompProfile, `${field}.securityContext.seccompProfile`, errors);
+  for (const [{ name, securityContext: containerContext }, at] of containersWithPaths(spec, field)) {
     validateSameProfile(
       "seccomp",
       annotations[CONTAINER_SECCOMP + name],
-      own?.seccompProfile,
+      containerContext?.seccompProfile,
       `${at}.securityContext.seccompProfile`,
       errors,
     );
-    const appArmor = spec.os?.name === "windows" ? undefined : (own?.appArmorProfile ?? ofPod?.appArmorProfile);
+    const appArmor = spec.os?.name === "windows" ? undefined : (containerContext?.appArmorProfile ?? podContext?.appArmorProfile);
     validateSameProfile("apparmor", annotations[APP_ARMOR_ANNOTATION + name], appArmor, `${at}.securityContext.appArmorProfile`, errors);
   }
 }

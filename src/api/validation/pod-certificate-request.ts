@@ -72,7 +72,7 @@ export function validateRequestSpec(spec: Partial<Spec>, errors: Errors): void {
   else errors.invalidOmitted("spec", "exactly one of (stubPKCS10Request) or (pkixPublicKey, proofOfPossession) must be set");
 }
 
-function parsed({ bytes }: PemBlock): CertificateFields | undefined {
+function tryParseCertificate({ bytes }: PemBlock): CertificateFields | undefined {
   try {
     return readCertificate(bytes);
   } catch {
@@ -117,7 +117,7 @@ function validateIssuedCertificate(status: Status, spec: Spec, now: number, erro
   if (blocks.length === 0) return invalid("issued certificate chain must contain at least one certificate");
   if (blocks.some(({ type }) => type !== "CERTIFICATE"))
     return invalid("issued certificate chain must consist entirely of CERTIFICATE PEM blocks");
-  const [leaf, ...intermediates] = blocks.map(parsed);
+  const [leaf, ...intermediates] = blocks.map(tryParseCertificate);
   if (!leaf) return invalid("leaf certificate does not parse as valid X.509");
   validateLeafNames(leaf, errors);
   if (!spkiOf(keyOfRequest(Buffer.from(spec.stubPKCS10Request!, "base64")).key).equals(leaf.publicKey))
@@ -133,11 +133,12 @@ function validateIssuedCertificate(status: Status, spec: Spec, now: number, erro
 /** A signer sets the status once. `now` is in milliseconds since the epoch. */
 export function validateRequestStatus(status: Status, old: certificates.PodCertificateRequest, now: number, errors: Errors): void {
   const before = errors.list.length;
-  let known = 0;
+  let outcomeCount = 0;
   status.conditions?.forEach(({ type, status: value }, i) => {
     const at = `status.conditions${errors.gates.has("PodCertificateErrorPath") ? "" : "."}[${i}]`;
     if (!outcomes.includes(type)) return errors.notSupported(`${at}.type`, type, outcomes, true);
-    if (++known > 1) errors.invalid(`${at}.type`, type, 'There may be at most one condition with type "Issued", "Denied", or "Failed"');
+    if (++outcomeCount > 1)
+      errors.invalid(`${at}.type`, type, 'There may be at most one condition with type "Issued", "Denied", or "Failed"');
     if (value !== "True") errors.notSupported(`${at}.status`, value, ["True"]);
   });
   validateConditions(status.conditions, "status.conditions", errors);

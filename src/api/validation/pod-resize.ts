@@ -15,73 +15,73 @@ const ONLY_CPU_AND_MEMORY = "only cpu and memory resources";
 
 const isSet = (resources: Resources) => Object.keys({ ...resources?.requests, ...resources?.limits }).length > 0;
 
-const changesOtherResources = (now: Resources, before: Resources): boolean =>
+const changesOtherResources = (next: Resources, before: Resources): boolean =>
   parts.some((part) =>
-    Object.keys({ ...now?.[part], ...before?.[part] }).some(
-      (name) => name !== "cpu" && name !== "memory" && now?.[part]?.[name] !== before?.[part]?.[name],
+    Object.keys({ ...next?.[part], ...before?.[part] }).some(
+      (name) => name !== "cpu" && name !== "memory" && next?.[part]?.[name] !== before?.[part]?.[name],
     ),
   );
 
 /** @param what "resource", or "pod-level resource" */
-function validateNothingRemoved(now: Resources, before: Resources, what: string, field: string, errors: Errors): void {
+function validateNothingRemoved(next: Resources, before: Resources, what: string, field: string, errors: Errors): void {
   for (const part of parts)
-    if (Object.keys(before?.[part] ?? {}).some((name) => now?.[part]?.[name] === undefined))
+    if (Object.keys(before?.[part] ?? {}).some((name) => next?.[part]?.[name] === undefined))
       errors.forbidden(`${field}.${part}`, `${what} ${part} cannot be removed`);
 }
 
 /** Before 1.37 a container with device claims counts as changed, as upstream. */
 function isResizeOf(
-  { resources: now, ...rest }: core.Container,
+  { resources: next, ...rest }: core.Container,
   { resources: before, ...restBefore }: core.Container,
   errors: Errors,
 ): boolean {
-  const keepsClaims = deepEqual(errors.gates.has("ResizeKeepsClaims") ? (now?.claims ?? []) : [], before?.claims ?? []);
-  return keepsClaims && deepEqual(rest, restBefore) && !changesOtherResources(now, before);
+  const keepsClaims = deepEqual(errors.gates.has("ResizeKeepsClaims") ? (next?.claims ?? []) : [], before?.claims ?? []);
+  return keepsClaims && deepEqual(rest, restBefore) && !changesOtherResources(next, before);
 }
 
 /** Reports an error and returns false if containers were added, removed or reordered. */
 function keepsOrder(
   name: "containers" | "initContainers",
-  now: readonly core.Container[],
+  next: readonly core.Container[],
   before: readonly core.Container[],
   errors: Errors,
 ): boolean {
-  if (now.length !== before.length) {
+  if (next.length !== before.length) {
     errors.forbidden(`spec.${name}`, `${name} may not be added or removed on resize`);
     return false;
   }
-  const moved = before.flatMap((c, i) => (now[i]!.name === c.name ? [] : [i]));
+  const moved = before.flatMap((c, i) => (next[i]!.name === c.name ? [] : [i]));
   for (const i of moved) errors.forbidden(`spec.${name}[${i}].name`, `${name} may not be renamed or reordered on resize`);
   return moved.length === 0;
 }
 
-function validatePodLevelResize(now: Resources, before: Resources, errors: Errors): void {
-  if (before && !now) return errors.forbidden("spec.resources", "pod-level resources cannot be removed");
-  validateNothingRemoved(now, before, "pod-level resource", "spec.resources", errors);
-  if (changesOtherResources(now, before)) errors.forbidden("spec", `${ONLY_CPU_AND_MEMORY} are mutable at pod-level`);
+function validatePodLevelResize(next: Resources, before: Resources, errors: Errors): void {
+  if (before && !next) return errors.forbidden("spec.resources", "pod-level resources cannot be removed");
+  validateNothingRemoved(next, before, "pod-level resource", "spec.resources", errors);
+  if (changesOtherResources(next, before)) errors.forbidden("spec", `${ONLY_CPU_AND_MEMORY} are mutable at pod-level`);
 }
 
-function validateInitContainer(now: core.Container, before: core.Container, field: string, errors: Errors): void {
+function validateInitContainer(next: core.Container, before: core.Container, field: string, errors: Errors): void {
   if (!isSidecar(before) && !errors.gates.enabled("InPlacePodVerticalScalingInitContainers")) {
-    if (!deepEqual(now, before)) errors.forbidden("spec", "resources for non-sidecar init containers are immutable");
+    if (!deepEqual(next, before)) errors.forbidden("spec", "resources for non-sidecar init containers are immutable");
     return;
   }
-  validateNothingRemoved(now.resources, before.resources, "resource", `${field}.resources`, errors);
-  if (!isResizeOf(now, before, errors)) {
+  validateNothingRemoved(next.resources, before.resources, "resource", `${field}.resources`, errors);
+  if (!isResizeOf(next, before, errors)) {
     if (errors.gates.has("InitContainerResize"))
       errors.forbidden(field, `${ONLY_CPU_AND_MEMORY} for init or sidecar containers are mutable`);
     else errors.forbidden("spec", `${ONLY_CPU_AND_MEMORY} for sidecar containers are mutable`);
   }
-  if (!isSidecar(before) && !deepEqual(now, before) && now.resizePolicy?.some((p) => p.restartPolicy === "RestartContainer"))
+  if (!isSidecar(before) && !deepEqual(next, before) && next.resizePolicy?.some((p) => p.restartPolicy === "RestartContainer"))
     errors.forbidden(field, "non-sidecar init containers with a resize policy of RestartContainer cannot be resized");
 }
 
-function validateSizeLimit(now: core.EmptyDirVolumeSource, before: core.EmptyDirVolumeSource, field: string, errors: Errors): void {
-  if (!errors.gates.has("ResizeAddsSizeLimit") && !sizeLimitBytes(now) !== !sizeLimitBytes(before))
+function validateSizeLimit(next: core.EmptyDirVolumeSource, before: core.EmptyDirVolumeSource, field: string, errors: Errors): void {
+  if (!errors.gates.has("ResizeAddsSizeLimit") && !sizeLimitBytes(next) !== !sizeLimitBytes(before))
     return errors.forbidden(field, "adding or removing sizeLimit on an existing volume is not allowed");
   const isSame =
-    now.sizeLimit && before.sizeLimit ? compareQuantity(now.sizeLimit, before.sizeLimit) === 0 : now.sizeLimit === before.sizeLimit;
-  if (!isSame && now.medium !== "Memory") errors.forbidden(field, "sizeLimit is only mutable for memory-backed emptyDir volumes");
+    next.sizeLimit && before.sizeLimit ? compareQuantity(next.sizeLimit, before.sizeLimit) === 0 : next.sizeLimit === before.sizeLimit;
+  if (!isSame && next.medium !== "Memory") errors.forbidden(field, "sizeLimit is only mutable for memory-backed emptyDir volumes");
 }
 
 const withoutSizeLimit = (v: core.Volume): core.Volume => (v.emptyDir ? { ...v, emptyDir: { ...v.emptyDir, sizeLimit: undefined } } : v);
@@ -89,11 +89,11 @@ const withoutSizeLimit = (v: core.Volume): core.Volume => (v.emptyDir ? { ...v, 
 function validateVolumes(list: readonly core.Volume[], old: readonly core.Volume[], errors: Errors): void {
   if (list.length !== old.length) return errors.forbidden("spec.volumes", "volumes may not be added or removed on resize");
   old.forEach((before, i) => {
-    const [now, field] = [list[i]!, `spec.volumes[${i}]`];
-    if (now.name !== before.name) errors.forbidden(`${field}.name`, "volumes may not be renamed or reordered on resize");
-    else if (!deepEqual(withoutSizeLimit(now), withoutSizeLimit(before)))
+    const [next, field] = [list[i]!, `spec.volumes[${i}]`];
+    if (next.name !== before.name) errors.forbidden(`${field}.name`, "volumes may not be renamed or reordered on resize");
+    else if (!deepEqual(withoutSizeLimit(next), withoutSizeLimit(before)))
       errors.forbidden(field, "only sizeLimit of memory-backed emptyDir volumes is mutable on resize");
-    else if (now.emptyDir) validateSizeLimit(now.emptyDir, before.emptyDir!, `${field}.emptyDir.sizeLimit`, errors);
+    else if (next.emptyDir) validateSizeLimit(next.emptyDir, before.emptyDir!, `${field}.emptyDir.sizeLimit`, errors);
   });
 }
 
@@ -120,9 +120,9 @@ export function validatePodResize({ spec }: core.Pod, oldPod: core.Pod, errors: 
     return;
   old.initContainers?.forEach((before, i) => validateInitContainer(spec.initContainers![i]!, before, `spec.initContainers[${i}]`, errors));
   old.containers.forEach((before, i) => {
-    const now = spec.containers[i]!;
-    validateNothingRemoved(now.resources, before.resources, "resource", `spec.containers[${i}].resources`, errors);
-    if (!isResizeOf(now, before, errors)) errors.forbidden("spec", `${ONLY_CPU_AND_MEMORY} are mutable`);
+    const next = spec.containers[i]!;
+    validateNothingRemoved(next.resources, before.resources, "resource", `spec.containers[${i}].resources`, errors);
+    if (!isResizeOf(next, before, errors)) errors.forbidden("spec", `${ONLY_CPU_AND_MEMORY} are mutable`);
   });
   if (errors.gates.enabled("InPlacePodVerticalScalingMemoryBackedVolumes")) validateVolumes(spec.volumes ?? [], old.volumes ?? [], errors);
 }

@@ -21,14 +21,18 @@ function validateCoversContainers(
   errors: Errors,
 ): void {
   for (const [name, sum] of containers) {
-    const own = podLevel?.[name];
-    if (own !== undefined && compareQuantity(own, formatQuantity(sum)) < 0)
-      errors.invalid(`${field}[${name}]`, own, `must be greater than or equal to aggregate container ${what} of ${formatQuantity(sum)}`);
+    const podAmount = podLevel?.[name];
+    if (podAmount !== undefined && compareQuantity(podAmount, formatQuantity(sum)) < 0)
+      errors.invalid(
+        `${field}[${name}]`,
+        podAmount,
+        `must be greater than or equal to aggregate container ${what} of ${formatQuantity(sum)}`,
+      );
   }
 }
 
-const filterByName = (of: Quantities, wanted: (name: string) => boolean): Map<string, Quantity> =>
-  new Map([...of].filter(([name]) => wanted(name)));
+const filterByName = (quantities: Quantities, matches: (name: string) => boolean): Map<string, Quantity> =>
+  new Map([...quantities].filter(([name]) => matches(name)));
 
 export function validatePodResources(spec: core.PodSpec, specField: string, errors: Errors): void {
   const field = `${specField}.resources`;

@@ -123,13 +123,13 @@ function validateScheduling(spec: core.PodSpec, field: string, errors: Errors): 
   constraints.forEach((key, i) => {
     if (last.get(key) !== i) errors.duplicate(`${field}.topologySpreadConstraints[${i}].{topologyKey, whenUnsatisfiable}`, key);
   });
-  const preferred = (weight: number, at: string) => {
+  const validateWeight = (weight: number, at: string) => {
     if (!(weight >= 1 && weight <= 100)) errors.invalid(`${at}.weight`, weight, "must be in the range 1-100");
   };
   const list = "preferredDuringSchedulingIgnoredDuringExecution";
-  (spec.affinity?.nodeAffinity?.[list] ?? []).forEach((t, i) => preferred(t.weight, `${field}.affinity.nodeAffinity.${list}[${i}]`));
+  (spec.affinity?.nodeAffinity?.[list] ?? []).forEach((t, i) => validateWeight(t.weight, `${field}.affinity.nodeAffinity.${list}[${i}]`));
   for (const kind of ["podAffinity", "podAntiAffinity"] as const)
-    (spec.affinity?.[kind]?.[list] ?? []).forEach((t, i) => preferred(t.weight, `${field}.affinity.${kind}.${list}[${i}]`));
+    (spec.affinity?.[kind]?.[list] ?? []).forEach((t, i) => validateWeight(t.weight, `${field}.affinity.${kind}.${list}[${i}]`));
 }
 
 /** Validates which host namespaces a pod shares. */

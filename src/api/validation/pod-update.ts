@@ -72,8 +72,8 @@ export function validatePodUpdate({ spec }: core.Pod, { spec: old }: core.Pod, e
   const relaxed = (s: core.PodSpec): core.PodSpec =>
     gated ? { ...withoutNodeConstraints(s), ...(keepsAffinity && { affinity: s.affinity }) } : s;
   const [period, before] = [spec.terminationGracePeriodSeconds, old.terminationGracePeriodSeconds];
-  const grace = period !== before && !(before! < 0 && period === 1);
-  if (grace || !deepEqual(immutablePart(relaxed(spec)), immutablePart(relaxed(old)))) errors.forbidden("spec", MUTABLE);
+  const changesGracePeriod = period !== before && !(before! < 0 && period === 1);
+  if (changesGracePeriod || !deepEqual(immutablePart(relaxed(spec)), immutablePart(relaxed(old)))) errors.forbidden("spec", MUTABLE);
   for (const t of old.tolerations ?? []) {
     const { tolerationSeconds: _, ...key } = t;
     if (!(spec.tolerations ?? []).some(({ tolerationSeconds: __, ...k }) => deepEqual(k, key))) {
@@ -94,10 +94,10 @@ export function validateEphemeralContainersUpdate({ spec }: core.Pod, { spec: ol
   if (spec === old) return;
   if (isMirrorPod({ metadata })) return errors.forbidden("[]", "static pods do not support ephemeral containers");
   for (const before of old.ephemeralContainers ?? []) {
-    const now = spec.ephemeralContainers?.findLast((c) => c.name === before.name);
+    const next = spec.ephemeralContainers?.findLast((c) => c.name === before.name);
     const what = `existing ephemeral containers ${JSON.stringify(before.name)} may not be`;
-    if (!now) errors.forbidden("spec.ephemeralContainers", `${what} removed`);
-    else if (!deepEqual(now, before)) errors.forbidden("spec.ephemeralContainers", `${what} changed`);
+    if (!next) errors.forbidden("spec.ephemeralContainers", `${what} removed`);
+    else if (!deepEqual(next, before)) errors.forbidden("spec.ephemeralContainers", `${what} changed`);
   }
   if (!errors.gates.has("EphemeralNameNotInStatus")) return;
   const namesOf = (...lists: (readonly { name: string }[] | undefined)[]) => new Set(lists.flatMap((list = []) => list.map((c) => c.name)));

@@ -24,18 +24,18 @@ export function validateResourceList(
 
 /** Huge pages must be a multiple of the page size, and require CPU or memory too. */
 function validateHugePages(r: core.ResourceRequirements, field: string, errors: Errors): void {
-  let any = false;
+  let hasHugePages = false;
   for (const key of ["limits", "requests"] as const)
     for (const name in r[key]) {
       if (!isHugePages(name)) continue;
       const quantity = r[key][name]!;
-      any = true;
+      hasHugePages = true;
       const size = sizeOfPage(name);
       if (size === undefined || toValue(quantity) % size !== 0)
         errors.invalid(`${field}.${key}[${name}]`, quantity, `${quantity} is not positive integer multiple of ${name}`);
     }
   const has = (name: string) => r.limits?.[name] !== undefined || r.requests?.[name] !== undefined;
-  if (any && !has("cpu") && !has("memory")) errors.forbidden(field, "HugePages require cpu or memory");
+  if (hasHugePages && !has("cpu") && !has("memory")) errors.forbidden(field, "HugePages require cpu or memory");
 }
 
 /** The page size in bytes, from the resource name. */

@@ -18,22 +18,22 @@ const envFieldPaths = [
 ];
 /** The fields that a downwardAPI volume can reference. */
 const volumeFieldPaths = [...names, "metadata.annotations", "metadata.labels"];
-const ONE_OF_MAP = /^metadata\.(annotations|labels)\['(.*)'\]$/s;
+const MAP_ENTRY_PATH = /^metadata\.(annotations|labels)\['(.*)'\]$/s;
 /** Other fields of a pod that upstream's conversion knows. */
 const unsupported = ["spec.restartPolicy", "spec.schedulerName", "status.phase"];
 const amounts = ["cpu", "memory", "ephemeral-storage"].flatMap((name) => [`limits.${name}`, `requests.${name}`]);
 
-export function validateFieldRef(ref: core.ObjectFieldSelector, field: string, errors: Errors, file = false): void {
+export function validateFieldRef(ref: core.ObjectFieldSelector, field: string, errors: Errors, isVolume = false): void {
   const { apiVersion = "v1", fieldPath: given = "" } = ref;
   if (!given) return errors.required(`${field}.fieldPath`);
   if (apiVersion !== "v1")
     return errors.invalid(`${field}.fieldPath`, given, `error converting fieldPath: unsupported pod version: ${apiVersion}`);
-  const [, map, key] = ONE_OF_MAP.exec(given) ?? [];
+  const [, map, key] = MAP_ENTRY_PATH.exec(given) ?? [];
   if (key !== undefined) return errors.names(field, key, qualifiedName(map === "annotations" ? key.toLowerCase() : key));
   const path = given === "spec.host" ? "spec.nodeName" : given;
-  if ((file ? volumeFieldPaths : envFieldPaths).includes(path)) return;
+  if ((isVolume ? volumeFieldPaths : envFieldPaths).includes(path)) return;
   if ([...volumeFieldPaths, ...envFieldPaths, ...unsupported].includes(path))
-    errors.notSupported(`${field}.fieldPath`, path, file ? volumeFieldPaths : envFieldPaths);
+    errors.notSupported(`${field}.fieldPath`, path, isVolume ? volumeFieldPaths : envFieldPaths);
   else errors.invalid(`${field}.fieldPath`, path, `error converting fieldPath: field label not supported: ${path}`);
 }
 
@@ -77,10 +77,10 @@ function validateDivisor({ resource, divisor: unit = "0" }: core.ResourceFieldSe
   errors.invalid(`${field}.divisor`, resource, `only divisor's values ${units} are supported with the ${what} resource`);
 }
 
-/** @param file the reference is in a volume, so it requires containerName */
-export function validateResourceFieldRef(ref: core.ResourceFieldSelector, field: string, errors: Errors, file = false): void {
+/** @param isVolume the reference is in a volume, so it requires containerName */
+export function validateResourceFieldRef(ref: core.ResourceFieldSelector, field: string, errors: Errors, isVolume = false): void {
   const isAmount = amounts.includes(ref.resource) || /^(limits|requests)\.hugepages-/.test(ref.resource);
-  if (file && !ref.containerName) errors.required(`${field}.containerName`);
+  if (isVolume && !ref.containerName) errors.required(`${field}.containerName`);
   else if (!ref.resource) errors.required(`${field}.resource`);
   else if (!isAmount) errors.notSupported(`${field}.resource`, ref.resource, amounts);
   if (isAmount) validateDivisor(ref, field, errors);

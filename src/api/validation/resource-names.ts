@@ -26,9 +26,9 @@ export const isStandardForQuota = (name: string): boolean => standardQuotaResour
 export const isIntegerResource = (name: string): boolean => integerResources.includes(name) || isExtended(name);
 
 export function validateResourceName(name: string, field: string, errors: Errors): void {
-  const wrong = qualifiedName(name);
-  errors.names(field, name, wrong);
-  if (wrong.length === 0 && !name.includes("/") && !isStandardForQuota(name) && name !== "storage")
+  const messages = qualifiedName(name);
+  errors.names(field, name, messages);
+  if (messages.length === 0 && !name.includes("/") && !isStandardForQuota(name) && name !== "storage")
     errors.invalid(field, name, "must be a standard resource type or fully qualified");
 }
 

@@ -17,8 +17,8 @@ export function validateTolerations(list: readonly core.Toleration[] | undefined
     if (operator === "Exists") {
       if (value) errors.invalid(`${at}.operator`, value, "value must be empty when `operator` is 'Exists'");
     } else if (operator === "" || operator === "Equal") {
-      const wrong = labelValue(value);
-      if (wrong.length > 0) errors.invalid(`${at}.operator`, value, wrong.join(";"));
+      const messages = labelValue(value);
+      if (messages.length > 0) errors.invalid(`${at}.operator`, value, messages.join(";"));
     } else if ((operator === "Gt" || operator === "Lt") && errors.gates.enabled("TaintTolerationComparisonOperators")) {
       if (!/^(0|-?[1-9]\d*)$/.test(value))
         errors.invalid(`${at}.value`, value, "must be a valid decimal integer in canonical form (e.g. '123', '-456', '0')");

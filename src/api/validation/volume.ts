@@ -129,7 +129,7 @@ export function validateVolumes(list: readonly core.Volume[] | undefined, field:
 
 const propagations = ["Bidirectional", "HostToContainer", "None"];
 
-export function validateVolumeMounts(c: core.Container, known: ReadonlyMap<string, core.Volume>, field: string, errors: Errors): void {
+export function validateVolumeMounts(c: core.Container, volumes: ReadonlyMap<string, core.Volume>, field: string, errors: Errors): void {
   const paths = new Set<string>();
   const privileged = c.securityContext?.privileged;
   const devices = new Map(c.volumeDevices?.map(({ name, devicePath }) => [name, devicePath]));
@@ -137,7 +137,7 @@ export function validateVolumeMounts(c: core.Container, known: ReadonlyMap<strin
   c.volumeMounts?.forEach((m, i) => {
     const at = `${field}[${i}]`;
     if (!m.name) errors.required(`${at}.name`);
-    if (!known.has(m.name)) errors.notFound(`${at}.name`, m.name);
+    if (!volumes.has(m.name)) errors.notFound(`${at}.name`, m.name);
     if (!m.mountPath) errors.required(`${at}.mountPath`);
     if (paths.has(m.mountPath)) errors.invalid(`${at}.mountPath`, m.mountPath, "must be unique");
     paths.add(m.mountPath);
@@ -162,7 +162,7 @@ export function validateVolumeMounts(c: core.Container, known: ReadonlyMap<strin
 }
 
 /** Validates raw block devices, which must be backed by PVCs. */
-export function validateVolumeDevices(c: core.Container, known: ReadonlyMap<string, core.Volume>, field: string, errors: Errors): void {
+export function validateVolumeDevices(c: core.Container, volumes: ReadonlyMap<string, core.Volume>, field: string, errors: Errors): void {
   if (!c.volumeDevices) return;
   const mounts = new Map(c.volumeMounts?.map(({ name, mountPath }) => [name, mountPath]));
   const mountPaths = new Set(mounts.values());
@@ -170,7 +170,7 @@ export function validateVolumeDevices(c: core.Container, known: ReadonlyMap<stri
   const paths = new Set<string>();
   c.volumeDevices.forEach(({ name, devicePath }, i) => {
     const at = `${field}[${i}]`;
-    const volume = known.get(name);
+    const volume = volumes.get(name);
     if (!name) errors.required(`${at}.name`);
     if (names.has(name)) errors.invalid(`${at}.name`, name, "must be unique");
     if (!volume) errors.notFound(`${at}.name`, name);

@@ -5,11 +5,11 @@ import { dns1123Subdomain } from "../names.ts";
 import type { Errors } from "./errors.ts";
 import { containersWithPaths } from "./paths.ts";
 
-const ofPods = [
+const linuxOnlyPodFields = [
   ...(["appArmorProfile", "seLinuxOptions", "seccompProfile", "fsGroup", "fsGroupChangePolicy", "sysctls"] as const),
   ...(["runAsUser", "runAsGroup", "supplementalGroups", "supplementalGroupsPolicy", "seLinuxChangePolicy"] as const),
 ];
-const ofContainers = [
+const linuxOnlyContainerFields = [
   ...(["appArmorProfile", "seLinuxOptions", "seccompProfile", "capabilities", "readOnlyRootFilesystem", "privileged"] as const),
   ...(["allowPrivilegeEscalation", "procMount", "runAsUser", "runAsGroup"] as const),
 ];
@@ -51,17 +51,17 @@ type Containers = readonly (readonly [container: core.Container, field: string])
 
 /** Validates that either all of a pod's containers are HostProcess containers, or none is. */
 function validateHostProcesses(spec: core.PodSpec, containers: Containers, field: string, errors: Errors): void {
-  const ofPod = spec.securityContext?.windowsOptions?.hostProcess;
+  const podValue = spec.securityContext?.windowsOptions?.hostProcess;
   let count = 0;
   for (const [{ securityContext }, at] of containers) {
-    const own = securityContext?.windowsOptions?.hostProcess;
-    if (ofPod !== undefined && own !== undefined && own !== ofPod)
+    const containerValue = securityContext?.windowsOptions?.hostProcess;
+    if (podValue !== undefined && containerValue !== undefined && containerValue !== podValue)
       errors.invalid(
         `${at}.securityContext.windowsOptions.hostProcess`,
-        own,
-        `pod hostProcess value must be identical if both are specified, was ${ofPod}`,
+        containerValue,
+        `pod hostProcess value must be identical if both are specified, was ${podValue}`,
       );
-    if (own ?? ofPod) count++;
+    if (containerValue ?? podValue) count++;
   }
   if (count === 0) return;
   if (count !== containers.length)
@@ -76,15 +76,15 @@ export function validateWindows(spec: core.PodSpec, field: string, errors: Error
   const os = spec.os?.name;
   const at = `${field}.securityContext`;
   if (os === "linux") {
-    const no = (where: string) => errors.forbidden(`${where}.windowsOptions`, "windows options cannot be set for a linux pod");
-    if (spec.securityContext?.windowsOptions) no(at);
-    for (const [c, where] of containers) if (c.securityContext?.windowsOptions) no(`${where}.securityContext`);
+    const forbid = (where: string) => errors.forbidden(`${where}.windowsOptions`, "windows options cannot be set for a linux pod");
+    if (spec.securityContext?.windowsOptions) forbid(at);
+    for (const [c, where] of containers) if (c.securityContext?.windowsOptions) forbid(`${where}.securityContext`);
   }
   if (os !== "windows") return;
-  const no = (where: string) => errors.forbidden(where, "cannot be set for a windows pod");
-  for (const name of ["hostUsers", "shareProcessNamespace"] as const) if (spec[name] !== undefined) no(`${field}.${name}`);
-  for (const name of ["hostPID", "hostIPC"] as const) if (spec[name]) no(`${field}.${name}`);
-  for (const name of ofPods) if (spec.securityContext?.[name] !== undefined) no(`${at}.${name}`);
+  const forbid = (where: string) => errors.forbidden(where, "cannot be set for a windows pod");
+  for (const name of ["hostUsers", "shareProcessNamespace"] as const) if (spec[name] !== undefined) forbid(`${field}.${name}`);
+  for (const name of ["hostPID", "hostIPC"] as const) if (spec[name]) forbid(`${field}.${name}`);
+  for (const name of linuxOnlyPodFields) if (spec.securityContext?.[name] !== undefined) forbid(`${at}.${name}`);
   for (const [c, where] of containers)
-    for (const name of ofContainers) if (c.securityContext?.[name] !== undefined) no(`${where}.securityContext.${name}`);
+    for (const name of linuxOnlyContainerFields) if (c.securityContext?.[name] !== undefined) forbid(`${where}.securityContext.${name}`);
 }

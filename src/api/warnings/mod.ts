@@ -14,9 +14,9 @@ function templateField(object: KubeObject): string {
 
 /** The warnings for creating, updating or scaling an object. */
 export function warningsOf(kind: Kind, object: KubeObject, old: KubeObject | undefined, gates: FeatureGates = defaultGates): string[] {
-  const own = kind.warnings?.(object, old, gates) ?? [];
+  const kindWarnings = kind.warnings?.(object, old, gates) ?? [];
   const generationOf = kind.templateGeneration ?? (({ metadata }: KubeObject) => metadata.generation);
   // Template warnings are repeated only if the generation changes.
   const template = !old || generationOf(object) !== generationOf(old) ? kind.podTemplate?.(object) : undefined;
-  return template ? [...own, ...podWarnings(template.spec, template.metadata, `${templateField(object)}.`)] : [...own];
+  return template ? [...kindWarnings, ...podWarnings(template.spec, template.metadata, `${templateField(object)}.`)] : [...kindWarnings];
 }

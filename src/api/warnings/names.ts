@@ -4,9 +4,9 @@ import type { KubeObject } from "../object.ts";
 
 /** @param use what the name is used for */
 export function nameWarnings({ metadata: { name = "" } }: KubeObject, use = "Pod names and hostnames"): string[] {
-  const wrong = dns1123Label(name);
-  if (wrong.length === 0) return [];
+  const messages = dns1123Label(name);
+  if (messages.length === 0) return [];
   return [
-    `metadata.name: this is used in ${use}, which can result in surprising behavior; a DNS label is recommended: [${wrong.join(" ")}]`,
+    `metadata.name: this is used in ${use}, which can result in surprising behavior; a DNS label is recommended: [${messages.join(" ")}]`,
   ];
 }

@@ -22,7 +22,7 @@ export const deprecatedLabel = (key: string): string | undefined => (Object.hasO
 /** The name that has replaced a beta label; other labels are returned as they are. */
 export const stableLabel = (key: string): string => (key.includes("beta.") && /use "(.+)"/.exec(deprecatedLabel(key) ?? "")?.[1]) || key;
 
-const ofExpressions = (list: readonly { key: string }[] | undefined, field: string): string[] =>
+const expressionWarnings = (list: readonly { key: string }[] | undefined, field: string): string[] =>
   (list ?? []).flatMap(({ key }, i) => {
     const why = deprecatedLabel(key);
     return why ? [`${field}.matchExpressions[${i}].key: ${key} is ${why}`] : [];
@@ -30,7 +30,7 @@ const ofExpressions = (list: readonly { key: string }[] | undefined, field: stri
 
 /** @param checksValues whether to warn about invalid values, which validation allows in preferred terms */
 export function nodeSelectorTerm(term: core.NodeSelectorTerm, field: string, checksValues = false): string[] {
-  const found = ofExpressions(term.matchExpressions, field);
+  const found = expressionWarnings(term.matchExpressions, field);
   if (!checksValues) return found;
   const values = (term.matchExpressions ?? []).flatMap((e, i) =>
     (e.values ?? []).flatMap((value, j) =>
@@ -41,7 +41,7 @@ export function nodeSelectorTerm(term: core.NodeSelectorTerm, field: string, che
 }
 
 export const nodeTopology = (selector: metaV1.LabelSelector | undefined, field: string): string[] => [
-  ...ofExpressions(selector?.matchExpressions, field),
+  ...expressionWarnings(selector?.matchExpressions, field),
   ...Object.keys(selector?.matchLabels ?? {}).flatMap((key) => {
     const why = deprecatedLabel(key);
     return why ? [`${field}.matchLabels.${key}: ${why}`] : [];

@@ -33,7 +33,7 @@ function overlaps(all: readonly VolumeFile[]): string[] {
 type Item = { readonly path?: string };
 const toFiles = (items: readonly Item[] | undefined, source = ""): VolumeFile[] => (items ?? []).map(({ path = "" }) => ({ path, source }));
 
-function ofProjection(source: core.VolumeProjection): VolumeFile[] {
+function projectedFiles(source: core.VolumeProjection): VolumeFile[] {
   const { configMap, secret, downwardAPI, serviceAccountToken: token, clusterTrustBundle: bundle } = source;
   if (configMap?.items) return toFiles(configMap.items, `ConfigMap ${JSON.stringify(configMap.name ?? "")}`);
   if (secret?.items) return toFiles(secret.items, `Secret ${JSON.stringify(secret.name ?? "")}`);
@@ -46,7 +46,7 @@ function ofProjection(source: core.VolumeProjection): VolumeFile[] {
 function filesOf({ configMap, secret, downwardAPI, projected }: core.Volume): [files: VolumeFile[], what: () => string] | undefined {
   if (projected?.sources) {
     const files: VolumeFile[] = [];
-    for (const source of projected.sources) for (const file of ofProjection(source)) files.push(file);
+    for (const source of projected.sources) for (const file of projectedFiles(source)) files.push(file);
     return [files, () => "Projected"];
   }
   if (configMap?.items) return [toFiles(configMap.items), () => `ConfigMap ${JSON.stringify(configMap.name ?? "")}`];

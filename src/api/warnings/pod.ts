@@ -39,19 +39,19 @@ const displayName = (plugin: string) => (plugin === "storageos" ? "storageOS" : 
 
 /** @param names of the volume types to look at */
 export function pluginWarnings(source: object, field: string, names: readonly string[]): string[] {
-  const found: string[] = [];
-  for (const name of names) if (name in source) found.push(`${field}.${displayName(name)}: ${plugins[name]}`);
-  return found;
+  const warnings: string[] = [];
+  for (const name of names) if (name in source) warnings.push(`${field}.${displayName(name)}: ${plugins[name]}`);
+  return warnings;
 }
 
 /** Warns about fractional bytes: "100m" of memory is a tenth of a byte. */
-function fractional(found: string[], amounts: Record<string, string> | undefined, field: string, name: string): void {
+function addFractionalByteWarning(warnings: string[], amounts: Record<string, string> | undefined, field: string, name: string): void {
   const amount = amounts?.[name];
   if (amount !== undefined && toMilli(amount) % 1000 !== 0)
-    found.push(`${field}[${name}]: fractional byte value ${JSON.stringify(amount)} is invalid, must be an integer`);
+    warnings.push(`${field}[${name}]: fractional byte value ${JSON.stringify(amount)} is invalid, must be an integer`);
 }
 
-const bytes = ["memory", "ephemeral-storage"];
+const byteResources = ["memory", "ephemeral-storage"];
 
 const repeated = (values: readonly string[], warnAbout: (i: number, value: string) => string): string[] =>
   [...repeatedIndexes(values)].map((i) => warnAbout(i, values[i]!));
@@ -64,12 +64,12 @@ function containersOf(spec: core.PodSpec, field: string): ContainerWithPath[] {
 }
 
 /** Warns about a variable that shadows an earlier one of the same name without referring to it. */
-function env(found: string[], list: readonly core.EnvVar[], field: string): void {
+function addEnvWarnings(warnings: string[], list: readonly core.EnvVar[], field: string): void {
   const seen = new Set<string>();
   list.forEach(({ name, value = "", valueFrom }, i) => {
     const hides = seen.has(name) && (valueFrom || value === `$(${name})` || !value.includes(`$(${name})`));
     if (hides)
-      found.push(`${field}.env[${i}]: hides previous definition of ${JSON.stringify(name)}, which may be dropped when using apply`);
+      warnings.push(`${field}.env[${i}]: hides previous definition of ${JSON.stringify(name)}, which may be dropped when using apply`);
     seen.add(name);
   });
 }
@@ -77,14 +77,14 @@ function env(found: string[], list: readonly core.EnvVar[], field: string): void
 /** Pairs of ports grow quadratically. A response has room for fewer warnings than this anyway. */
 const MAX_PORT_WARNINGS = 100;
 
-function ports(found: string[], containers: readonly ContainerWithPath[]): void {
+function addPortWarnings(warnings: string[], containers: readonly ContainerWithPath[]): void {
   const all: { port: core.ContainerPort; field: string }[] = [];
   for (const [c, field] of containers) c.ports?.forEach((port, i) => all.push({ port, field: `${field}.ports[${i}]` }));
   const byNumber = new Map<string, typeof all>();
   all.forEach(({ port: p, field }) => {
-    if (found.length > MAX_PORT_WARNINGS) return;
+    if (warnings.length > MAX_PORT_WARNINGS) return;
     if (p.hostIP && !p.hostPort)
-      found.push(
+      warnings.push(
         `${field}: hostIP set without hostPort: {Name:${p.name ?? ""} HostPort:0 ContainerPort:${p.containerPort} Protocol:${p.protocol ?? ""} HostIP:${p.hostIP}}`,
       );
     const key = `${p.containerPort}/${p.protocol}`;
@@ -92,10 +92,10 @@ function ports(found: string[], containers: readonly ContainerWithPath[]): void 
     for (const { port: o, field: other } of earlier) {
       const [ip, otherIp] = [p.hostIP ?? "", o.hostIP ?? ""];
       const [port, otherPort] = [p.hostPort ?? 0, o.hostPort ?? 0];
-      if (ip === otherIp && port === otherPort) found.push(`${field}: duplicate port definition with ${other}`);
-      else if (!port || !otherPort) found.push(`${field}: overlapping port definition with ${other}`);
+      if (ip === otherIp && port === otherPort) warnings.push(`${field}: duplicate port definition with ${other}`);
+      else if (!port || !otherPort) warnings.push(`${field}: overlapping port definition with ${other}`);
       else if (port === otherPort && (ip === "") !== (otherIp === ""))
-        found.push(`${field}: dangerously ambiguous port definition with ${other}`);
+        warnings.push(`${field}: dangerously ambiguous port definition with ${other}`);
     }
     if (earlier.length < MAX_PORT_WARNINGS) byNumber.set(key, [...earlier, { port: p, field }]);
   });
@@ -104,7 +104,7 @@ function ports(found: string[], containers: readonly ContainerWithPath[]): void 
     if (!name) return;
     const other = byName.get(name);
     if (other === undefined) return void byName.set(name, field);
-    found.push(
+    warnings.push(
       `${field}: duplicate port name ${JSON.stringify(name)} with ${other}, services and probes that select ports by name will use ${other}`,
     );
   });
@@ -112,7 +112,7 @@ function ports(found: string[], containers: readonly ContainerWithPath[]): void 
 
 const matchesNothing = (field: string) => `${field}.labelSelector: a null labelSelector results in matching no pod`;
 
-function affinity({ affinity: a }: core.PodSpec, field: string): string[] {
+function affinityWarnings({ affinity: a }: core.PodSpec, field: string): string[] {
   const [required, preferred] = [
     "requiredDuringSchedulingIgnoredDuringExecution",
     "preferredDuringSchedulingIgnoredDuringExecution",
@@ -128,7 +128,10 @@ function affinity({ affinity: a }: core.PodSpec, field: string): string[] {
   return pods;
 }
 
-function nodes({ nodeSelector = {}, affinity: a, topologySpreadConstraints: spread = [] }: core.PodSpec, field: string): string[] {
+function nodeConstraintWarnings(
+  { nodeSelector = {}, affinity: a, topologySpreadConstraints: spread = [] }: core.PodSpec,
+  field: string,
+): string[] {
   const at = `${field}.affinity.nodeAffinity`;
   const n = a?.nodeAffinity;
   return [
@@ -152,7 +155,7 @@ function nodes({ nodeSelector = {}, affinity: a, topologySpreadConstraints: spre
 
 /** Warns about annotations that fields have replaced, or that have no effect. */
 function annotationWarnings(
-  found: string[],
+  warnings: string[],
   given: Record<string, string>,
   spec: core.PodSpec,
   all: readonly ContainerWithPath[],
@@ -160,30 +163,30 @@ function annotationWarnings(
 ): void {
   if (!Object.keys(given).some((key) => key.includes(".kubernetes.io/"))) return;
   const warnAbout = (key: string, why: string) => {
-    if (key in given) found.push(`${root}metadata.annotations[${key}]: ${why}`);
+    if (key in given) warnings.push(`${root}metadata.annotations[${key}]: ${why}`);
   };
-  const ofPod = spec.securityContext ?? {};
+  const podContext = spec.securityContext ?? {};
   for (const [key, why] of Object.entries(annotations)) warnAbout(key, why);
-  if (!ofPod.seccompProfile) warnAbout("seccomp.security.alpha.kubernetes.io/pod", SECCOMP);
-  const whole = JSON.stringify(ofPod.appArmorProfile);
-  for (const [{ name, securityContext: own = {} }] of all) {
-    if (!own.seccompProfile) warnAbout(`container.seccomp.security.alpha.kubernetes.io/${name}`, SECCOMP);
-    const armor = APP_ARMOR_ANNOTATION + name;
-    const matchesField = whole !== undefined && JSON.stringify(profileOf(given[armor] ?? "")) === whole;
-    if (!own.appArmorProfile && !matchesField) warnAbout(armor, APP_ARMOR_DEPRECATION);
+  if (!podContext.seccompProfile) warnAbout("seccomp.security.alpha.kubernetes.io/pod", SECCOMP);
+  const podProfile = JSON.stringify(podContext.appArmorProfile);
+  for (const [{ name, securityContext: containerContext = {} }] of all) {
+    if (!containerContext.seccompProfile) warnAbout(`container.seccomp.security.alpha.kubernetes.io/${name}`, SECCOMP);
+    const appArmorKey = APP_ARMOR_ANNOTATION + name;
+    const matchesField = podProfile !== undefined && JSON.stringify(profileOf(given[appArmorKey] ?? "")) === podProfile;
+    if (!containerContext.appArmorProfile && !matchesField) warnAbout(appArmorKey, APP_ARMOR_DEPRECATION);
   }
 }
 
-function volumes(found: string[], list: readonly core.Volume[], field: string): void {
+function addVolumeWarnings(warnings: string[], list: readonly core.Volume[], field: string): void {
   list.forEach((v, i) => {
-    found.push(...pluginWarnings(v, `${field}[${i}]`, Object.keys(v).filter(isDeprecated)));
+    warnings.push(...pluginWarnings(v, `${field}[${i}]`, Object.keys(v).filter(isDeprecated)));
     if (v.ephemeral)
-      found.push(...claimWarnings(v.ephemeral.volumeClaimTemplate?.spec, `${field}[${i}].ephemeral.volumeClaimTemplate.spec`));
+      warnings.push(...claimWarnings(v.ephemeral.volumeClaimTemplate?.spec, `${field}[${i}].ephemeral.volumeClaimTemplate.spec`));
   });
-  for (const text of overlappingPaths(list)) found.push(text);
+  for (const text of overlappingPaths(list)) warnings.push(text);
 }
 
-const pullSecrets = (list: readonly core.LocalObjectReference[], field: string): string[] => [
+const pullSecretWarnings = (list: readonly core.LocalObjectReference[], field: string): string[] => [
   ...repeated(
     list.map(({ name = "" }) => name),
     (i, name) => `${field}[${i}].name: duplicate name ${JSON.stringify(name)}`,
@@ -197,34 +200,36 @@ export function podWarnings(spec: core.PodSpec | undefined, meta: metaV1.ObjectM
   const field = `${root}spec`;
   const all = containersOf(spec, field);
   const { hostAliases, imagePullSecrets, overhead, terminationGracePeriodSeconds: grace, dnsConfig } = spec;
-  const found: string[] = [];
+  const warnings: string[] = [];
   const add = (texts: readonly string[]) => {
-    for (const text of texts) found.push(text);
+    for (const text of texts) warnings.push(text);
   };
-  if (spec.nodeSelector || spec.affinity || spec.topologySpreadConstraints) add([...nodes(spec, field), ...affinity(spec, field)]);
-  if (meta?.annotations) annotationWarnings(found, meta.annotations, spec, all, root);
-  if (spec.volumes) volumes(found, spec.volumes, `${field}.volumes`);
+  if (spec.nodeSelector || spec.affinity || spec.topologySpreadConstraints)
+    add([...nodeConstraintWarnings(spec, field), ...affinityWarnings(spec, field)]);
+  if (meta?.annotations) annotationWarnings(warnings, meta.annotations, spec, all, root);
+  if (spec.volumes) addVolumeWarnings(warnings, spec.volumes, `${field}.volumes`);
   const ips = hostAliases?.map(({ ip }) => ip);
   if (ips) add(repeated(ips, (i, ip) => `${field}.hostAliases[${i}].ip: duplicate ip ${JSON.stringify(ip)}`));
-  if (imagePullSecrets) add(pullSecrets(imagePullSecrets, `${field}.imagePullSecrets`));
-  if (overhead) for (const name of bytes) fractional(found, overhead, `${field}.overhead`, name);
+  if (imagePullSecrets) add(pullSecretWarnings(imagePullSecrets, `${field}.imagePullSecrets`));
+  if (overhead) for (const name of byteResources) addFractionalByteWarning(warnings, overhead, `${field}.overhead`, name);
   for (const [c, at] of all) {
-    for (const name of bytes) {
-      fractional(found, c.resources?.limits, `${at}.resources.limits`, name);
-      fractional(found, c.resources?.requests, `${at}.resources.requests`, name);
+    for (const name of byteResources) {
+      addFractionalByteWarning(warnings, c.resources?.limits, `${at}.resources.limits`, name);
+      addFractionalByteWarning(warnings, c.resources?.requests, `${at}.resources.requests`, name);
     }
-    if (c.env) env(found, c.env, at);
+    if (c.env) addEnvWarnings(warnings, c.env, at);
   }
-  ports(found, all);
+  addPortWarnings(warnings, all);
   if (grace !== undefined && grace < 0)
-    found.push(`${field}.terminationGracePeriodSeconds: must be >= 0; negative values are invalid and will be treated as 1`);
+    warnings.push(`${field}.terminationGracePeriodSeconds: must be >= 0; negative values are invalid and will be treated as 1`);
   dnsConfig?.nameservers?.forEach((ip, i) => add(ipWarnings(`${field}.dnsConfig.nameservers[${i}]`, ip)));
   ips?.forEach((ip, i) => add(ipWarnings(`${field}.hostAliases[${i}].ip`, ip)));
-  return found;
+  return warnings;
 }
 
 export function claimWarnings(spec: core.PersistentVolumeClaimSpec | undefined, field: string): string[] {
-  const found: string[] = [];
-  for (const part of ["requests", "limits"] as const) fractional(found, spec?.resources?.[part], `${field}.resources.${part}`, "storage");
-  return found;
+  const warnings: string[] = [];
+  for (const part of ["requests", "limits"] as const)
+    addFractionalByteWarning(warnings, spec?.resources?.[part], `${field}.resources.${part}`, "storage");
+  return warnings;
 }

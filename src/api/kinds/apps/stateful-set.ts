@@ -25,8 +25,8 @@ const mutable: readonly string[] = [
 ];
 
 /**
- * The template with a volume for each claim template, which the pods get, in the
- * place of volumes of that name (pkg/apis/apps/validation, volumesToAddForTemplates).
+ * The pod template with a volume for each volumeClaimTemplate. These take the
+ * place of volumes with the same name (pkg/apis/apps/validation, volumesToAddForTemplates).
  */
 function withClaims({ template, volumeClaimTemplates = [] }: apps.StatefulSetSpec): core.PodTemplateSpec | undefined {
   if (!template?.spec) return template;

@@ -15,15 +15,16 @@ const scaleDown: autoscaling.HPAScalingPolicy[] = [{ type: "Percent", value: 100
 function metricCell(metric: autoscaling.MetricSpec, status: autoscaling.MetricStatus | undefined): string {
   const { resource, containerResource, pods, object, external } = metric;
   const source = (["resource", "containerResource", "pods", "object", "external"] as const).find((name) => metric[name]);
-  const used = resource ?? containerResource;
-  const { averageValue, averageUtilization, value } = (used ?? pods ?? object ?? external)?.target ?? {};
-  const now = source && status?.[source]?.current;
+  const resourceMetric = resource ?? containerResource;
+  const { averageValue, averageUtilization, value } = (resourceMetric ?? pods ?? object ?? external)?.target ?? {};
+  const observed = source && status?.[source]?.current;
   const percent = (n: number | undefined) => (n === undefined ? undefined : `${n}%`);
   const pair = (current = "<unknown>", target = "<auto>") => `${current}/${target}`;
-  if (used && averageValue === undefined) return `${used.name}: ${pair(percent(now?.averageUtilization), percent(averageUtilization))}`;
-  if (used) return `${used.name}: ${pair(now?.averageValue, averageValue)}`;
-  if (averageValue === undefined) return pair(now?.value, value);
-  return `${pair(now?.averageValue, averageValue)}${pods ? "" : " (avg)"}`;
+  if (resourceMetric && averageValue === undefined)
+    return `${resourceMetric.name}: ${pair(percent(observed?.averageUtilization), percent(averageUtilization))}`;
+  if (resourceMetric) return `${resourceMetric.name}: ${pair(observed?.averageValue, averageValue)}`;
+  if (averageValue === undefined) return pair(observed?.value, value);
+  return `${pair(observed?.averageValue, averageValue)}${pods ? "" : " (avg)"}`;
 }
 
 const SHOWN_METRICS = 2;

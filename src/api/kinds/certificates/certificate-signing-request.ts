@@ -84,12 +84,12 @@ function validateUpdate(
 ): void {
   for (const type of [...decisions, "Failed"]) {
     const [now, before] = [r, old].map((x) => (x.status?.conditions ?? []).filter((c) => c.type === type));
-    const say = (verb: string) =>
+    const forbid = (verb: string) =>
       errors.forbidden("status.conditions", `updates may not ${verb} a condition of type ${JSON.stringify(type)}`);
-    if (now!.length < before!.length) say("remove");
+    if (now!.length < before!.length) forbid("remove");
     else if (subresource === "approval" || type === "Failed") continue;
-    else if (now!.length > before!.length) say("add");
-    else if (!deepEqual(now, before)) say("modify");
+    else if (now!.length > before!.length) forbid("add");
+    else if (!deepEqual(now, before)) forbid("modify");
   }
   const [certificate, issued] = [r.status?.certificate, old.status?.certificate];
   if ((certificate ?? "") === (issued ?? "")) return;

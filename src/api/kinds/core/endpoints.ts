@@ -7,9 +7,12 @@ import type { Rules } from "../model/kind.ts";
 
 function endpointText({ subsets }: core.Endpoints): string {
   if (!subsets?.length) return "<none>";
-  const shown = (ip: string, port: number | undefined) => (port === undefined ? ip : `${ip.includes(":") ? `[${ip}]` : ip}:${port}`);
+  const formatEndpoint = (ip: string, port: number | undefined) =>
+    port === undefined ? ip : `${ip.includes(":") ? `[${ip}]` : ip}:${port}`;
   return listWithMore(
-    subsets.flatMap((s) => (s.ports?.length ? s.ports : [undefined]).flatMap((p) => (s.addresses ?? []).map((a) => shown(a.ip, p?.port)))),
+    subsets.flatMap((s) =>
+      (s.ports?.length ? s.ports : [undefined]).flatMap((p) => (s.addresses ?? []).map((a) => formatEndpoint(a.ip, p?.port))),
+    ),
   );
 }
 

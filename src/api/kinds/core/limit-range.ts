@@ -9,9 +9,9 @@ import type { Rules } from "../model/kind.ts";
 type Amount = string | undefined;
 
 function checkType(type: string, at: string, errors: Errors): void {
-  const wrong = qualifiedName(type);
-  errors.names(at, type, wrong);
-  if (wrong.length === 0 && !type.includes("/") && !["Pod", "Container", "PersistentVolumeClaim"].includes(type))
+  const messages = qualifiedName(type);
+  errors.names(at, type, messages);
+  if (messages.length === 0 && !type.includes("/") && !["Pod", "Container", "PersistentVolumeClaim"].includes(type))
     errors.invalid(at, type, "must be a standard limit type or fully qualified");
 }
 

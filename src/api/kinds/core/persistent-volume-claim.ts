@@ -29,7 +29,7 @@ function validateUpdate({ metadata, spec }: core.PersistentVolumeClaim, old: cor
     (oldAnnotation ?? spec.storageClassName) === spec.storageClassName;
   if ((annotation ?? "") !== (oldAnnotation ?? "") && !(getsClass && annotation === undefined))
     errors.invalid(`metadata.annotations.${STORAGE_CLASS_ANNOTATION}`, annotation ?? "", IMMUTABLE);
-  const fixed = (spec: core.PersistentVolumeClaimSpec): object => ({
+  const immutablePart = (spec: core.PersistentVolumeClaimSpec): object => ({
     ...spec,
     ...(!old.spec.volumeName && { volumeName: undefined }),
     ...(getsClass && { storageClassName: undefined }),
@@ -38,7 +38,7 @@ function validateUpdate({ metadata, spec }: core.PersistentVolumeClaim, old: cor
       resources: { ...spec.resources, requests: { ...spec.resources?.requests, storage: undefined } },
     }),
   });
-  if (!deepEqual(fixed(spec), fixed(old.spec)))
+  if (!deepEqual(immutablePart(spec), immutablePart(old.spec)))
     errors.forbidden("spec", "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims");
   // A request can be lowered after an expansion has failed, but a volume never shrinks.
   const size = spec.resources?.requests?.storage ?? "0";

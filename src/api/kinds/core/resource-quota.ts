@@ -22,17 +22,17 @@ const conflictingScopes = [
   ["Terminating", "NotTerminating"],
 ] as const;
 
-function checkScopes({ hard = {}, scopes: listed = [], scopeSelector }: core.ResourceQuotaSpec, errors: Errors): void {
+function checkScopes({ hard = {}, scopes: scopeNames = [], scopeSelector }: core.ResourceQuotaSpec, errors: Errors): void {
   const standard = Object.keys(hard).filter(isStandardForQuota);
-  const check = (names: readonly core.ResourceQuotaScope[], at: string, each: string, value: unknown) => {
+  const check = (names: readonly core.ResourceQuotaScope[], at: string, scopeField: string, value: unknown) => {
     for (const name of names) {
-      if (!Object.hasOwn(scopes, name)) errors.invalid(each, value ?? name, "unsupported scope");
+      if (!Object.hasOwn(scopes, name)) errors.invalid(scopeField, value ?? name, "unsupported scope");
       else if (standard.some((limit) => !scopes[name].includes(limit)))
         errors.invalid(at, value ?? scopeSelector, "unsupported scope applied to resource");
     }
-    if (conflictingScopes.some((pair) => pair.every((name) => names.includes(name)))) errors.invalid(at, listed, "conflicting scopes");
+    if (conflictingScopes.some((pair) => pair.every((name) => names.includes(name)))) errors.invalid(at, scopeNames, "conflicting scopes");
   };
-  check(listed, "spec.scopes", "spec.scopes", listed);
+  check(scopeNames, "spec.scopes", "spec.scopes", scopeNames);
   const at = "spec.scopeSelector.matchExpressions";
   const expressions = scopeSelector?.matchExpressions ?? [];
   check(
@@ -95,12 +95,12 @@ export const resourceQuota: Rules<core.ResourceQuota> = {
       const pairs = Object.entries(q.status?.hard ?? {})
         .sort(([a], [b]) => (a < b ? -1 : 1))
         .map(([k, hard]) => [k.startsWith("limits."), `${k}: ${q.status?.used?.[k] ?? "0"}/${hard}`] as const);
-      const of = (limit: boolean) =>
+      const usageCell = (limit: boolean) =>
         pairs
           .filter(([l]) => l === limit)
           .map(([, t]) => t)
           .join(", ");
-      return [name(q), of(false), of(true), age(q)];
+      return [name(q), usageCell(false), usageCell(true), age(q)];
     },
   },
 };

@@ -18,7 +18,7 @@ function validatePorts(s: core.Service, errors: Errors): void {
   const headless = s.spec.clusterIP === "None";
   if (list.length === 0 && !headless && s.spec.type !== "ExternalName") errors.required("spec.ports");
   const names = new Set<string>();
-  const taken = new Set<string>();
+  const seenPorts = new Set<string>();
   const nodePorts = new Set<string>();
   list.forEach((p, i) => {
     const at = `spec.ports[${i}]`;
@@ -32,8 +32,8 @@ function validatePorts(s: core.Service, errors: Errors): void {
     if (p.appProtocol !== undefined) errors.names(`${at}.appProtocol`, p.appProtocol, qualifiedName(p.appProtocol));
     if (p.targetPort !== undefined) validatePortNumOrName(p.targetPort, `${at}.targetPort`, errors);
     const key = `${p.protocol}/${p.port}`;
-    if (taken.has(key)) errors.duplicate(at, { protocol: p.protocol, port: p.port });
-    taken.add(key);
+    if (seenPorts.has(key)) errors.duplicate(at, { protocol: p.protocol, port: p.port });
+    seenPorts.add(key);
     if (!p.nodePort) return;
     if (s.spec.type === "ClusterIP") errors.forbidden(`${at}.nodePort`, "may not be used when `type` is 'ClusterIP'");
     if (nodePorts.has(`${p.protocol}/${p.nodePort}`)) errors.duplicate(`${at}.nodePort`, p.nodePort);
@@ -55,12 +55,12 @@ export const hasHealthCheck = ({ type, externalTrafficPolicy }: core.ServiceSpec
 /** Validates loadBalancerSourceRanges, or its annotation if the field is not set. */
 function validateSourceRanges({ metadata, spec }: core.Service, errors: Errors): void {
   const annotation = metadata.annotations?.[SOURCE_RANGES]?.trim();
-  const listed = spec.loadBalancerSourceRanges;
-  if (!listed?.length && annotation === undefined) return;
+  const ranges = spec.loadBalancerSourceRanges;
+  if (!ranges?.length && annotation === undefined) return;
   // Upstream spells the field as in Go.
-  const field = listed?.length ? "spec.LoadBalancerSourceRanges" : `metadata.annotations[${SOURCE_RANGES}]`;
+  const field = ranges?.length ? "spec.LoadBalancerSourceRanges" : `metadata.annotations[${SOURCE_RANGES}]`;
   if (spec.type !== "LoadBalancer") errors.forbidden(field, "may only be used when `type` is 'LoadBalancer'");
-  if (listed?.length) listed.forEach((cidr, i) => validateCIDR(cidr.trim(), `${field}[${i}]`, errors));
+  if (ranges?.length) ranges.forEach((cidr, i) => validateCIDR(cidr.trim(), `${field}[${i}]`, errors));
   else if (annotation) for (const cidr of annotation.split(",")) validateCIDR(cidr.trim(), field, errors);
 }
 
@@ -160,8 +160,8 @@ export const service: Rules<core.Service> = {
     (spec.externalIPs ?? []).forEach((ip, i) => validateEndpointIP(ip, `spec.externalIPs[${i}]`, errors));
     if (spec.trafficDistribution !== undefined && !distributions.includes(spec.trafficDistribution))
       errors.notSupported("spec.trafficDistribution", spec.trafficDistribution, distributions, true);
-    const balanced = spec.type === "LoadBalancer";
-    if (!balanced && spec.loadBalancerClass !== undefined)
+    const isLoadBalancer = spec.type === "LoadBalancer";
+    if (!isLoadBalancer && spec.loadBalancerClass !== undefined)
       errors.forbidden("spec.loadBalancerClass", "may only be used when `type` is 'LoadBalancer'");
     validateSourceRanges(s, errors);
     const { [TOPOLOGY_MODE]: mode, [TOPOLOGY_HINTS]: hints } = s.metadata.annotations ?? {};
@@ -169,7 +169,7 @@ export const service: Rules<core.Service> = {
       errors.invalid(`metadata.annotations[${TOPOLOGY_MODE}]`, mode, `must match annotations[${TOPOLOGY_HINTS}] when both are specified`);
     if (old && hasHealthCheck(spec) && hasHealthCheck(old.spec) && spec.healthCheckNodePort !== old.spec.healthCheckNodePort)
       errors.forbidden("spec.healthCheckNodePort", "field is immutable");
-    if (!balanced && spec.allocateLoadBalancerNodePorts !== undefined)
+    if (!isLoadBalancer && spec.allocateLoadBalancerNodePorts !== undefined)
       errors.forbidden("spec.allocateLoadBalancerNodePorts", "may only be used when `type` is 'LoadBalancer'");
     if (spec.healthCheckNodePort && !hasHealthCheck(spec))
       errors.invalid(
@@ -179,9 +179,9 @@ export const service: Rules<core.Service> = {
       );
     else if (spec.healthCheckNodePort && (spec.healthCheckNodePort < 1 || spec.healthCheckNodePort > 65_535))
       errors.invalid("spec.healthCheckNodePort", spec.healthCheckNodePort, "must be between 1 and 65535, inclusive");
-    if (balanced && spec.loadBalancerClass !== undefined)
+    if (isLoadBalancer && spec.loadBalancerClass !== undefined)
       errors.names("spec.loadBalancerClass", spec.loadBalancerClass, qualifiedName(spec.loadBalancerClass));
-    if (balanced && old?.spec.type === "LoadBalancer" && spec.loadBalancerClass !== old.spec.loadBalancerClass)
+    if (isLoadBalancer && old?.spec.type === "LoadBalancer" && spec.loadBalancerClass !== old.spec.loadBalancerClass)
       errors.invalid("spec.loadBalancerClass", spec.loadBalancerClass, "may not change once set");
     const timeout = spec.sessionAffinityConfig?.clientIP?.timeoutSeconds;
     if (spec.sessionAffinity === "ClientIP" && (timeout === undefined || timeout <= 0 || timeout > 86_400)) {

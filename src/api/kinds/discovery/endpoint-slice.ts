@@ -10,7 +10,7 @@ import type { Rules } from "../model/kind.ts";
 
 /** Validates topology hints: zones must be label values, and nodes must be node names. */
 function validateHints(given: discovery.EndpointHints | undefined, field: string, errors: Errors): void {
-  for (const [key, wrong] of [
+  for (const [key, nameErrors] of [
     ["forZones", labelValue],
     ["forNodes", dns1123Subdomain],
   ] as const) {
@@ -18,7 +18,7 @@ function validateHints(given: discovery.EndpointHints | undefined, field: string
     if (names.length > MAX_HINTS) return errors.tooMany(`${field}.${key}`, names.length, MAX_HINTS);
     names.forEach((name, i) => {
       if (names.indexOf(name) < i) errors.duplicate(`${field}.${key}[${i}].name`, name);
-      errors.names(`${field}.${key}[${i}].name`, name, wrong(name));
+      errors.names(`${field}.${key}[${i}].name`, name, nameErrors(name));
     });
   }
 }

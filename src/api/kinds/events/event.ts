@@ -13,7 +13,7 @@ const deprecatedFields = {
   deprecatedSource: "source",
 } as const;
 
-const fixed = {
+const immutableFields = {
   regarding: "involvedObject",
   reason: "reason",
   note: "message",
@@ -42,9 +42,9 @@ export const event: Rules<events.Event> = {
     }
     if (old) {
       // Events of the core group may lack some of these fields.
-      for (const [key, field] of Object.entries(fixed))
-        if (!deepEqual(e[key as keyof typeof fixed] || undefined, old[key as keyof typeof fixed] || undefined))
-          errors.invalid(field, e[key as keyof typeof fixed], IMMUTABLE);
+      for (const [key, field] of Object.entries(immutableFields))
+        if (!deepEqual(e[key as keyof typeof immutableFields] || undefined, old[key as keyof typeof immutableFields] || undefined))
+          errors.invalid(field, e[key as keyof typeof immutableFields], IMMUTABLE);
       return;
     }
     if (e.metadata.name) errors.names("metadata.name", e.metadata.name, dns1123Subdomain(e.metadata.name));

@@ -198,8 +198,8 @@ export const patchTypesOf = ({ schema }: Pick<Kind, "schema">): readonly string[
 /** The API version in which a cluster stores the objects of a kind. */
 export function storageVersionOf(kind: Kind, version: KubernetesVersion): string {
   const stored = kind.storedAs ?? kind;
-  const isOver = stored.storageVersionUntil && minorOf(version) >= minorOf(stored.storageVersionUntil);
-  return isOver ? stored.version.replace(/(alpha|beta).*/, "") : (stored.storageVersion ?? stored.version);
+  const storesStableVersion = stored.storageVersionUntil && minorOf(version) >= minorOf(stored.storageVersionUntil);
+  return storesStableVersion ? stored.version.replace(/(alpha|beta).*/, "") : (stored.storageVersion ?? stored.version);
 }
 
 /** A kind with the subresources that it has in a Kubernetes version. */

@@ -5,18 +5,18 @@ import type { Errors } from "../../validation/errors.ts";
 import { validateDomainPrefixedPath } from "../../validation/paths.ts";
 import type { Rules } from "../model/kind.ts";
 
-function validateReference(to: networking.IngressClassParametersReference, errors: Errors): void {
+function validateReference(ref: networking.IngressClassParametersReference, errors: Errors): void {
   const at = "spec.parameters";
-  if (to.apiGroup !== undefined) errors.names(`${at}.apiGroup`, to.apiGroup, dns1123Subdomain(to.apiGroup));
+  if (ref.apiGroup !== undefined) errors.names(`${at}.apiGroup`, ref.apiGroup, dns1123Subdomain(ref.apiGroup));
   for (const key of ["kind", "name"] as const)
-    if (to[key]) errors.names(`${at}.${key}`, to[key], pathSegment(to[key]));
+    if (ref[key]) errors.names(`${at}.${key}`, ref[key], pathSegment(ref[key]));
     else errors.required(`${at}.${key}`);
-  if (to.scope === "Cluster") {
-    if (to.namespace !== undefined) errors.forbidden(`${at}.namespace`, "`parameters.scope` is set to 'Cluster'");
-  } else if (to.scope === "Namespace") {
-    if (to.namespace === undefined) errors.required(`${at}.namespace`, "`parameters.scope` is set to 'Namespace'");
-    else errors.names(`${at}.namespace`, to.namespace, dns1123Label(to.namespace));
-  } else errors.notSupported(`${at}.scope`, to.scope, ["Cluster", "Namespace"]);
+  if (ref.scope === "Cluster") {
+    if (ref.namespace !== undefined) errors.forbidden(`${at}.namespace`, "`parameters.scope` is set to 'Cluster'");
+  } else if (ref.scope === "Namespace") {
+    if (ref.namespace === undefined) errors.required(`${at}.namespace`, "`parameters.scope` is set to 'Namespace'");
+    else errors.names(`${at}.namespace`, ref.namespace, dns1123Label(ref.namespace));
+  } else errors.notSupported(`${at}.scope`, ref.scope, ["Cluster", "Namespace"]);
 }
 
 const isDefault = (c: networking.IngressClass) => c.metadata.annotations?.["ingressclass.kubernetes.io/is-default-class"] === "true";

@@ -67,9 +67,9 @@ export const ingress: Rules<networking.Ingress> = {
   generation: ["spec"],
   validate({ metadata, spec = {}, status }, errors, old, subresource) {
     if (subresource === "status") return validateLoadBalancerStatus(status, errors);
-    const older = metadata.annotations?.["kubernetes.io/ingress.class"];
-    if (!old && older !== undefined && spec.ingressClassName !== undefined && older !== spec.ingressClassName)
-      errors.invalid("annotations.kubernetes.io/ingress.class", older, "must match `ingressClassName` when both are specified");
+    const classAnnotation = metadata.annotations?.["kubernetes.io/ingress.class"];
+    if (!old && classAnnotation !== undefined && spec.ingressClassName !== undefined && classAnnotation !== spec.ingressClassName)
+      errors.invalid("annotations.kubernetes.io/ingress.class", classAnnotation, "must match `ingressClassName` when both are specified");
     if (!spec.rules?.length && !spec.defaultBackend)
       errors.invalid("spec", spec.rules ?? [], "either `defaultBackend` or `rules` must be specified");
     if (spec.defaultBackend) validateBackend(spec.defaultBackend, "spec.defaultBackend", errors);

@@ -23,11 +23,11 @@ const cidrsOf = (spec: Spec) =>
 const isWithin = (inner: Network, outer: Network) =>
   contains(outer, { family: inner.family, value: inner.base }) && inner.prefix > outer.prefix;
 
-/** @param known the stored policy's CIDRs, which are not validated again */
-function validateIpBlock({ cidr, except = [] }: networking.IPBlock, field: string, known: ReadonlySet<string>, errors: Errors): void {
+/** @param storedCidrs the stored policy's CIDRs, which are not validated again */
+function validateIpBlock({ cidr, except = [] }: networking.IPBlock, field: string, storedCidrs: ReadonlySet<string>, errors: Errors): void {
   if (!cidr) return errors.required(`${field}.cidr`);
   const check = (text: string, at: string) => {
-    if (!known.has(text)) validateCIDR(text, at, errors);
+    if (!storedCidrs.has(text)) validateCIDR(text, at, errors);
   };
   check(cidr, `${field}.cidr`);
   if (!isRange(cidr)) return;
@@ -67,14 +67,14 @@ export const networkPolicy: Rules<networking.NetworkPolicy> = {
       (spec[direction] ?? []).forEach(({ ports = [] }, i) => {
         ports.forEach((p, j) => validatePort(p, `spec.${direction}[${i}].ports[${j}]`, errors));
       });
-    const known = new Set(old ? cidrsOf(old.spec) : []);
+    const storedCidrs = new Set(old ? cidrsOf(old.spec) : []);
     for (const [field, peer] of peersOf(spec)) {
       validateLabelSelector(peer.podSelector, `${field}.podSelector`, errors);
       validateLabelSelector(peer.namespaceSelector, `${field}.namespaceSelector`, errors);
-      if (peer.ipBlock) validateIpBlock(peer.ipBlock, `${field}.ipBlock`, known, errors);
-      const selects = peer.podSelector !== undefined || peer.namespaceSelector !== undefined;
-      if (!selects && !peer.ipBlock) errors.required(field, "must specify a peer");
-      else if (selects && peer.ipBlock) errors.forbidden(field, "may not specify both ipBlock and another peer");
+      if (peer.ipBlock) validateIpBlock(peer.ipBlock, `${field}.ipBlock`, storedCidrs, errors);
+      const hasSelector = peer.podSelector !== undefined || peer.namespaceSelector !== undefined;
+      if (!hasSelector && !peer.ipBlock) errors.required(field, "must specify a peer");
+      else if (hasSelector && peer.ipBlock) errors.forbidden(field, "may not specify both ipBlock and another peer");
     }
     const types = spec.policyTypes ?? [];
     if (types.length > 2) return errors.invalid("spec.policyTypes", types, "may not specify more than two policyTypes");

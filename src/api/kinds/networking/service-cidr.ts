@@ -9,18 +9,18 @@ export const serviceCidr: Rules<networking.ServiceCIDR> = {
   statusKeeps: "metadata",
   /** Existing CIDRs are immutable, but one of the other IP family can be added. */
   validate({ spec }, errors, old) {
-    const [now, before] = [spec?.cidrs ?? [], old?.spec?.cidrs ?? []];
-    if (!now.length) errors.required("spec.cidrs", "at least one CIDR required");
-    if (now.length > 2) errors.invalid("spec.cidrs", spec, "may only hold up to 2 values");
-    else now.forEach((cidr, i) => validateCanonicalCIDR(cidr, `spec.cidrs[${i}]`, errors));
-    if (now.length === 2 && now.every(isRange) && !isDualStack(now))
-      errors.invalid("spec.cidrs", now, "may specify no more than one IP for each IP family, i.e 192.168.0.0/24 and 2001:db8::/64");
-    if (!old || (before.length === now.length && deepEqual(now, before))) return;
-    if (before.length === now.length || (before.length === 1 && now.length === 2)) {
-      before.forEach((cidr, i) => {
-        if (now[i] !== cidr) errors.invalid(`spec.cidrs[${i}]`, now[i], IMMUTABLE);
+    const [cidrs, oldCidrs] = [spec?.cidrs ?? [], old?.spec?.cidrs ?? []];
+    if (!cidrs.length) errors.required("spec.cidrs", "at least one CIDR required");
+    if (cidrs.length > 2) errors.invalid("spec.cidrs", spec, "may only hold up to 2 values");
+    else cidrs.forEach((cidr, i) => validateCanonicalCIDR(cidr, `spec.cidrs[${i}]`, errors));
+    if (cidrs.length === 2 && cidrs.every(isRange) && !isDualStack(cidrs))
+      errors.invalid("spec.cidrs", cidrs, "may specify no more than one IP for each IP family, i.e 192.168.0.0/24 and 2001:db8::/64");
+    if (!old || (oldCidrs.length === cidrs.length && deepEqual(cidrs, oldCidrs))) return;
+    if (oldCidrs.length === cidrs.length || (oldCidrs.length === 1 && cidrs.length === 2)) {
+      oldCidrs.forEach((cidr, i) => {
+        if (cidrs[i] !== cidr) errors.invalid(`spec.cidrs[${i}]`, cidrs[i], IMMUTABLE);
       });
-    } else errors.invalid("spec.cidrs", now, IMMUTABLE);
+    } else errors.invalid("spec.cidrs", cidrs, IMMUTABLE);
   },
   table: {
     columns: [nameColumn, text("CIDRs"), ageColumn],

@@ -16,11 +16,11 @@ export const runtimeClass: Rules<node.RuntimeClass> = {
   validate(r, errors, old) {
     if (!r.handler && errors.gates.has("RuntimeHandlerRequired")) errors.required("handler");
     else errors.names("handler", r.handler, dns1123Label(r.handler));
-    const { nodeSelector, tolerations: taken } = r.scheduling ?? {};
+    const { nodeSelector, tolerations: tolerationList } = r.scheduling ?? {};
     validateLabels(nodeSelector, "scheduling.nodeSelector", errors);
-    validateTolerations(taken, "scheduling.tolerations", errors);
-    const keys = (taken ?? []).map(({ key, operator, value, effect }) => JSON.stringify([key, operator, value, effect]));
-    for (const i of repeatedIndexes(keys)) errors.duplicate(`scheduling.tolerations[${i}]`, taken![i]);
+    validateTolerations(tolerationList, "scheduling.tolerations", errors);
+    const keys = (tolerationList ?? []).map(({ key, operator, value, effect }) => JSON.stringify([key, operator, value, effect]));
+    for (const i of repeatedIndexes(keys)) errors.duplicate(`scheduling.tolerations[${i}]`, tolerationList![i]);
     if (r.overhead) validateOverhead(r.overhead.podFixed, "overhead", errors);
     if (old && r.handler !== old.handler) errors.invalid("handler", r.handler, IMMUTABLE);
   },

@@ -22,10 +22,10 @@ export const volumeAttachment: Rules<storage.VolumeAttachment> = {
     if (checksNames || !spec.attacher) validateDriverName(spec.attacher, "spec.attacher", errors);
     errors.names("spec.nodeName", spec.nodeName ?? "", dns1123Subdomain(spec.nodeName ?? ""));
     const { inlineVolumeSpec: inline, persistentVolumeName: name } = spec.source ?? {};
-    const one = "must specify exactly one of inlineVolumeSpec and persistentVolumeName";
-    if (!inline && name === undefined) errors.required("spec.source", one);
+    const exactlyOneMessage = "must specify exactly one of inlineVolumeSpec and persistentVolumeName";
+    if (!inline && name === undefined) errors.required("spec.source", exactlyOneMessage);
     else if (inline && name !== undefined) {
-      errors.forbidden("spec.source", one);
+      errors.forbidden("spec.source", exactlyOneMessage);
       errors.skip("spec.source");
     } else if (name === "") errors.required("spec.source.persistentVolumeName", "must specify non empty persistentVolumeName");
     if (checksNames && name !== undefined) errors.names("spec.source.persistentVolumeName", name, dns1123Subdomain(name));

@@ -18,12 +18,12 @@ export const storageVersionMigration: Rules<Migration> = {
   statusKeeps: "metadata",
   validate(migration, errors, old) {
     const { group, resource } = migration.spec?.resource ?? {};
-    const wrong = (field: string, value: string, sentences: readonly string[]) => {
-      if (sentences.length > 0) errors.invalid(`spec.resource.${field}`, value, sentences.join());
+    const reportInvalid = (field: string, value: string, messages: readonly string[]) => {
+      if (messages.length > 0) errors.invalid(`spec.resource.${field}`, value, messages.join());
     };
     if (!resource) errors.required("spec.resource.resource", "resource is required to be set");
-    else wrong("resource", resource, dns1035Label(resource));
-    if (group) wrong("group", group, dns1123Subdomain(group));
+    else reportInvalid("resource", resource, dns1035Label(resource));
+    if (group) reportInvalid("group", group, dns1123Subdomain(group));
     const { resourceVersion, conditions } = migration.status ?? {};
     if (resourceVersion && !/^[1-9]\d*$/.test(resourceVersion))
       errors.invalid("status.resourceVersion", resourceVersion, `resource version is not well formed: ${resourceVersion}`);

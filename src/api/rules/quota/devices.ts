@@ -26,10 +26,10 @@ export const resourceClaims: Evaluator<resource.ResourceClaim> = {
       const requested = new Map<string, number>();
       for (const choice of firstAvailable?.length ? firstAvailable : exactly ? [exactly] : [])
         requested.set(choice.deviceClassName, Math.max(requested.get(choice.deviceClassName) ?? 0, devices(choice)));
-      for (const [of, n] of requested) {
+      for (const [className, n] of requested) {
         if (n === 0 && !exactly) continue;
-        const before = usage.get(of + CLASS_SUFFIX)?.nano ?? 0n;
-        usage.set(of + CLASS_SUFFIX, { nano: before + BigInt(n) * one.nano, format: one.format });
+        const before = usage.get(className + CLASS_SUFFIX)?.nano ?? 0n;
+        usage.set(className + CLASS_SUFFIX, { nano: before + BigInt(n) * one.nano, format: one.format });
       }
     }
     return usage;

@@ -30,19 +30,20 @@ const specificEvaluators = new Map<string, [GroupResource, Evaluator]>(
 const legacyCountResources = ["configmaps", "resourcequotas", "replicationcontrollers", "secrets"];
 
 /** A resource's evaluator; undefined if it is exempt from quota. */
-export function evaluatorOf(of: GroupResource, devices?: DeviceLookup): Evaluator | undefined {
-  if (of.resource === "events" && (of.group === "" || of.group === "events.k8s.io")) return undefined;
-  const name = countName(of);
-  const known = specificEvaluators.get(name);
-  if (known) return devices && known[1] === (resourceClaims as Evaluator) ? (claimsWithExtendedResources(devices) as Evaluator) : known[1];
-  const names = of.group === "" && legacyCountResources.includes(of.resource) ? [name, of.resource] : [name];
+export function evaluatorOf(groupResource: GroupResource, devices?: DeviceLookup): Evaluator | undefined {
+  if (groupResource.resource === "events" && (groupResource.group === "" || groupResource.group === "events.k8s.io")) return undefined;
+  const name = countName(groupResource);
+  const entry = specificEvaluators.get(name);
+  if (entry) return devices && entry[1] === (resourceClaims as Evaluator) ? (claimsWithExtendedResources(devices) as Evaluator) : entry[1];
+  const names =
+    groupResource.group === "" && legacyCountResources.includes(groupResource.resource) ? [name, groupResource.resource] : [name];
   const usage: Quantities = new Map(names.map((n) => [n, one]));
   return { counts: (n) => names.includes(n), usage: () => usage };
 }
 
 /** The API resource that a quota resource name limits, if any. */
 export function limitedBy(name: string): GroupResource | undefined {
-  for (const [of, { counts }] of specificEvaluators.values()) if (counts(name)) return of;
+  for (const [groupResource, { counts }] of specificEvaluators.values()) if (counts(name)) return groupResource;
   if (legacyCountResources.includes(name)) return { group: "", resource: name };
   const [, resource, group = ""] = /^count\/([^.]+)(?:\.(.+))?$/.exec(name) ?? [];
   return resource === undefined ? undefined : { group, resource };

@@ -31,13 +31,13 @@ const attributeClasses = ({ spec, status }: core.PersistentVolumeClaim) =>
 export const persistentVolumeClaims: Evaluator<core.PersistentVolumeClaim> = {
   counts: (name) => name === "count/persistentvolumeclaims" || names.some((n) => name === n || name.endsWith(CLASS_SUFFIX + n)),
   usage(claim) {
-    const [of, storage] = [classOf(claim), storageOf(claim)];
+    const [className, storage] = [classOf(claim), storageOf(claim)];
     const usage = new Map([
       ["count/persistentvolumeclaims", one],
       ["persistentvolumeclaims", one],
     ]);
     if (storage) usage.set("requests.storage", storage);
-    if (of) for (const name of names) if (usage.has(name)) usage.set(of + CLASS_SUFFIX + name, usage.get(name)!);
+    if (className) for (const name of names) if (usage.has(name)) usage.set(className + CLASS_SUFFIX + name, usage.get(name)!);
     return usage;
   },
   matchesScope(scope, claim) {
