@@ -150,7 +150,7 @@ export function storageVersion(write: Write): void {
   write.object = toStored(write.resource, write.object);
 }
 
-/** Upstream's field manager tells an empty list or map from null, and inside an atomic list also from an absent one. */
+/** Upstream's field manager distinguishes an empty list or map from null, and inside an atomic list also from an absent one. */
 function withEmptyChanges(schema: MessageSchema, object: MutableObject, sent: unknown): MutableObject {
   if (schema.own) return object;
   return withEmptyFields(
