@@ -7,7 +7,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import { type IpPool, ipPools } from "../ipam/model/resources.ts";
-import { annotated } from "../model/annotations.ts";
+import { addressAnnotation } from "../model/annotations.ts";
 import { followObjects } from "../model/either-group.ts";
 import type { FelixSpec } from "../resources/felix.ts";
 import type { Tunnels } from "./rules/hosts.ts";
@@ -18,7 +18,8 @@ export function tunnelsOf(all: readonly coreV1.Node[], pools: readonly IpPool[],
   const uses = (mode: "vxlanMode" | "ipipMode") => pools.some(({ spec }) => spec[mode] === "Always" || spec[mode] === "CrossSubnet");
   const [vxlan, ipip] = [uses("vxlanMode"), uses("ipipMode")];
   return {
-    peers: vxlan || ipip ? all.flatMap((node) => ["IPv4Address", "IPv6Address"].flatMap((name) => annotated(node, name) ?? [])) : [],
+    peers:
+      vxlan || ipip ? all.flatMap((node) => ["IPv4Address", "IPv6Address"].flatMap((name) => addressAnnotation(node, name) ?? [])) : [],
     vxlanPort: vxlan ? (felix.vxlanPort ?? VXLAN_PORT) : undefined,
     ipip,
     wireguardPorts: [

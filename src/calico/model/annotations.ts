@@ -49,7 +49,7 @@ export async function annotate(transport: ApiTransport, node: coreV1.Node, desir
 }
 
 /** Returns the address in an annotation, without its prefix length. */
-export function annotated(node: coreV1.Node, name: string): ReturnType<typeof parseAddress> {
+export function addressAnnotation(node: coreV1.Node, name: string): ReturnType<typeof parseAddress> {
   const text = node.metadata.annotations?.[PREFIX + name];
   return text === undefined ? undefined : parseAddress(text.split("/")[0]!);
 }

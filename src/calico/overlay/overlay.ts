@@ -19,7 +19,7 @@ import { allocationsOf } from "../ipam/block.ts";
 import type { Ipam } from "../ipam/mod.ts";
 import { type IpamBlock, type IpPool, ipamBlocks, ipPools } from "../ipam/model/resources.ts";
 import { isForLoadBalancers } from "../ipam/pools.ts";
-import { annotate, annotated } from "../model/annotations.ts";
+import { addressAnnotation, annotate } from "../model/annotations.ts";
 import { type FelixSpec, felixConfigurations, felixSpecFor } from "../resources/felix.ts";
 import { NatTables } from "./nat-tables.ts";
 import { encapsulatedPools, isOn, type NodeNetwork, type OverlayHost, type OverlayPool, overlayRoutes } from "./routes.ts";
@@ -217,11 +217,11 @@ export class Overlay {
       .lister.list()
       .flatMap((node): OverlayHost[] => {
         const name = node.metadata.name!;
-        const address = annotated(node, names.host);
+        const address = addressAnnotation(node, names.host);
         if (!address) return [];
         if (name === this.#o.nodeName) self = parseNetwork(node.metadata.annotations![`projectcalico.org/${names.host}`]!);
         const [tunnelAddress, mac] = [
-          annotated(node, names.address),
+          addressAnnotation(node, names.address),
           parseMac(node.metadata.annotations?.[`projectcalico.org/${names.mac}`]),
         ];
         return [{ name, address, ...(tunnelAddress && mac ? { vtep: { address: tunnelAddress, mac } } : {}) }];

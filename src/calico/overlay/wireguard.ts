@@ -12,7 +12,7 @@ import { loadPrivateKey, publicKeyOf } from "../../network/wireguard/keys.ts";
 import type { WireGuardPeer } from "../../network/wireguard/messages.ts";
 import { mustRun, run } from "../../platform/process.ts";
 import type { Ipam } from "../ipam/mod.ts";
-import { annotate, annotated } from "../model/annotations.ts";
+import { addressAnnotation, annotate } from "../model/annotations.ts";
 import type { FelixSpec } from "../resources/felix.ts";
 import type { NodeNetwork } from "./routes.ts";
 import { type Table, tableChanges, type WireGuardHost, wireguardPlan } from "./wireguard-routes.ts";
@@ -139,7 +139,7 @@ export class WireGuard {
     const { nodeName, table } = this.#options;
     const names = upstreamNames[this.#family];
     const hosts = nodes.flatMap((node): WireGuardHost[] => {
-      const address = annotated(node, names.host);
+      const address = addressAnnotation(node, names.host);
       const publicKey = node.metadata.annotations?.[`projectcalico.org/${names.key}`];
       return address ? [{ name: node.metadata.name!, address, publicKey }] : [];
     });
@@ -178,7 +178,7 @@ export class WireGuard {
     const { key, address } = upstreamNames[this.#family];
     if (this.#isOff) return;
     const { ipam, transport, table } = this.#options;
-    if ((localNode && annotated(localNode, address)) || (await rulesFor(this.#family, table)).length > 0) {
+    if ((localNode && addressAnnotation(localNode, address)) || (await rulesFor(this.#family, table)).length > 0) {
       await ipam.releaseHandle(this.#handle);
       await removeWireGuard(this.#family, this.#options);
       if (localNode) await annotate(transport, localNode, { [key]: null, [address]: null });
