@@ -5,7 +5,7 @@ import { AS_TRANS } from "./open.ts";
 import type { Session } from "./session.ts";
 
 const Flag = { optional: 0x80, transitive: 0x40, partial: 0x20, extended: 0x10 } as const;
-const CATEGORY_MASK = Flag.optional | Flag.transitive;
+const categoryMask = Flag.optional | Flag.transitive;
 
 /** RFC 7606's "attribute discard" and "treat-as-withdraw". */
 type Fault = "discard" | "withdraw";
@@ -68,7 +68,7 @@ function readPath(value: Uint8Array, size: 2 | 4): AsSegment[] | undefined {
 
 const optional = Flag.optional;
 const transitive = Flag.transitive;
-const optionalTransitive = CATEGORY_MASK;
+const optionalTransitive = categoryMask;
 
 /** Builds a reader that stores the decoded value under `key`. */
 const into =
@@ -174,9 +174,9 @@ export function decodeAttributes(bytes: Uint8Array, session: Session): ReadAttri
     const spec = attributeSpecs[type];
     if (!spec) {
       if (!(flags & Flag.optional)) throw new BgpError(Code.update, Update.unrecognizedWellKnown, whole.slice());
-      if (flags & Flag.transitive) others.push({ flags: CATEGORY_MASK | Flag.partial, type, value: copy(value) });
+      if (flags & Flag.transitive) others.push({ flags: categoryMask | Flag.partial, type, value: copy(value) });
     } else if (spec.internal && !session.internal) continue;
-    else if ((flags & CATEGORY_MASK) !== spec.flags) recordFault(`${spec.name} has invalid flags`, spec.fault);
+    else if ((flags & categoryMask) !== spec.flags) recordFault(`${spec.name} has invalid flags`, spec.fault);
     else if (!spec.read(draft, value, session)) recordFault(`${spec.name} is malformed`, spec.fault);
   }
   const { nextHop, mpReach, mpUnreach, as4Path, as4Aggregator, ...known } = draft;
