@@ -95,7 +95,7 @@ function validateVersion(value: string, field: string, errors: Errors): void {
 
 function validateAttribute(a: resource.DeviceAttribute, field: string, errors: Errors): void {
   const text = (value: string, at: string, isVersion: boolean): void => {
-    if (value.length > MAX_VALUE_LENGTH) errors.tooLong(at, MAX_VALUE_LENGTH);
+    if (Buffer.byteLength(value) > MAX_VALUE_LENGTH) errors.tooLong(at, MAX_VALUE_LENGTH);
     if (isVersion) validateVersion(value, at, errors);
   };
   for (const key of ["string", "version"] as const) {

@@ -28,6 +28,18 @@ const rejectedCreates: [message: string, path: string, body: object][] = [
   ['name: Duplicate value: ""', pods, pod({ initContainers: [{}], ephemeralContainers: [{}] })],
   ["resources: Forbidden", pods, pod({ ephemeralContainers: [{ resources: { limits: {} } }] })],
   ["if the endpointnamespace is set", "/api/v1/persistentvolumes", { spec: { glusterfs: { endpointsNamespace: "" } } }],
+  [
+    "segment.0.: a lowercase",
+    "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations",
+    { webhooks: [{ clientConfig: { service: { path: "é" } } }] },
+  ],
+  ["must be 256 characters or less", "/apis/storage.k8s.io/v1/csinodes", { spec: { drivers: [{ nodeID: "é".repeat(129) }] } }],
+  [
+    "more than 64 bytes",
+    "/apis/resource.k8s.io/v1/resourceslices",
+    { spec: { devices: [{ attributes: { a: { string: "é".repeat(33) } } }] } },
+  ],
+  ["parameters: Too long", "/apis/storage.k8s.io/v1/storageclasses", { parameters: { a: "é".repeat(128 * 1024) } }],
   [";a valid label must", "/api/v1/nodes", { spec: { taints: [{ value: "<".repeat(64) }] } }],
 ];
 

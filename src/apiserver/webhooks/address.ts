@@ -28,7 +28,9 @@ export function checkService({ name, namespace, path, port = 443 }: Service, err
   if (!path || path === "/") return;
   if (path === "//") return errors.invalid(`${at}.path`, path, "segment[0] may not be empty");
   if (!path.startsWith("/")) errors.invalid(`${at}.path`, path, "must start with a '/'");
-  for (const [i, segment] of path.slice(1).replace(/\/$/, "").split("/").entries()) {
+  // Upstream drops the first byte, whatever it is.
+  const rest = Buffer.from(path).subarray(1).toString();
+  for (const [i, segment] of rest.replace(/\/$/, "").split("/").entries()) {
     if (segment === "") errors.invalid(`${at}.path`, path, `segment[${i}] may not be empty`);
     else for (const why of dns1123Subdomain(segment)) errors.invalid(`${at}.path`, path, `segment[${i}]: ${why}`);
   }

@@ -45,7 +45,7 @@ export const csiNode: Rules<storage.CSINode> = {
       if (names.has(driver.name)) errors.duplicate(`${at}.name`, driver.name);
       names.add(driver.name);
       if (!driver.nodeID) errors.required(`${at}.nodeID`);
-      else if (driver.nodeID.length > 256) errors.invalid(`${at}.nodeID`, driver.nodeID, "must be 256 characters or less");
+      else if (Buffer.byteLength(driver.nodeID) > 256) errors.invalid(`${at}.nodeID`, driver.nodeID, "must be 256 characters or less");
       errors.nonNegative(`${at}.allocatable.count`, driver.allocatable?.count);
       const repeated = repeatedIndexes(driver.topologyKeys ?? []);
       (driver.topologyKeys ?? []).forEach((key, j) => {

@@ -19,6 +19,6 @@ export function validateParameters(map: Record<string, string> | undefined, erro
   const all = Object.entries(map ?? {});
   if (all.length > 512) return errors.tooLong("parameters", 512);
   for (const [key] of all) if (key === "") errors.invalid("parameters", key, "field can not be empty.");
-  if (all.reduce((sum, [key, value]) => sum + key.length + value.length, 0) > 256 * 1024) errors.tooLong("parameters", 256 * 1024);
+  if (all.reduce((sum, [key, value]) => sum + Buffer.byteLength(key + value), 0) > 256 * 1024) errors.tooLong("parameters", 256 * 1024);
   if (isRequired && all.length === 0) errors.required("parameters", "must contain at least one key/value pair");
 }
