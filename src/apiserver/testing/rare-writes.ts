@@ -40,6 +40,11 @@ const rejectedCreates: [message: string, path: string, body: object][] = [
     { spec: { devices: [{ attributes: { a: { string: "é".repeat(33) } } }] } },
   ],
   ["parameters: Too long", "/apis/storage.k8s.io/v1/storageclasses", { parameters: { a: "é".repeat(128 * 1024) } }],
+  [
+    "volumes.1..hostPath.type",
+    collection("statefulsets", "apps"),
+    { spec: { volumeClaimTemplates: [claim], template: pod({ volumes: [{ name: "a", hostPath: { path: "/", type: "a" } }] }) } },
+  ],
   [";a valid label must", "/api/v1/nodes", { spec: { taints: [{ value: "<".repeat(64) }] } }],
 ];
 

@@ -97,6 +97,7 @@ export const statefulSet: Rules<apps.StatefulSet> = {
       Object.assign(claim, claimKind);
     }
   },
+  validatedAs: (s) => ({ ...s, spec: { ...s.spec, template: withClaims(s.spec)! } }),
   validate(s, errors, old, subresource) {
     if (subresource === "status") {
       validateCounts(s, ["observedGeneration"], errors);
@@ -107,7 +108,7 @@ export const statefulSet: Rules<apps.StatefulSet> = {
     const { podManagementPolicy = "OrderedReady" } = s.spec;
     if (!["OrderedReady", "Parallel"].includes(podManagementPolicy))
       errors.invalid("spec.podManagementPolicy", podManagementPolicy, "must be 'OrderedReady' or 'Parallel'");
-    validateSelectorAndTemplate("StatefulSet", { spec: { ...s.spec, template: withClaims(s.spec) } }, undefined, errors);
+    validateSelectorAndTemplate("StatefulSet", s, undefined, errors);
     const { type, rollingUpdate } = s.spec.updateStrategy ?? {};
     const { partition, maxUnavailable } = (type === "RollingUpdate" && rollingUpdate) || {};
     const at = "spec.updateStrategy.rollingUpdate";

@@ -130,6 +130,8 @@ export interface Rules<T> extends Partial<Traits> {
   defaults?(object: T, gates: FeatureGates): void;
   /** Validates a defaulted object, in addition to the generic checks. */
   validate?: Validator<T>;
+  /** What is validated in place of the object. Errors have the field paths of the result. */
+  validatedAs?(object: T): T;
   /** Warnings for a valid object. Those for pod templates are added automatically. */
   warnings?(object: T, old: T | undefined, gates: FeatureGates): readonly string[];
   /** Warnings for a status update. */
@@ -158,6 +160,7 @@ export interface Kind extends KindInfo, Traits {
   podTemplate?(object: KubeObject): core.PodTemplateSpec | undefined;
   templateGeneration?(object: KubeObject): string | undefined;
   defaults?(object: object, gates: FeatureGates): void;
+  validatedAs?(object: KubeObject): KubeObject;
   validate?(...args: Parameters<Validator<KubeObject>>): void;
   warnings?(object: KubeObject, old: KubeObject | undefined, gates: FeatureGates): readonly string[];
   statusWarnings?(object: KubeObject): readonly string[];
