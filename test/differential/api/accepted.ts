@@ -178,6 +178,15 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     reason: "Upstream's validation panics, and the client gets no response.",
   },
   {
+    accepts: [
+      object("CustomResourceDefinition", /\.f:conversion\.f:webhook$/, ABSENT, '{".":{},"f:conversionReviewVersions":{}}', {
+        hasEmpty: true,
+      }),
+    ],
+    difference: "A CRD's conversion `webhook` that has only an empty list has no manager.",
+    reason: "Upstream records one, although it does not store the field either.",
+  },
+  {
     accepts: [error("Pod", /^($|target|metadata)/, INVALID, /^500/, { subresource: "binding" })],
     difference: "An invalid Binding gets 422 instead of 500.",
     reason: "Clients retry a 500.",

@@ -5,6 +5,7 @@ import { apiContract } from "../../../src/apiserver/testing/contract.ts";
 import { exhaustive, lacks } from "../../../src/testing/needs.ts";
 import { seed, seeded } from "../../../src/testing/seed.ts";
 import { cases, OLDER_UPSTREAM, upstreamProgram } from "../setup.ts";
+import { combinations } from "./combinations.ts";
 import { creatableKinds } from "./discovery.ts";
 import { type Edit, Random } from "./edits.ts";
 import { type Finding, Player, signatureOf } from "./player.ts";
@@ -83,6 +84,11 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
     },
     1_800_000,
   );
+
+  test("answer alike for particular values and pairs of fields", async () => {
+    const played = await Promise.all(combinations.map((script) => player.play(script)));
+    expect(played.flatMap(({ finding }) => (finding ? [report(finding)] : []))).toEqual([]);
+  });
 
   // An access review sees the bindings of other scripts, which each server's cache gets at its own time.
   for (const { kind, sample } of starts)
