@@ -256,6 +256,9 @@ async function migrated(resource: Resource, { key, object }: Entry, served: Stor
   return next;
 }
 
+const untimedManagers = ({ metadata }: KubeObject): object[] | undefined =>
+  metadata.managedFields?.map((entry) => ({ ...entry, time: undefined }));
+
 /** Returns the state to store: undefined if nothing changes, or "gone" if the last finalizer was removed. */
 async function nextState(write: Write & { readonly old: Stored }): Promise<MutableObject | "gone" | undefined> {
   await run(write);
@@ -264,6 +267,8 @@ async function nextState(write: Write & { readonly old: Stored }): Promise<Mutab
   const isHeld = metadata.finalizers?.length || metadata.deletionGracePeriodSeconds || resource.strategy.blocksDeletion?.(object);
   metadata.resourceVersion = old.metadata.resourceVersion;
   if (metadata.deletionTimestamp && !isHeld) return "gone";
+  // A write to /scale drops the time of the replicas' manager. Upstream stores that if it changes the order of the managers.
+  if (write.subresource === "scale" && !deepEqual(untimedManagers(object), untimedManagers(old))) return object;
   // An applied value can be equivalent to the stored one, such as "1000m" and "1".
   return differsOnlyInManagerTimes(object, old) ? undefined : object;
 }

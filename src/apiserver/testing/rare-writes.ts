@@ -136,6 +136,14 @@ export function rareWrites(call: Call): void {
     expect(managersOf(await apply("status", { apiVersion: "v1", kind: "ReplicationController" }))).toEqual(["first", "second"]);
   });
 
+  test("a write to /scale that keeps the replicas drops the time of their manager", async () => {
+    const path = await create(collection("replicationcontrollers"), { spec: { template: { metadata: { labels: { a: "a" } }, ...pod() } } });
+    await patch(path, { spec: { replicas: 2 } });
+    await patch(`${path}/scale`, {});
+    const { managedFields } = (await call("GET", path)).metadata;
+    expect(managedFields.filter(({ time }) => !time)).toMatchObject([{ manager: "second" }]);
+  });
+
   test("a binding and an eviction replace their conditions in place", async () => {
     const path = await create(pods, { metadata: { name: "a" }, ...pod() });
     const conditions = ["PodScheduled", "DisruptionTarget", "Ready"].map((type) => ({

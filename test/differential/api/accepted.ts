@@ -141,11 +141,6 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     reason: "Upstream rejects it only for its missing limit.",
   },
   {
-    accepts: [object("Widget", `${MANAGERS}[].time`, TIME, ABSENT, { verb: "get" })],
-    difference: "A write to a custom resource's `/scale` that changes nothing keeps the times in `managedFields`.",
-    reason: "Upstream writes the object again, without the time of the replicas' manager.",
-  },
-  {
     accepts: [error("Pod", "dryRun", INVALID, /^500 \(Non-matching dry-run options/, { subresource: "eviction" })],
     difference: "If an Eviction and its URL have different `dryRun` options, an invalid one gets 422 instead of 500.",
     reason: "Clients retry a 500.",
@@ -519,6 +514,7 @@ export const apiDifferences: readonly Row<Pattern>[] = [
         ABSENT,
         /a lowercase RFC 1123 subdomain/,
       ),
+      error(withPodSpec, /\.csi\.driver$/, /^422 \(.*csi\.driver: Required value/, /^422 Invalid value: ""/),
       error("ResourceSlice", "spec.devices[].attributes[]", /^422 .*exactly one value/, /^422 .*exactly one value/),
       error(/^ResourceClaim/, /matchAttribute$/, /^422 .*must not be empty/, /^422 Required value: the (name|domain) must not be empty/),
       error(
