@@ -4,9 +4,21 @@ import { emulatedErrno, linuxCalls } from "./darwin/linux-calls.ts";
 import { ffi } from "./runtime/ffi.ts";
 import { isLinux } from "./system.ts";
 
-const { dlopen, ptr, read, FFIType: T } = ffi();
+const { dlopen, ptr: rawPointer, read, FFIType: T } = ffi();
 
-export { ptr };
+/** The buffers of the latest pointers. It has more slots than any call has arguments. */
+const retained: unknown[] = new Array(8).fill(undefined);
+let nextSlot = 0;
+
+/**
+ * A buffer's address, for the next call. An address does not keep its buffer alive, and neither does a variable that is not
+ * read again, so a garbage collection could otherwise free the buffer while the other arguments are evaluated.
+ */
+export const ptr: typeof rawPointer = (buffer, offset = 0) => {
+  retained[nextSlot] = buffer;
+  nextSlot = (nextSlot + 1) % retained.length;
+  return rawPointer(buffer, offset);
+};
 
 const signatures = {
   mount: { args: [T.ptr, T.ptr, T.ptr, T.u64, T.ptr], returns: T.i32 },
@@ -136,7 +148,7 @@ export function check(result: number, call: string): number {
 /** The address of the bytes. It is valid while the buffer is referenced and not resized. */
 export const addressOf = (bytes: Uint8Array): number => ptr(bytes);
 
-/** A NUL-terminated copy. Keep the reference until the call has returned. */
+/** A NUL-terminated copy. */
 export const cstring = (text: string | Uint8Array): Buffer =>
   typeof text === "string" ? Buffer.from(`${text}\0`) : Buffer.concat([text, Buffer.alloc(1)]);
 
