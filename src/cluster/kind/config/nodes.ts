@@ -1,5 +1,6 @@
 // Translates `nodes`: names, roles, mounts and port mappings.
 import { resolve } from "node:path";
+import { MAX_NODE_NAME } from "../../../api/rules/node-name.ts";
 import type { NodeOverrides } from "../../model/per-node.ts";
 import type { Draft } from "./draft.ts";
 import { FieldError } from "./field-error.ts";
@@ -26,7 +27,9 @@ export function namedNodes({ nodes }: KindConfig, cluster: string): NamedNode[] 
     const [role, place] = [node.role || "control-plane", `nodes[${index}]`];
     if (role !== "control-plane" && role !== "worker") throw new FieldError(`${place}.role`, "must be control-plane or worker");
     const count = ++counts[role];
-    return { ...node, role, place, name: `${cluster}-${role}${count > 1 ? count : ""}` };
+    const name = `${cluster}-${role}${count > 1 ? count : ""}`;
+    if (name.length > MAX_NODE_NAME) throw new FieldError("name", `is too long: the node ${name} exceeds ${MAX_NODE_NAME} characters`);
+    return { ...node, role, place, name };
   });
   if (counts["control-plane"] === 0) throw new FieldError("nodes", "must have at least one control-plane node");
   return named.toSorted((a, b) => Number(a.role === "worker") - Number(b.role === "worker"));
