@@ -532,6 +532,16 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     onlyAgainst: "1.34",
   },
   {
+    accepts: [
+      wording("Pod", "[]", /resize of pods with pod-level resources is forbidden/, /pods with pod-level resources cannot be resized/, {
+        subresource: "resize",
+      }),
+    ],
+    difference: "The refusal to resize a pod with pod-level resources names a feature gate.",
+    reason: "1.35 adds that gate, `InPlacePodLevelResourcesVerticalScaling`.",
+    onlyAgainst: "1.34",
+  },
+  {
     accepts: [warning("CSIDriver", /^spec\.serviceAccountTokenInSecrets is unset/, PRESENT, ABSENT)],
     difference: "A CSIDriver with `tokenRequests` is advised to set `serviceAccountTokenInSecrets`.",
     reason: "k8s.io/api v0.35 adds that field (storage/v1/types.go).",

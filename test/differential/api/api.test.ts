@@ -4,6 +4,7 @@ import { parseKubernetesVersion } from "../../../src/api/version.ts";
 import { apiContract } from "../../../src/apiserver/testing/contract.ts";
 import { exhaustive, lacks } from "../../../src/testing/needs.ts";
 import { seed, seeded } from "../../../src/testing/seed.ts";
+import { until } from "../../../src/testing/until.ts";
 import { cases, OLDER_UPSTREAM, upstreamProgram } from "../setup.ts";
 import { combinations } from "./combinations.ts";
 import { creatableKinds } from "./discovery.ts";
@@ -49,6 +50,12 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
   beforeAll(async () => {
     servers = await startServers();
     player = new Player(servers);
+    // Upstream lists a custom resource some time after it serves it.
+    await until(
+      "both versions of the custom resource",
+      async () => (await creatableKinds(servers.both[1])).filter((kind) => kind.endsWith("/Widget")).length === 2,
+      60_000,
+    );
     [ours, theirs] = await Promise.all([creatableKinds(servers.both[0]), creatableKinds(servers.both[1])]);
   }, 300_000);
 
