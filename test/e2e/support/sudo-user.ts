@@ -6,7 +6,7 @@ import type { TestHost } from "./hosts.ts";
 /** The host gets an /etc of its own. */
 const ADD_USER = `mkdir /run/etc /run/etc-work
 mount -t overlay overlay -o lowerdir=/etc,upperdir=/run/etc,workdir=/run/etc-work /etc
-echo 127.0.0.1 localhost laptop >/etc/hosts
+echo 127.0.0.1 localhost $(hostname) >/etc/hosts
 useradd --create-home --home-dir /var/lib/jo --no-log-init --groups users jo
 printf 'jo ALL=(ALL) NOPASSWD: ALL\\nDefaults secure_path="%s"\\n' "$PATH" >/etc/sudoers.d/jo
 mkdir -m 1777 /var/lib/shared`;
