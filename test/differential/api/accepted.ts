@@ -304,6 +304,12 @@ export const apiDifferences: readonly Row<Pattern>[] = [
   {
     accepts: [
       object("Service", "spec.internalTrafficPolicy", ABSENT, PRESENT, { subresource: "status" }),
+      object(
+        "Service",
+        MANAGERS,
+        /"fieldsV1":\{"f:spec":\{"f:internalTrafficPolicy":\{\}\}\}/,
+        /^(?!.*internalTrafficPolicy).*"f:externalName"/,
+      ),
       object("Service", /\.f:internalTrafficPolicy$/, "{}", ABSENT),
       object("Service", /\.f:spec$/, '{"f:internalTrafficPolicy":{}}', ABSENT),
     ],
