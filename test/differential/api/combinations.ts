@@ -56,6 +56,5 @@ export const combinations: readonly Script[] = [
   create("v1/ConfigMap", { "binaryData.a": "Yg==", "metadata.finalizers": ["orphan", "foregroundDeletion"] }),
   status("v1/Service", addressAsHostname, 1),
   status("networking.k8s.io/v1/Ingress", addressAsHostname),
-  // The sweep visits a condition only in the first kind that has one, which may not validate it.
   status("policy/v1/PodDisruptionBudget", { conditions: [{ type: "A_b/", status: "a", reason: "-", observedGeneration: -1 }, {}, {}] }),
 ];

@@ -208,6 +208,28 @@ function quota(dice: Dice): Step {
   return create("v1/ResourceQuota", "quota", { spec: { hard, scopes } });
 }
 
+const podOnAbsentNode: readonly Step[] = [
+  create("v1/Service", "stray", { spec: { selector: { app: "stray" }, ports: [{ port: 80 }] } }),
+  create("v1/Pod", "stray", {
+    metadata: { labels: { app: "stray" } },
+    spec: { nodeName: nodeName(NODES), containers: [container("ok1")] },
+  }),
+  { do: "runKubelets", times: 2 },
+];
+
+const rolloutThatEndsPaused: readonly Step[] = [
+  create(deployment.kind, "paused", {
+    spec: {
+      selector: { matchLabels: { app: "paused" } },
+      template: { metadata: { labels: { app: "paused" } }, spec: { nodeSelector: pinned, containers: [container("ok1")] } },
+    },
+  }),
+  { do: "runKubelets", times: 8 },
+  patchSpec(deployment.kind, "paused", { template: { spec: { containers: [container("ok2")] } } }),
+  patchSpec(deployment.kind, "paused", { paused: true }),
+  { do: "runKubelets", times: 2 },
+];
+
 function scenarioOf(workload: Workload, dice: Dice): Scenario {
   const { kind } = workload;
   const run = (): Step => ({ do: "runKubelets", times: dice.pick(1, 1, 2, 8) });
@@ -224,6 +246,9 @@ function scenarioOf(workload: Workload, dice: Dice): Scenario {
   if (propagation) steps.push({ do: "delete", kind, name: NAME, propagation }, run());
   // The new owner adopts what the old one left.
   if (propagation === "Orphan" && workload !== job) steps.push(first, run());
+  // Random steps do not lead to these states.
+  if (workload === deployment) steps.push(...rolloutThatEndsPaused);
+  if (workload === replicaSet) steps.push(...podOnAbsentNode);
   const nodes = Array.from({ length: workload === daemonSet ? NODES : 1 }, (_, i) => createNode(i, { pods: "110" }, { daemon: "yes" }));
   const beside = [dice.maybe(0.3, service(dice)), dice.maybe(0.3, disruptionBudget(dice, labels)), dice.maybe(0.15, quota(dice))];
   return { family: kind.split("/").at(-1)!, setup: [...nodes, ...beside.flatMap((step) => step ?? [])], steps };
