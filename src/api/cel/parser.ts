@@ -148,7 +148,7 @@ class Parser {
 
   #fieldName(): Token {
     const token = this.#take();
-    if ((token.kind === "ident" && !(token.text in constants) && token.text !== "in") || token.kind === "quoted") return token;
+    if ((token.kind === "ident" && !Object.hasOwn(constants, token.text) && token.text !== "in") || token.kind === "quoted") return token;
     throw new SyntaxIssue(token.at, `Syntax error: no viable alternative at input '.${token.text}'`);
   }
 
@@ -173,7 +173,7 @@ class Parser {
   }
 
   #named(token: Token, name: string): Expr {
-    if (token.text in constants) return this.#make.literal(token.at, constants[token.text]!);
+    if (Object.hasOwn(constants, token.text)) return this.#make.literal(token.at, constants[token.text]!);
     if (token.text === "in") throw new SyntaxIssue(token.at, `Syntax error: mismatched input 'in' expecting ${OPERAND}`);
     if (reserved.has(token.text)) throw new SyntaxIssue(token.at, `reserved identifier: ${token.text}`);
     const bracket = this.#try("(");

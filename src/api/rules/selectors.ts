@@ -176,7 +176,7 @@ class LabelParser {
     if (negated) return requirement(key.text, "!", []);
     if (this.#at >= this.#tokens.length || t.text === ",") return requirement(key.text, "exists", []);
     this.#at++;
-    const operator = operators[t.text];
+    const operator = Object.hasOwn(operators, t.text) ? operators[t.text] : undefined;
     if (operator === undefined) throw new SelectorError(`found '${t.text}', expected: ${BINARY_OPERATORS}`);
     if (operator === "in" || operator === "notin") return requirement(key.text, operator, this.#set());
     const value = this.#peek();
@@ -233,7 +233,7 @@ export function labelSelectorAsSelector(selector: metaV1.LabelSelector | null | 
   const list: Requirement[] = [];
   for (const [key, v] of Object.entries(selector.matchLabels ?? {})) list.push(requirement(key, "=", [v]));
   for (const e of selector.matchExpressions ?? []) {
-    const operator = expressionOperators[e.operator];
+    const operator = Object.hasOwn(expressionOperators, e.operator) ? expressionOperators[e.operator] : undefined;
     if (operator === undefined) throw new SelectorError(`${JSON.stringify(e.operator)} is not a valid label selector operator`);
     if ((operator === "exists" || operator === "!") && (e.values?.length ?? 0) > 0)
       throw new SelectorError("values: Invalid value: values set must be empty for exists and does not exist");

@@ -45,6 +45,7 @@ const rejectedCreates: [message: string, path: string, body: object][] = [
     collection("statefulsets", "apps"),
     { spec: { volumeClaimTemplates: [claim], template: pod({ volumes: [{ name: "a", hostPath: { path: "/", type: "a" } }] }) } },
   ],
+  ["a valid config key", collection("secrets"), { type: "constructor", data: { "?": "" } }],
   [";a valid label must", "/api/v1/nodes", { spec: { taints: [{ value: "<".repeat(64) }] } }],
 ];
 

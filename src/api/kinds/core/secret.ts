@@ -6,12 +6,12 @@ import { keyPairWarnings } from "../../warnings/key-pair.ts";
 import type { Rules } from "../model/kind.ts";
 
 /** Keys that a secret of a type has to have. */
-const secretKeys: Record<string, string[]> = {
-  "kubernetes.io/dockercfg": [".dockercfg"],
-  "kubernetes.io/dockerconfigjson": [".dockerconfigjson"],
-  "kubernetes.io/ssh-auth": ["ssh-privatekey"],
-  "kubernetes.io/tls": ["tls.crt", "tls.key"],
-};
+const secretKeys = new Map<string | undefined, string[]>([
+  ["kubernetes.io/dockercfg", [".dockercfg"]],
+  ["kubernetes.io/dockerconfigjson", [".dockerconfigjson"]],
+  ["kubernetes.io/ssh-auth", ["ssh-privatekey"]],
+  ["kubernetes.io/tls", ["tls.crt", "tls.key"]],
+]);
 
 const ACCOUNT_NAME = "kubernetes.io/service-account.name";
 
@@ -21,7 +21,7 @@ function validateSecretType({ type, data = {}, metadata }: core.Secret, errors: 
   if (type === "kubernetes.io/basic-auth" && data.username === undefined && data.password === undefined)
     for (const key of ["username", "password"]) errors.required(`data[${key}]`);
   if (type === "kubernetes.io/ssh-auth" && data["ssh-privatekey"] === "") errors.required("data[ssh-privatekey]");
-  for (const key of type?.startsWith("kubernetes.io/docker") ? (secretKeys[type] ?? []) : []) {
+  for (const key of type?.startsWith("kubernetes.io/docker") ? (secretKeys.get(type) ?? []) : []) {
     if (data[key] === undefined) continue;
     try {
       const config: unknown = JSON.parse(Buffer.from(data[key], "base64").toString());
@@ -51,7 +51,7 @@ export const secret: Rules<core.Secret> = {
       size += decodedSize(value);
     }
     if (size > MAX_DATA) errors.tooLong("data", MAX_DATA);
-    for (const key of secretKeys[s.type ?? ""] ?? []) if (s.data?.[key] === undefined) errors.required(`data[${key}]`);
+    for (const key of secretKeys.get(s.type) ?? []) if (s.data?.[key] === undefined) errors.required(`data[${key}]`);
     validateSecretType(s, errors);
     if (old && s.type !== old.type) errors.invalid("type", s.type, IMMUTABLE);
     validateImmutableData(s, old, ["data"], errors);

@@ -1,0 +1,12 @@
+// The members of Object.prototype are ordinary words in users' input.
+import { expect, test } from "bun:test";
+import { parse } from "./cel/parser.ts";
+import { labelSelectorAsSelector, parseLabelSelector } from "./rules/selectors.ts";
+
+test.each(["constructor", "toString", "valueOf"])("%s is a field name in CEL, and no operator of a selector", (word) => {
+  expect(parse(`self.${word}`)).toHaveProperty("expr");
+  expect(() => parseLabelSelector(`a ${word} b`)).toThrow(`found '${word}', expected`);
+  expect(() => labelSelectorAsSelector({ matchExpressions: [{ key: "a", operator: word }] })).toThrow(
+    "not a valid label selector operator",
+  );
+});
