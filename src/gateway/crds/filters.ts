@@ -54,10 +54,13 @@ const mirror = checked(
     "backendRef!": [backendRef(), "Where the copies go."],
     percent: [int32(0, 100), "The percentage of requests to copy; by default all."],
     fraction: [
-      checked(object({ "numerator!": [int32(0), "So many requests."], denominator: [withDefault(int32(1), 100), "Of so many."] }), [
-        "self.numerator <= self.denominator",
-        "numerator must not exceed denominator",
-      ]),
+      checked(
+        object({
+          "numerator!": [int32(0), "The numerator of the fraction of requests."],
+          denominator: [withDefault(int32(1), 100), "The denominator of the fraction of requests."],
+        }),
+        ["self.numerator <= self.denominator", "numerator must not exceed denominator"],
+      ),
       "The share of requests to copy.",
     ],
   }),
