@@ -19,7 +19,7 @@ export const STREAM_PROTOCOL = "stream.console.kubun.dev";
 /** GET returns ClusterFacts. It needs no credentials, so that the sign-in page can name the cluster. */
 export const FACTS_PATH = "/console/cluster.json";
 
-/** What the Kubernetes API does not say about a cluster. */
+/** Cluster information that is not available from the Kubernetes API. */
 export interface ClusterFacts {
   name?: string | undefined;
   /** The ports on which the cluster's machine serves Ingresses at *.localhost. */
@@ -33,7 +33,7 @@ export interface ForwardRequest {
   namespace: string;
   pod: string;
   port: number;
-  /** On 127.0.0.1. By default `defaultLocalPort`, or any free port if that is in use. */
+  /** The port to listen on at 127.0.0.1. Defaults to `defaultLocalPort(port)`, or to any free port if the default is in use. */
   localPort?: number | undefined;
 }
 
@@ -43,5 +43,5 @@ export interface Forward extends ForwardRequest {
   problem?: string | undefined;
 }
 
-/** Ports below 1024 need root. */
+/** Adds 8000 to ports below 1024, which only root can listen on: 80 becomes 8080. */
 export const defaultLocalPort = (port: number): number => (port < 1024 ? 8000 + port : port);

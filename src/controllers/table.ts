@@ -11,7 +11,7 @@ export interface ControllerDescriptor {
   readonly account?: string;
   /** Whether the controller runs only if --controllers names it. */
   readonly isDisabledByDefault?: boolean;
-  /** Creates the controller. Returns undefined if the settings leave it nothing to do. */
+  /** Creates the controller. Returns undefined if a setting or feature gate that the controller requires is not set. */
   make(ctx: ControllerContext, settings: ManagerSettings): Promise<Controller | undefined>;
 }
 

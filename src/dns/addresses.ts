@@ -1,4 +1,4 @@
-// IP addresses as bytes, and as names below in-addr.arpa and ip6.arpa.
+// Parses IP addresses into bytes, from text or from reverse DNS names under in-addr.arpa and ip6.arpa.
 import { bytesOf, parseAddress } from "../api/rules/ip.ts";
 
 /** Returns 4 or 16 bytes, or undefined if the text is not an IP address. */

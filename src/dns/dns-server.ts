@@ -23,13 +23,13 @@ export interface DnsServerOptions extends Partial<DnsSettings> {
   transport: ApiTransport;
   /** Informers that other components share. Their owner starts and stops them. */
   informers?: InformerFactory;
-  /** "cluster.local" */
+  /** The cluster domain, such as "cluster.local". */
   domain: string;
   listen: readonly Listen[];
   /** The upstream servers for names outside the cluster. Without them, `resolvConf` is read, and reloaded when it changes. */
   upstreams?: readonly UpstreamAddress[];
   resolvConf?: string;
-  /** A Corefile, which replaces the settings above: a file, or a ConfigMap's key "Corefile" while the ConfigMap exists. */
+  /** The Corefile's location: a file, or the key "Corefile" of a ConfigMap. While it exists, it overrides the upstream settings. */
   corefile?: { path: string } | { namespace: string; name: string };
   /** The timeout of one attempt at one upstream server, in milliseconds. Default: 1500. */
   upstreamTimeout?: number;

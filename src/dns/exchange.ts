@@ -31,7 +31,7 @@ function timeout(ms: number, upstream: UpstreamAddress, reject: (e: Error) => vo
 async function overUdp(to: UpstreamAddress, question: Question, ms: number): Promise<Uint8Array> {
   const id = randomId();
   const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>();
-  // Nothing awaits the promise if opening or sending fails.
+  // Avoid an unhandled rejection: the promise is never awaited if opening the socket or sending fails.
   promise.catch(() => {});
   const timer = timeout(ms, to, reject);
   let socket: { close(): void } | undefined;
@@ -76,7 +76,7 @@ async function overStream(to: UpstreamAddress, question: Question, ms: number): 
   return await send(stream);
 }
 
-/** The responses of servers without EDNS support, such as old routers (RFC 6891, section 7). */
+/** The response codes of servers without EDNS support, such as old routers (RFC 6891, section 7). */
 const noEdnsRcodes: readonly number[] = [Rcode.FORMERR, Rcode.NOTIMP];
 
 /** Returns the server's response. Throws if none arrives within `ms` milliseconds. */

@@ -77,7 +77,7 @@ export function filesOfConfigMap(data: Readonly<Record<string, string>>, resolvC
     path.startsWith("/") ? (path.startsWith(CONFIG_DIRECTORY) ? path.slice(CONFIG_DIRECTORY.length) : undefined) : path;
   const hostResolvConf = new ReloadingFile(resolvConf);
   const check = (path: string) => {
-    // /etc/hosts counts as empty, because a pod's has no useful entries.
+    // /etc/hosts is allowed but treated as empty, because the /etc/hosts of a CoreDNS pod has no useful entries.
     if (path !== RESOLV_CONF && path !== "/etc/hosts" && keyOf(path) === undefined)
       throw new Error(
         `${path} cannot be read by a Corefile in a ConfigMap: add it to the ConfigMap and refer to it as ${CONFIG_DIRECTORY}KEY`,

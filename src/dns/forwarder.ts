@@ -111,7 +111,7 @@ export class Forwarder {
           this.#options.metrics.forwarded(`${upstream.host}:${upstream.port}`, performance.now() - startedAt);
           this.#upstreams.answered(upstream);
           const rcode = response[3]! & 15;
-          // Another resolver may do better than one that failed or refused.
+          // Only NOERROR and NXDOMAIN are final. After an error such as SERVFAIL or REFUSED, try the next upstream server.
           if (rcode === Rcode.NOERROR || rcode === Rcode.NXDOMAIN) return this.#cache.put(key, name, response, this.#now());
           failure = response;
         } catch (error) {
@@ -124,7 +124,7 @@ export class Forwarder {
     return failure && this.#cache.put(key, name, failure, this.#now());
   }
 
-  /** Whether the name is a loop detection probe that has come back. */
+  /** Whether the name belongs to this server's own loop detection probe, which means that an upstream server forwarded it back. */
   isLoop(name: string): boolean {
     return this.#upstreams.isLoop(name);
   }

@@ -4,9 +4,9 @@ import { type HostsConfig, isWithin } from "./model/config.ts";
 import { Rcode, type RecordData, RecordType, type Reply } from "./wire.ts";
 
 interface Names {
-  /** By name. */
+  /** Maps a host name to its IP addresses. */
   addresses: Map<string, Uint8Array[]>;
-  /** By reverseKey of the address. */
+  /** Maps the `reverseKey` of an IP address to its host names. */
   names: Map<string, string[]>;
 }
 
@@ -28,7 +28,7 @@ export function parseHosts(text: string): Names {
 
 export class Hosts {
   readonly #config: HostsConfig;
-  /** The file's text, as it is now. */
+  /** Returns the current contents of the hosts file. */
   readonly #read: () => string;
   #text: string | undefined;
   #names: Names = { addresses: new Map(), names: new Map() };

@@ -26,9 +26,9 @@ const MAX_CONNECTIONS = 1000;
 const IDLE_TIMEOUT = 10;
 /** The maximum number of pipelined queries on one TCP connection (RFC 7766). */
 const MAX_PIPELINED = 100;
-/** Answers that wait for a TCP client that does not read. */
+/** The maximum number of responses to buffer for a TCP client that is not reading. The connection is closed at this limit. */
 const MAX_UNSENT = 256;
-/** Limits each client's TCP connections and forwarded queries, to half of the default totals. */
+/** The limit per client IP on TCP connections, and on in-flight forwarded queries. It is half of each default overall limit. */
 export const MAX_PER_SOURCE = 500;
 const MAX_BIND_ATTEMPTS = 20;
 
@@ -41,7 +41,7 @@ export class Listener {
   #tcp: { close(): void } | undefined;
   readonly #connections = new SourceCounter();
   readonly #forwarded = new SourceCounter();
-  readonly #overTcp = new FairScheduler<{ socket: TcpSocket<Connection>; message: Buffer }>((q) =>
+  readonly #tcpScheduler = new FairScheduler<{ socket: TcpSocket<Connection>; message: Buffer }>((q) =>
     this.#serveTcpQuery(q.socket, q.message),
   );
 
@@ -128,7 +128,7 @@ export class Listener {
         },
         data: (socket, data) => {
           socket.timeout(IDLE_TIMEOUT);
-          this.#stream(socket, data);
+          this.#onTcpData(socket, data);
         },
         drain: (socket) => flush(socket, socket.data.unsent),
         timeout: (socket) => void socket.end(),
@@ -141,7 +141,7 @@ export class Listener {
     );
   }
 
-  #stream(socket: TcpSocket<Connection>, data: Buffer): void {
+  #onTcpData(socket: TcpSocket<Connection>, data: Buffer): void {
     const { data: c } = socket;
     c.received = c.received.length === 0 ? Buffer.from(data) : Buffer.concat([c.received, data]);
     while (c.received.length >= 2 && !c.isClosed) {
@@ -149,7 +149,7 @@ export class Listener {
       if (c.received.length < 2 + length) return;
       const message = c.received.subarray(2, 2 + length);
       c.received = c.received.subarray(2 + length);
-      this.#overTcp.submit(c.source, { socket, message })?.socket.terminate();
+      this.#tcpScheduler.submit(c.source, { socket, message })?.socket.terminate();
     }
   }
 
@@ -169,7 +169,7 @@ export class Listener {
   }
 }
 
-/** A number for each source, and their sum. */
+/** Keeps a count for each client IP address, and the total over all clients. */
 class SourceCounter {
   readonly #counts = new Map<string, number>();
   total = 0;

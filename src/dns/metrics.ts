@@ -7,13 +7,13 @@ import { RecordType, rcodeName, typeName } from "./wire.ts";
 
 const SERVER = "dns://:53";
 
-/** The limit on kinds of responses. It is not reached in practice, and further kinds are counted as the last one. */
+/** The maximum number of distinct `Kind` values, which is not reached in practice. Any excess shares the last counter slot. */
 const MAX_KINDS = 4096;
 const sizeBounds = [0, 100, 200, 300, 400, 511, 1023, 2047, 4095, 8291, 16_000, 32_000, 48_000, 64_000];
 /** Bytes of an OPT record without options. */
 const OPT = 11;
 
-/** Answers that have the same labels and size buckets. */
+/** A combination of metric labels and size buckets. All responses of one Kind share a set of counters. */
 interface Kind {
   index: number;
   proto: "udp" | "tcp";

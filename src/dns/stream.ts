@@ -36,7 +36,7 @@ export class Stream {
     };
     const handler: TcpHandler<undefined> = {
       open: (socket) => {
-        // The timer of a pending query keeps the process alive.
+        // An idle connection must not keep the process alive. While a query is pending, its timer prevents the exit.
         socket.unref();
         socket.timeout(IDLE_TIMEOUT);
         resolve(socket);

@@ -30,7 +30,7 @@ export function slice(
   };
 }
 
-/** A resolver on a free port of a loopback address; `answers` by "name TYPE". */
+/** A fake upstream DNS server on a free loopback port. `answers` holds its responses, keyed by "name TYPE". */
 export class FakeUpstream {
   readonly answers = new Map<string, { rcode?: string; answers?: Answer[]; authorities?: Answer[]; truncate?: boolean }>();
   /** The received queries, as "udp name TYPE". */

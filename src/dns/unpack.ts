@@ -12,8 +12,8 @@ import {
   WireError,
 } from "./wire.ts";
 
-/** For each record type with names in its RDATA: their offset and number. */
-const withNames: Readonly<Record<number, readonly [before: number, names: number]>> = {
+/** For each record type with domain names in its RDATA: the byte offset of the first name, and the number of names. */
+const rdataNameLayouts: Readonly<Record<number, readonly [before: number, names: number]>> = {
   2: [0, 1], // NS
   5: [0, 1], // CNAME
   6: [0, 2], // SOA
@@ -26,7 +26,7 @@ const NAPTR = 35;
 
 /** Splits RDATA into names and the bytes around them. */
 function partsOf(b: Uint8Array, { type, dataAt, end }: ScannedRecord): (Uint8Array | string)[] {
-  let [before, names] = withNames[type] ?? [end - dataAt, 0];
+  let [before, names] = rdataNameLayouts[type] ?? [end - dataAt, 0];
   if (type === NAPTR) {
     // Skip the order, the preference and three character-strings.
     let at = dataAt + 4;

@@ -104,7 +104,7 @@ export class Upstreams {
       });
   }
 
-  /** Whether the name is a probe that has come back. Its upstream server is then skipped. */
+  /** Whether the name belongs to one of this server's loop detection probes. If so, the probed upstream is marked as looping. */
   isLoop(name: string): boolean {
     const probe = this.#probes.get(name);
     if (!probe) return false;

@@ -30,7 +30,7 @@ export const rcodeName = (rcode: number) => Object.entries(Rcode).find(([, v]) =
 const typeNames = new Map<number, string>(Object.entries(RecordType).map(([name, type]) => [type, name]));
 export const typeName = (type: number) => typeNames.get(type) ?? "other";
 
-/** A malformed message; `rcode` is what to answer. */
+/** A malformed message; `rcode` is the response code to send to the client. */
 export class WireError extends Error {
   readonly rcode: number;
   constructor(message: string, rcode: number = Rcode.FORMERR) {
@@ -99,7 +99,7 @@ export interface Query {
   edns: { size: number; version: number; dnssecOk: boolean; hasOptions: boolean } | undefined;
 }
 
-/** Reads a query. Throws a WireError; a message shorter than a header, or a response, gets no answer at all. */
+/** Parses a query, or throws a WireError. The caller must first drop responses, and messages shorter than a header. */
 export function parseQuery(b: Uint8Array): Query {
   const flags = u16(b, 2);
   const opcode = (flags >> 11) & 15;

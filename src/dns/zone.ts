@@ -9,12 +9,12 @@ import type { KubernetesConfig } from "./model/config.ts";
 import { codeOf, Rcode, type RecordData, RecordType, type Reply, type ResourceRecord } from "./wire.ts";
 
 export interface ZoneOptions extends Pick<KubernetesConfig, "ttl" | "pods"> {
-  /** "cluster.local" */
+  /** The cluster domain, such as "cluster.local". */
   domain: string;
 }
 
 interface EndpointRecord {
-  /** The endpoint's label below the Service's name. */
+  /** The first DNS label of the endpoint's name, such as "web-0" in web-0.web.default.svc.cluster.local. */
   hostname: string;
   address: Uint8Array;
   ports: readonly { name: string; protocol: string; port: number }[];
@@ -160,7 +160,7 @@ export class Zone {
     };
   }
 
-  /** Answers for NAME.localhost with the gateway's Service. Returns undefined for other names, and without that Service. */
+  /** Resolves NAME.localhost to the gateway Service's cluster IPs. Returns undefined for other names, or if the Service is missing. */
   localhost(name: string, type: number): Reply | undefined {
     const service = name.endsWith(".localhost") && this.#services.get(`${localhostService.namespace}/${localhostService.name}`);
     if (!service) return undefined;

@@ -165,9 +165,9 @@ export class Flannel implements Component {
   }
 
   /** The networks in the previous subnet.env that are no longer configured. */
-  #staleNetworks(now: readonly Network[]): Network[] {
+  #staleNetworks(configured: readonly Network[]): Network[] {
     const { network, ipv6Network } = readSubnetFile(this.#options.subnetFile);
-    const names = now.map(formatNetwork);
+    const names = configured.map(formatNetwork);
     return [network, ipv6Network].filter((n) => n !== undefined).filter((n) => !names.includes(formatNetwork(n)));
   }
 

@@ -5,9 +5,9 @@ import { canonical, type ListedRoute } from "../network/kernel/routes.ts";
 import type { ExternalInterface } from "./model/types.ts";
 
 export interface InterfaceChoice {
-  /** Names or addresses, in order. */
+  /** Interface names or IP addresses, which are tried in order. */
   names?: readonly string[];
-  /** Regular expressions for addresses, and then for names. */
+  /** Regular expressions, each matched first against the interfaces' IP addresses and then against their names. */
   patterns?: readonly string[];
   /** Selects the interface of the route to this address. */
   canReach?: string;
@@ -57,8 +57,8 @@ export function usableAddresses({ addr_info }: ListedInterface, family: Family):
 }
 
 /**
- * Whether a link still matches the selected interface. One family's address may be missing, as IPv6's is after a link
- * flap, unless another has replaced it.
+ * Whether a link still matches the selected interface. With dual-stack, one of the two addresses may be missing (a link flap
+ * removes IPv6 addresses), as long as the link has no other global address of the same family.
  */
 export function isUnchanged(link: ListedInterface, external: ExternalInterface): boolean {
   const selected = [

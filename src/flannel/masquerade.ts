@@ -33,9 +33,9 @@ function chains(network: Network, subnet: Network, { masquerade, randomPorts }: 
             hook: "nat hook postrouting priority srcnat",
             rules: [
               `${MARKED} return`,
-              // This includes traffic between other hosts' pods, if those hosts are attached to this one's bridge.
+              // This includes traffic between other hosts' pods, if those hosts are attached to this host's bridge.
               `${ip} saddr ${clusterCidr} ${ip} daddr ${clusterCidr} return`,
-              // A local pod sees the external client's address.
+              // Do not masquerade external traffic to local pods, so that they see the client's source address.
               `${ip} saddr != ${clusterCidr} ${ip} daddr ${nodeCidr} return`,
               `${ip} saddr ${clusterCidr} ${ip} daddr != ${multicast[network.family]} ${masqueradeRule}`,
               // Replies from another host's pod must return through this host.
@@ -47,7 +47,7 @@ function chains(network: Network, subnet: Network, { masquerade, randomPorts }: 
   ];
 }
 
-/** A table for each family that the network has. */
+/** Returns one nftables table for each IP family that the network configuration enables. */
 export function trafficTables(
   config: NetworkConfig,
   ownLease: Lease,

@@ -9,7 +9,7 @@ const seconds = integer(
   [1, 86_400],
 );
 
-/** Milliseconds; flanneld's flag has seconds. */
+/** The parsed value is in milliseconds, although the --iptables-resync flag takes seconds. */
 const resyncPeriod: Option<number> = {
   ...seconds,
   flag: "iptables-resync",

@@ -5,12 +5,12 @@ import { IpRoute } from "../network/iproute.ts";
 import { mustRun, run } from "../platform/process.ts";
 import type { Backend, BackendConfig, ExternalInterface, Lease, SubnetRange } from "./model/types.ts";
 
-/** A host with the subnets 10.244.N.0/24 and fd44:N::/64, and a pod that is their tenth address. */
+/** A host with the subnets 10.244.N.0/24 and fd44:N::/64, and one pod with the addresses 10.244.N.10 and fd44:N::10. */
 export class TestHost {
   readonly n: number;
   readonly link: number;
   readonly #name: string;
-  /** The namespace's file. */
+  /** The path of the host's network namespace. */
   readonly netns: string;
   readonly podNetns: string;
   readonly address: string;
@@ -57,7 +57,7 @@ export const range = (network: string, subnetLen: number): SubnetRange => ({
   subnetMax: 0n,
 });
 
-/** The configuration that the hosts' subnets are from. */
+/** A dual-stack network configuration that contains the subnets of every TestHost. */
 export const dualStack = <B extends BackendConfig>(backend: B) => ({
   enableIPv4: true,
   enableIPv6: true,
@@ -92,7 +92,7 @@ export class TestNetwork implements AsyncDisposable {
   /** Maps each network to its setup, which may still be running after a test's timeout. */
   static readonly #instances = new Map<TestNetwork, Promise<void>>();
 
-  /** @param links the link of each host: [0, 0, 1] are two neighbours, and one behind the router */
+  /** @param links each host's L2 segment: [0, 0, 1] puts two hosts on the same segment, and a third behind the router */
   static async make(links: readonly number[]): Promise<TestNetwork> {
     const network = new TestNetwork(links);
     const ready = network.#setUp(links);

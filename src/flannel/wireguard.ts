@@ -27,7 +27,7 @@ export interface WireGuardOptions {
   ip: IpRoute;
   netns: string | undefined;
   devices: Partial<Record<Family, string>> | undefined;
-  /** Default: flanneld's. */
+  /** The path of the private key. Defaults to /run/flannel/wgkey, as in flanneld. */
   keyFile: string | undefined;
 }
 
@@ -81,7 +81,7 @@ export class WireGuard implements Backend {
 
   async stop(): Promise<void> {}
 
-  /** @param others undefined while they are unknown, so that a restart keeps the sessions */
+  /** @param others the other hosts' leases. If undefined, the existing peers are kept, so that sessions survive a restart. */
   async #sync(others: readonly Lease[] | undefined): Promise<string[]> {
     const { ip } = this.#options;
     const errors: string[] = [];
@@ -124,7 +124,7 @@ export class WireGuard implements Backend {
       if (subnets.length === 0) continue;
       const allowedIPs = subnets.map(formatNetwork);
       const { backendType, publicIP, publicIPv6 } = lease.attributes;
-      // With one device for both families, ListenPort is the port of both.
+      // When one device carries both IP families, it listens only on ListenPort, so the port in the IPv6 backend data is ignored.
       const { PublicKey: publicKey, Port } = (dataOf(lease.attributes, subnets[0]!.family) ?? {}) as {
         PublicKey?: unknown;
         Port?: unknown;

@@ -48,7 +48,7 @@ export class Caches {
   readonly #ingressClasses;
   readonly #ingresses;
   readonly #gatewayApi;
-  /** The Services, Secrets and namespaces that the last plan looked up. Changes to others need no new plan. */
+  /** The Services, Secrets and namespaces that the last plan looked up. Changes to unreferenced objects do not trigger a new plan. */
   #referenced = new Set<string>();
 
   /** @param nodeName the node whose pods' host ports are watched; "" for none */

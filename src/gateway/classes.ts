@@ -1,5 +1,5 @@
-// The part of the controller that always runs: it keeps the IngressClass and the GatewayClass, notices when
-// something first uses them, and explains Ingresses that nothing serves. It loads none of the routing or the data path.
+// The part of the controller that always runs: it creates the IngressClass and the GatewayClass, detects when an Ingress or
+// Gateway uses them, and records Events on Ingresses that no controller serves. It does not load the routing code or the data path.
 import { deepEqual } from "../api/equal.ts";
 import type { KubeObject } from "../api/object.ts";
 import { timestamp } from "../api/rules/time.ts";
@@ -26,7 +26,10 @@ import {
 } from "./model/ownership.ts";
 
 const log = logger("gateway");
-/** Milliseconds in which the controller of an existing class may publish an address, and a chart may create its IngressClass. */
+/**
+ * Milliseconds before an Ingress is reported as unserved. CONTROLLER_GRACE gives another controller time to publish an address.
+ * CLASS_GRACE gives a Helm chart time to create a missing IngressClass.
+ */
 const CONTROLLER_GRACE = 120_000;
 const CLASS_GRACE = 1000;
 const write = { fieldManager: FIELD_MANAGER };
@@ -57,7 +60,7 @@ export class ClassController {
   readonly #gateways;
   /** Each class is created only once per start, so that a user's deletion is not undone immediately. */
   readonly #created = new Set<string>();
-  /** Since when each Ingress has been unserved for its present reason, and whether it got an Event; by UID and reason. */
+  /** When each Ingress was first seen unserved, and whether an Event was recorded. The key is the Ingress's UID and the reason. */
   #unserved = new Map<string, { since: number; isReported: boolean }>();
 
   /**
@@ -84,7 +87,7 @@ export class ClassController {
     this.#gateways = new OptionalInformer(this.#informers, gateways, changed);
   }
 
-  /** There is something to serve, or a Service to clean up. */
+  /** Whether the full controller must run: there is an Ingress or Gateway to serve, or one of its own Services to clean up. */
   get isNeeded(): boolean {
     const names = this.#gatewayClasses.list().flatMap((each) => (isOurs(each) ? each.metadata.name! : []));
     return (

@@ -1,5 +1,5 @@
 /** @jsxImportSource preact */
-// Below every view: the server's warnings, and the terminals, port forwards and unsaved edits that stay open.
+// The bar below every view. It shows API server warnings, open terminals, port forwards and unsaved edits.
 import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
 import { warnings } from "./client/api.ts";

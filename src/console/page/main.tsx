@@ -43,7 +43,7 @@ function SignedIn({ session, onSignOut }: { session: Session; onSignOut(): void 
   const { kind: routeKind } = useRoute();
   const missing = routeKind?.includes(".") && !kinds.current.some(({ id }) => id === routeKind) ? routeKind : undefined;
   const refresh = async () => {
-    // Views restart their watches when they are given another object for their kind.
+    // Reuse unchanged Kind objects, because a view restarts its watch when the identity of its Kind object changes.
     const known = new Map(kinds.current.map((kind) => [JSON.stringify(kind), kind]));
     kinds.current = (await discover()).map((kind) => known.get(JSON.stringify(kind)) ?? kind);
   };

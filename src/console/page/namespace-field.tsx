@@ -11,7 +11,7 @@ async function namespaces(signal: AbortSignal): Promise<string[]> {
   return items.map(({ metadata }) => metadata.name!);
 }
 
-/** A user who may not list namespaces types the name. */
+/** The namespace selector. It falls back to a text input if the user is not allowed to list namespaces. */
 export function NamespaceField({ value, choose }: { value: string; choose(namespace: string): void }) {
   const { value: names = [], problem } = usePolled(namespaces, [], PERIOD);
   const field = { id: "namespace", "aria-label": "Namespace" };

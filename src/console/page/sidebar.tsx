@@ -50,7 +50,7 @@ export function Sidebar({ current }: { current: string }) {
       {title}
     </a>
   );
-  // The link of the kind that is shown clears its filter.
+  // Clicking the link of the current kind clears the list's filter.
   const kindLink = (kind: Kind) =>
     link(kind.id, kind.id === current ? linkTo(kind.id, kind.namespaced ? namespace : "") : listLink(kind, namespace), titleOf(kind));
   useEffect(() => void document.querySelector("#sidebar [aria-current]")?.scrollIntoView({ block: "nearest" }), [current]);

@@ -15,7 +15,7 @@ const CSI = "kubernetes.io/csi/";
 /** Recognizes this controller's attachments after their PV is deleted. */
 const ATTACHMENT_NAME_PATTERN = /^csi-[0-9a-f]{64}$/;
 
-/** Must match upstream's, because kubelets compute the same name. */
+/** Returns the name of a VolumeAttachment. The hash must match upstream's, because kubelets compute the same name. */
 export const attachmentName = ({ driver, volumeHandle }: core.CSIPersistentVolumeSource, node: string): string =>
   `csi-${createHash("sha256").update(`${volumeHandle}${driver}${node}`).digest("hex")}`;
 

@@ -1,4 +1,4 @@
-// Deletes old PodCertificateRequests: the kubelet has the certificate by then, or makes a new request.
+// Deletes PodCertificateRequests older than MAX_AGE. A kubelet that has no certificate by then creates a new request.
 import { keyOf, podCertificateRequests } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";

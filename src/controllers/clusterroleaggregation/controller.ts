@@ -1,4 +1,4 @@
-// Gives ClusterRoles with an aggregationRule the rules of the roles that it selects.
+// Sets the rules of each aggregated ClusterRole to the combined rules of the ClusterRoles that its aggregationRule selects.
 import { deepEqual } from "../../api/equal.ts";
 import { aggregatedRules } from "../../api/rules/aggregation.ts";
 import { clusterRoles, keyOf } from "../../client/resources.ts";

@@ -111,7 +111,10 @@ class CronJobController implements Controller {
     }
   }
 
-  /** Returns the Job, which an interrupted sync may already have created, or undefined if another Job has its name. */
+  /**
+   * Creates the Job and returns it, even if an interrupted sync already created it. Returns undefined if the existing Job
+   * has another owner or is already in `status.active`, and "ended" if the namespace is terminating.
+   */
   async #createJob(cron: batchV1.CronJob, job: batchV1.Job): Promise<batchV1.Job | "ended" | undefined> {
     const recordEvent = (type: "Normal" | "Warning", reason: string, message: string) =>
       this.#events.event(referenceTo(cron, cronJobs), type, reason, message);

@@ -16,7 +16,7 @@ type CronJob = batchV1.CronJob;
 type Job = batchV1.Job;
 
 export interface CronPlan {
-  /** Events and deletions, in their order. */
+  /** The events to record and the Jobs to delete, in execution order. */
   writes: Write[];
   status: batchV1.CronJobStatus;
   /** The Job to create. `withActiveJob` then adds it to the status. */
@@ -97,7 +97,7 @@ export function reconcileCronJob(cron: CronJob, owned: readonly Job[], now: numb
     return plan(wait);
   }
   const job = newJob(cron, at);
-  // The Job was already created. If a user has deleted it since, it must not come back.
+  // The Job was already created. If a user has deleted it since, it must not be created again.
   if (active.some((a) => a.name === job.metadata.name) || Date.parse(status.lastScheduleTime ?? "") === at) return plan(wait);
   const policy = cron.spec.concurrencyPolicy ?? "Allow";
   if (policy === "Forbid" && active.length > 0) {

@@ -63,11 +63,11 @@ class DaemonSetController implements Controller {
 
   #enqueueForNode(node: coreV1.Node, before?: coreV1.Node): void {
     for (const ds of this.#control.owners.lister.list()) {
-      const now = nodeShouldRunDaemonPod(ds.spec.template, node);
+      const current = nodeShouldRunDaemonPod(ds.spec.template, node);
       if (before) {
         const previous = nodeShouldRunDaemonPod(ds.spec.template, before);
-        if (previous.shouldRun === now.shouldRun && previous.shouldContinueRunning === now.shouldContinueRunning) continue;
-      } else if (!now.shouldRun && !now.shouldContinueRunning) continue;
+        if (previous.shouldRun === current.shouldRun && previous.shouldContinueRunning === current.shouldContinueRunning) continue;
+      } else if (!current.shouldRun && !current.shouldContinueRunning) continue;
       this.#queue.add(keyOf(ds));
     }
   }

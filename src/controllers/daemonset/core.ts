@@ -168,7 +168,7 @@ function nodesToSurge(nodePods: readonly NodePods[], rollout: Rollout, plan: Dae
     else if (hasAvailablePod) shouldNotRunPods.push(old);
     else plan.remove.push(old);
   }
-  // A pod on a node that no longer matches stays until enough others are available.
+  // A pod on a node that no longer matches stays until enough pods are available on other nodes.
   plan.remove.push(...shouldNotRunPods.slice(0, Math.max(0, available - rollout.desired)));
   return [...allowedNewNodes, ...candidateNewNodes.slice(0, Math.max(0, rollout.surge - surging))];
 }
@@ -196,7 +196,7 @@ function newPod(set: appsV1.DaemonSet, node: string, hash: string): coreV1.Pod {
   };
 }
 
-/** Only the first pod of each node counts. */
+/** Computes the DaemonSet's status. If a node has several pods, only the first in `byAssignedThenCreation` order is counted. */
 function statusOf(set: appsV1.DaemonSet, nodePods: readonly NodePods[], rollout: Rollout): appsV1.DaemonSetStatus {
   const s = { current: 0, misscheduled: 0, ready: 0, updated: 0, available: 0 };
   for (const { shouldRun, pods } of nodePods) {

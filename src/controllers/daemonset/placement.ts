@@ -27,7 +27,7 @@ export function tolerationsFor(spec: coreV1.PodSpec): coreV1.Toleration[] {
   return [...present, ...added.filter((a) => !present.some((p) => p.key === a.key && p.effect === a.effect && p.operator === a.operator))];
 }
 
-/** Whether a pod should be put on the node, and whether one that is there may stay. */
+/** Returns whether a daemon pod should be created on the node, and whether an existing daemon pod may keep running there. */
 export function nodeShouldRunDaemonPod(
   template: coreV1.PodTemplateSpec,
   node: coreV1.Node,
@@ -56,7 +56,7 @@ export function withNodeNameAffinity(spec: coreV1.PodSpec, node: string): coreV1
   };
 }
 
-/** The node that a daemon pod is on, or is meant for. */
+/** Returns the node that a daemon pod is bound to or, before scheduling, the node that its node affinity pins it to. */
 export function getTargetNodeName(pod: coreV1.Pod): string | undefined {
   if (pod.spec.nodeName) return pod.spec.nodeName;
   const terms = pod.spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? [];

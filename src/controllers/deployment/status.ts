@@ -41,7 +41,7 @@ export function newCondition(
 export const conditionOf = (conditions: readonly Condition[] | undefined, type: string) => conditions?.find((c) => c.type === type);
 export const withoutCondition = (conditions: readonly Condition[], type: string) => conditions.filter((c) => c.type !== type);
 
-/** Keeps the existing condition if status and reason are unchanged, and its transition time if the status is. */
+/** Sets a condition, unless its status and reason are unchanged. lastTransitionTime changes only when the status changes. */
 export function withCondition(conditions: readonly Condition[], next: Condition): Condition[] {
   const current = conditionOf(conditions, next.type);
   if (current && current.status === next.status && current.reason === next.reason) return [...conditions];

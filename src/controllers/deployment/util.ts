@@ -81,7 +81,7 @@ export const isWithinSize = (rs: ReplicaSet): boolean => !hasStaleStatus(rs) && 
 /** Counts the pods that a ReplicaSet has or may still create. */
 const maxPodCount = (rs: ReplicaSet): number => Math.max(replicasOf(rs), rs.status?.replicas ?? 0);
 
-/** How many pods the new set should ask for without going over maxSurge. */
+/** Returns the replica count for the new ReplicaSet, limited so that the total number of pods stays within maxSurge. */
 export function newSetReplicas(d: Deployment, all: readonly ReplicaSet[], newSet: ReplicaSet): number {
   if (!isRolling(d)) return replicasOf(d);
   const others = all.filter((rs) => rs !== newSet);

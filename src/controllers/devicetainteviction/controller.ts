@@ -95,7 +95,7 @@ class DeviceTaintEviction implements Controller {
     const evictsForExtendedResources = this.#ctx.gates.has("EvictForExtendedResources");
     return {
       rules,
-      // Any client that can write a claim's status can name any UID in it.
+      // Ignore claims in other namespaces: a client that can write a claim's status could put any pod's UID in reservedFor.
       claimsOf: ({ metadata, status }) =>
         this.#claims.lister
           .byIndex(BY_CONSUMER, metadata.uid!)

@@ -70,7 +70,7 @@ export function evictionOf(pod: core.Pod, devices: Devices, gates: FeatureGates)
   return { at: Math.min(...causes.map(({ at }) => at)), rules: [...new Set(causes.flatMap(({ rule }) => rule ?? []))] };
 }
 
-/** What a rule selects, and would evict if its effect were NoExecute. */
+/** The devices that a DeviceTaintRule selects, and the pods that it would evict if its effect were NoExecute. */
 export interface Impact {
   readonly publishedDevices: number;
   readonly allocatedDevices: number;

@@ -8,7 +8,7 @@ import { scaledValueFromIntOrPercent } from "../framework/int-or-percent.ts";
 
 type Budget = policyV1.PodDisruptionBudget;
 
-/** An allowed eviction stops counting unless its pod is deleted within this many milliseconds. */
+/** A pod is removed from `status.disruptedPods` if it is not deleted within this many milliseconds of its eviction request. */
 const DELETION_TIMEOUT = 120_000;
 
 export interface DisruptionInput {
@@ -66,7 +66,7 @@ export function reconcileBudget(input: DisruptionInput): { status: policyV1.PodD
 /** Allows no disruption while the counts are unknown. */
 function failSafe(budget: Budget, message: string, now: number): policyV1.PodDisruptionBudgetStatus {
   const present = budget.status ?? { currentHealthy: 0, desiredHealthy: 0, expectedPods: 0 };
-  // The counts remain those of the last successful sync.
+  // Do not advance observedGeneration, because the pod counts still come from the last successful sync.
   const lastObservedGeneration = budget.status?.observedGeneration;
   return {
     ...present,

@@ -1,4 +1,4 @@
-// Resets the DisruptionTarget condition of a pod whose deletion never followed.
+// Resets the DisruptionTarget condition of a pod that was marked for disruption but never deleted.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { isTerminal } from "../../api/rules/pods.ts";
@@ -10,7 +10,7 @@ import { type Plan, patch } from "../framework/write.ts";
 const STALE_POD_DISRUPTION_TIMEOUT = 120_000;
 const TYPE = "DisruptionTarget";
 
-/** Returns undefined unless the condition can become stale. A condition that the kubelet set never does. */
+/** Plans the condition's reset. Returns undefined if the condition cannot become stale, for example if the kubelet set it. */
 export function syncStalePodDisruption(pod: coreV1.Pod, now: number): Plan | undefined {
   const found = condition(pod, TYPE);
   if (pod.metadata.deletionTimestamp || isTerminal(pod) || found?.status !== "True" || found.reason === "TerminationByKubelet")

@@ -1,5 +1,6 @@
-// Components that are pods in other distributions and processes here. Monitoring stacks find them
-// with Services in kube-system that select those pods' labels, so such Services get endpoints.
+// Endpoints for components, such as kube-scheduler, that run as pods in other distributions but as host processes in kubun.
+// Monitoring stacks discover them through kube-system Services that select the usual pod labels, so kubun adds endpoints
+// to such Services.
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -32,8 +33,8 @@ function proxyAddress({ metadata, status }: coreV1.Node): string[] {
   return address === undefined || metadata.annotations?.[FAKE_NODE_ANNOTATION] !== undefined ? [] : [address];
 }
 
-/** The labels are those of kubeadm's pods. */
-const table: Record<MonitoredComponent, { labels: Record<string, string>; addresses(hosts: Hosts): string[] }> = {
+/** For each component, the labels that its pods have in a kubeadm cluster, and a function that finds its addresses. */
+const componentSpecs: Record<MonitoredComponent, { labels: Record<string, string>; addresses(hosts: Hosts): string[] }> = {
   "kube-controller-manager": {
     labels: { component: "kube-controller-manager", tier: "control-plane" },
     addresses: (hosts) => addressesOf(hosts.apiServers),
@@ -51,11 +52,12 @@ const placeholderPod = (component: MonitoredComponent, podIP: string): coreV1.Po
 });
 
 /**
- * Whether the Service selects the component. A Service that also has other ports does not: it is meant for real pods, such as those of
- * another DNS server.
+ * Whether the Service selects the component. All its ports must target the metrics port. A Service with other ports
+ * is meant for real pods, such as a user-installed DNS server.
  */
 function selects({ metadata, spec }: coreV1.Service, component: MonitoredComponent): boolean {
-  if (metadata.namespace !== NAMESPACE || !spec?.ports?.length || !matchesLabels(spec.selector, table[component].labels)) return false;
+  if (metadata.namespace !== NAMESPACE || !spec?.ports?.length || !matchesLabels(spec.selector, componentSpecs[component].labels))
+    return false;
   return spec.ports.every((port) => findPort(placeholderPod(component, ""), port) === metricsPorts[component]);
 }
 
@@ -63,11 +65,14 @@ function selects({ metadata, spec }: coreV1.Service, component: MonitoredCompone
 export function componentPods(service: coreV1.Service, components: readonly MonitoredComponent[], hosts: () => Hosts): coreV1.Pod[] {
   return components
     .filter((component) => selects(service, component))
-    .flatMap((component) => table[component].addresses(hosts()).map((address) => placeholderPod(component, address)));
+    .flatMap((component) => componentSpecs[component].addresses(hosts()).map((address) => placeholderPod(component, address)));
 }
 
 export interface Components {
-  /** The selected pods and the selected components. Mirror pods of components would list them twice, and for any port. */
+  /**
+   * Returns the selected pods, plus placeholder pods for the selected components. The components' mirror pods are removed,
+   * because they would duplicate the endpoints and also match Services for ports other than the metrics port.
+   */
   podsOf(service: coreV1.Service, selected: readonly coreV1.Pod[]): coreV1.Pod[];
   /** The slices that `kubun up` writes for its DNS servers. */
   dnsSlices(): discoveryV1.EndpointSlice[];

@@ -125,7 +125,7 @@ class SlicePlan {
     this.#labels = sliceLabels(input.service);
   }
 
-  /** Endpoints stay in their slices. New ones go first to slices that change anyway, then to others with free capacity. */
+  /** Existing endpoints are not moved. New endpoints first fill slices that need an update anyway, then unchanged slices. */
   fill(group: Group, existing: readonly Slice[]): void {
     const unassigned = new Map(group.endpoints);
     const drafts = existing.map((slice) => {
@@ -191,7 +191,7 @@ class SlicePlan {
   }
 
   finish(): Write[] {
-    // A Service without endpoints keeps one empty slice, so that its readers know it has none.
+    // A Service without endpoints keeps one empty slice, so that consumers can see that it has been synced.
     if (this.#kept.length === 0 && this.#toCreate.length === 0) {
       const spare = this.#toDelete.shift();
       if (!spare) this.#toCreate.push(this.#newSlice([], []));

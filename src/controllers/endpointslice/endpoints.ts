@@ -40,7 +40,7 @@ export function podAddresses(pod: coreV1.Pod, type: AddressType): string[] {
   return ips.filter((ip) => ip !== "" && ip.includes(":") === (type === "IPv6"));
 }
 
-/** The pod's port that a service port points at; undefined when no container names it. */
+/** Resolves a Service port's targetPort to a port number on the pod. Returns undefined if no container has the named port. */
 export function findPort(pod: coreV1.Pod, port: coreV1.ServicePort): number | undefined {
   const target = port.targetPort;
   if (target === undefined || target === 0 || target === "") return port.port;
@@ -109,7 +109,10 @@ export function sliceEndpoint(
   return hints ? { ...endpoint, hints } : endpoint;
 }
 
-/** Which clients an endpoint is meant for (https://kubernetes.io/docs/concepts/services-networking/service/#traffic-distribution). */
+/**
+ * Returns an endpoint's topology hints for the Service's `trafficDistribution`
+ * (https://kubernetes.io/docs/concepts/services-networking/service/#traffic-distribution).
+ */
 function hintsFor(
   distribution: string | undefined,
   node: string | undefined,
@@ -121,7 +124,7 @@ function hintsFor(
   return undefined;
 }
 
-/** Whether a pod's change can matter to any Service. */
+/** Whether a pod update changed a field that affects its endpoints. Label changes are checked by the caller. */
 export function endpointChanged(before: coreV1.Pod, after: coreV1.Pod): boolean {
   return (
     before.status?.podIP !== after.status?.podIP ||

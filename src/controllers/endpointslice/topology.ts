@@ -9,7 +9,7 @@ import { ZONE_LABEL } from "../../api/rules/well-known.ts";
 /** An endpoint may receive this fraction more traffic than its even share. */
 const OVERLOAD_THRESHOLD = 0.2;
 
-/** The second annotation was deprecated in 1.27, but takes precedence. */
+/** The annotations that enable hints. OLD_MODE was deprecated in 1.27, but takes precedence if both are set. */
 const MODE = "service.kubernetes.io/topology-mode";
 const OLD_MODE = "service.kubernetes.io/topology-aware-hints";
 
@@ -78,7 +78,7 @@ export function allocateZones(
   return hints;
 }
 
-/** How many whole endpoints each zone gives to others, and gets from them. */
+/** Computes how many endpoints each zone with a surplus gives away, and how many each zone with a deficit receives. */
 function getGivingAndReceivingZones(actual: ReadonlyMap<string, number>, target: ReadonlyMap<string, number>) {
   const over = new Map([...target].map(([zone, n]) => [zone, (actual.get(zone) ?? 0) - n]));
   const under = new Map([...over].map(([zone, n]) => [zone, -n]));

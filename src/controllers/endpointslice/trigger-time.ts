@@ -15,16 +15,16 @@ export class TriggerTimeTracker {
     const key = keyOf(service);
     const before = this.#services.get(key);
     const created = service.metadata.creationTimestamp ?? "";
-    const now = { service: created, pods: new Map<string, string>() };
+    const current = { service: created, pods: new Map<string, string>() };
     const changed = before && created > before.service ? [created] : [];
     for (const pod of pods) {
       const time = condition(pod, "Ready")?.lastTransitionTime;
       if (!time) continue;
       const name = pod.metadata.name ?? "";
-      now.pods.set(name, time);
+      current.pods.set(name, time);
       if (time > (before?.pods.get(name) ?? "")) changed.push(time);
     }
-    this.#services.set(key, now);
+    this.#services.set(key, current);
     return (before ? changed.sort()[0] : created) || undefined;
   }
 

@@ -11,7 +11,7 @@ import { create, event, remove, update, type Write } from "../framework/write.ts
 type Slice = discoveryV1.EndpointSlice;
 
 export const MIRROR_MANAGER = "endpointslicemirroring-controller.k8s.io";
-/** Annotations that are about the Endpoints object alone. */
+/** Annotations that describe only the Endpoints object, and are not copied to its EndpointSlices. */
 const annotationsToSkip: ReadonlySet<string> = new Set([
   "endpoints.kubernetes.io/last-change-trigger-time",
   "kubectl.kubernetes.io/last-applied-configuration",
@@ -60,7 +60,7 @@ export function mirror({ endpoints, slices, limit }: MirrorInput): Write[] {
 
 const sliceKey = ({ addressType, ports }: Slice) => `${addressType} ${portsKey(ports ?? [])}`;
 
-/** One slice for each family of addresses and set of ports. */
+/** Builds one EndpointSlice for each combination of IP family and port set. */
 function desiredSlices(endpoints: coreV1.Endpoints, limit: number): { desired: Slice[]; invalid: number; skipped: number } {
   const desired: Slice[] = [];
   let [invalid, skipped] = [0, 0];
@@ -90,7 +90,7 @@ interface AddressState {
   ready: boolean;
 }
 
-/** Regroups addresses by their set of ports, ready addresses first. An address in both lists is not ready. */
+/** Regroups addresses by their set of ports, ready addresses first. An address listed as both ready and not ready is not ready. */
 function repackSubsets(subsets: readonly coreV1.EndpointSubset[]): { ports: discoveryV1.EndpointPort[]; addresses: AddressState[] }[] {
   const byPort = new Map<string, { port: discoveryV1.EndpointPort[]; addresses: Map<string, AddressState> }>();
   for (const subset of subsets) {

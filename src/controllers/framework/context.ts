@@ -36,7 +36,7 @@ export const queueOptions = ({ clock, log, metrics }: ControllerContext, workers
   metrics,
 });
 
-/** The name under which managedFields show what the controllers own. */
+/** The field manager that is recorded in managedFields for the controllers' writes. */
 export const FIELD_MANAGER = "kube-controller-manager";
 const writeOptions = { fieldManager: FIELD_MANAGER };
 

@@ -1,4 +1,4 @@
-// Tracks a controller's writes until its cache shows them, so that it repeats none. This takes the place of upstream's
+// Tracks a controller's writes until its cache shows them, so that no write is repeated. This replaces upstream's
 // ControllerExpectations and EndpointSliceTracker.
 import type { KubeObject } from "../../api/object.ts";
 import { StatusError } from "../../api/status.ts";
@@ -7,7 +7,7 @@ import type { Clock } from "../../platform/time/clock.ts";
 
 /** Milliseconds after which a waiting controller checks again: a relist can skip the event that would wake it. */
 export const RECHECK_INTERVAL = 10_000;
-/** Milliseconds after which a write is forgotten. Only a cache whose resource version went back needs this. */
+/** Milliseconds after which a write is forgotten. This matters only if the cache's resourceVersion has moved backward. */
 const EXPECTATIONS_TIMEOUT = 300_000;
 
 /** Orders resource versions, which are decimal numbers (KEP-5504). */
@@ -36,11 +36,11 @@ function isObserved(cache: Cache, { object, deleted }: Write): boolean {
   return cached?.uid !== object.metadata.uid || cached?.deletionTimestamp !== undefined;
 }
 
-/** Writes are kept by group, usually the key that the controller was working on. */
+/** Tracks pending writes by group. A group is usually the work queue key whose sync made the writes. */
 export class Expectations {
   readonly #clock: Clock;
   readonly #groups = new Map<string, Map<string, Write>>();
-  /** Groups with a request that may have been carried out although it failed. */
+  /** Groups with a write whose outcome is unknown: the request failed, but the API server may have applied it. */
   readonly #uncertainGroups = new Set<string>();
 
   constructor(clock: Clock) {
@@ -66,7 +66,10 @@ export class Expectations {
     if (!(error instanceof StatusError && error.code < 500)) this.#uncertainGroups.add(group);
   }
 
-  /** After a write with an unknown outcome, lists the group's objects from the API server, and expects every difference from the cache. */
+  /**
+   * After a write with an unknown outcome, lists the group's objects from the API server. Each difference from the cache is
+   * recorded as a pending write, so that the controller waits until the cache has caught up.
+   */
   async confirm(group: string, live: () => Promise<readonly KubeObject[]>, cached: () => readonly KubeObject[]): Promise<void> {
     if (!this.#uncertainGroups.has(group)) return;
     const before = cached();

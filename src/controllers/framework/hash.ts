@@ -36,7 +36,7 @@ export function equalIgnoreHash(a: coreV1.PodTemplateSpec | undefined, b: coreV1
   return a === b || (a !== undefined && b !== undefined && templateText(a) === templateText(b));
 }
 
-/** Increasing `collisions` gives another hash, for when a different template has taken the name. */
+/** Hashes a pod template. `collisions` is the owner's `status.collisionCount`: incrementing it resolves a hash collision. */
 export function computeHash(template: coreV1.PodTemplateSpec, collisions: number | undefined): string {
   return safeEncode(String(fnv32a(templateText(template) + (collisions === undefined ? "" : `#${collisions}`))));
 }

@@ -33,7 +33,7 @@ export interface HistoryInput<T extends KubeObject> {
   of: Collection<T>;
   owner: T;
   template: coreV1.PodTemplateSpec;
-  /** Labels that the owner's selector matches, for the revision itself. */
+  /** The labels to set on a new ControllerRevision. They must match the owner's selector. */
   labels: Record<string, string> | undefined;
   /** The label that holds the revision's hash. */
   hashLabel: string;
@@ -59,7 +59,7 @@ export function hashOf(revision: Revision): string {
   return revision.metadata.labels?.[REVISION_LABEL] ?? "";
 }
 
-/** Finds the revision of the present template, or makes one. */
+/** Finds the ControllerRevision for the current template, or plans its creation. */
 export function syncHistory<T extends KubeObject>(input: HistoryInput<T>): History {
   const sorted = [...input.revisions].sort(byRevision);
   const data = revisionData(input.template);

@@ -52,8 +52,8 @@ export class PodControl<T extends KubeObject> {
   readonly #ctx: ControllerContext;
   readonly #options: PodControlOptions<T>;
   readonly #expectations: Expectations;
-  /** The size of each owner's last fully successful creation, and the owner's generation at that time. */
-  readonly #accepted = new Map<string, { generation: number | undefined; count: number }>();
+  /** For each owner, how many pods the last fully successful `create` call created, and the owner's generation at that time. */
+  readonly #lastSuccessfulCreate = new Map<string, { generation: number | undefined; count: number }>();
 
   constructor(ctx: ControllerContext, options: PodControlOptions<T>) {
     this.#ctx = ctx;
@@ -81,7 +81,7 @@ export class PodControl<T extends KubeObject> {
 
   forget(key: string): void {
     this.#expectations.forget(key);
-    this.#accepted.delete(key);
+    this.#lastSuccessfulCreate.delete(key);
   }
 
   /** The key of the pod's controller, if its kind and UID match a cached owner. */
@@ -138,7 +138,7 @@ export class PodControl<T extends KubeObject> {
   async create(key: string, owner: T, toCreate: readonly coreV1.Pod[]): Promise<PodControlFailure | undefined> {
     const { events } = this.#options;
     const { generation } = owner.metadata;
-    const before = this.#accepted.get(key);
+    const before = this.#lastSuccessfulCreate.get(key);
     const createPod = async (i: number) => {
       try {
         const created = await execute(this.#ctx.transport, events, create(pods, toCreate[i]!));
@@ -153,8 +153,8 @@ export class PodControl<T extends KubeObject> {
     };
     // The API server has just accepted pods from this template, so the slow start need not begin at one.
     const { error } = await slowStartBatch(toCreate.length, createPod, before?.generation === generation ? before?.count : 1);
-    if (error === undefined && toCreate.length > 0) this.#accepted.set(key, { generation, count: toCreate.length });
-    else if (error !== undefined) this.#accepted.delete(key);
+    if (error === undefined && toCreate.length > 0) this.#lastSuccessfulCreate.set(key, { generation, count: toCreate.length });
+    else if (error !== undefined) this.#lastSuccessfulCreate.delete(key);
     if (error === undefined) return undefined;
     return { reason: "FailedCreate", message: messageOf(error), error };
   }

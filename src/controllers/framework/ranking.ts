@@ -16,8 +16,8 @@ interface Ranked {
 }
 
 /**
- * The `count` pods to delete. `related` are the pods that count for spreading,
- * the candidates among them; `now` is in milliseconds.
+ * Chooses `count` of `pods` to delete. Among otherwise equal pods, it prefers the nodes that run the most `related` pods.
+ * `related` includes `pods`. `now` is in milliseconds.
  */
 export function podsToDelete(pods: readonly coreV1.Pod[], related: readonly coreV1.Pod[], count: number, now: number): coreV1.Pod[] {
   if (count >= pods.length) return [...pods];

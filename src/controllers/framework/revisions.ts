@@ -27,8 +27,8 @@ export class Revisions<T extends KubeObject> {
   }
 
   /**
-   * Returns the owner's revisions after adopting matching orphans. Pods that an earlier owner orphaned refer to those,
-   * and a new revision would replace them needlessly.
+   * Returns the owner's revisions after adopting matching orphans. Orphaned pods still refer to the orphaned revisions,
+   * so creating a new revision instead would replace those pods needlessly.
    */
   async claim(owner: T): Promise<appsV1.ControllerRevision[]> {
     const { transport } = this.#ctx;

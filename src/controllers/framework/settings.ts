@@ -108,7 +108,7 @@ export const managerOptions = {
   clusterSigningDuration: duration(31_536_000_000, "maximum validity of certificates signed for CertificateSigningRequests"),
 };
 
-/** The Services that another controller gives LoadBalancer addresses, although they have no class. */
+/** Identifies the LoadBalancer Services whose addresses another controller assigns, although they have no loadBalancerClass. */
 export interface ServiceClaims {
   /** Resolves once `has` is ready for use. `changed` is called whenever the results of `has` may have changed. */
   start(changed: () => void): Promise<void>;
@@ -126,6 +126,6 @@ export interface ManagerSettings extends Settings<typeof managerOptions> {
   readonly loadBalancerClaims?: ServiceClaims;
   /** Whether to approve the certificates of `kubun join`. Default: false. */
   readonly admitsNodes?: boolean;
-  /** Components that run as processes, for the endpoints of Services that select them as if they were pods. */
+  /** Components that run as host processes. Services that select their usual pod labels get endpoints for them. */
   readonly components?: readonly MonitoredComponent[];
 }

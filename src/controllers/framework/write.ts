@@ -35,7 +35,7 @@ export const patch = <T extends KubeObject>(of: Collection<T>, on: T, type: Patc
   patch: body,
   ...(subresource ? { subresource } : {}),
 });
-/** Deletes with a UID precondition, so that a recreated object is safe. */
+/** Deletes with a UID precondition, so that a new object with the same name is not deleted. */
 export const remove = <T extends KubeObject>(of: Collection<T>, on: T, options: DeleteOptions = {}): Write => ({
   op: "delete",
   of: of as Collection,

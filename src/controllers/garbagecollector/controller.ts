@@ -19,7 +19,7 @@ import { RestMapper, UnknownKind } from "./rest-mapper.ts";
 
 /** Milliseconds between discoveries of added and removed resources. */
 const DISCOVERY_PERIOD = 30_000;
-/** Milliseconds from a change of a CRD to the next discovery. Upstream waits for the period, which outlasts most tests. */
+/** Milliseconds from a change of a CRD to the next discovery. Upstream waits for the periodic discovery, too slow for most tests. */
 const CRD_DELAY = 500;
 const CRDS = "apiextensions.k8s.io/customresourcedefinitions";
 /** Milliseconds after which the workers start even if some informers have not synced. */
@@ -140,7 +140,7 @@ class GarbageCollector implements Controller {
     const present = new Map<string, ApiResource>();
     for (const r of found.resources) {
       const collectable = ["list", "watch", "delete"].every((v) => r.verbs.includes(v));
-      // Events own nothing, are owned by nothing, and there are very many.
+      // Events are not watched, because they are numerous and normally have no owners or dependents.
       if (collectable && r.resource !== "events") present.set(`${r.group}/${r.resource}`, r);
     }
     for (const [key, monitor] of this.#monitors) {

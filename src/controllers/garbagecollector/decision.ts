@@ -5,12 +5,12 @@ import type * as metaV1 from "../../api/gen/meta/v1.ts";
 export const FOREGROUND_FINALIZER = "foregroundDeletion";
 export const ORPHAN_FINALIZER = "orphan";
 
-/** The owner exists, does not exist, or waits for its dependents in a foreground deletion. */
+/** "solid": the owner exists. "dangling": it does not exist. "waiting": it waits for its dependents in a foreground deletion. */
 export type OwnerState = "solid" | "dangling" | "waiting";
 
 export type Decision =
   | { do: "nothing" }
-  /** Some owners are gone and others are not. `keep` has the references to those that exist. */
+  /** Removes the references to dangling and waiting owners. `keep` holds the remaining references, to solid owners. */
   | { do: "unlink"; keep: metaV1.OwnerReference[] }
   | { do: "delete"; policy: "Background" | "Foreground" | "Orphan"; unblock: boolean };
 

@@ -20,7 +20,7 @@ export const identityOf = (of: GroupVersionKind, { metadata: m }: KubeObject): I
   uid: m.uid ?? "",
 });
 
-/** The owner that a reference denotes for a dependent in `namespace`. */
+/** Converts an owner reference to an Identity. A reference has no namespace, so the dependent's `namespace` is used. */
 export const ownerIdentity = (ref: metaV1.OwnerReference, namespace: string | undefined): Identity => ({
   apiVersion: ref.apiVersion,
   kind: ref.kind,
@@ -34,7 +34,7 @@ const identityKey = (i: Identity): string => [i.kind, i.apiVersion, i.namespace 
 
 export const isSame = (a: Identity, b: Identity): boolean => identityKey(a) === identityKey(b);
 
-/** Whether a reference of a dependent in `namespace` denotes `owner`. */
+/** Whether the owner reference `ref`, found on a dependent in `namespace`, points to `owner`. */
 export const refersTo = (ref: metaV1.OwnerReference, namespace: string | undefined, owner: Identity): boolean =>
   isSame(ownerIdentity(ref, owner.namespace && namespace), owner);
 
@@ -60,7 +60,7 @@ export class AbsentOwnerCache {
     this.#keys.set(identityKey(identity), true);
   }
 
-  /** An absent object can return when etcd is restored. */
+  /** Removes an entry. A deleted object can reappear with the same UID when etcd is restored from a backup. */
   delete(identity: Identity): void {
     this.#keys.delete(identityKey(identity));
   }

@@ -19,7 +19,10 @@ export interface BackoffRecord {
 
 export const noBackoff: BackoffRecord = { failures: 0, lastFailure: 0 };
 
-/** When the pod ended, in milliseconds since the epoch: by its containers, its Ready condition, its deletion, or its creation. */
+/**
+ * Returns when the pod finished, in milliseconds since the epoch. Uses the first of these times that is available: the last
+ * container's exit, the transition to Ready=False, the deletion request, or the pod's creation.
+ */
 export function finishedAt(pod: coreV1.Pod): number {
   const { metadata: m, status } = pod;
   const sidecars = new Set(sidecarsOf(pod.spec).map((c) => c.name));

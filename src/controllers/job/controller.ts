@@ -35,7 +35,7 @@ class JobController implements Controller {
   readonly #events: EventSink;
   readonly #control: PodControl<batchV1.Job>;
   readonly #queue: WorkQueue;
-  /** Pods that no Job will count. */
+  /** The queue of orphaned pods, whose tracking finalizer no Job sync will remove. */
   readonly #orphans: WorkQueue;
   readonly #expectations: Expectations;
   readonly #backoffs = new Map<string, BackoffRecord>();

@@ -121,10 +121,10 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: Job
 
 const targetType = (target: Condition | undefined) => target?.type as "SuccessCriteriaMet" | "FailureTarget" | undefined;
 
-/** The API server rejects a completion before the start, so a Job could not finish after the clock was set back. */
+/** Clamps `time` to `start`, in case the clock was set back: the API server rejects a completionTime before startTime. */
 const notBefore = (start: string | undefined, time: string): string => (start && Date.parse(start) > Date.parse(time) ? start : time);
 
-/** Why the Job has failed, if it has. */
+/** Returns a FailureTarget condition with the reason if the Job has failed, and otherwise undefined. */
 function failureTarget(
   job: Job,
   pods: readonly coreV1.Pod[],
@@ -134,7 +134,7 @@ function failureTarget(
 ): Condition | undefined {
   const { spec } = job;
   const failed = (reason: string, message: string) => newCondition("FailureTarget", reason, message, now);
-  // Skip pods without the finalizer: the Job stopped them itself, so their exit codes say nothing about the work.
+  // Skip pods without the finalizer: the controller stopped them, so their exit codes must not trigger the podFailurePolicy.
   for (const pod of pods.filter(hasTrackingFinalizer)) {
     const message = isPodFailed(job, pod) ? matchPodFailurePolicy(job, pod).message : undefined;
     if (message) return failed("PodFailurePolicy", message);
@@ -151,7 +151,7 @@ function failureTarget(
   return undefined;
 }
 
-/** Why the Job has succeeded, if it has. */
+/** Returns a SuccessCriteriaMet condition with the reason if the Job has succeeded, and otherwise undefined. */
 function successCriteriaMet(job: Job, counts: PodCounts, active: number, now: number): Condition | undefined {
   const rule = matchSuccessPolicy(job, counts.completed);
   if (rule) return newCondition("SuccessCriteriaMet", "SuccessPolicy", rule, now);

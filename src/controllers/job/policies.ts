@@ -17,7 +17,7 @@ export interface PodFailurePolicyMatch {
   action?: batchV1.PodFailurePolicyAction;
   /** Set if the rule fails the whole Job. */
   message?: string;
-  /** Whether the failure counts towards the limits. */
+  /** Whether the failure counts toward backoffLimit and backoffLimitPerIndex. */
   counts: boolean;
 }
 

@@ -11,7 +11,7 @@ export const TRACKING_FINALIZER = "batch.kubernetes.io/job-tracking";
 /** The API server truncates generateName to this length, which must not cut off the index. */
 const MAX_GENERATED_NAME_LENGTH = 58;
 
-/** @param annotations Added to those of the template, for an indexed pod. */
+/** @param annotations Extra annotations for the pod. They are applied only if `index` is set. */
 export function newPod(job: batchV1.Job, index?: number, annotations: Record<string, string> = {}): coreV1.Pod {
   const pod = podFromTemplate(jobs, job, job.spec.template);
   const finalizers = [...new Set([...(pod.metadata.finalizers ?? []), TRACKING_FINALIZER])];

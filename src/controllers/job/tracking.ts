@@ -21,7 +21,7 @@ const parseCount = (pod: coreV1.Pod, annotation: string) => {
 };
 
 export interface PodCounts {
-  /** The totals include uncounted pods and those that this sync found. */
+  /** `succeeded` and `failed` include the pods in uncountedTerminatedPods, and the pods that have finished since the last sync. */
   succeeded: number;
   failed: number;
   completed: ReadonlySet<number>;

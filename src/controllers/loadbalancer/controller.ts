@@ -69,7 +69,7 @@ export function loadBalancerController(ctx: ControllerContext, ranges: string, n
     for (const ip of next.take) await allocate(key, ip);
     if (service && next.ingress) {
       const { ingress } = next;
-      // The precondition keeps this patch from overwriting an address that the other controller has just written.
+      // The precondition keeps this patch from overwriting an address that another load balancer controller has just written.
       const precondition = claims && { metadata: { resourceVersion: service.metadata.resourceVersion } };
       await execute(
         ctx.transport,
@@ -109,7 +109,7 @@ export function loadBalancerController(ctx: ControllerContext, ranges: string, n
   );
   const enqueue = (...versions: coreV1.Service[]) => {
     queue.add(keyOf(versions[0]!));
-    // The Service may have taken or freed a port of the node.
+    // The Service may have claimed or released a port on the shared node IP, which affects all LoadBalancer Services.
     if (nodeIp && versions.some((service) => hasAddress(service, nodeIp))) for (const other of loadBalancers()) queue.add(keyOf(other));
   };
   all.on({ add: (s) => enqueue(s), update: enqueue, delete: (s) => enqueue(s) });

@@ -2,7 +2,7 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { contains, type Family, formatAddress, formatNetwork, type Network, nthAddress, parseAddress, sizeOf } from "../../api/rules/ip.ts";
 
-/** This controller also handles Services without a class. */
+/** The `spec.loadBalancerClass` that selects this controller. Services without a loadBalancerClass are handled too. */
 export const LOAD_BALANCER_CLASS = "kubun.dev/load-balancer";
 
 export interface Input {
@@ -57,7 +57,7 @@ const creationOrder = ({ metadata }: coreV1.Service) => `${metadata.creationTime
 export const hasAddress = (service: coreV1.Service, address: string): boolean =>
   service.status?.loadBalancer?.ingress?.some(({ ip }) => ip === address) === true;
 
-/** Returns why a Service cannot use the shared address. A port's current user keeps it, and the older Service wins a tie. */
+/** Returns why a Service cannot use the shared address. A Service keeps a port that it already uses; in a tie, the older wins. */
 function portConflict(service: coreV1.Service, { ip, users }: NonNullable<Input["shared"]>): string | undefined {
   const competitors = hasAddress(service, ip) ? users.filter((other) => creationOrder(other) < creationOrder(service)) : users;
   for (const port of portsOf(service)) {
@@ -96,7 +96,7 @@ export function plan({ service, held, isTaken, isClaimed, networks, shared }: In
   const ips = serviceNetworks.map(choose);
   const sharing = shared && familiesOf(service.spec).includes(parseAddress(shared.ip)!.family) ? shared : undefined;
   const conflict = sharing && portConflict(service, sharing);
-  // The Service's own address stays in the status, so that this controller recognizes it after the node's address changes.
+  // The allocated address is listed after the shared node IP, so that `isForeign` stays false if the node IP changes.
   const ingressIps = sharing && !conflict ? [sharing.ip, ...ips] : ips;
   const isUpToDate = ingress.length === ingressIps.length && ingress.every(({ ip }, i) => ip === ingressIps[i]);
   const isUnknown = requested !== undefined && !networkOf(requested) && requested !== sharing?.ip;

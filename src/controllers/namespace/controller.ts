@@ -73,7 +73,7 @@ async function reconcile(ctx: ControllerContext, namespace: coreV1.Namespace | u
 
 const cached = new WeakMap<object, { at: number; discovery: Promise<Discovery> }>();
 
-/** Cached discovery is valid only if it is newer than the deletion, whose timestamp is truncated to seconds. */
+/** Reuses a discovery result only if it is newer than the namespace's deletionTimestamp, which is truncated to seconds. */
 function cachedDiscovery(ctx: ControllerContext, deletedAt: number): Promise<Discovery> {
   const known = cached.get(ctx.transport);
   if (known && known.at >= deletedAt + 1000 && ctx.clock.now() - known.at < DISCOVERY_LIFETIME) return known.discovery;

@@ -14,7 +14,7 @@ const defaultSize = { IPv4: 24, IPv6: 64 };
 export function nodeIpamController(ctx: ControllerContext, settings: ManagerSettings): Controller {
   const ranges = settings.clusterCidr.split(",").map((text) => parseNetwork(text.trim()));
   const sets = ranges.map((range) => {
-    // No size fits both families, so in a dual-stack cluster the setting is for IPv4.
+    // One mask size cannot suit both IP families, so in a dual-stack cluster --node-cidr-mask-size applies only to IPv4.
     const size = range.family === "IPv4" || ranges.length === 1 ? settings.nodeCidrMaskSize : 0;
     return new CidrSet(range, size || Math.max(defaultSize[range.family], range.prefix));
   });
@@ -24,17 +24,17 @@ export function nodeIpamController(ctx: ControllerContext, settings: ManagerSett
   const sink = ctx.events("cidrAllocator");
   const all = ctx.informers.for(nodes).addIndex("podCIDR", cidrsOf);
   /** Each node's CIDRs, to release when the node is deleted. */
-  const held = new Map<string, string[]>();
+  const cidrsByNode = new Map<string, string[]>();
 
   const occupyCidrs = (node: coreV1.Node) => {
     const cidrs = cidrsOf(node);
     if (cidrs.length === 0) return;
-    held.set(node.metadata.name ?? "", cidrs);
+    cidrsByNode.set(node.metadata.name ?? "", cidrs);
     for (const text of cidrs) for (const set of sets) set.occupy(parseNetwork(text));
   };
   const release = (name: string) => {
-    const cidrs = held.get(name) ?? [];
-    held.delete(name);
+    const cidrs = cidrsByNode.get(name) ?? [];
+    cidrsByNode.delete(name);
     for (const text of cidrs) {
       // Two Nodes can register with the same CIDR, so release it only if no other Node has it.
       if (all.lister.byIndex("podCIDR", text).length === 0) for (const set of sets) set.release(parseNetwork(text));
@@ -46,7 +46,7 @@ export function nodeIpamController(ctx: ControllerContext, settings: ManagerSett
     async (name) => {
       const node = all.lister.get(name);
       if (!node || cidrsOf(node).length > 0) return;
-      let cidrs = held.get(name);
+      let cidrs = cidrsByNode.get(name);
       if (!cidrs) {
         const subnets = sets.map((set) => set.allocate());
         if (subnets.includes(undefined)) {
@@ -61,7 +61,7 @@ export function nodeIpamController(ctx: ControllerContext, settings: ManagerSett
           throw new Error(`no pod CIDR is left in ${settings.clusterCidr} for node ${name}`);
         }
         cidrs = subnets.map((subnet) => formatNetwork(subnet!));
-        held.set(name, cidrs);
+        cidrsByNode.set(name, cidrs);
       }
       try {
         await execute(ctx.transport, sink, patch(nodes, node, "strategic", { spec: { podCIDR: cidrs[0], podCIDRs: cidrs } }));
@@ -79,7 +79,7 @@ export function nodeIpamController(ctx: ControllerContext, settings: ManagerSett
     },
     update: (_, node) => {
       if (cidrsOf(node).length === 0) queue.add(keyOf(node));
-      else if (!held.has(node.metadata.name ?? "")) occupyCidrs(node);
+      else if (!cidrsByNode.has(node.metadata.name ?? "")) occupyCidrs(node);
     },
     delete: (node) => release(node.metadata.name ?? ""),
   });

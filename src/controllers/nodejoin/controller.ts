@@ -25,7 +25,7 @@ export function nodeJoinController(ctx: ControllerContext, { clusterCidr }: Mana
   async function factsAbout(name: string): Promise<ClusterFacts> {
     const systemConfigMaps = resource(transport, configMaps, settingsConfigMap.namespace);
     const [node, settings, departed, api, services] = await Promise.all([
-      // Bypass the cache: a token must not get the identity of a node that registered a moment ago.
+      // Bypass the cache, so that a join token cannot be used to get a certificate for a node that has just registered.
       name && resource(transport, nodes).get(name).catch(ignoreMissing),
       systemConfigMaps.get(settingsConfigMap.name),
       systemConfigMaps.get(departedConfigMap.name).catch(ignoreMissing),

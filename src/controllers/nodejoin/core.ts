@@ -8,7 +8,10 @@ import type { CsrIdentity } from "../../platform/crypto/certificate-request.ts";
 
 type Spec = certificates.CertificateSigningRequest["spec"];
 
-/** "join" is a kubelet's client certificate for the holder of a token. A node requests the others for itself. */
+/**
+ * The type of certificate that a CSR requests. "join" is the first kubelet client certificate, requested with a join token.
+ * A node requests the "kubelet", "agent" and "serving" certificates with its own kubelet credentials.
+ */
 export interface Purpose {
   kind: "join" | "kubelet" | "agent" | "serving";
   node: string;
@@ -36,7 +39,7 @@ export interface ClusterFacts {
   nodes: readonly core.Node[];
   /** Names of the nodes that have left. */
   departed: readonly string[];
-  /** DNS names, also with a wildcard, and addresses at which clients reach an API server. */
+  /** The DNS names and IP addresses of the API servers. A DNS name may be a wildcard, such as *.example.com. */
   apiNames: readonly string[];
   /** The pod and Service CIDRs. */
   networks: readonly string[];

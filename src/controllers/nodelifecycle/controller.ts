@@ -26,7 +26,7 @@ export function nodeLifecycleController(ctx: ControllerContext, settings: Manage
   const now = () => startedAt + ctx.clock.elapsed();
   const renewTime = (name: string) => nodeLeases.lister.get(`kube-node-lease/${name}`)?.spec.renewTime;
 
-  /** Records a heartbeat on arrival, however long the node then waits in the queue. */
+  /** Records a heartbeat immediately, so that time spent in the work queue does not affect the heartbeat's timestamp. */
   const recordHeartbeat = (node: coreV1.Node) => {
     const name = node.metadata.name ?? "";
     const before = states.get(name);

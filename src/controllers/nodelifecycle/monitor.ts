@@ -73,7 +73,7 @@ function countZones(all: readonly coreV1.Node[]): ReadonlyMap<string, { ready: n
   return zones;
 }
 
-/** Takes a token if there is one. A new rate begins with a full bucket. */
+/** Takes a token from the bucket if one is available. The bucket is refilled whenever the rate changes. */
 function tryAccept(limiter: EvictionLimiter | undefined, rate: number, now: number): { taken: boolean; limiter: EvictionLimiter } {
   const tokens = limiter?.rate === rate ? Math.min(1, limiter.tokens + ((now - limiter.at) / 1000) * rate) : 1;
   const taken = tokens >= 1;

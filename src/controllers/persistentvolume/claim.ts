@@ -18,7 +18,7 @@ export interface ClaimInput {
   claim: core.PersistentVolumeClaim;
   volumes: readonly core.PersistentVolume[];
   classes: readonly storage.StorageClass[];
-  /** Names of the pods without a node that use the claim. */
+  /** The names of the unscheduled pods that use the PVC. */
   pods: readonly string[];
 }
 
@@ -33,7 +33,7 @@ export const defaultStorageClass = (classes: readonly storage.StorageClass[]): s
       return x === y ? (a.metadata.name! < b.metadata.name! ? -1 : 1) : x > y ? -1 : 1;
     })[0];
 
-/** Takes one step. Each write requeues the PVC for the next. */
+/** Returns the writes for the next binding step. Each write requeues the PVC, which triggers the following step. */
 export function syncClaim(input: ClaimInput): Write[] {
   const { claim, volumes } = input;
   const requested = volumes.find((v) => v.metadata.name === claim.spec.volumeName);
@@ -113,7 +113,7 @@ function provisionClaim(claim: core.PersistentVolumeClaim, provisioner: string):
   return pending(claim, "Normal", "ExternalProvisioning", message);
 }
 
-/** Updates the PV first, so that a crash in between leaves it reserved for this PVC. */
+/** Updates the PV before the PVC, so that a crash between the two updates leaves the PV reserved for this PVC. */
 function bind(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume): Write[] {
   const { metadata } = claim;
   if (volume.spec.claimRef?.uid !== metadata.uid) {

@@ -73,7 +73,7 @@ export class History {
     return behavior ? this.#normalizeWithBehaviors(now, range, window, behavior) : this.#normalizeWithDefaults(now, range, window);
   }
 
-  #remember(now: number, wanted: number, since: number): void {
+  #recordRecommendation(now: number, wanted: number, since: number): void {
     this.#recommendations = this.#recommendations.filter((w) => w.at >= since);
     this.#recommendations.push({ at: now, replicas: wanted });
   }
@@ -81,9 +81,9 @@ export class History {
   #normalizeWithDefaults(now: number, { current, wanted, min, max }: Range, window: number): NormalizedReplicas {
     const recent = this.#recommendations.filter((w) => w.at >= now - window);
     const stable = Math.max(wanted, ...recent.map((w) => w.replicas));
-    this.#remember(now, wanted, now - window);
+    this.#recordRecommendation(now, wanted, now - window);
     const ableToScale = stable === wanted ? readyForNewScale : scaleDownStabilized;
-    // At most double, to limit the effect of a wrong metric.
+    // Scale up to at most twice the current replicas (or to 4), to limit the effect of a wrong metric.
     const scaleLimit = Math.max(2 * current, 4);
     const top = Math.min(max, scaleLimit);
     if (stable < min) return { replicas: min, ableToScale, limited: true, limitReason: tooFew };
@@ -103,7 +103,7 @@ export class History {
     const lowest = Math.min(wanted, ...this.#recommendations.filter((w) => w.at > upSince).map((w) => w.replicas));
     const highest = Math.max(wanted, ...this.#recommendations.filter((w) => w.at > downSince).map((w) => w.replicas));
     const stable = Math.min(Math.max(current, lowest), highest);
-    this.#remember(now, wanted, Math.min(upSince, downSince));
+    this.#recordRecommendation(now, wanted, Math.min(upSince, downSince));
     const ableToScale = stable === wanted ? readyForNewScale : wanted >= current ? scaleUpStabilized : scaleDownStabilized;
     if (stable > current) {
       const scaleLimit = Math.max(current, this.#calculateScaleLimit(now, current, scaleUp, 1));

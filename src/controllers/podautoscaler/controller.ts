@@ -66,12 +66,12 @@ class PodAutoscaler implements Controller {
   readonly #ctx: ControllerContext;
   readonly #settings: ManagerSettings;
   readonly #events: EventSink;
-  readonly #all: Informer<Autoscaler>;
+  readonly #autoscalers: Informer<Autoscaler>;
   readonly #pods: Informer<core.Pod>;
   readonly #metrics: MetricsClient;
   readonly #queue: WorkQueue;
   readonly #histories = new Map<string, History>();
-  /** Selectors by autoscaler, to find pods that two of them scale. */
+  /** Each HPA's pod selector, by HPA key. Used to detect pods that more than one HPA controls. */
   readonly #selectors = new Map<string, string>();
   #kinds: readonly Collection[] = [];
 
@@ -79,12 +79,12 @@ class PodAutoscaler implements Controller {
     this.#ctx = ctx;
     this.#settings = settings;
     this.#events = ctx.events("horizontal-pod-autoscaler");
-    this.#all = ctx.informers.for(horizontalPodAutoscalers);
+    this.#autoscalers = ctx.informers.for(horizontalPodAutoscalers);
     this.#pods = ctx.informers.for(pods);
     this.#metrics = new RestMetricsClient(ctx.transport, (reference) => this.#collection(reference));
     const options = queueOptions(ctx, settings.concurrentHorizontalPodAutoscalerSyncs);
     this.#queue = new WorkQueue("horizontalpodautoscaler", (key) => this.#reconcile(key), options);
-    this.#all.on({
+    this.#autoscalers.on({
       add: (a) => this.#queue.add(keyOf(a)),
       // The controller's own status updates must not trigger an early sync.
       update: (before, a) => before.metadata.generation !== a.metadata.generation && this.#queue.add(keyOf(a)),
@@ -127,7 +127,7 @@ class PodAutoscaler implements Controller {
   }
 
   async #reconcile(key: string): Promise<{ requeueAfter: number } | undefined> {
-    const autoscaler = this.#all.lister.get(key);
+    const autoscaler = this.#autoscalers.lister.get(key);
     if (!autoscaler) return undefined;
     const now = this.#ctx.clock.now();
     const conditions = new Conditions(now, autoscaler.status?.conditions ?? []);
@@ -205,7 +205,7 @@ class PodAutoscaler implements Controller {
     return next;
   }
 
-  /** Since 1.36, a condition distinguishes a target that the autoscaler scaled to zero from one that a user did. */
+  /** Since 1.36, the ScaledToZero condition records that the HPA, rather than a user, scaled the target to zero. */
   get #reportsScaledToZero(): boolean {
     return this.#ctx.gates.enabled("HPAScaleToZero") && this.#ctx.gates.has("HPAScaledToZeroCondition");
   }
@@ -247,7 +247,7 @@ class PodAutoscaler implements Controller {
     return { replicas: normalized.replicas, reason, metrics: measured.metrics };
   }
 
-  /** Returns the largest proposal of all metrics. While any metric fails, the others may only scale up. */
+  /** Returns the highest replica count that any metric proposes. If any metric cannot be read, the target is not scaled down. */
   async #computeReplicasForMetrics(
     autoscaler: Autoscaler,
     scale: Scale,

@@ -27,7 +27,7 @@ interface ExternalValues {
   items?: { value: string }[];
 }
 
-/** Metrics without a window of their own cover a minute. */
+/** The sampling window, in milliseconds, that is assumed for a custom metric that does not report its window. */
 const DEFAULT_METRIC_WINDOW = 60_000;
 
 const milliseconds = (duration: string): number => {

@@ -15,7 +15,7 @@ import { SyncThrottle } from "../framework/sync-throttle.ts";
 import { updateStatus } from "../framework/write.ts";
 import { calculateStatus, manageReplicas, nextAvailabilityCheck, type ReplicaSpec, type ReplicaStatus } from "./core.ts";
 
-/** Adapts one of the two kinds to the shared controller. */
+/** Adapts ReplicaSet or ReplicationController to the shared controller. */
 interface Flavor<T extends KubeObject> {
   component: string;
   of: Collection<T>;
@@ -128,7 +128,7 @@ class ReplicaController<T extends KubeObject> implements Controller {
     return this.#control.create(key, owner, Array<coreV1.Pod>(action.create).fill(pod));
   }
 
-  /** Pods of all owners that share this one's controller: old and new ReplicaSets of one Deployment. */
+  /** Returns the pods of `owner` and of its siblings under the same controller, such as all ReplicaSets of one Deployment. */
   #getIndirectlyRelatedPods(owner: T, owned: coreV1.Pod[]): coreV1.Pod[] {
     if (!controllerOf(owner)) return owned;
     return this.#control.owners.lister

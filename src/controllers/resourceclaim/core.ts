@@ -45,7 +45,7 @@ export function newClaim(pod: core.Pod, name: string, { spec }: resource.Resourc
   };
 }
 
-/** Adds the pod to `reservedFor`. Returns undefined if it is listed, the list is full, or the claim is not allocated. */
+/** Adds the pod to `reservedFor`. Returns undefined if the pod is already listed, the list is full, or the claim is not allocated. */
 export function reserveForPod(claim: resource.ResourceClaim, { metadata }: core.Pod): resource.ResourceClaim | undefined {
   const { allocation, reservedFor = [] } = claim.status ?? {};
   if (!allocation || reservedFor.length >= RESERVED_FOR_MAX_SIZE || reservedFor.some((r) => r.uid === metadata.uid)) return undefined;

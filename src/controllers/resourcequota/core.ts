@@ -21,7 +21,7 @@ type List = Readonly<Record<string, string>>;
 /** Shared objects are frozen and most are counted many times, so their usage is cached. */
 const usageCache = new WeakMap<KubeObject, Quantities>();
 
-function usageOfOne(evaluator: Evaluator, object: KubeObject, now: number): Quantities {
+function cachedUsage(evaluator: Evaluator, object: KubeObject, now: number): Quantities {
   // A terminating object's usage depends on the time.
   if (object.metadata.deletionTimestamp || evaluator.dependsOnOthers) return evaluator.usage(object, now);
   let usage = usageCache.get(object);
@@ -59,7 +59,7 @@ export function calculateUsage(
     for (const name of names) if (!used.has(name)) used.set(name, zero);
     for (const object of all) {
       if (!inScopes(evaluator, spec, object)) continue;
-      const usage = usageOfOne(evaluator, object, now);
+      const usage = cachedUsage(evaluator, object, now);
       for (const name of names) if (usage.has(name)) used.set(name, sumOf(used.get(name)!, usage.get(name)!));
     }
   }
@@ -73,7 +73,7 @@ const isSame = (a: List = {}, b: List = {}): boolean =>
 /** Whether `status.hard`, which admission enforces, differs from the spec. */
 export const isOutdated = ({ spec, status }: core.ResourceQuota): boolean => !status?.hard || !isSame(spec.hard, status.hard);
 
-/** Whether a limit has no usage yet. Until it has, admission rejects the objects that it covers. */
+/** Whether a resource in `status.hard` is missing from `status.used`. Admission rejects requests for it until it is counted. */
 export const isUncounted = ({ status }: core.ResourceQuota): boolean =>
   Object.keys(status?.hard ?? {}).some((name) => status?.used?.[name] === undefined);
 
@@ -94,7 +94,7 @@ export function usageChanged(quota: core.ResourceQuota, of: GroupResource, befor
 
 /** The next sync waits this many times as long as the last one took, which batches deletions in large namespaces. */
 const DELAY_FACTOR = 20;
-/** Caps that delay in milliseconds, unless the sync took more than half as long. */
+/** Caps the delay between syncs, in milliseconds. However, the delay is always at least twice the last sync's duration. */
 const MAX_DELAY = 2000;
 
 /** The delay after a sync that took `duration` milliseconds. */

@@ -58,7 +58,7 @@ export function reconcileStatefulSet(input: StatefulInput): StatefulPlan {
   }
   condemned.sort((a, b) => ordinalOf(set, b)! - ordinalOf(set, a)!);
   const plan: StatefulPlan = { create: [], remove: [], status: statusOf(input, replicas, condemned) };
-  // Each step waits for the one before it.
+  // Each step runs only if the previous step reports that it is done.
   if (
     !set.metadata.deletionTimestamp &&
     recreate(input, plan) &&
@@ -111,7 +111,7 @@ function processCondemned(input: StatefulInput, condemned: readonly coreV1.Pod[]
   }
   const [highest] = condemned;
   if (!highest) return true;
-  // An unhealthy pod may be deleted only if no condemned pod below it is unhealthy.
+  // An unhealthy pod may be deleted only if no condemned pod with a lower ordinal is unhealthy.
   const lowestUnhealthy = condemned.findLast((pod) => !isHealthy(input, pod));
   if (!highest.metadata.deletionTimestamp && (isHealthy(input, highest) || highest === lowestUnhealthy)) plan.remove.push(highest);
   return false;
@@ -124,18 +124,19 @@ function rollingUpdate(input: StatefulInput, replicas: Replicas, plan: StatefulP
   const { set, gates } = input;
   const desired = replicasOf(set);
   if (!isRolling(set)) return;
-  // The partition counts from the first pod, whatever its ordinal.
+  // The partition is relative to spec.ordinals.start.
   const { partition = 0, maxUnavailable = 1 } = set.spec.updateStrategy?.rollingUpdate ?? {};
   const highestFirst = [...replicas].sort(([a], [b]) => b - a).filter(([index]) => index >= partition);
   const needsUpdate = (pod: coreV1.Pod): boolean => !pod.metadata.deletionTimestamp && !isTerminal(pod) && isOld(input, pod);
   if (!gates.enabled("MaxUnavailableStatefulSet")) {
-    // Update one pod at a time. Only higher pods must be healthy, so a fixed template can replace a broken pod.
+    // Update one pod at a time. Only pods with higher ordinals must be healthy, so a fixed template can replace a broken pod.
     const next = highestFirst.find(([, pod]) => needsUpdate(pod) || !isHealthy(input, pod));
     const above = highestFirst.filter(([index]) => next !== undefined && index > next[0]);
     if (next && needsUpdate(next[1]) && above.length === desired - 1 - next[0]) plan.remove.push(next[1]);
     return;
   }
-  // From 1.38 on, pods below the partition count neither for a percentage nor as unavailable.
+  // From 1.38 on, pods below the partition are ignored, both in resolving a maxUnavailable percentage and in counting
+  // unavailable pods.
   const lowest = gates.has("MaxUnavailableAbovePartition") ? Math.min(partition, desired) : 0;
   const counted = desired - lowest;
   const healthy = [...replicas].filter(([index, pod]) => index >= lowest && isHealthy(input, pod)).length;
@@ -148,7 +149,7 @@ function rollingUpdate(input: StatefulInput, replicas: Replicas, plan: StatefulP
   );
 }
 
-/** The Recreate strategy deletes all old pods before it creates any. Returns whether none is left. */
+/** The Recreate strategy deletes all old pods before it creates new pods. Returns whether the step is done. */
 function recreate(input: StatefulInput, plan: StatefulPlan): boolean {
   if (input.set.spec.updateStrategy?.type !== "Recreate") return true;
   const old = input.pods.filter((pod) => isOld(input, pod));

@@ -112,7 +112,7 @@ export function storageVersionMigrator(ctx: ControllerContext, workers: number):
   const queue = new WorkQueue("storage_version_migrator", sync, queueOptions(ctx, workers));
   // Updates need no sync: the spec is immutable, and only this controller writes the status.
   const enqueue = (migration: StorageVersionMigration) => queue.add(keyOf(migration));
-  all.on({ add: enqueue, update: (old, now) => old.metadata.uid !== now.metadata.uid && enqueue(now) });
+  all.on({ add: enqueue, update: (old, updated) => old.metadata.uid !== updated.metadata.uid && enqueue(updated) });
   return {
     start: () => queue.start(),
     stop() {

@@ -38,7 +38,7 @@ export function withCondition(
   return { ...migration, status: { ...migration.status, conditions } } as StorageVersionMigration;
 }
 
-/** Whether an object was last written before a migration began. Revisions go beyond 2^53. */
+/** Whether an object was last written before a migration began. Uses BigInt, because resource versions can exceed 2^53. */
 export const isOlder = (resourceVersion: string | undefined, startVersion: string): boolean =>
   BigInt(resourceVersion ?? 0) <= BigInt(startVersion);
 

@@ -34,7 +34,7 @@ export function nextEviction(
     if (limit !== undefined) seconds = Math.min(seconds ?? Number.POSITIVE_INFINITY, Math.max(0, limit));
   }
   if (seconds === undefined) return undefined;
-  // As upstream, a scheduled eviction keeps its time while the pod tolerates every taint, however briefly.
+  // As upstream, an eviction that is already scheduled keeps its time, even if tolerationSeconds has changed since.
   return before?.uid === uid ? before : { uid, at: now + seconds * 1000 };
 }
 
@@ -50,8 +50,8 @@ export interface PodInput {
 const REASON = "DeletionByTaintManager";
 
 /**
- * Whether this controller has evicted the pod. One that terminates for another reason still gets the condition, which a Job's
- * `podFailurePolicy` may match.
+ * Whether this controller has evicted the pod. A pod that is terminating for another reason still gets the DisruptionTarget
+ * condition, which a Job's `podFailurePolicy` may match.
  */
 const isEvicted = ({ metadata, status }: coreV1.Pod): boolean =>
   !!metadata.deletionTimestamp && !!status?.conditions?.some((c) => c.type === "DisruptionTarget" && c.reason === REASON);

@@ -16,7 +16,7 @@ const ttlBoundaries = [
   { sizeMin: 1800, sizeMax: Number.POSITIVE_INFINITY, seconds: 300 },
 ] as const;
 
-/** Returns an index into `ttlBoundaries`. `before` is the current one. */
+/** Returns the index into `ttlBoundaries` for a cluster of `count` nodes. `before` is the index that is currently in use. */
 export function boundaryStep(count: number, before = 0): number {
   let step = before;
   while (count > ttlBoundaries[step]!.sizeMax) step++;

@@ -120,7 +120,7 @@ function hosts(directive: Directive, zones: readonly string[], { check }: Corefi
   return config;
 }
 
-/** Plugins that are always on, each with the warning for its ignored arguments. */
+/** Plugins that are always enabled. Each value is the warning to log if the plugin has arguments, which are ignored. */
 const alwaysEnabled: Readonly<Record<string, string>> = {
   errors: "",
   loop: "",

@@ -1,4 +1,4 @@
-/** The default configuration as a Corefile. It is laid out like kubeadm's, so that scripts that patch kubeadm's also work on it. */
+/** The default configuration as a Corefile. The layout matches kubeadm's Corefile, so that existing patch scripts work. */
 export const defaultCorefile = (domain: string): string => `.:53 {
     errors
     health

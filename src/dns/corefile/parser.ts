@@ -5,7 +5,7 @@ import { type Token, tokenize } from "./lexer.ts";
 export interface Directive {
   name: string;
   args: readonly string[];
-  /** The lines of its block. */
+  /** The nested directives inside this directive's { } block. */
   options: readonly Directive[];
   line: number;
   file?: string;

@@ -56,7 +56,7 @@ export function durationOf(text: string | undefined, at: Directive): number {
   }
 }
 
-/** Throws a ConfigError for arguments that are too many, or too few. */
+/** Throws a ConfigError unless the directive has between `min` and `max` arguments. */
 export function checkArgCount({ args }: Directive, at: Directive, min: number, max = min): void {
   if (args.length >= min && args.length <= max) return;
   const expected = min === max ? (max === 0 ? "no" : String(max)) : `${min} to ${max === Number.POSITIVE_INFINITY ? "any" : max}`;

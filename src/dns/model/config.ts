@@ -89,7 +89,7 @@ export interface CacheConfig {
   };
 }
 
-/** Matches the names that a rule applies to. As in CoreDNS, strings end with a dot, and so match whole labels at that end. */
+/** Matches the names that a rule applies to. As in CoreDNS, `text` has a trailing dot, so a match ends at a label boundary. */
 export type NameMatch = { kind: "exact" | "prefix" | "suffix" | "substring"; text: string } | { kind: "regex"; pattern: RegExp };
 
 /** Rewrites matching names in the response. "{1}" in `to` is the first capture group. */
@@ -108,7 +108,7 @@ export interface RewriteRule {
     | { field: "type"; from: number; to: number };
 }
 
-/** Whether a name lies in one of these zones, or is one. */
+/** Whether a name equals, or is a subdomain of, any of the zones. */
 export const isWithin = (name: string, zones: readonly string[]): boolean =>
   zones.some((zone) => zone === "" || name === zone || name.endsWith(`.${zone}`));
 

@@ -4,12 +4,12 @@
 export const BATCH_SIZE = 64;
 const CAPACITY = 4096;
 
-/** A bounded queue that serves its sources in rotation. When it is full, the source with the most items loses one. */
+/** A bounded queue that serves its sources round-robin. When full, it drops the newest item of the source with the most items. */
 export class FairQueue<T> {
   readonly #capacity: number;
   /** Each source's non-empty queue, in the order in which they are served next. */
   readonly #queues = new Map<string, T[]>();
-  /** The queue that was longest at its last push. A flooding source becomes the longest again with its next item. */
+  /** The longest queue, updated only on push. It can be stale after `take`, but a flooding source's next push corrects it. */
   #longest: { source: string; items: T[] } | undefined;
   #size = 0;
 
@@ -37,7 +37,7 @@ export class FairQueue<T> {
 
   take(count: number): T[] {
     const batch: T[] = [];
-    // The iteration also reaches the entries that it moves to the end.
+    // A Map iterator also visits re-inserted entries, so this loop cycles through the sources until the batch is full.
     for (const [source, items] of this.#queues) {
       if (batch.length === count) break;
       batch.push(items.shift()!);
@@ -49,7 +49,7 @@ export class FairQueue<T> {
   }
 }
 
-/** Handles a few items at once in each turn of the event loop, and queues the rest fairly. */
+/** Handles up to BATCH_SIZE items in each turn of the event loop, and queues the rest fairly. */
 export class FairScheduler<T> {
   readonly #waiting = new FairQueue<T>();
   readonly #handle: (item: T) => void;

@@ -28,8 +28,8 @@ export function upstreamName({ host, port, tls }: UpstreamAddress): string {
 }
 
 /**
- * "9.9.9.9", "9.9.9.9:5353", "[2620:fe::fe]:53", or with "dns://" in front. For DNS over TLS
- * "tls://9.9.9.9%dns.quad9.net", the name being optional. Throws a RangeError on anything else.
+ * Parses "9.9.9.9", "9.9.9.9:5353" or "[2620:fe::fe]:53", with an optional "dns://" prefix. DNS over TLS is written as
+ * "tls://9.9.9.9%dns.quad9.net", where the server name is optional. Throws a RangeError on anything else.
  */
 export function parseUpstream(text: string): UpstreamAddress {
   const [, scheme = "dns", rest = ""] = /^(?:([a-z0-9]+):\/\/)?(.*)$/.exec(text) ?? [];

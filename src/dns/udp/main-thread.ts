@@ -63,7 +63,7 @@ export class MainThreadUdp implements UdpServer {
       drain: (socket) => {
         for (const { data, port, address } of udp.#unsent.splice(0)) udp.#send(socket, data, port, address);
       },
-      // A client that has gone causes an ICMP error.
+      // Errors are expected: replying to a client that has closed its socket causes an ICMP port unreachable error.
       error: (error) => options.log.info("UDP socket error", { err: error.message }, 4),
     });
     return udp;
@@ -118,7 +118,7 @@ export class MainThreadUdp implements UdpServer {
       this.#cache.set(data.toString("latin1", 2), { answers: rotations, rotation: 1, count: this.#options.kindOf(data, answer) });
   }
 
-  /** Queues the datagram if the socket is full, and drops it if the queue is. */
+  /** Queues the datagram if the socket's send buffer is full. Drops the datagram if the queue is full too. */
   #send(socket: UdpSocket, data: Uint8Array, port: number, address: string): void {
     if (this.#socket !== socket) return;
     if (!this.#trySend(socket, data, port, address) && this.#unsent.length < MAX_UNSENT)

@@ -1,4 +1,4 @@
-// Serves UDP from a worker thread that repeats cached responses. The main thread, which may be busy and needs a system
+// Serves UDP from a worker thread that answers from a cache. The main thread, which may be busy and needs a system
 // call per datagram, handles only cache misses.
 import { closeSync } from "node:fs";
 import { type Address, bytesOf, formatAddress } from "../../api/rules/ip.ts";
@@ -92,7 +92,7 @@ export class UdpThread implements UdpServer {
     this.#post({ question, answers: rotations, generation, count: this.#options.kindOf(data, answer) });
   }
 
-  /** Queues the datagram if the socket is full, and drops it if the queue is. */
+  /** Queues the datagram if the socket's send buffer is full. Drops the datagram if the queue is full too. */
   #send(answer: Uint8Array, to: Uint8Array): void {
     if (this.#closed || sendDatagram(this.#socket, to, answer) || this.#unsent.length >= MAX_UNSENT) return;
     this.#unsent.push({ answer, to });

@@ -19,12 +19,12 @@ export interface WorkerTask {
 
 /** A response that is valid for one generation of the zone. */
 export interface CachedResponse {
-  /** The question without its id. */
+  /** The cache key: the query's bytes after the 2-byte message ID, as a Latin-1 string. */
   question: string;
-  /** The rotations, which are served round-robin. */
+  /** Copies of the response with the records in different orders, which are served round-robin. */
   answers: readonly Uint8Array[];
   generation: number;
-  /** The index of its kind in `counts`. */
+  /** The index of this response's metric counters in `WorkerTask.counts`. */
   count: number;
 }
 
@@ -34,7 +34,7 @@ export interface Question {
   from: Uint8Array;
 }
 
-/** "ready": the main thread has handled the last questions, and has had a turn for its other work. */
+/** "ready": the main thread has handled the last batch of cache misses and yielded to its event loop, so it can take another. */
 export type WorkerMessage = CachedResponse | "ready" | "end";
 
 /** The IP address of a sockaddr_in or sockaddr_in6, without the port. */
@@ -68,8 +68,8 @@ class UdpWorker {
     if (message === "end") this.#ended = true;
     else if (message === "ready") this.#isMainReady = true;
     else {
-      this.#refresh();
-      // A query that missed twice is reported twice, which must not restart its rotation.
+      this.#clearCacheIfStaleOrFull();
+      // If a query missed the cache twice, its response arrives twice. Keep the first entry, so that round-robin does not restart.
       if (message.generation === this.#generation && !this.#cache.has(message.question))
         this.#cache.set(message.question, { ...message, rotation: 1 });
     }
@@ -92,18 +92,18 @@ class UdpWorker {
     }
   }
 
-  #refresh(): void {
-    const now = Atomics.load(this.#task.generation, 0);
-    if (now === this.#generation && this.#cache.size <= MAX_CACHED) return;
+  #clearCacheIfStaleOrFull(): void {
+    const currentGeneration = Atomics.load(this.#task.generation, 0);
+    if (currentGeneration === this.#generation && this.#cache.size <= MAX_CACHED) return;
     this.#cache.clear();
-    this.#generation = now;
+    this.#generation = currentGeneration;
   }
 
   #answer(): void {
     const { socket, counts } = this.#task;
     const batch = this.#batch;
     const count = batch.receive(socket);
-    this.#refresh();
+    this.#clearCacheIfStaleOrFull();
     for (let i = 0; i < count; i++) {
       const data = batch.datagram(i);
       const cached = this.#cache.get(data.toString("latin1", 2));

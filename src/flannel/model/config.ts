@@ -1,5 +1,5 @@
 // Reads flannel's configuration, /coreos.com/network/config in etcd and
-// net-conf.json elsewhere, with upstream's defaults, checks and texts
+// net-conf.json elsewhere, with upstream's defaults, validation and error messages
 // (pkg/subnet/config.go).
 
 import { JsonSyntaxError, parseJsonStrict } from "../../api/codec/strict.ts";
@@ -27,7 +27,7 @@ export type SubnetsFrom = "etcd" | "nodes";
 /**
  * Reads a configuration and fills in defaults.
  *
- * @param from with "nodes" SubnetLen, SubnetMin and SubnetMax have no effect and are not checked, as upstream has it
+ * @param from Where subnets are allocated. With "nodes", SubnetLen, SubnetMin and SubnetMax are ignored, as in upstream flannel.
  * @throws NetworkConfigError
  */
 export function parseNetworkConfig(text: string, from: SubnetsFrom): NetworkConfig {
@@ -138,7 +138,7 @@ class Fields {
 
 interface FamilyRules {
   family: Family;
-  /** The prefix of its field names. */
+  /** The prefix of this IP family's configuration fields, as in "IPv6Network". */
   prefix: "" | "IPv6";
   /** The default SubnetLen, if the network holds at least four such subnets. */
   defaultLen: number;
@@ -218,7 +218,7 @@ const backends: Record<BackendConfig["type"], (fields: Fields) => BackendConfig>
   }),
   wireguard(fields) {
     const psk = fields.get("PSK") ?? "";
-    // The message must not show the value.
+    // The PSK is a secret, so the error message must not include it.
     if (typeof psk !== "string" || (psk !== "" && !KEY.test(psk)))
       fail("Backend.PSK must be 32 bytes in base64, as 'wg genpsk' prints them");
     return {

@@ -17,7 +17,7 @@ export const dataOf = (attributes: Partial<LeaseAttributes>, family: Family): un
   family === "IPv4" ? attributes.backendData : attributes.backendV6Data;
 
 /**
- * Returns the peers that this backend can reach, and adds a message to `errors` for each other lease.
+ * Returns the peers that this backend can reach, and adds a message to `errors` for each lease that it cannot reach.
  * @param outer The family of the underlay, if it differs from the subnets'.
  */
 export function peersOf(

@@ -15,12 +15,12 @@ export interface SubnetRange {
   network: Network;
   /** Prefix length of a host's subnet. */
   subnetLen: number;
-  /** The first and the last subnet that are handed out. */
+  /** The base addresses of the first and the last subnet that can be allocated to a host. */
   subnetMin: bigint;
   subnetMax: bigint;
 }
 
-/** The names of upstream's fields in Backend, with its defaults. */
+/** The parsed `Backend` section of the network configuration, with upstream's defaults applied. */
 export type BackendConfig =
   | { type: "udp"; port: number }
   | {
@@ -42,9 +42,9 @@ export type BackendConfig =
       mtu: number;
       /** The preshared key in base64; "" for none. */
       psk: string;
-      /** Seconds; 0 for none. */
+      /** WireGuard's persistent keepalive interval in seconds; 0 disables keepalives. */
       keepalive: number;
-      /** "separate" is one device for each family. The others have one device, and choose the family of its packets. */
+      /** "separate" creates one device per IP family. The other modes use a single device, and select the underlay's IP family. */
       mode: "separate" | "auto" | "ipv4" | "ipv6";
     }
   | { type: "host-gw" };
@@ -80,7 +80,8 @@ export interface SubnetManager {
   acquireLease(config: NetworkConfig, attributes: LeaseAttributes, signal: AbortSignal): Promise<Lease>;
   /**
    * Calls `changed` with all other hosts' leases, initially and after each change, and renews the host's own lease
-   * until `signal` aborts. Outages cause no call. Rejects if the lease is lost to another host.
+   * until `signal` aborts. An outage of the store does not trigger `changed`.
+   * Rejects if the lease is lost to another host.
    */
   watchLeases(ownLease: Lease, changed: (others: readonly Lease[]) => void, signal: AbortSignal): Promise<void>;
   /** Returns why the manager is not ready, or undefined. */
@@ -92,7 +93,7 @@ export interface ExternalInterface {
   name: string;
   index: number;
   mtu: number;
-  /** The host's addresses on it. */
+  /** The host's IP addresses on this interface. */
   address?: string;
   addressV6?: string;
   /** The addresses that other hosts use, which may be behind NAT. */
@@ -112,7 +113,7 @@ export interface Backend {
    * to repair drift.
    */
   apply(others: readonly Lease[]): Promise<string[]>;
-  /** Metrics in Prometheus' format, where it has any. */
+  /** Returns the backend's own metrics in the Prometheus text format. */
   metrics?(): string;
   /** Stops the backend. Kernel routes and devices stay, so that pods remain connected across a restart. */
   stop(): Promise<void>;

@@ -18,14 +18,14 @@ export type Choice<T extends StoredLease> =
   | { take: "away"; held: T }
   | { take: "new"; subnets: SubnetPair };
 
-/** As upstream, the choice is among this many free subnets. */
+/** As upstream, a new subnet is picked at random from the first CANDIDATES free subnets. */
 const CANDIDATES = 100;
 
 /**
  * Chooses as upstream does (LocalManager.tryAcquireLease).
  *
- * @param previous what the host had when it last ran, from its subnet.env
- * @param random from 0 to less than 1
+ * @param previous the host's subnets from its previous run, read from subnet.env
+ * @param random returns a random number in [0, 1)
  * @throws Error "out of subnets"
  */
 export function chooseSubnet<T extends StoredLease>(
@@ -73,7 +73,7 @@ export const precedes = (lease: StoredLease, other: StoredLease): boolean =>
 export const collide = (a: SubnetPair, b: SubnetPair): boolean =>
   overlaps(a.ipv4, b.ipv4) || (a.ipv6 !== undefined && b.ipv6 !== undefined && overlaps(a.ipv6, b.ipv6));
 
-/** Whether the configuration would hand out these subnets. */
+/** Whether the subnets have the configured SubnetLen and lie between SubnetMin and SubnetMax. */
 export const isSubnetConfigCompat = (config: NetworkConfig, { ipv4, ipv6 }: SubnetPair): boolean =>
   within(config.ipv4, ipv4) && within(config.ipv6, ipv6);
 

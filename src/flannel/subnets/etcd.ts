@@ -35,7 +35,7 @@ export class EtcdSubnetManager implements SubnetManager {
   readonly #registry: SubnetRegistry;
   /** The host's current or previous subnets. */
   #previous: Partial<SubnetPair> | undefined;
-  /** The public IP with which this process acquired them. */
+  /** The public IP with which this process acquired the subnets in `#previous`. */
   #leasedTo: string | undefined;
   readonly #renewMargin: number;
   readonly #clock: Clock;

@@ -45,7 +45,7 @@ export class NodeSubnetManager implements SubnetManager {
   readonly #retrier: Retrier;
   #config: NetworkConfig | undefined;
 
-  /** Throws a RangeError for a prefix that annotations can't have. */
+  /** Throws a RangeError if `annotationPrefix` is not a valid prefix for annotation keys. */
   constructor(options: NodeSubnetManagerOptions) {
     this.#options = options;
     this.#names = annotationNames(options.annotationPrefix);
@@ -96,7 +96,7 @@ export class NodeSubnetManager implements SubnetManager {
   /** Waits until this host's Node exists and has its podCIDRs. */
   async #waitForPodCidr(config: NetworkConfig, signal: AbortSignal): Promise<{ node: coreV1.Node; subnets: NodeSubnets }> {
     const { transport, nodeName } = this.#options;
-    /** What is known to be missing from the Node. */
+    /** The latest reason for waiting: the Node is not registered, or has no podCIDR. */
     let missing: string | undefined;
     const reportMissing = (what: string) => {
       missing = what;

@@ -96,7 +96,7 @@ export function leaseOf(node: coreV1.Node, names: AnnotationNames, config: Netwo
   // The udp backend sends both families to one address. Other backends need an address per family.
   const ipv4 = (publicIP ?? (backendType === "udp" && publicIPv6)) && subnets.ipv4;
   const ipv6 = (publicIPv6 ?? (backendType === "udp" && publicIP)) && subnets.ipv6;
-  // A node that lacks one of the families is reached by the other.
+  // One usable IP family is enough, even in a dual-stack network.
   if (!ipv4 && !ipv6) throw new Error("it has no podCIDR, or no public address of that IP family");
   return {
     ...(ipv4 ? { ipv4 } : {}),

@@ -66,7 +66,7 @@ export class SubnetRegistry {
    */
   async putSubnet(subnets: SubnetPair, attributes: LeaseAttributes, before?: Row): Promise<{ ttl?: number } | undefined> {
     const key = this.#key(subnets);
-    // A reservation never expires, and stays a reservation.
+    // A key without an etcd lease is a permanent subnet reservation, so do not attach an etcd lease when updating it.
     const lease = before?.lease === 0n ? undefined : await this.#store.leaseGrant(SUBNET_TTL);
     const put: Op = { type: "put", key, value: bytes(encodeAttributes(attributes)), ...(lease ? { lease: lease.id } : {}) };
     const { succeeded, results, revision } = await this.#store.txn(

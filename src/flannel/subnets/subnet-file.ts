@@ -9,7 +9,7 @@ import type { Lease, NetworkConfig } from "../model/types.ts";
 export interface SubnetFile {
   /** The whole pod network. */
   network?: Network;
-  /** This host's part of it. */
+  /** This host's subnet of the pod network. */
   subnet?: Network;
   ipv6Network?: Network;
   ipv6Subnet?: Network;

@@ -24,7 +24,7 @@ export async function subnets(store: StoreClient, prefix = PREFIX): Promise<Reco
 /** The lease attributes of the n-th host, which uses host-gw. */
 export const host = (n: number): LeaseAttributes => ({ backendType: "host-gw", publicIP: `192.0.${n >> 8}.${n & 255}` });
 
-/** The same attributes as stored in etcd. */
+/** The attributes of `host(n)`, in the JSON format that is stored in etcd. */
 export const leaseOfHost = (n: number) => `{"PublicIP":"${host(n).publicIP}","PublicIPv6":null,"BackendType":"host-gw"}`;
 
 /** Wraps a store so that calls are reordered, and some requests or responses are lost. */

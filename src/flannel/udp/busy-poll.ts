@@ -9,9 +9,9 @@ const WINDOW = 0.2;
 const MIN_STREAK = 3;
 /** More bytes than this between two waits are a bulk transfer, which polling does not speed up. */
 const BULK = 16_384;
-/** A yield that takes this many ms gave the CPU to a thread that uses up its time slice. */
+/** A yield that takes longer than this many ms is contended: a CPU-bound thread ran for its whole time slice. */
 const CONTENDED = 0.5;
-/** The fraction of time that such yields may take, and the maximum burst in ms. */
+/** The budget for time lost to contended yields: a fraction of elapsed time, and a burst in ms. Polling pauses above it. */
 const LOSS_RATE = 0.02;
 const LOSS_BURST = 10;
 
@@ -30,7 +30,7 @@ export class BusyPoll {
   readonly #poller: Poller;
   #streak = 0;
   /** The time at which the delay lost to contended yields falls back within the LOSS_RATE budget. */
-  #paidOffAt = 0;
+  #budgetRestoredAt = 0;
 
   constructor(poller: Poller) {
     this.#poller = poller;
@@ -43,7 +43,7 @@ export class BusyPoll {
   wait(bytes: number): void {
     if (bytes > BULK) this.#streak = 0;
     const start = this.#poller.now();
-    const polls = this.#streak >= MIN_STREAK && (this.#paidOffAt - start) * LOSS_RATE < LOSS_BURST;
+    const polls = this.#streak >= MIN_STREAK && (this.#budgetRestoredAt - start) * LOSS_RATE < LOSS_BURST;
     if (!polls || !this.#poll(start)) this.#poller.sleep();
     this.#streak = this.#poller.now() - start <= WINDOW ? Math.min(this.#streak + 1, MIN_STREAK) : 0;
   }
@@ -51,11 +51,13 @@ export class BusyPoll {
   /** Returns whether a descriptor became ready within the window. */
   #poll(start: number): boolean {
     for (let before = start; before - start < WINDOW; ) {
-      // The pod that received the last packet is often queued on this CPU.
+      // Yield first, because the process that received the last packet is often waiting in this CPU's run queue.
       this.#poller.yield();
       const after = this.#poller.now();
-      // A packet lets a sleeping thread preempt a busy one, but not a thread that has yielded.
-      if (after - before > CONTENDED) this.#paidOffAt = Math.max(this.#paidOffAt, after) + Math.min(after - before, LOSS_BURST) / LOSS_RATE;
+      // A contended yield adds latency: a sleeping worker would preempt the CPU-bound thread when a packet arrives, but a worker
+      // that has yielded must wait. Charge the delay to the budget.
+      if (after - before > CONTENDED)
+        this.#budgetRestoredAt = Math.max(this.#budgetRestoredAt, after) + Math.min(after - before, LOSS_BURST) / LOSS_RATE;
       if (this.#poller.ready()) return true;
       before = after;
     }

@@ -1,13 +1,13 @@
 // Decides which dropped packets get an ICMP error, and of which type.
 import * as L from "../../../wasm/overlay/layout.ts";
 
-/** Type and code, by the version of IP and the reason. */
+/** The ICMP type and code for each IP version and drop reason. */
 export const icmpTypes: Record<4 | 6, Record<number, readonly [type: number, code: number]>> = {
   4: { [L.NO_ROUTE]: [3, 0], [L.TTL_EXCEEDED]: [11, 0], [L.TOO_BIG]: [3, 4] },
   6: { [L.NO_ROUTE]: [1, 0], [L.TTL_EXCEEDED]: [3, 0], [L.TOO_BIG]: [2, 0] },
 };
 
-/** An ICMP error must fit the minimum MTU. */
+/** How many bytes of the dropped packet an ICMP error may include, so that the error fits the minimum MTU. */
 export const maxQuotedBytes = (v6: boolean): number => (v6 ? 1280 - 48 : 576 - 28);
 
 /** No ICMP error is sent for multicast, invalid sources, other ICMP errors or non-first fragments. */

@@ -43,8 +43,8 @@ export function inTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, "
     return checksum(pseudo(f.at, f.protocol, length), words(f.at + f.transport, length)) === 0;
   };
 
-  /** Whether `b` directly follows the data that `a` has so far. */
-  function continues(a: Flow, b: Flow): boolean {
+  /** Whether packet `b` can be coalesced into `a`: their headers match, and `b` is the next segment in sequence. */
+  function canCoalesce(a: Flow, b: Flow): boolean {
     if (a.headerLength !== b.headerLength || b.size > a.size || a.parts === 64 || a.headerLength + a.payload + b.size > 65_535)
       return false;
     if (isV6(a.at)) {
@@ -78,7 +78,7 @@ export function inTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, "
       const before = found.flow;
       before.checked ||= flow.open && hasValidChecksum(before);
       before.open = before.checked;
-      if (flow.open && before.open && continues(before, flow) && hasValidChecksum(flow)) {
+      if (flow.open && before.open && canCoalesce(before, flow) && hasValidChecksum(flow)) {
         found.iovecs.push([at + flow.headerLength, flow.size]);
         before.payload += flow.size;
         before.parts++;

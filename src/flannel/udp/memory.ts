@@ -58,7 +58,7 @@ export class OverlayMemory {
    * @param hops Each next hop's sockaddr_in or sockaddr_in6.
    */
   async setRoutes(networks: readonly HopNetwork[], hops: readonly Uint8Array[]): Promise<void> {
-    // The worker uses a table for as long as it works on one batch of packets.
+    // The tables are double-buffered. The worker may still be reading the spare table for its current batch, so wait for it.
     while (Atomics.load(this.#words, L.USING / 4) === this.#spareTable) await delay(1);
     this.#load(networks, hops);
   }

@@ -22,7 +22,7 @@ const directions = [
   [1, "received"],
 ] as const;
 
-/** @param count a counter of the worker "out" (0) or "in" (1) */
+/** @param count reads a counter of the send (0) or the receive (1) direction */
 export function metricsText(count: (worker: 0 | 1, counter: number) => bigint): string {
   const metrics = new MetricSet();
   const packets = metrics.counter("flannel_udp_packets_total", "Packets forwarded between this host's pods and other hosts.");

@@ -29,7 +29,7 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
     } else messages.push({ hop, bytes: length, datagrams: [[at, length]] });
   }
 
-  /** Whether the last message is held back for datagrams that can be read immediately. */
+  /** Whether the last message is left unsent, so that datagrams from the next read can be appended to it. */
   let isLastHeldBack = false;
 
   function buildMessages(again: boolean): number {

@@ -13,7 +13,7 @@ export interface HopNetwork {
   hop: number;
 }
 
-/** Ranges of all addresses of a family, in order. Where a network is named twice, the last one counts. */
+/** Returns sorted ranges that cover an IP family's whole address space. If a network is listed twice, the last entry wins. */
 export function toRanges(family: Family, networks: readonly HopNetwork[]): Range[] {
   const sorted = networks
     .filter(({ network }) => network.family === family)
@@ -49,7 +49,7 @@ export function toRanges(family: Family, networks: readonly HopNetwork[]): Range
 const bucketsFor = (ranges: number) => Math.min(Math.max(4 * ranges, 4096), 2 ** 18);
 
 export interface Buckets {
-  /** The first address that has a next hop, and how far the last one is from it. */
+  /** `first` is the lowest address that has a next hop, and `first + span` is the highest. */
   first: number;
   span: number;
   /** A bucket has 1 << shift addresses. */

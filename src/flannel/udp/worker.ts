@@ -16,7 +16,7 @@ export interface WorkerTask {
 
 const MSG_DONTWAIT = 0x40;
 const POLLIN = 1;
-/** After this many batches from the device, the socket is served. */
+/** The maximum number of consecutive batches to read from the TUN device, so that receiving from the socket is not starved. */
 const MAX_BATCHES = 4;
 /** The errors with which UDP GSO fails if the route's MTU is too small or the device lacks checksum offload. */
 const gsoErrors: ReadonlySet<number> = new Set([Errno.EINVAL, Errno.EMSGSIZE, Errno.EIO]);

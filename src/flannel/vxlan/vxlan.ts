@@ -182,7 +182,7 @@ export class Vxlan implements Backend {
     return changes;
   }
 
-  /** @param direct the devices that lead to hosts on the same link */
+  /** @param direct maps each directly reachable host's IP address to the local interface on its link, for DirectRouting */
   #desiredEntries({ family, device }: FamilyDevice, peers: readonly Peer[], direct: ReadonlyMap<string, string>, errors: string[]) {
     const routes: Route[] = [];
     const vteps = new Map<string, Vtep>([[device.mac, { gateway: "this host", mac: device.mac, host: device.local }]]);

@@ -1,5 +1,5 @@
-// Annotations of other controllers that are not implemented. A route with one that restricts access is not served.
-// Controllers are many and share a vocabulary, so restrictions are recognized by the words of a key, under any prefix.
+// Detects other ingress controllers' annotations that kubun does not implement. A route is not served if such an annotation
+// restricts access. Controllers use similar terms, so restrictions are recognized by keywords in the key, under any prefix.
 import type { KubeObject } from "../../api/object.ts";
 
 const KNOWN_CONTROLLER =
@@ -8,7 +8,7 @@ const KNOWN_CONTROLLER =
 /** Matches whole words in the output of `wordsOf`. */
 const anyOf = (...phrases: string[]): RegExp => new RegExp(`\\b(${phrases.join("|")})\\b`);
 
-/** "example com ip allow list" for "example.com/ip_allowList". */
+/** Splits text into lowercase words: "example.com/ip_allowList" becomes "example com ip allow list". */
 const wordsOf = (text: string): string =>
   text
     .replace(/([a-z])([A-Z])/g, "$1 $2")
@@ -28,7 +28,7 @@ const denyList = anyOf("(ip)?(black|block) ?list(ed|s)?|deny(list)?|denied|block
 const clientCertificate = anyOf("m ?tls|mutual tls|client (ca|certs?|certificates?)|verify client|tls options|ssl profile");
 const restrictions: readonly RegExp[] = [authentication, allowList, denyList, clientCertificate];
 
-/** Keys that contain the same words but reject no client. */
+/** Annotation keys that contain restriction keywords but do not restrict access, such as "limit-whitelist". */
 const harmless = anyOf("^checksum|^gethomepage|cors|limit (white|allow) ?list|no auth");
 /** Keys that refer to other objects, which may restrict access. */
 const REFERENCE = /[/.](middlewares?|plugins|plugin-config-name|(access|security|traffic)-polic(y|ies))$/;
@@ -37,9 +37,12 @@ const CONTROLLER_REFERENCE = /\/(policy|policies|modules)$/;
 /** Keys whose value is raw controller configuration. */
 const snippet = anyOf("snippets?|config (backend|frontend)|skipper (filter|predicate|routes)|io conditions");
 const restrictingDirective = anyOf("(return|exit|status) 4(01|03|04|44)|reject|access by lua|secure link|ssl client verify|webhook");
-/** A snippet that passes on $remote_user overwrites a header that a client could otherwise forge. */
+/**
+ * Snippet syntax that restricts access. $remote_user counts because such a snippet overwrites an identity header,
+ * which a client could forge if the snippet were ignored.
+ */
 const RESTRICTING_SYNTAX = /(^|[\s{;])internal\s*;|\$remote_user\b|\b(ClientIP|Source(FromLast)?)\(/;
-/** Headers such as Authorization or X-Frame-Options: DENY are often set in snippets. */
+/** Header directives are removed before the keyword search, because "X-Frame-Options: DENY" would look like a restriction. */
 const HEADER_DIRECTIVE = /\b(add_header|more_set_headers|proxy_(set|pass|hide)_header|(set|add)-header)\s[^;\n]*/g;
 
 export const OFF = /^(|false|off|no|none|disabled?)$/i;
@@ -49,7 +52,7 @@ function restricts(key: string, value: string): boolean {
   if (OFF.test(value.trim()) || harmless.test(words)) return false;
   if (REFERENCE.test(key) || (CONTROLLER_REFERENCE.test(key) && KNOWN_CONTROLLER.test(key))) return true;
   const matched = restrictions.filter((restriction) => restriction.test(words));
-  // cert-manager puts an allow list of everyone on the Ingresses of its challenges.
+  // An allow list with 0.0.0.0/0 is not a restriction. cert-manager sets such a list on its ACME challenge Ingresses.
   if (matched.length === 1 && matched[0] === allowList) return value.includes("!") || !value.split(/[\s,]+/).includes("0.0.0.0/0");
   if (matched.length > 0 || !snippet.test(words)) return matched.length > 0;
   const directives = wordsOf(value.replace(HEADER_DIRECTIVE, ""));
@@ -68,6 +71,6 @@ export const restrictingAnnotations = (object: KubeObject): string[] => keysOf(o
 export const foreignAnnotations = (object: KubeObject): string[] =>
   keysOf(object, (key, value) => KNOWN_CONTROLLER.test(key) || restricts(key, value));
 
-/** Whether an Ingress is meant to get only some requests of another one, whose restrictions it then shares. */
+/** Whether an Ingress is a canary, which gets a share of a primary Ingress's traffic and inherits its access restrictions. */
 export const isCanary = (object: KubeObject): boolean =>
   keysOf(object, (key, value) => KNOWN_CONTROLLER.test(key) && key.endsWith("/canary") && /^(1|t|true)$/i.test(value)).length > 0;

@@ -34,7 +34,7 @@ export function gatewayExposure({ metadata, spec }: Gateway, ports: readonly num
   };
 }
 
-/** Returns the addresses of an exposure, or the reason why it has none yet. Without a load balancer, that is the cluster IP. */
+/** Returns the addresses of an exposure, or the reason why it has none yet. Uses the cluster IP if there is no load balancer. */
 export function addressesOf(snapshot: Snapshot, exposure: Exposure): core.LoadBalancerIngress[] | string {
   const key = keyOf(exposure);
   const failure = snapshot.failures.get(key);

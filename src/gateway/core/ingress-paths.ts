@@ -4,21 +4,24 @@ import type { PathMatch } from "../model/table.ts";
 import { asBytes, exactPath, pathPrefix } from "./matches.ts";
 import { literalPrefix, pattern } from "./pattern.ts";
 
-/** A longer prefix could itself be too large an expression. */
-const MAX_PREFIX = 256;
+/** `invalidPath` compiles a literal prefix as a regex. Truncating the prefix to this length keeps it within the regex size limit. */
+const MAX_LITERAL_PREFIX_LENGTH = 256;
 
 export interface RankedPath {
   readonly match: PathMatch;
-  /** Larger wins. */
+  /** If several paths match a request, the path with the highest rank is used. */
   readonly rank: number;
 }
 
-/** An exact path first, then the longest prefix. With nginx's defaults, ImplementationSpecific ignores segments. */
-export function plainPath({ path = "", pathType }: networking.HTTPIngressPath, hasDefaults: boolean): RankedPath {
+/**
+ * Compiles a path that is not a regex. An Exact path ranks highest, followed by the longest prefix.
+ * For an ingress-nginx class, ImplementationSpecific is a string prefix: /foo also matches /foobar.
+ */
+export function plainPath({ path = "", pathType }: networking.HTTPIngressPath, useNginxDefaults: boolean): RankedPath {
   const exact = exactPath(path);
   if (pathType === "Exact") return { match: exact, rank: Number.MAX_SAFE_INTEGER };
   const match =
-    hasDefaults && pathType !== "Prefix" && path.length > 1 ? ({ type: "start", value: exact.value } as const) : pathPrefix(path);
+    useNginxDefaults && pathType !== "Prefix" && path.length > 1 ? ({ type: "start", value: exact.value } as const) : pathPrefix(path);
   return { match, rank: match.value.length };
 }
 
@@ -33,6 +36,6 @@ export const regexPath = (path: string): RankedPath => ({
 
 /** Matches the literal prefix of an invalid expression, so that no wider rule serves those requests without its restrictions. */
 export function invalidPath(path: string): RankedPath {
-  const prefix = literalPrefix(path).slice(0, MAX_PREFIX);
+  const prefix = literalPrefix(path).slice(0, MAX_LITERAL_PREFIX_LENGTH);
   return { match: regexPath(prefix).match, rank: prefix.length };
 }

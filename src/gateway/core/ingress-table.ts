@@ -33,7 +33,7 @@ const pathsOf = ({ spec }: networking.Ingress) =>
   (spec?.rules ?? []).flatMap(({ host = "", http }) => (http?.paths ?? []).map((path) => ({ host, path })));
 const sourceOf = ({ metadata: { namespace = "", name = "" } }: networking.Ingress): Source => ({ kind: "Ingress", namespace, name });
 
-/** Whether a set of hostnames has a host, or its wildcard. */
+/** Whether the set contains the host itself or a matching wildcard, such as *.example.com for app.example.com. */
 const hasHost = (hostnames: ReadonlySet<string>, host: string): boolean =>
   host !== "" && (hostnames.has(host) || hostnames.has(host.replace(/^[^.]+/, "*")));
 
@@ -41,14 +41,14 @@ export class IngressTable {
   readonly certificates = new Map<string, Certificate[]>();
   readonly #snapshot: Snapshot;
   readonly #plan: Plan;
-  /** By host and path. */
+  /** The paths of all served Ingresses, keyed by `pathId`. */
   readonly #paths = new Map<string, Entry & { host: string; ingressPath: networking.HTTPIngressPath }>();
   readonly #defaults: Entry[] = [];
   readonly #appRoots = new Map<string, Rule>();
   readonly #regexHosts = new Set<string>();
   readonly #tlsHosts = new Set<string>();
 
-  /** @param served the oldest first */
+  /** @param served the Ingresses to serve, oldest first, because the oldest Ingress wins a path conflict */
   constructor(snapshot: Snapshot, plan: Plan, served: readonly networking.Ingress[]) {
     this.#snapshot = snapshot;
     this.#plan = plan;
@@ -204,7 +204,7 @@ export class IngressTable {
   }
 }
 
-/** Two paths with one ID conflict. */
+/** Returns a key made of the host, match type and path. Two Ingress paths conflict if they have the same key. */
 function pathId(host: string, path: networking.HTTPIngressPath, { hasDefaults }: IngressOptions): string {
   const { match } = plainPath(path, hasDefaults);
   return `${host} ${match.type} ${match.value}`;

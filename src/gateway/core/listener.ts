@@ -17,7 +17,7 @@ export class GatewayListener {
   readonly spec: ListenerSpec;
   readonly kinds: RouteKind[];
   readonly certificates: Certificate[] = [];
-  /** The oldest first. */
+  /** The attached routes. Routes of the same kind are ordered oldest first. */
   readonly routes = new Set<CompiledRoute>();
   readonly conflict: Problem | undefined;
   /** Why the listener is not accepted. */
@@ -79,7 +79,7 @@ export class GatewayListener {
     }
   }
 
-  /** The route's hostnames that this listener serves at least in part. */
+  /** The route's hostnames that intersect this listener's hostname, taking wildcards into account. */
   hostnamesOf({ route: { spec } }: CompiledRoute): string[] {
     return (spec.hostnames?.length ? spec.hostnames : [""]).filter((hostname) => intersects(hostname, this.spec.hostname ?? ""));
   }

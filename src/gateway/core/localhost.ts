@@ -1,4 +1,5 @@
-// Lets pods use the URLs that work on the machine, such as http://app.localhost:8880. An OIDC issuer needs the same URL in both.
+// Makes URLs that work on the host, such as http://app.localhost:8880, work from pods too.
+// For example, an OIDC issuer must have the same URL for the user's browser and for pods.
 import { localhostService } from "../../api/rules/localhost-service.ts";
 import { keyOf } from "../../client/resources.ts";
 import { isOnLocalhost } from "../model/host-ports.ts";

@@ -6,7 +6,7 @@ import { pattern } from "./pattern.ts";
 
 export interface RankedMatch {
   readonly match: Match;
-  /** Compared item by item; larger wins. */
+  /** The match's precedence. Ranks are compared element by element, and the higher rank wins. */
   readonly rank: readonly number[];
 }
 
@@ -15,7 +15,7 @@ export function byRank(a: RankedMatch, b: RankedMatch): number {
   return 0;
 }
 
-/** Header values are bytes on the wire, and the data path has one character for each. */
+/** Encodes text as UTF-8 with one character per byte (Latin-1), which is how the data path represents paths and header values. */
 export const asBytes = (text: string): string => Buffer.from(text).toString("latin1");
 
 export const exactPath = (path: string): PathMatch & { type: "exact" } => ({ type: "exact", value: canonicalPath(asBytes(path)) });
@@ -25,7 +25,7 @@ export const pathPrefix = (path: string): PathMatch & { type: "prefix" } => ({
   value: canonicalPath(asBytes(path)).replace(/\/$/, ""),
 });
 
-/** Of several entries with one name, only the first counts. */
+/** Compiles header or query parameter matches. If several entries have the same name, only the first is used. */
 function valueMatches(entries: readonly NameMatch[] | undefined, of: "headers" | "query"): ValueMatch[] | undefined {
   if (!entries?.length) return undefined;
   const found = new Map<string, ValueMatch>();

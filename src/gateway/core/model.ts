@@ -13,7 +13,7 @@ interface Lookup<T> {
 }
 
 export interface Snapshot {
-  /** RFC 3339. */
+  /** The current time, in RFC 3339 format. */
   readonly now: string;
   readonly ingressClasses: readonly networking.IngressClass[];
   readonly ingresses: readonly networking.Ingress[];
@@ -30,7 +30,7 @@ export interface Snapshot {
   readonly failures: Lookup<string>;
   /** Serve routes although their annotations restrict access. */
   readonly ignoreRestrictions?: boolean;
-  /** The Ingress classes of other controllers that are served while they have no IngressClass. */
+  /** Other controllers' class names, such as "nginx". kubun serves their Ingresses as long as no IngressClass has the name. */
   readonly adoptedClasses?: readonly string[];
 }
 
@@ -60,6 +60,6 @@ export interface Plan {
 
 const compare = (a: string, b: string) => (a < b ? -1 : a > b ? 1 : 0);
 
-/** The order in which objects win conflicts. */
+/** Sorts oldest first, then by namespace and name. In a conflict, the object that sorts first wins. */
 export const byAge = (a: KubeObject, b: KubeObject): number =>
   compare(a.metadata.creationTimestamp ?? "", b.metadata.creationTimestamp ?? "") || compare(keyOf(a), keyOf(b));

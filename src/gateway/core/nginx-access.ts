@@ -35,7 +35,7 @@ const unlessOff =
   (value) =>
     OFF.test(value) ? undefined : parse(value);
 
-/** The data path remembers correct passwords by the identity of the map. */
+/** Caches each Secret's parsed users. The Map must be reused, because the data path caches verified passwords per Map object. */
 const parsedUsers = {
   "auth-file": new WeakMap<core.Secret, Map<string, string>>(),
   "auth-map": new WeakMap<core.Secret, Map<string, string>>(),
@@ -78,7 +78,10 @@ function basicAuth(reader: AnnotationReader, { snapshot, namespace }: AccessCont
   return { users, realm: reader.get("auth-realm", printable) ?? "" };
 }
 
-/** Returns undefined if the gateway's own routes serve the URL. That includes every host that a client can influence. */
+/**
+ * Resolves the host of `auth-url` to a backend. Returns undefined if the subrequest must go through the gateway's own routes.
+ * A host with a variable such as $host always does, because a client can influence its value.
+ */
 function authBackend(scheme: "http" | "https", authority: string, context: AccessContext): Backend | undefined {
   if (authority.includes("$")) return undefined;
   const url = URL.parse(`${scheme}://${authority}`);
@@ -93,7 +96,7 @@ function authBackend(scheme: "http" | "https", authority: string, context: Acces
   return { ...backend, protocol: scheme };
 }
 
-/** Adds the request's URL to the query, unless the parameter is there. */
+/** Appends the original request's URL to the sign-in URL as the query parameter `parameter`, unless it is already present. */
 function signInUrl(url: string, parameter: string): string {
   if (url.split(/[?&]/).some((part, i) => i > 0 && part.startsWith(`${parameter}=`))) return url;
   return `${url}${url.includes("?") ? "&" : "?"}${parameter}=$scheme://$http_host$escaped_request_uri`;
@@ -110,7 +113,7 @@ function externalAuth(reader: AnnotationReader, context: AccessContext): Externa
     }),
   );
   if (!server) return undefined;
-  // Every request is checked, over pooled connections.
+  // Ignore the cache and keepalive annotations: auth responses are never cached, and connections are always pooled.
   reader.skip("auth-cache-key", "auth-cache-duration");
   reader.skip(...["", "-requests", "-timeout", "-share-vars"].map((suffix) => `auth-keepalive${suffix}`));
   if (REDUNDANT_SNIPPET.test(reader.peek("auth-snippet") ?? "")) reader.skip("auth-snippet");

@@ -81,7 +81,7 @@ export function readAffinity(reader: AnnotationReader): Affinity {
 }
 
 export interface CanaryOptions extends Omit<Canary, "target"> {
-  /** Clients get the primary's affinity cookie from the canary too, and so stay with it. */
+  /** Whether the canary also sets the primary Ingress's affinity cookie, so that a client sent to the canary stays on the canary. */
   readonly isSticky: boolean;
 }
 

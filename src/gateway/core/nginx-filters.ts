@@ -8,7 +8,7 @@ const DEFAULT_HEADERS = "DNT,Keep-Alive,User-Agent,X-Requested-With,If-Modified-
 const DEFAULT_MAX_AGE = 1_728_000;
 const ABSOLUTE_URL = /^(https?:\/\/|\$scheme)/;
 
-/** What ingress-nginx sends beyond the X-Forwarded-* headers that every backend gets. */
+/** The request headers that ingress-nginx adds by default, in addition to the X-Forwarded-* headers that every backend gets. */
 const defaultHeaders: AnnotationStep = {
   type: "setHeaders",
   headers: [
@@ -41,7 +41,10 @@ function readRedirect(reader: AnnotationReader, name: string, defaultStatus: num
   return location && { type: "redirectTo", status, location };
 }
 
-/** As nginx's rewrite directive: a URL redirects, and a query is put before the request's unless it ends in "?". */
+/**
+ * Parses `rewrite-target`, which works like nginx's rewrite directive. An absolute URL causes a redirect. The request's query
+ * string is appended to the target's query string, unless the target ends in "?".
+ */
 const rewriteTarget: Parser<(path: string) => AnnotationStep> = (target) => {
   const keepsQuery = !target.endsWith("?");
   const text = matching(/^\S*$/, "a path or URL")(keepsQuery ? target : target.slice(0, -1));
@@ -60,7 +63,7 @@ const rewriteTarget: Parser<(path: string) => AnnotationStep> = (target) => {
 
 /** The filters of one Ingress. */
 export class Filters {
-  /** Redirects requests for "/" of its hosts. */
+  /** The redirect from the `app-root` annotation, which applies to requests for "/" on the Ingress's hosts. */
   readonly appRoot: AnnotationStep | undefined;
   readonly #useRegex: boolean;
   readonly #target: string | undefined;
@@ -70,8 +73,8 @@ export class Filters {
   readonly #beforeRewrite: readonly (AnnotationStep | undefined)[];
   readonly #afterRewrite: readonly (AnnotationStep | undefined)[];
 
-  /** @param hasDefaults the Ingress expects what ingress-nginx does without annotations */
-  constructor(reader: AnnotationReader, hasDefaults: boolean) {
+  /** @param useNginxDefaults whether to apply ingress-nginx's defaults: the HTTPS redirect and the extra request headers */
+  constructor(reader: AnnotationReader, useNginxDefaults: boolean) {
     const root = reader.get("app-root", (path) => template(`$scheme://$http_host${matching(/^\/\S+$/, "a path below /")(path)}`));
     this.appRoot = root && { type: "redirectTo", status: 302, location: root };
     this.#useRegex = reader.get("use-regex", bool) ?? false;
@@ -81,24 +84,24 @@ export class Filters {
     this.#forwardedPrefix = prefix && { type: "setHeaders", headers: [["x-forwarded-prefix", prefix]] };
     this.#https = {
       always: reader.get("force-ssl-redirect", bool) ?? false,
-      withTls: reader.get("ssl-redirect", bool) ?? hasDefaults,
+      withTls: reader.get("ssl-redirect", bool) ?? useNginxDefaults,
       step: { type: "requireHttps", keepsTrailingSlash: reader.get("preserve-trailing-slash", bool) ?? false },
     };
     const cors = readCors(reader);
     const [temporal, permanent] = [readRedirect(reader, "temporal-redirect", 302), readRedirect(reader, "permanent-redirect", 301)];
     this.#beforeRewrite = [cors && { type: "staticCors", cors }, temporal ?? permanent];
     const host = reader.get("upstream-vhost", template);
-    this.#afterRewrite = [host && { type: "setHost", host }, hasDefaults ? defaultHeaders : undefined];
+    this.#afterRewrite = [host && { type: "setHost", host }, useNginxDefaults ? defaultHeaders : undefined];
   }
 
-  /** Whether a path makes all paths of its host regular expressions. */
+  /** Whether `use-regex` or `rewrite-target` applies to the path. If so, ingress-nginx treats all paths of the host as regexes. */
   isRegex(path: string): boolean {
     return this.#useRegex || this.#rewrites(path);
   }
 
   /**
-   * @param https whether the host has TLS, or "exempt" for a path that is never redirected to it
-   * @throws {UnsupportedValue} if the path must be a regular expression, and is none
+   * @param https whether the host has TLS, or "exempt" for a path that is never redirected to HTTPS
+   * @throws {UnsupportedValue} if the path is rewritten but is not a valid regular expression
    */
   stepsFor(path: string, https: boolean | "exempt"): AnnotationStep[] {
     const { always, withTls, step } = this.#https;

@@ -38,7 +38,7 @@ export interface IngressOptions {
   readonly unread: Record<string, string>;
 }
 
-/** Adds the warnings about the annotations to the plan. */
+/** Parses an Ingress's annotations into options, and adds warnings about invalid or unsupported annotations to the plan. */
 export function readOptions(
   snapshot: Snapshot,
   plan: Plan,
@@ -61,7 +61,7 @@ export function readOptions(
   };
   reader.skip(...noOpAnnotations);
   if (options.connection.protocol === "FCGI") warn(`Responding with 503, because ${PREFIX}backend-protocol FCGI is not supported`);
-  // A canary has the restrictions of its primary.
+  // A canary Ingress inherits the access restrictions of its primary Ingress, so its own are not read.
   if (isCanary(ingress)) return { ...options, access: undefined, refusal: undefined };
   try {
     const access = snapshot.ignoreRestrictions

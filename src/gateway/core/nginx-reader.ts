@@ -1,4 +1,4 @@
-// Reads the annotations of ingress-nginx, and remembers which ones are left.
+// Reads the annotations of ingress-nginx, and tracks the unread annotations so that they can be reported as unsupported.
 import type * as networking from "../../api/gen/networking/v1.ts";
 import { NAME } from "../../rpc/http1/syntax.ts";
 import { UnsupportedValue } from "../model/errors.ts";
@@ -7,10 +7,10 @@ import { asBytes } from "./matches.ts";
 
 export const PREFIX = "nginx.ingress.kubernetes.io/";
 
-/** Some formats take more than linear time. */
+/** The maximum length of a value that `matching` accepts, because some validation regexes take more than linear time. */
 const MAX_LENGTH = 4096;
 
-/** Throws UnsupportedValue. */
+/** Parses an annotation value. Throws UnsupportedValue if the value is invalid. */
 export type Parser<T> = (value: string) => T;
 
 export class AnnotationReader {
@@ -32,7 +32,7 @@ export class AnnotationReader {
     return this.#annotations[PREFIX + name]?.trim() || undefined;
   }
 
-  /** Throws UnsupportedValue, with the annotation's name. */
+  /** Parses an annotation and marks it as read. If the value is invalid, throws an UnsupportedValue that names the annotation. */
   strict<T>(name: string, parse: Parser<T>): T | undefined {
     const value = this.peek(name);
     this.skip(name);
@@ -43,7 +43,7 @@ export class AnnotationReader {
     }
   }
 
-  /** Ignores an invalid value, with a warning. */
+  /** Like `strict`, but records a warning and returns undefined if the value is invalid. */
   get<T>(name: string, parse: Parser<T>): T | undefined {
     try {
       return this.strict(name, parse);
@@ -66,7 +66,7 @@ export const matching =
     return value;
   };
 
-/** Ignores case, and returns the listed spelling. */
+/** A parser that matches one of `choices` case-insensitively, and returns the choice as it is spelled in `choices`. */
 export const oneOf =
   <const T extends string>(...choices: readonly T[]): Parser<T> =>
   (value) => {

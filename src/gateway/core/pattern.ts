@@ -4,11 +4,11 @@ import { LruCache } from "../../platform/lru-cache.ts";
 import { UnsupportedValue } from "../model/errors.ts";
 import type { Pattern } from "../model/table.ts";
 
-/** RE2's time grows with the instructions of an expression times the length of the text, and all routes share one thread. */
+/** Limits the size of a compiled regex. RE2's match time is O(instructions × input length), and all routes share one thread. */
 const MAX_INSTRUCTIONS = 1000;
-/** Finding the groups copies all of them at each step. */
+/** Limits the number of capture groups, because RE2 copies all capture positions at each step when it extracts groups. */
 const MAX_GROUPS = 32;
-/** Limits the time to compile. The CRDs of routes allow no more. */
+/** Limits the length of a regex, to bound its compile time. The HTTPRoute and GRPCRoute CRDs have the same upper limit. */
 const MAX_LENGTH = 4096;
 
 /** "whole" must match all of a text. "location" must match at its start, ignoring case. "search" may match anywhere. */
@@ -17,7 +17,7 @@ type Mode = "whole" | "location" | "search";
 /** Compiled patterns are cached, because every change of an object triggers a new plan. */
 const compiled = new LruCache<Pattern | UnsupportedValue>(4096);
 
-/** Text that every match at the start of a text begins with. It is "" where the expression is not simple enough to know. */
+/** Returns the literal prefix of a regex, such as "/api/v" for "/api/v[0-9]+". Returns "" if the regex is too complex to analyze. */
 export function literalPrefix(source: string): string {
   if (source.includes("|") && (/[[\\]/.test(source) || source.replace(/\([^()]*\)/g, "").includes("|"))) return "";
   return /^\^?([\w/-]*)(?![*?{])/.exec(source)?.[1] ?? "";

@@ -38,13 +38,13 @@ export function resolveService(snapshot: Snapshot, key: string, port: number | s
   };
 }
 
-/** "namespace/name" for a name such as "web.default.svc.cluster.local". */
+/** Converts a Service DNS name to its key: "web.default.svc.cluster.local" becomes "default/web". Undefined for other hosts. */
 export function serviceKeyOf(host: string): string | undefined {
   const [, name, namespace] = /^([^.]+)\.([^.]+)\.svc(?:\.|$)/.exec(host) ?? [];
   return name && `${namespace}/${name}`;
 }
 
-/** The data path checks the addresses of the host, because they can change. */
+/** A backend outside the cluster. Its IP addresses are validated in the data path rather than here, because DNS can change. */
 export const externalBackend = (host: string, port: number): Backend => ({
   service: "",
   port: "",
@@ -96,7 +96,7 @@ export function resolveSecret(snapshot: Snapshot, key: string): Certificate | Pr
     : result;
 }
 
-/** The key of the object that `ref` names, unless it is in another namespace and no ReferenceGrant there allows that. */
+/** Returns the referenced object's "namespace/name", or a Problem for a cross-namespace reference that no ReferenceGrant allows. */
 export function permittedKey(snapshot: Snapshot, source: Source, ref: ObjectRef): string | Problem {
   const namespace = ref.namespace ?? source.namespace;
   const key = `${namespace}/${ref.name}`;

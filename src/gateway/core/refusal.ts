@@ -6,7 +6,7 @@ import type { Plan, Snapshot } from "./model.ts";
 
 /**
  * Adds the warnings about an object's annotations to the plan. Returns its `Action.refusal`.
- * @param annotations those that are not implemented
+ * @param annotations the object's annotations that kubun does not implement
  */
 export function checkAnnotations(
   snapshot: Snapshot,

@@ -119,7 +119,7 @@ export const gatewayApiCrds = (): (KubeObject & { spec: object })[] => rows.map(
 const isOnlyOurs = (crd: KubeObject): boolean =>
   manages(crd) && crd.metadata.managedFields!.every(({ manager, subresource }) => manager === FIELD_MANAGER || subresource === "status");
 
-/** Installs or upgrades the CRDs, and waits until they are served. Does nothing if someone else has installed any of the group. */
+/** Installs or upgrades the CRDs, and waits until they are served. Does nothing if someone else has installed any Gateway API CRD. */
 export async function installCrds(transport: ApiTransport): Promise<void> {
   const crds = resource(transport, definitions);
   const existing = (await crds.list()).items.filter(({ spec }) => spec.group === GROUP);

@@ -30,12 +30,12 @@ export interface Denial {
   readonly error?: Error;
 }
 
-/** Headers that describe the body, which a subrequest lacks. With a gRPC content type, errors would also have the status 200. */
+/** Headers removed from the auth subrequest, which has no body. With a gRPC Content-Type, a denial could come back as HTTP 200. */
 const bodyHeaders = new Set(["content-length", "content-type", "upgrade", "te"]);
 
 const valuesOf = (fields: readonly string[], name: string): string[] => fields.filter((_, i) => i % 2 === 1 && fields[i - 1] === name);
 
-function send(auth: ExternalAuth, { variables, balancer, route }: AccessContext): Subrequest {
+function sendAuthSubrequest(auth: ExternalAuth, { variables, balancer, route }: AccessContext): Subrequest {
   const { scheme, authority, path, query, method, id, ip } = variables;
   const authHeaders = Object.entries({
     "x-original-url": `${scheme}://${authority}${path}${query}`,
@@ -72,7 +72,7 @@ function send(auth: ExternalAuth, { variables, balancer, route }: AccessContext)
 }
 
 async function checkExternalAuth(auth: ExternalAuth, context: AccessContext): Promise<Denial | undefined> {
-  context.subrequest = send(auth, context);
+  context.subrequest = sendAuthSubrequest(auth, context);
   const head = await context.subrequest.head;
   const status = Number(head[1]);
   context.cookies.push(...valuesOf(head, "set-cookie"));
@@ -114,13 +114,13 @@ async function check(access: Access, context: AccessContext): Promise<Denial | u
     if (!next) continue;
     const result = await next();
     if (satisfyAny ? !result : result) return result;
-    // A request for credentials is more useful than a 403.
+    // Prefer a 401 over a 403, because a 401 prompts the client for credentials.
     if (denial?.status !== 401) denial = result;
   }
   return denial;
 }
 
-/** Resolves to undefined if the request may pass. Changes its headers, and never rejects. */
+/** Resolves to undefined if the request is allowed. Modifies the request's headers in place. The promise never rejects. */
 export async function authorize(access: Access, context: AccessContext): Promise<Denial | undefined> {
   removeCredentials(access, context.request);
   const denial = await check(access, context).catch(

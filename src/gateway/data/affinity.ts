@@ -8,8 +8,8 @@ import { idOf, type Pool } from "./balancer.ts";
 import { matchesValue } from "./budget.ts";
 import type { RequestAttributes } from "./router.ts";
 
-/** The key in a request's cookie, if that was set for this target. */
-function keyIn(headers: readonly string[], cookie: AffinityCookie | undefined): string | undefined {
+/** Returns the session key from the request's affinity cookie ("KEY|TARGET"), if the cookie was issued for this target. */
+function sessionKeyOf(headers: readonly string[], cookie: AffinityCookie | undefined): string | undefined {
   const [key, target] = (cookie && cookieOf(headers, cookie.name)?.split("|")) ?? [];
   return target === cookie?.target ? key : undefined;
 }
@@ -23,8 +23,8 @@ const alwaysOrNever = (value: string | undefined): boolean | undefined =>
  */
 export function goesToCanary(primary: Target, { target, header, cookie, share }: Canary, subject: RequestAttributes): boolean {
   const { headers } = subject;
-  if (keyIn(headers, primary.cookie)) return false;
-  if (keyIn(headers, target.cookie)) return true;
+  if (sessionKeyOf(headers, primary.cookie)) return false;
+  if (sessionKeyOf(headers, target.cookie)) return true;
   const sent = header && fieldValue(headers, header.name);
   const byHeader =
     header?.value === undefined ? alwaysOrNever(sent) : (sent !== undefined && matchesValue(subject, header.value, sent)) || undefined;
@@ -41,7 +41,7 @@ export class StickySession {
   constructor(cookie: AffinityCookie, headers: readonly string[], isHttps: boolean) {
     this.#cookie = cookie;
     this.#isSecure = cookie.secure ?? isHttps;
-    this.#received = keyIn(headers, cookie);
+    this.#received = sessionKeyOf(headers, cookie);
     this.#key = this.#received || randomBytes(16).toString("hex");
   }
 
@@ -52,7 +52,7 @@ export class StickySession {
     return origin;
   }
 
-  /** The value of Set-Cookie, unless the client has it. */
+  /** The Set-Cookie header for the response, or undefined if the client already sent the current session key. */
   get setCookie(): string | undefined {
     if (this.#key === this.#received) return undefined;
     const { name, target, attributes, expires } = this.#cookie;

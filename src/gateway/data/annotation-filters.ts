@@ -27,10 +27,10 @@ export interface StepResult {
 
 const DOT_SEGMENT = /(^|\/)\.\.(\/|$)/;
 
-/** A header can have spaces, which a request's target cannot. */
+/** Builds a valid request target. Text from header values may contain spaces, tabs or "#", which must be percent-encoded. */
 export const asTarget = (text: string): string => escaped(text.startsWith("/") ? text : `/${text}`, /[\t #]/g);
 
-/** Adds the machine's fallback port to a URL of the request's own host. */
+/** Builds a redirect response. If the URL has the request's own host, adds the fallback port that replaces 80 or 443, if any. */
 export function redirectTo(status: number, url: string, { variables, ports }: Pick<StepContext, "variables" | "ports">): string[] {
   const [origin = "", scheme, host] = /^(https?):\/\/([^/?#]*)/.exec(url) ?? [];
   const standard = standardPorts[scheme === "https" ? "https" : "http"];

@@ -11,7 +11,7 @@ import { Confirm } from "./dialog.tsx";
 
 const isTcp = ({ protocol = "TCP" }: { protocol?: string }): boolean => protocol === "TCP";
 
-/** A ready pod behind a port of a Service, and that pod's own port. */
+/** Resolves a Service port to a ready backend pod and its target port, using the Service's EndpointSlices. */
 async function backendOf({ metadata, spec }: core.Service, number: number): Promise<{ pod: string; port: number }> {
   const servicePort = spec?.ports?.find((one) => one.port === number && isTcp(one));
   if (!servicePort) throw new Error(`The Service has no TCP port ${number}.`);

@@ -44,7 +44,7 @@ function Menu({ kind, row, object, choose, close }: Omit<Props, "action"> & { ob
 }
 
 export function RowActions({ kind, row, action: initialAction, close }: Props) {
-  // A row has only the columns of its table.
+  // Actions need the full object, but a row holds only the table's cells.
   const { object, problem } = useObject(kind, row.namespace, row.name);
   const [action, setAction] = useState(initialAction);
   const disabledReason = object ? action?.disabledReason?.(object) : problem?.message;

@@ -1,4 +1,4 @@
-// The tabs that one key opens, from a row of a list or from the object's page. The keys are those of k9s.
+// Keyboard shortcuts that open an object's tab, from a list row or from the object's page. The key bindings match k9s.
 import type { Kind } from "../model/kind.ts";
 import { linkTo, withQuery } from "../ui/route.ts";
 

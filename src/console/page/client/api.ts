@@ -62,7 +62,7 @@ export async function redeem(code: string): Promise<void> {
 }
 
 export async function signOut(): Promise<void> {
-  // If the command has exited, the session has ended with it.
+  // Ignore errors: if `kubun console` has exited, the session is already invalid.
   if (hasLocalSession()) await request(SESSION_PATH, { method: "DELETE" }).catch(() => undefined);
   token.forget();
 }
@@ -94,13 +94,13 @@ async function send(path: string, init: RequestInit & { method: string }): Promi
 
 /** The server's warnings that the user has not dismissed. */
 export const warnings = new Shared<readonly string[]>([]);
-const warningsOfReads = new Set<string>();
+const seenGetWarnings = new Set<string>();
 
-/** Views read the same objects again and again, so a read's warning is shown only once. */
+/** Records a response's Warning headers. A warning from a GET is shown only once, because views poll the same objects. */
 function collectWarnings({ headers }: Response, method: string): void {
   for (const text of parseWarnings(headers.get("warning") ?? "")) {
-    if (!warningsOfReads.has(text) && !warnings.value.includes(text)) warnings.set([...warnings.value, text]);
-    if (method === "GET") warningsOfReads.add(text);
+    if (!seenGetWarnings.has(text) && !warnings.value.includes(text)) warnings.set([...warnings.value, text]);
+    if (method === "GET") seenGetWarnings.add(text);
   }
 }
 
@@ -180,7 +180,7 @@ export async function getJson<T>(path: string, options?: Options): Promise<T> {
 export const sendJson = <T>(method: string, path: string, body: unknown, options?: Options): Promise<T> =>
   getJson<T>(path, { method, type: "application/json", body: JSON.stringify(body), ...options });
 
-/** Each line of a stream, parsed. */
+/** Parses a response body of newline-delimited JSON, and yields one value per line. */
 export async function* jsonLines<T>(response: Response): AsyncGenerator<T> {
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
   let rest = "";

@@ -2,7 +2,7 @@
 import { type ClusterFacts, FACTS_PATH } from "../../protocol.ts";
 import { getJson } from "./api.ts";
 
-/** The cluster's facts, which are loaded before the first view. An unnamed cluster is shown by its address. */
+/** Information about the cluster, loaded before the first view renders. The name defaults to the server's address. */
 export const cluster: ClusterFacts & { name: string } = { name: location.host };
 
 export async function loadClusterFacts(): Promise<void> {

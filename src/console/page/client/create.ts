@@ -22,8 +22,8 @@ export interface Outcome {
 const discoveryDelays = [100, 400, 1000, 3000];
 
 /**
- * Whether the error is caused by the object itself. Other errors may be due to an object that the text creates earlier, such as its
- * namespace.
+ * Whether the error is caused by the object itself. A dry run can also fail because the object depends on an earlier manifest,
+ * such as its Namespace, that has not been created yet.
  */
 const isContentError = ({ code }: ApiError): boolean => [400, 409, 422].includes(code);
 
@@ -40,7 +40,7 @@ async function post(manifest: Manifest, kinds: readonly Kind[], defaultNamespace
   return { kind, namespace: metadata.namespace, name: metadata.name!, source: sourceOf(manifest) };
 }
 
-async function withNewKind(kinds: readonly Kind[], manifest: Manifest): Promise<readonly Kind[]> {
+async function waitForKind(kinds: readonly Kind[], manifest: Manifest): Promise<readonly Kind[]> {
   let discovered = kinds;
   for (const ms of discoveryDelays) if (!kindOf(discovered, manifest)) discovered = await pause(ms).then(discover);
   return discovered;
@@ -55,7 +55,7 @@ export interface CreateOptions {
   created: readonly Created[];
 }
 
-/** Every object is checked by a dry run first, so that a mistake in one creates none. */
+/** Creates the objects in a YAML text. All objects get a dry run first, so that nothing is created if any object is invalid. */
 export async function createAll(
   text: string,
   { kinds: cachedKinds, namespace, dryRun, created: alreadyCreated }: CreateOptions,
@@ -80,7 +80,7 @@ export async function createAll(
   let discovered = kinds;
   for (const manifest of manifests) {
     try {
-      discovered = await withNewKind(discovered, manifest);
+      discovered = await waitForKind(discovered, manifest);
       created.push(await post(manifest, discovered, namespace, false));
     } catch (error) {
       problems.push(...problemsOf(manifest, error as ApiError));

@@ -25,7 +25,7 @@ export interface Changes {
 const SEARCH_FACTOR = 40;
 const SEARCH_PAGE = 500;
 
-/** Controllers, kubelets and service accounts have names that Kubernetes reserves. */
+/** Whether a human user made the change. The usernames of controllers, kubelets and service accounts start with "system:". */
 export const isByPerson = ({ user, impersonator }: ChangeJson): boolean => !(impersonator ?? user ?? "system:").startsWith("system:");
 
 /** Returns up to `limit` changes, or a few more if one revision has several. */

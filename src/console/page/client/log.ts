@@ -68,7 +68,7 @@ export interface LogChoice {
 
 export interface LogEvents {
   lines(more: Line[]): void;
-  /** Why some sources have no log at present. */
+  /** Called with the current error messages of all containers whose logs cannot be read. */
   problems(all: string[]): void;
 }
 
@@ -79,7 +79,7 @@ export class LogFollower {
   /** The active readers, keyed by `instanceOf`. */
   readonly #readers = new Map<string, { end: AbortController; problem?: string }>();
   /** The time of each source's last line, by label. */
-  readonly #latest = new Map<string, string>();
+  readonly #lastLineTimes = new Map<string, string>();
 
   constructor(choice: LogChoice, events: LogEvents) {
     this.#choice = choice;
@@ -113,14 +113,15 @@ export class LogFollower {
   async #read(source: LogSource, signal: AbortSignal): Promise<void> {
     const { previous, isWhole } = this.#choice;
     while (!signal.aborted) {
-      const after = this.#latest.get(source.label);
-      // After a lost connection or a restart, a tail could leave out lines. sinceTime has whole seconds.
+      const after = this.#lastLineTimes.get(source.label);
+      // After a lost connection or a restart, resume with sinceTime, because tailLines could skip lines.
+      // sinceTime has a resolution of one second, so duplicate lines are filtered out below.
       const start = after ? { sinceTime: after.replace(/\.\d+/, "") } : isWhole ? {} : { tailLines: TAIL_LINES };
       try {
         return await readLog(source, { previous, follow: !previous, ...start, signal }, (lines) => {
           const newLines = after ? lines.filter(({ time }) => time > after) : lines;
           if (signal.aborted || newLines.length === 0) return;
-          this.#latest.set(source.label, newLines.at(-1)!.time);
+          this.#lastLineTimes.set(source.label, newLines.at(-1)!.time);
           this.#events.lines(newLines);
         });
       } catch (error) {

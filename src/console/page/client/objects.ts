@@ -121,7 +121,7 @@ export async function list<T>(collection: string, query: ListQuery, signal?: Abo
   return (await getJson<{ items: T[] | null }>(`${collection}?${new URLSearchParams(params)}`, { signal })).items ?? [];
 }
 
-/** Milliseconds between two lists of the objects that a page shows beside its own. */
+/** The polling interval for related objects, such as the pods on a Deployment's page, in milliseconds. */
 const RELATED_PERIOD = 3000;
 
 /** Polls the objects of a kind. The list is empty without a query, or if the cluster does not serve the kind. */

@@ -97,7 +97,7 @@ export async function watchTable(
   let rows = new Map<string, Row>();
   let isScheduled = false;
   let state: Pick<Table, "loading" | "problem"> = { loading: true };
-  const notify = (next: typeof state) => {
+  const scheduleUpdate = (next: typeof state) => {
     state = next;
     // Updates are batched per animation frame, because a busy cluster sends events faster than that.
     if (isScheduled) return;
@@ -127,7 +127,7 @@ export async function watchTable(
       addRows(response, found);
       continueToken = response.metadata.continue ?? "";
       if (isFirst || !continueToken) rows = found;
-      notify({ loading: continueToken !== "" });
+      scheduleUpdate({ loading: continueToken !== "" });
       if (!continueToken) return response.metadata.resourceVersion ?? "";
     }
   };
@@ -145,7 +145,7 @@ export async function watchTable(
       if (event.type === "BOOKMARK") continue;
       if (event.type === "DELETED") for (const row of event.object.rows ?? []) rows.delete(rowOf(row, showNamespace, columns).uid);
       else addRows(event.object, rows);
-      notify({ loading: false });
+      scheduleUpdate({ loading: false });
     }
   };
 
@@ -165,7 +165,7 @@ export async function watchTable(
       version = "";
       // The resourceVersion is too old, so the loop relists.
       if (problem.code === 410) continue;
-      notify({ loading: false, problem });
+      scheduleUpdate({ loading: false, problem });
       if (problem.code === 401 || problem.code === 403 || problem.code === 404) return;
       await pause(RETRY_DELAY);
     }

@@ -27,7 +27,7 @@ function indexedColor(n: number): string | undefined {
   return `rgb(${channels.join(" ")})`;
 }
 
-/** A background is mixed with the log's own, so that any text stays readable on it. */
+/** Makes an ANSI background color translucent, so that text of any color stays readable on it. */
 const tint = (color: string | undefined): string | undefined => color && `color-mix(in srgb, ${color} 30%, transparent)`;
 
 const changes: Readonly<Record<number, Style>> = {

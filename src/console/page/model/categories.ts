@@ -14,7 +14,7 @@ const kindsByCategory = {
   "Custom resources": ["customresourcedefinitions.apiextensions.k8s.io"],
 } as const satisfies Record<string, readonly string[]>;
 
-/** Some CRDs have a group below k8s.io too, such as Gateway API's. */
+/** Matches the built-in API groups. The k8s.io suffix is not enough, because some CRDs use it too, such as Gateway API's. */
 const builtInGroup =
   /^([^.]*|(admissionregistration|apiextensions|apiregistration|certificates|coordination|discovery|(flowcontrol|internal)\.apiserver|metrics|networking|node|rbac\.authorization|resource|scheduling|storage|storagemigration)\.k8s\.io)$/;
 

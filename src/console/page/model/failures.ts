@@ -5,11 +5,11 @@ import { STABLE_AFTER } from "./health.ts";
 
 export interface Failure {
   container: string;
-  /** Follows the container's name: "exited with code 1". */
+  /** Describes the failure, as a phrase that is shown after the container's name: "exited with code 1". */
   what: string;
   /** The messages of the kubelet or the container about the failure. */
   messages: readonly string[];
-  /** Which instance of the container has the log that explains it; undefined where none has run. */
+  /** The container instance whose log explains the failure; undefined if the container could not start. */
   log: "current" | "previous" | undefined;
 }
 

@@ -1,4 +1,4 @@
-// The state of an object in a word, and its color.
+// Summarizes an object's health as a short label and a color.
 import type * as apps from "../../../api/gen/apps/v1.ts";
 import type * as batch from "../../../api/gen/batch/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
@@ -20,7 +20,7 @@ export interface Condition {
   lastTransitionTime?: string;
 }
 
-/** Custom resources can have anything in `status.conditions`. */
+/** Returns the well-formed entries of `status.conditions`. In a custom resource, this field can hold arbitrary data. */
 export function conditionsOf(object: KubeObject): Condition[] {
   const conditions = (object as { status?: { conditions?: unknown } }).status?.conditions;
   return Array.isArray(conditions) ? conditions.filter((one) => typeof one?.type === "string" && typeof one.status === "string") : [];
@@ -36,7 +36,7 @@ export const needsAttention = ({ tone }: Health): boolean => tone === "bad" || t
 /** Milliseconds that a container must run before the kubelet resets its restart backoff. */
 export const STABLE_AFTER = 600_000;
 
-/** Between two crashes a pod is Running, and even Ready if it has no readiness probe. */
+/** A recently restarted pod is not "good": between crashes, a pod is Running, and even Ready if it has no readiness probe. */
 function podTone(status: string, isReady: boolean, sinceRestart: number): Tone {
   if (status === "Completed" || status === "Succeeded") return undefined;
   if (status === "Running") return isReady && sinceRestart >= STABLE_AFTER ? "good" : "busy";
@@ -74,7 +74,7 @@ function replicasHealth(object: KubeObject, ready = 0, desired = 1): Health {
 function workloadHealth(object: apps.Deployment | apps.StatefulSet): Health {
   const { spec, status } = object;
   const health = replicasHealth(object, status?.readyReplicas, spec.replicas);
-  // The pods that are ready may all be those of the previous revision.
+  // Enough ready pods do not mean that the rollout is complete: they may all belong to the previous revision.
   const old = (status?.replicas ?? 0) - (status?.updatedReplicas ?? 0);
   return health.tone === "good" && old > 0
     ? { label: "Updating", tone: "busy", detail: `${count(old, "pod")} of an older revision` }
@@ -101,7 +101,7 @@ function nodeHealth(node: core.Node): Health {
   return node.spec?.unschedulable ? { label: "Cordoned", tone: "busy" } : { label: "Ready", tone: "good" };
 }
 
-/** By the conventions of most kinds: a phase, or a Ready condition. */
+/** Derives the health of any other kind from `status.phase`, or else from the Ready condition. */
 function genericHealth(object: KubeObject): Health | undefined {
   const phase = (object as { status?: { phase?: unknown } }).status?.phase;
   if (typeof phase === "string") return { label: phase, tone: toneOf(phase) };
@@ -123,7 +123,7 @@ const byKind: Readonly<Record<string, (object: never, now: number) => Health>> =
     spec.suspend ? { label: "Suspended", tone: "busy" } : { label: "Scheduled", tone: undefined },
 };
 
-/** @param kind as kubectl names it */
+/** @param kind the resource name in kubectl's format, such as "deployments.apps" */
 export function healthOf(kind: string, object: KubeObject, now = Date.now()): Health | undefined {
   if (object.metadata.deletionTimestamp && kind !== "pods") return { label: "Terminating", tone: "busy" };
   return byKind[kind]?.(object as never, now) ?? genericHealth(object);

@@ -1,4 +1,4 @@
-// The objects in a text of YAML, and the lines that the API server's errors are about. Import it lazily: the parser is large.
+// Splits YAML into manifests, and maps API server errors to line numbers. Import this module lazily: the parser is large.
 import { isMap, isSeq, parseTree, type SyntaxTree, type YAMLMap } from "../../../api/config/syntax-tree.ts";
 
 export interface Problem {
@@ -13,7 +13,7 @@ export interface Manifest {
   namespace: string;
   /** The document's YAML, padded with leading empty lines so that the server's line numbers match the editor's. */
   text: string;
-  /** The line of a field such as "spec.containers[0].name", or of the nearest one above it that the text has. */
+  /** The line of a field such as "spec.containers[0].name", or of its nearest ancestor if the field is missing. */
   lineOf(path: string): number;
 }
 
@@ -31,7 +31,7 @@ function offsetOf(node: unknown, path: string, nodeOffset: number): number {
   return nodeOffset;
 }
 
-/** The items of a List are objects of their own, as for kubectl. */
+/** Returns the manifests of one YAML document. As in kubectl, a List is expanded into its items. */
 function manifestsOf(node: YAMLMap, source: string, tree: SyntaxTree): Manifest[] {
   const text = (...path: string[]) => String(node.getIn(path) ?? "");
   const items = node.get("items");

@@ -1,4 +1,4 @@
-// The objects that a pod needs.
+// Finds the ConfigMaps, Secrets, PVCs and ServiceAccount that a pod references.
 import type * as core from "../../../api/gen/core/v1.ts";
 import { initAndRegularContainers } from "../../../api/rules/pods.ts";
 import type { Reference } from "./kind.ts";

@@ -1,4 +1,4 @@
-// `kubectl rollout history`, `undo` and `restart`, as data.
+// Computes the revisions for `kubectl rollout history`, and the patches for `rollout undo` and `rollout restart`.
 import type * as apps from "../../../api/gen/apps/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
@@ -14,7 +14,7 @@ export interface Revision {
   record: KubeObject;
   images: readonly string[];
   cause: string | undefined;
-  /** Returns the workload to this revision. */
+  /** The patch that rolls the workload back to this revision. */
   undo: Patch;
 }
 
@@ -70,7 +70,7 @@ function fromControllerRevision(record: apps.ControllerRevision): Revision {
   };
 }
 
-/** Newest first: the first is the current one. */
+/** Returns a workload's revisions, newest first, so index 0 is the current revision. */
 export function revisionsOf(workload: KubeObject, records: readonly (apps.ReplicaSet | apps.ControllerRevision)[]): Revision[] {
   return records
     .filter((record) => isControlledBy(record, workload))

@@ -8,7 +8,7 @@ export interface Match {
   name?: string | undefined;
 }
 
-/** Among objects that match equally well, these come first. */
+/** Among objects that match equally well, objects of these kinds are ranked first. */
 const commonKinds = [
   "pods",
   "deployments.apps",
@@ -36,7 +36,7 @@ function rankOf({ kind, namespace = "", name }: Match, query: string): number | 
   return matchesName && words.every((word) => lower.includes(word) || matchesKindOrNamespace(word)) ? Rank.partOfName : undefined;
 }
 
-/** Returns the matches, best first. @param namespace the one that the user has chosen, whose objects are preferred */
+/** Returns the matches, best first. @param namespace the selected namespace, whose objects rank higher */
 export function search(all: readonly Match[], text: string, namespace: string): Match[] {
   const query = text.trim().toLowerCase();
   const ranked = all.flatMap((match) => {

@@ -11,7 +11,7 @@ import { ago, Card, Meter, Ref, TableCard } from "../ui/parts.tsx";
 import { Pods, UsedBy } from "./pod-list.tsx";
 import type { Summary } from "./summary-parts.ts";
 
-/** Undefined where the bytes are not UTF-8. */
+/** Decodes UTF-8. Returns undefined if the bytes are not valid UTF-8. */
 function textOf(bytes: Uint8Array): string | undefined {
   try {
     return new TextDecoder("utf-8", { fatal: true }).decode(bytes);

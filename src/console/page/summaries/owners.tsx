@@ -33,7 +33,7 @@ const dependentKinds = [
 ];
 /** The maximum number of dependents that are shown per owner. */
 const MAX_DEPENDENTS = 50;
-/** Owner references can form a cycle. */
+/** Limits the depth of the tree, because owner references can form a cycle. */
 const MAX_DEPTH = 6;
 const ACCEPT = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
 

@@ -17,7 +17,7 @@ const isTcp = ({ protocol = "TCP" }: Port): boolean => protocol === "TCP";
 export function address(host: string, port: Port): ComponentChildren {
   const text = `${host.includes(":") ? `[${host}]` : host}:${port.number}`;
   const scheme = port.number === 443 || port.name?.includes("https") ? "https" : "http";
-  // A Service's status or externalIPs could name the console's own address.
+  // Never link to the console's own origin, which a Service's status or externalIPs could point to.
   const href = URL.parse(`${scheme}://${text}/`);
   return isTcp(port) && href && href.origin !== location.origin ? <External href={href.href}>{text}</External> : text;
 }

@@ -9,7 +9,7 @@ import type { Summary } from "./summary-parts.ts";
 
 export const claim: Summary<core.PersistentVolumeClaim> = {
   Lead({ object }) {
-    // Only events say why a claim is not bound.
+    // The reason why a PVC is not bound appears only in its Events, not in its status.
     const [latest] = useEvents(object).value ?? [];
     return object.status?.phase === "Pending" && latest ? (
       <section class="card diagnosis busy">

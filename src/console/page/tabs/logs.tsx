@@ -58,7 +58,7 @@ function useLog(
 
 const matches = ({ text, source }: Line, filter: string): boolean => `${source} ${text}`.toLowerCase().includes(filter.toLowerCase());
 
-/** Reads the logs again, since the view may have only their end. */
+/** Fetches the complete logs for a download, because the view may have loaded only the most recent lines. */
 async function readWhole(sources: readonly LogSource[], previous: boolean, filter: string): Promise<Line[]> {
   const parts: Line[][] = [];
   const failures: string[] = [];

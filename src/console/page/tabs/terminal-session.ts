@@ -1,4 +1,4 @@
-// A command in a container, over the WebSocket protocol of kubectl exec. It goes on while other views are shown.
+// Runs a command in a container over the WebSocket protocol of kubectl exec. The session stays open while other views are shown.
 import { FitAddon } from "@xterm/addon-fit";
 import { Terminal } from "@xterm/xterm";
 import type * as core from "../../../api/gen/core/v1.ts";
@@ -53,7 +53,7 @@ export class TerminalSession implements OpenWork {
     this.#connect();
   }
 
-  /** Shows the terminal in `box`. Returns a function that takes it out again. */
+  /** Shows the terminal in `box`. Returns a function that removes the terminal from the DOM. */
   show(box: HTMLElement): () => void {
     const { backgroundColor: background, color: foreground } = getComputedStyle(box);
     const colors = Object.fromEntries(colorNames.map((name, i) => [name, palette[i + 1]]));

@@ -45,7 +45,7 @@ export function TerminalTab({ object: pod }: TabProps<core.Pod>) {
     };
   }, [session]);
 
-  /** The command is not in the URL, so that a link cannot run one. */
+  /** The command is deliberately not stored in the URL, so that a crafted link cannot run arbitrary commands. */
   const run = (command: string) => {
     startSession(pod, container, command);
     setRestarts(restarts + 1);

@@ -83,7 +83,7 @@ export function YamlTab({ kind, object }: TabProps) {
       return withoutManagedFields(await (await request(url, { method: "PUT", type: YAML, accept: YAML, body })).text());
     } catch (error) {
       const { code } = error as ApiError;
-      // After a merge, the lines are not those of the editor.
+      // Map errors to lines only if the editor's text was sent, because a merged text has different line numbers.
       throw manifest && body === text && (code === 400 || code === 422) ? new InvalidText(problemsOf(manifest, error as ApiError)) : error;
     }
   };

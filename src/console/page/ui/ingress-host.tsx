@@ -2,7 +2,10 @@
 import { cluster } from "../client/cluster.ts";
 import { External } from "./parts.tsx";
 
-/** A link, unless the host is a wildcard. Another cluster of this machine may have port 80, so *.localhost gets this one's port. */
+/**
+ * Renders an Ingress host as a link, unless it is a wildcard. Links to *.localhost use this cluster's ingress port,
+ * because another cluster on the same machine may be listening on port 80.
+ */
 export function IngressHost({ host, path = "/", isTls = false }: { host: string; path?: string | undefined; isTls?: boolean }) {
   const scheme = isTls ? "https" : "http";
   const port = /(^|\.)localhost$/.test(host) ? cluster.ingressPorts?.[scheme] : undefined;

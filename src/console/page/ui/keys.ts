@@ -5,10 +5,10 @@ const isTyping = ({ target }: KeyboardEvent): boolean =>
   target instanceof HTMLElement &&
   (target.matches("input:not([type=checkbox]), textarea, select") || target.closest(".terminal, .editor") !== null);
 
-/** As `aria-keyshortcuts` writes it, but with capitals for Shift: "l", "F", "Control+d". */
+/** Names a key press in `aria-keyshortcuts` syntax, except that an uppercase letter means Shift: "l", "F", "Control+d". */
 export const keyName = ({ key, ctrlKey }: KeyboardEvent): string => (ctrlKey ? `Control+${key}` : key);
 
-/** "Ctrl+D", "Shift+F", "L" */
+/** Formats a key name for display: "Ctrl+D", "Shift+F", "L" */
 export const keyLabel = (key: string): string =>
   key
     .replace(/^[A-Z]$/, "Shift+$&")

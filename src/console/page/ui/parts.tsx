@@ -44,7 +44,7 @@ export const Fields = ({ of }: { of: readonly Field[] }) => (
   </dl>
 );
 
-/** A value of several lines. */
+/** Renders each item on its own line. */
 export const stacked = (items: readonly ComponentChildren[] = []): ComponentChildren[] => items.map((item, i) => <div key={i}>{item}</div>);
 
 export const chips = (items: readonly string[] = []): ComponentChildren[] =>
@@ -66,7 +66,7 @@ export const ago = (time: string | undefined): ComponentChildren =>
   );
 
 /** Columns whose text wraps. */
-const prose = new Set(["Message", "Details", "Images", "Reason for change"]);
+const wrappingColumns = new Set(["Message", "Details", "Images", "Reason for change"]);
 
 interface TableProps {
   label: string;
@@ -94,7 +94,7 @@ export function Table({ label, columns, rows, empty = "None." }: TableProps) {
           {rows.map((cells, row) => (
             <tr key={row}>
               {columns.map((name, i) => (
-                <td key={name} class={prose.has(name) ? "message" : undefined}>
+                <td key={name} class={wrappingColumns.has(name) ? "message" : undefined}>
                   {cells[i]}
                 </td>
               ))}
@@ -126,7 +126,7 @@ interface RefProps {
   withKind?: boolean;
 }
 
-/** A link to an object; its name alone where the cluster has no such kind. */
+/** Renders a link to an object, or its name as plain text if the cluster does not serve the kind. */
 export function Ref({ to, namespace, tab, withKind }: RefProps) {
   const kind = kindOf(useKinds(), to);
   const href = kind && linkTo(kind.id, kind.namespaced ? (to.namespace ?? namespace) : undefined, to.name, tab);
@@ -142,7 +142,7 @@ export function Ref({ to, namespace, tab, withKind }: RefProps) {
 export const ref = (kind: string, name: string | undefined, namespace?: string): ComponentChildren =>
   name && <Ref to={{ kind, name, namespace }} />;
 
-/** A link to an application. It opens on an origin of its own, never through the API server's proxy, whose origin is the console's. */
+/** A link to an application. Never link through the API server's proxy: the application would share the console's origin. */
 export const External = ({ href, children }: { href: string; children: ComponentChildren }) => (
   <a href={href} target="_blank" rel="noreferrer">
     {children}

@@ -1,6 +1,6 @@
 // The state of every view is in the URL:
 //   #/?namespace=default                        the overview
-//   #/pods?namespace=default&filter=web&sort=-CPU   a list; without a namespace, of all
+//   #/pods?namespace=default&filter=web&sort=-CPU   a list; omit the namespace to list all namespaces
 //   #/deployments.apps/default/web/logs?filter=500  an object; "-" stands for no namespace
 import { createContext } from "preact";
 import { useContext, useEffect, useState } from "preact/hooks";
@@ -29,7 +29,7 @@ function parse(hash: string): Route {
   return { kind: kind || undefined, namespace: namespace === "-" ? undefined : namespace, name, tab, query: new URLSearchParams(query) };
 }
 
-/** Empty values are left out. */
+/** Appends a query string to a path. Parameters with empty values are omitted. */
 export function withQuery(path: string, query: Readonly<Record<string, string | undefined>>): string {
   const params = Object.entries(query).filter((entry): entry is [string, string] => Boolean(entry[1]));
   return params.length > 0 ? `${path}?${new URLSearchParams(params)}` : path;

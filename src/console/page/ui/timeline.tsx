@@ -1,5 +1,5 @@
 /** @jsxImportSource preact */
-// Changes of objects, the newest first. It is loaded when first shown, since it needs a YAML writer.
+// A timeline of object changes, newest first. This module is loaded lazily, because it imports the YAML encoder.
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { parseExact } from "../../../api/codec/exact.ts";
@@ -63,7 +63,7 @@ function Entry({ change, isSingleObject, isOpen }: { change: ChangeJson; isSingl
   );
 }
 
-/** Values of the URL's `by` parameter. Any other is "user:NAME". */
+/** Values of the URL's `by` parameter. All other values have the form "user:NAME". */
 const [PEOPLE, EVERYONE] = ["people", "everyone"];
 
 function filterOf(by: string): ((change: ChangeJson) => boolean) | undefined {
@@ -89,7 +89,7 @@ function UserField({ by, users }: { by: string; users: Iterable<string> }) {
   );
 }
 
-/** @param children further filters */
+/** @param children additional filter controls */
 export function Timeline({ query, children }: { query: ChangesQuery; children?: ComponentChildren }) {
   const [limit, setLimit] = useState(PAGE_SIZE);
   const isSingleObject = query.name !== undefined;

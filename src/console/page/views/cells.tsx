@@ -45,7 +45,7 @@ export interface RowsProps {
   now: number;
 }
 
-/** Columns that hold a state. Others have no color: a namespace called "failover" is not failing. */
+/** Matches status columns. Only their cells are colored, so that a namespace named "failover" is not shown as a failure. */
 const stateColumn = /^(Status|State|Phase|Condition|Ready|Health|Available)$/i;
 
 export function cellTone(kind: Kind, columns: readonly Column[], row: Row, i: number, now: number): Tone {

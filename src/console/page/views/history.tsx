@@ -33,7 +33,7 @@ export function HistoryView() {
   );
 }
 
-/** Needs no object, since a deleted one has a history too. */
+/** The change history of one object. It takes a name rather than the object, so that it also works for deleted objects. */
 export const ObjectHistory = ({ kind, namespace, name }: { kind: Kind; namespace: string | undefined; name: string }) => (
   <Timeline query={{ resource: kind.id, namespace, name }} />
 );

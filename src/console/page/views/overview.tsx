@@ -37,7 +37,7 @@ interface KindList {
   problem?: ApiError;
 }
 
-/** Undefined for a user who may not list Services or EndpointSlices. */
+/** Builds the health check for Ingress backends. Returns undefined if Services or EndpointSlices cannot be listed. */
 function loadIngressCheck(namespace: string, signal: AbortSignal): Promise<ReturnType<typeof ingressCheck> | undefined> {
   const path = (group: string, plural: string) => pathOf({ group, version: "v1", plural, namespaced: true }, namespace);
   return Promise.all([
@@ -87,7 +87,7 @@ function Tile({ of: { kind, objects, unhealthy }, namespace }: { of: KindList; n
   );
 }
 
-/** One message, however many lists have failed. */
+/** Shows a single message for all failed list requests. */
 function Problems({ of, namespace }: { of: readonly KindList[]; namespace: string }) {
   const failed = of.filter(({ problem }) => problem);
   const other = failed.find(({ problem }) => problem!.code !== 403);

@@ -16,7 +16,7 @@ async function podNames(signal: AbortSignal): Promise<string[]> {
   return items.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`);
 }
 
-/** "NAMESPACE/NAME", or a name in "default". */
+/** Parses "NAMESPACE/NAME" or "NAME". The namespace defaults to "default". */
 function podOf(text: string) {
   const [first = "", second] = text.trim().split("/");
   return second === undefined ? { namespace: "default", name: first } : { namespace: first, name: second };

@@ -110,7 +110,7 @@ export function Rows({ kind, columns, chosen, rows, sorting, sort, now, selectio
     else if (scrollTop < below) box.current!.scrollTop = below;
   };
   useKeys((key, { target }) => {
-    // These keys belong to a button or a link that has the focus.
+    // Let a focused button or link handle Enter and Space itself.
     const isOnControl = (target as HTMLElement).matches("a, button, summary, input");
     if (isOnControl && (key === "Enter" || key === " ")) return false;
     const page = Math.floor(box.current!.clientHeight / ROW_HEIGHT) - 2;
@@ -179,7 +179,7 @@ export function Rows({ kind, columns, chosen, rows, sorting, sort, now, selectio
   );
 }
 
-/** The cell is "a.example,b.example,c.example + 2 more...". */
+/** Turns the host names in an Ingress's Hosts cell into links. The cell looks like "a.example,b.example,c.example + 2 more...". */
 const hostLinks = (cell: string) => cell.split(/(,| .*)/).map((part) => (/^[a-z0-9]/.test(part) ? <IngressHost host={part} /> : part));
 
 function Cells({

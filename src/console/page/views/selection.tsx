@@ -12,23 +12,24 @@ import { keyLabel } from "../ui/keys.ts";
 import { toast } from "../ui/open-work.ts";
 
 export interface Selection {
-  /** The first row, until the user chooses one. */
+  /** Returns the highlighted row, which defaults to the first row. */
   current(): Row | undefined;
   setCurrent(row: Row | undefined): void;
   isMarked(row: Row): boolean;
-  /** Only rows that the filter shows count, so that no hidden one is deleted. */
+  /** Returns the marked rows that match the filter, so that a bulk delete never includes a hidden row. */
   marked(): Row[];
   mark(rows: readonly Row[], isMarked: boolean): void;
   openMenu(row: Row): void;
   /** Asks to delete the marked rows, or else the current one. */
   askToDelete(): void;
-  /** Returns whether the key is an action's. */
+  /** Runs the action that is bound to a key, and returns whether the key was handled. */
   act(key: string): boolean;
   dialog: ComponentChildren;
 }
 
 export function useSelection(kind: Kind, rows: readonly Row[]): Selection {
-  // Rows are identified by UID, as indexes change. Keys may repeat faster than the page renders, so this is not state.
+  // Rows are identified by UID, because indexes change. A ref is used instead of useState, because a held key can repeat
+  // faster than the page renders.
   const uids = useRef<{ current?: string | undefined; marked: Set<string> }>({ marked: new Set() }).current;
   const [, render] = useReducer<number, void>((n) => n + 1, 0);
   const [dialog, setDialog] = useState<ComponentChildren>();
@@ -77,7 +78,7 @@ export function useSelection(kind: Kind, rows: readonly Row[]): Selection {
   return selection;
 }
 
-/** Below the list: what can be done with the marked rows, or else the keys. */
+/** The bar below the list. It shows bulk actions if any rows are marked, and otherwise the keyboard shortcuts. */
 export function SelectionBar({ kind, selection }: { kind: Kind; selection: Selection }) {
   const marked = selection.marked();
   const canDelete = kind.verbs.includes("delete");

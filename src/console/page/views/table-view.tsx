@@ -52,7 +52,7 @@ const create = { verb: "create" };
 export function TableView({ kind, query }: { kind: Kind; query: URLSearchParams }) {
   const namespace = (kind.namespaced && query.get("namespace")) || undefined;
   const filter = query.get("filter") ?? "";
-  /** A column's name, after "-" for a descending order. */
+  /** The name of the sort column, prefixed with "-" for descending order. */
   const sort = query.get("sort") ?? "";
   const [table, setTable] = useState<Table>({ columns: [], rows: new Map(), loading: true });
   const usage = useUsage(kind.id, namespace);

@@ -243,7 +243,7 @@ export function sentBy(
 }
 
 export interface Received {
-  /** The last byte of the address that it came from. */
+  /** The last byte of the datagram's source IP address. */
   host: number;
   /** The GRO segment size, if Linux coalesced several datagrams. */
   size?: number;
