@@ -17,7 +17,7 @@ import { MASK_AFFINITY, MASK_LIMITS, MASK_PORTS, MASK_TOPOLOGY, MASK_VOLUMES } f
 import type { Limits } from "./volume-limits.ts";
 import type { VolumeNeeds } from "./volumes.ts";
 
-/** The sources of the reasons that the kernel's verdict bits do not encode. */
+/** Supplies detailed rejection reasons. The scheduling kernel's verdict bits only record which filters rejected a node. */
 export interface Rules {
   volumes?: VolumeNeeds | undefined;
   limits?: Limits | undefined;
@@ -96,8 +96,8 @@ export function* rejections(
   if (mask & MASK_VOLUMES) yield unresolvable("VolumeBinding", volumes?.rejection(nodeInfo.node!) ?? "");
   yield* byTopology.filter(({ plugin }) => plugin !== "VolumeRestrictions");
   if (mask & MASK_AFFINITY && !isAffinity) yield unresolvable("NodeDeclaredFeatures", "node(s) didn't match Pod's required features");
-  const others = pluginRejections?.get(nodeInfo);
-  if (others) yield others;
+  const pluginRejection = pluginRejections?.get(nodeInfo);
+  if (pluginRejection) yield pluginRejection;
 }
 
 export function insufficientResources(
@@ -120,11 +120,11 @@ export function insufficientResources(
   return found;
 }
 
-/** The pod's requests for resources without a column, except those that the profile ignores. */
+/** The pod's requests for resources that have no column in the kernel's node table, except resources that the profile ignores. */
 export const slotlessRequests = ({ usage, profile }: PodInfo) =>
   profile.on.filter.has("NodeResourcesFit") ? usage.others.filter(([name]) => !profile.ignores(name)) : [];
 
-/** The amount that the node's pods request of a resource that has no column. */
+/** Sums the requests of the node's pods for a resource that has no column in the kernel's node table. */
 export function slotlessUsage(nodeInfo: NodeInfo, name: string): number {
   let used = 0;
   for (const pod of nodeInfo.pods.values()) for (const [other, amount] of pod.usage.others) if (other === name) used += amount;
@@ -137,7 +137,7 @@ export function fitErrorMessage(nodes: number, reasons: ReadonlyMap<string, numb
   return `0/${nodes} nodes are available: ${texts.join(", ")}.`;
 }
 
-/** Reads the verdicts of the last run, which was for this pod alone. */
+/** Summarizes the per-node verdicts of the scheduling kernel's last run. That run must have evaluated only this pod. */
 export function diagnose(info: PodInfo, cache: Cache, rules: Rules = {}): Diagnosis {
   const plugins = new Set<string>();
   const counts = new Map<string, number>();

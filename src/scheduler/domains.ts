@@ -1,4 +1,4 @@
-// Numbers the domains of a topology, such as zones, and maps each row to its domain.
+// Assigns a numeric ID to each topology domain, such as a zone, and maps each node's row in the node table to its domain ID.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { Cache } from "./cache.ts";
 import type { Scope } from "./pod-counts.ts";
@@ -24,7 +24,7 @@ export class Domains {
     this.#cache.counts.forgetDomains();
   }
 
-  /** All nodes that have the label. */
+  /** Returns the domains of all nodes that have the label `topologyKey`. */
   all(topologyKey: string): Scope {
     let scope = this.#all.get(topologyKey);
     if (!scope) {
@@ -43,7 +43,7 @@ export class Domains {
     return scope;
   }
 
-  /** The nodes of `all` that pass `includes`, with the same domain numbers. `key` identifies `includes` in the cache. */
+  /** Like `all`, with the same domain IDs, but only for nodes that satisfy `includes`. `key` is the predicate's cache key. */
   filtered(topologyKey: string, key: string, includes: (node: coreV1.Node) => boolean): Scope {
     const name = JSON.stringify([topologyKey, key]);
     let scope = this.#filteredScopes.get(name);

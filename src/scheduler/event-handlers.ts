@@ -49,7 +49,7 @@ export class EventHandlers {
     };
     const onClaim = (claim: coreV1.PersistentVolumeClaim) => event({ resource: "claim", claim });
     const onStorage = () => event({ resource: "volume" });
-    // Which plugins a pending pod needs depends on the classes that provide its extended resources.
+    // Re-evaluate pending pods: a pod needs the DynamicResources plugin if a DeviceClass provides one of its extended resources.
     const onDeviceClass = () => {
       for (const pod of pods.lister.list()) if (!pod.spec.nodeName && !isTerminal(pod)) this.#podUpdated(pod, pod);
     };

@@ -148,7 +148,7 @@ function isOnOtherNode(event: ClusterEvent, node: string): boolean {
 
 /** Whether to retry a pod that these plugins rejected after this event. */
 export function isPodWorthRequeuing({ key, pod, profile }: PodInfo, plugins: ReadonlySet<string>, event: ClusterEvent): boolean {
-  // A pod that frees its own reservation must not be retried for that, or it would starve other pods.
+  // Ignore the event caused by releasing this pod's own reservation. Otherwise the pod would retry in a loop and starve other pods.
   if (event.resource === "pod" && event.change === "removed" && podKey(event.pod) === key) return false;
   // Only a change on the pod's own node can make room for a resize.
   if (pod.spec.nodeName && isOnOtherNode(event, pod.spec.nodeName)) return false;
@@ -183,11 +183,11 @@ export function nodeEvents(before: coreV1.Node, node: coreV1.Node): ClusterEvent
   return events;
 }
 
-/** A resize frees resources only when the node has carried it out, which changes the status alone. */
+/** Whether the pod's effective requests decreased. This happens when the kubelet applies a resize, in a status-only update. */
 function hasShrunk(before: coreV1.Pod, pod: coreV1.Pod): boolean {
   if (pod.metadata.generation === 1) return false;
-  const now = effectiveRequests(pod);
-  return [...effectiveRequests(before)].some(([name, amount]) => (now.get(name) ?? 0) < amount);
+  const currentRequests = effectiveRequests(pod);
+  return [...effectiveRequests(before)].some(([name, amount]) => (currentRequests.get(name) ?? 0) < amount);
 }
 
 /** The cluster events that an update of a bound or finished pod causes. */

@@ -8,7 +8,7 @@ const MEBIBYTE = 1024 * 1024;
 const MIN_THRESHOLD = 23 * MEBIBYTE;
 const MAX_CONTAINER_THRESHOLD = 1000 * MEBIBYTE;
 
-/** Image volumes count since 1.36. */
+/** Returns the images of the pod's containers and, since Kubernetes 1.36, of its image volumes. */
 export function imagesOf({ pod: { spec }, profile }: PodInfo): (string | undefined)[] {
   const volumes = profile.gates.has("ImageVolumesScored") ? (spec.volumes ?? []).flatMap(({ image }) => image?.reference ?? []) : [];
   return [...initAndRegularContainers(spec).map(({ image }) => image), ...volumes];
@@ -22,7 +22,7 @@ export function imageScores(info: PodInfo, cache: Cache): Int32Array | undefined
     const rows = image ? cache.image(withDefaultTag(image)) : undefined;
     if (!rows) continue;
     sums ??= new Float64Array(cache.columns.rows);
-    // Scale by the image's spread, so that pods do not pile up on the few nodes that have it.
+    // Scale by the fraction of nodes that have the image, so that pods do not pile up on a few nodes.
     for (const [row, bytes] of rows) sums[row]! += Math.trunc(bytes * (rows.size / cache.size));
   }
   if (!sums) return undefined;

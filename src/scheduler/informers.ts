@@ -44,7 +44,7 @@ export class SchedulerInformers {
   readonly deviceClasses;
   readonly resourceSlices;
   readonly taintRules;
-  /** The sources of the selector for default spread constraints. */
+  /** Informers for Services and workload controllers. Default topology spread constraints use the selectors of these objects. */
   readonly #groups;
 
   constructor(informers: InformerFactory, gates: FeatureGates) {

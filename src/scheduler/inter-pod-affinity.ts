@@ -12,7 +12,7 @@ export const REASON_AFFINITY = "node(s) didn't match pod affinity rules";
 export const REASON_ANTI_AFFINITY = "node(s) didn't match pod anti-affinity rules";
 export const REASON_EXISTING_ANTI_AFFINITY = "node(s) didn't satisfy existing pods anti-affinity rules";
 
-/** Labels of namespaces, for terms that select by them. */
+/** Looks up namespace labels, for affinity terms that have a namespaceSelector. */
 export interface NamespaceLabels {
   of(namespace: string): Labels;
   /** Increases whenever a namespace's labels change. */
@@ -114,7 +114,7 @@ function* preferences(info: PodInfo, context: AffinityContext): Generator<Prefer
 
 export const hasPreferences = (info: PodInfo, context: AffinityContext): boolean => !preferences(info, context).next().done;
 
-/** Scores feasible rows from 0 to 100 by these preferences; undefined when there are none. */
+/** Scores the feasible nodes in `rows` from 0 to 100 by weighted affinity terms. Returns undefined if no term applies. */
 export function affinityScores(info: PodInfo, context: AffinityContext, rows: Int32Array): Int32Array | undefined {
   const byKey = new Map<string, Float64Array>();
   for (const { count, topologyKey, weight } of preferences(info, context)) {
@@ -144,7 +144,7 @@ export function affinityScores(info: PodInfo, context: AffinityContext, rows: In
   return scores;
 }
 
-/** Encodes the terms for a batch of pods like this one, including those between the batch's own pods. */
+/** Encodes affinity terms for the kernel to schedule a batch of equivalent pods, including terms by which these pods match each other. */
 export function affinityTermsOfBatch(
   info: PodInfo,
   context: AffinityContext,

@@ -2,7 +2,7 @@
 import { firstSupported } from "../platform/wasm-kernel.ts";
 import builds from "./gen/kernel.ts";
 
-/** See wasm/scheduler/layout.ts: byte offsets of the header and of the first of `count` pods. */
+/** Schedules `count` pods. `header` and `pods` are byte offsets into the WebAssembly memory (see wasm/scheduler/layout.ts). */
 export type Kernel = (header: number, pods: number, count: number, commit: boolean) => void;
 
 let compiled: WebAssembly.Module | undefined;

@@ -1,5 +1,5 @@
-// Indexes nodes and selectors by pod label. A selector then visits only the nodes of its own pods, and a pod only its
-// own selectors, however large the cluster is.
+// Indexes nodes and selectors by pod label. A new selector scans only the nodes that have pods with a label it requires, and a
+// new pod is matched only against selectors that require one of its labels.
 import type { Label } from "../api/rules/label-matcher.ts";
 import { labelOf } from "../api/rules/selectors.ts";
 import type { NodeInfo } from "./node-info.ts";

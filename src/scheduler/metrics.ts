@@ -56,17 +56,17 @@ export class Metrics {
     this.native = nativeHistograms(gates, this.#set, this.requests);
   }
 
-  /** Milliseconds from the start of the cycle to its outcome. */
+  /** Records a scheduling attempt. `ms` is the time from the start of the scheduling cycle to its result. */
   attempt(profile: string, result: Result, ms: number): void {
     const labels = { profile, result };
     this.#attempts.inc(1, labels);
     this.#attemptDuration.observe(ms / 1000, labels);
   }
-  /** Records `ms` once for each of `pods`. */
+  /** Records the algorithm latency of a batch of `pods` pods, as one observation of `ms` per pod. */
   algorithm(ms: number, pods: number): void {
     this.#algorithm.observe(ms / 1000, {}, pods);
   }
-  /** Milliseconds since the pod was first seen. */
+  /** Records a scheduled pod. `ms` is the time since the pod first entered the queue. */
   scheduled(ms: number, attempts: number): void {
     this.#podDuration.observe(ms / 1000, { attempts: String(Math.min(attempts, 16)) });
   }

@@ -7,6 +7,6 @@ export interface NodeInfo {
   /** Undefined while the cache has pods on this node, but no Node object. */
   node: coreV1.Node | undefined;
   readonly pods: Map<string, PodInfo>;
-  /** Allocatable amounts of resources that have no column. */
+  /** Allocatable amounts of resources that have no column in the scheduling kernel's node table. */
   others: ReadonlyMap<string, number>;
 }

@@ -19,8 +19,8 @@ export class Nominator {
   }
 
   /**
-   * Syncs with `status.nominatedNodeName`, for example after a restart. An empty field may predate the nomination, so
-   * it counts only if it was set `before`. Returns whether a nomination was removed.
+   * Syncs with `status.nominatedNodeName`, for example after a restart. An empty field may come from a stale pod, so it clears
+   * the nomination only if the field's previous value, `before`, was set. Returns whether a nomination was removed.
    */
   observe(before: string | undefined, info: PodInfo): boolean {
     const node = info.pod.status?.nominatedNodeName;
@@ -30,7 +30,7 @@ export class Nominator {
     return false;
   }
 
-  /** Returns whether this frees capacity, which it does not if `node` is the nominated node. */
+  /** Removes a pod's nomination. Returns whether capacity was freed: false if `node`, where the pod is bound, is its nominated node. */
   remove(key: string, node?: string): boolean {
     const known = this.#pods.get(key);
     this.#pods.delete(key);

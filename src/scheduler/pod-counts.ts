@@ -134,7 +134,7 @@ export class PodCounts {
     return entry.count;
   }
 
-  /** Makes `add` update the count. Returns the nodes that may already have matching pods. */
+  /** Indexes the matcher, so that `add` keeps its count up to date. Returns the nodes that may already have matching pods. */
   #register(entry: MatcherCount): Iterable<NodeInfo> {
     const { selector, namespace } = entry.matcher;
     const labels = requiredLabels(selector);

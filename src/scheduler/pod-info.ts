@@ -1,4 +1,4 @@
-// The scheduling data of a pod, computed once per version.
+// The scheduling data of a pod, computed once per pod update.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { type HostPort, hostPorts } from "../api/rules/host-ports.ts";
 import { claimsOf } from "../api/rules/pod-references.ts";

@@ -1,5 +1,4 @@
-// Preemption by priority: which pods would have to leave which node so that a
-// pod fits (upstream's DefaultPreemption).
+// Selects a node and the lower-priority victims to evict so that a pending pod fits (upstream's DefaultPreemption).
 import { VERDICT_MASK_SHIFT } from "../../wasm/scheduler/layout.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as policyV1 from "../api/gen/policy/v1.ts";
@@ -46,7 +45,7 @@ function byImportance(a: PodInfo, b: PodInfo): number {
 }
 const startOf = (info: PodInfo) => info.pod.status?.startTime ?? info.pod.metadata.creationTimestamp ?? "9999";
 
-/** Whether the pod fits on the node as it is. */
+/** Whether the pod fits alongside the pods that the cache currently has on the node. */
 function fits(info: PodInfo, nodeInfo: NodeInfo, cache: Cache, otherFilters: OtherFilters): boolean {
   const { columns } = cache;
   return (

@@ -29,7 +29,7 @@ export interface Backoff {
 }
 
 interface QueueOptions extends Backoff {
-  /** Milliseconds after which an unschedulable pod is tried again in any case. */
+  /** Milliseconds after which an unschedulable pod is retried even if no cluster event has requeued it. */
   maxUnschedulable: number;
   /** Whether `a` is scheduled before `b`. By default, pods are sorted by priority, then by age. */
   before?: ((a: QueuedPodInfo, b: QueuedPodInfo) => boolean) | undefined;
@@ -114,7 +114,7 @@ export class SchedulingQueue {
     if (where === "active") this.#activeQ.push(queued);
     else if (where === "gated") {
       if (!isGated(info)) this.#move(queued, "active", now);
-    } else if (where === "unschedulable" && changed(before.pod, info.pod)) this.#retry(queued, now);
+    } else if (where === "unschedulable" && specOrLabelsChanged(before.pod, info.pod)) this.#retry(queued, now);
   }
 
   remove(key: string): void {
@@ -145,7 +145,7 @@ export class SchedulingQueue {
     this.remove(key);
   }
 
-  /** Requeues a popped pod that `unschedulablePlugins` rejected. Events that arrived while it was in flight count. */
+  /** Requeues a popped pod that `plugins` rejected. The pod goes to backoffQ if a relevant cluster event arrived during the attempt. */
   reject(key: string, plugins: ReadonlySet<string>, now: number): void {
     const queued = this.#pods.get(key);
     if (queued?.where !== "in flight") return;
@@ -157,7 +157,7 @@ export class SchedulingQueue {
     else this.#move(queued, "unschedulable", now);
   }
 
-  /** The attempt itself failed; the pod is tried again after its backoff. */
+  /** Requeues a popped pod whose scheduling attempt ended in an error. The pod is retried after its backoff. */
   fail(key: string, now: number): void {
     const queued = this.#pods.get(key);
     if (queued?.where !== "in flight") return;
@@ -246,7 +246,7 @@ export class SchedulingQueue {
   }
 }
 
-function changed(before: coreV1.Pod, after: coreV1.Pod): boolean {
+function specOrLabelsChanged(before: coreV1.Pod, after: coreV1.Pod): boolean {
   const relevant = (p: coreV1.Pod) => JSON.stringify([p.spec, p.metadata.labels]);
   return relevant(before) !== relevant(after);
 }

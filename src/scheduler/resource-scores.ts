@@ -27,7 +27,7 @@ function amountsOf(name: string, info: PodInfo, columns: Columns, useNonzero: bo
 
 type Curve = FitScoring["shape"];
 
-/** Interpolates between the points, and is constant outside them. */
+/** Evaluates a piecewise linear function at `x`. Outside the curve's range, returns the score of the nearest end point. */
 function brokenLinear(curve: Curve, x: number): number {
   const next = curve.findIndex(([utilization]) => x <= utilization);
   if (next <= 0) return curve.at(next)![1];
@@ -71,7 +71,7 @@ function balance(parts: readonly number[]): number {
   return Math.floor((1 - (used.length === 2 ? Math.abs(used[0]! - used[1]!) / 2 : deviation)) * 100);
 }
 
-/** Before 1.36 the score is the node's balance with the pod. Since then it is the change in balance, with 75 for none. */
+/** Before 1.36, scores the node's resource balance after adding the pod. Since 1.36, scores the change in balance: no change is 75. */
 export function balanceScore(resources: readonly string[], info: PodInfo, columns: Columns): (row: number) => number {
   const parts = resources.map((name) => amountsOf(name, info, columns, false));
   const slots = resources.map((name) => columns.slot(name));
@@ -86,7 +86,7 @@ export function balanceScore(resources: readonly string[], info: PodInfo, column
   };
 }
 
-/** VolumeBinding's score: the mean, over storage classes, of what the curve gives for their utilization. */
+/** VolumeBinding's score: maps each StorageClass's utilization to a score with `curve`, and averages the scores. */
 export function capacityScore(classes: readonly { requested: number; capacity: number }[], curve: Curve): number {
   const sum = classes.reduce(
     (total, { requested, capacity }) =>

@@ -28,9 +28,9 @@ export interface ResultHandlerOptions {
   metrics: Metrics;
   clock: Clock;
   log: Logger;
-  /** Milliseconds for which a bound pod stays assumed without confirmation. */
+  /** Milliseconds for which a bound pod stays assumed in the cache if the informer does not report the binding. */
   assumedTtl: number;
-  /** Aborted when the scheduler stops. Errors that this causes are not reported on pods. */
+  /** Aborted when the scheduler stops. Errors caused by the shutdown are not reported on pods. */
   end: AbortSignal;
   recorderOf(info: PodInfo): EventSink;
   /** Reports a change that may make other pods schedulable. */
@@ -157,7 +157,7 @@ export class ResultHandler {
     // The pod is assumed now, so it must not also count as nominated.
     if (this.#options.nominator.remove(info.key, node)) this.#options.event({ resource: "pod", change: "removed", pod: info.pod });
     if (Binder.needsPrepare(info)) {
-      // This does not count toward the limit on bindings, because a provisioner may take minutes.
+      // Preparation does not count toward the limit on concurrent bindings, because a provisioner may take minutes.
       const { binder, podWrites } = this.#options;
       const nodeObject = this.#options.cache.node(node)?.node;
       // Not awaited: `prepare` must reserve the pod's volumes before the next pod is placed.
@@ -210,7 +210,7 @@ export class ResultHandler {
     this.#options.recorderOf(info).event(referenceTo(info.pod, podKind), "Normal", "Scheduled", message, { action: "Binding" });
   }
 
-  /** The queue and the cache are keyed by name, and the pod may be recreated during a long binding. */
+  /** Whether the pod was recreated with the same name during its binding. The queue and cache entries then belong to the new pod. */
   #isReplaced(queued: QueuedPodInfo): boolean {
     return (this.#options.queue.get(queued.info.key) ?? queued) !== queued;
   }

@@ -71,7 +71,7 @@ export class SchedulingAlgorithm {
     return this.#options.nominator.withNominatedPods(info, this.#options.cache, () => this.#options.cycle.run([info], false)[0]);
   }
 
-  /** Candidates for preemption that the extenders agree to. */
+  /** Filters the preemption candidates and their victims through the extenders that support preemption. */
   async callExtenders({ pod }: PodInfo, found: Candidate[]): Promise<Candidate[]> {
     for (const extender of this.#options.pluginRunner.extendersFor(pod)) {
       if (!extender.supportsPreemption || found.length === 0) continue;
@@ -108,7 +108,7 @@ export class SchedulingAlgorithm {
         topologyRejection(topology, node)?.reason ??
         (run && runFilterPlugins(info, run.attempt, node)?.reasons.join(", "));
       const outcome = { ...diagnosis, ...this.#preempt(info, diagnosis, otherFilters) };
-      // The plugin does not run for a pod without claims, so add upstream's message for it here.
+      // DynamicResources does not run for a pod without ResourceClaims, so add the message that upstream's plugin would return.
       if (outcome.postFilterMessage && !info.profile.plugins.postFilter.some(({ name }) => name === DEVICES))
         outcome.postFilterMessage = withDraMessage(info, outcome.postFilterMessage);
       return outcome;

@@ -45,7 +45,7 @@ export interface SchedulerOptions extends Partial<Settings<typeof schedulerOptio
   /** Custom plugins, which profiles enable by name. Without profiles, all are enabled. */
   plugins?: readonly PluginFactory[];
   backoff?: Backoff;
-  /** Milliseconds for which a bound pod stays assumed without confirmation. Default: 30 s. */
+  /** Milliseconds for which a bound pod stays assumed in the cache if the informer does not report the binding. Default: 30 s. */
   assumedTtl?: number;
   /** Returns numbers in [0, 1), to break ties between nodes. */
   random?: () => number;
@@ -247,7 +247,7 @@ export class Scheduler implements Component {
     this.#sleep();
   }
 
-  /** Pops one batch. A popped pod that does not fit into it becomes a second batch. */
+  /** Pops a batch of pods. If the last popped pod cannot be batched with the earlier pods, it is returned as a second batch. */
   #nextBatches(now: number): QueuedPodInfo[][] {
     const limit = Math.min(MAX_BATCH, MAX_BINDINGS - this.#results.bindings);
     const batch: QueuedPodInfo[] = [];
@@ -270,7 +270,7 @@ export class Scheduler implements Component {
   #sleep(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    // The end of a binding or of the plugins' run will wake the loop.
+    // No timer is needed: the loop is woken when a binding completes or the plugins return.
     if (this.#results.bindings >= MAX_BINDINGS || this.#awaitingPlugins) return;
     const due = [this.#queue.due(), this.#cache.nextExpiry].filter((t) => t !== undefined);
     if (due.length > 0) this.#timer = this.#clock.after(Math.max(0, Math.min(...due) - this.#clock.elapsed()), () => this.#wake());

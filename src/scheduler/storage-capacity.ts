@@ -1,4 +1,4 @@
-// Checks by its CSIStorageCapacity objects whether a driver can provision a volume for a node (KEP-1472).
+// Uses CSIStorageCapacity objects to check whether a CSI driver can provision a volume for a node (KEP-1472).
 import type * as core from "../api/gen/core/v1.ts";
 import type * as storage from "../api/gen/storage/v1.ts";
 import { compareQuantity } from "../api/quantity.ts";
@@ -12,7 +12,7 @@ export interface CapacityListers {
   capacities: Lister<storage.CSIStorageCapacity>;
 }
 
-/** Returns a sufficient capacity that the node can access, or `true` if the driver publishes none. */
+/** Returns a large enough CSIStorageCapacity that the node can access, or `true` if the driver does not use capacity tracking. */
 export type CapacityCheck = (node: core.Node) => storage.CSIStorageCapacity | true | undefined;
 
 export function capacityCheckFor(claim: core.PersistentVolumeClaim, listers: CapacityListers): CapacityCheck {

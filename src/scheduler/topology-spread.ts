@@ -15,7 +15,7 @@ const HOST = "kubernetes.io/hostname";
 export const REASON_CONSTRAINTS = "node(s) didn't match pod topology spread constraints";
 export const REASON_NODE_LABEL = `${REASON_CONSTRAINTS} (missing required label)`;
 
-/** The nodes whose pods count for a constraint; with `keys` only those that have all these labels. */
+/** Returns the nodes that are eligible for a constraint's skew calculation. A node must have every label in `keys`. */
 function scopeOf(c: SpreadConstraint, pod: coreV1.Pod, keys: readonly string[], domains: Domains): Scope {
   const affinity = c.honorsAffinity ? requiredKey(pod.spec) : undefined;
   const tolerations = c.honorsTaints ? (pod.spec.tolerations ?? []) : undefined;
@@ -75,8 +75,8 @@ export function spreadFilter(
   };
 }
 
-/** Counts the domains of these rows. Rows without a domain count as one more. */
-function domainsOf(rows: Int32Array, { domainOf, size }: Scope): number {
+/** Counts the distinct topology domains of the nodes in `rows`. All nodes without the topology label form one additional domain. */
+function countDomains(rows: Int32Array, { domainOf, size }: Scope): number {
   const seen = new Uint8Array(size + 1);
   let found = 0;
   for (let i = 0; i < rows.length; i++) {
@@ -113,7 +113,7 @@ export function spreadScores(
     const perHost = c.topologyKey === HOST;
     const counts = perHost ? count.perNode : count.in(scopeOf(c, pod, keys, domains));
     // A topology with many domains has few pods in each, so it gets a larger weight.
-    const weight = Math.log((perHost ? scoredRows.length : domainsOf(scoredRows, scope)) + 2);
+    const weight = Math.log((perHost ? scoredRows.length : countDomains(scoredRows, scope)) + 2);
     const floor = c.maxSkew - 1;
     for (let at = 0; at < scoredRows.length; at++) {
       const row = scoredRows[at]!;
@@ -138,7 +138,7 @@ export function spreadScores(
   return scores;
 }
 
-/** Encodes the constraints for a batch of pods like this one. */
+/** Encodes the constraints for the kernel to schedule a batch of pods equivalent to `pod`. */
 export function spreadTerms(
   pod: coreV1.Pod,
   hard: readonly SpreadConstraint[],

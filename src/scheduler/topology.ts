@@ -46,10 +46,10 @@ export function topologyRejection(rules: TopologyRules | undefined, nodeInfo: No
 }
 
 export interface TopologySources {
-  /** Without these, default spread constraints do not apply. */
+  /** If omitted, default spread constraints do not apply. */
   groups?: GroupListers;
   namespaces?: NamespaceLabels;
-  /** Without these, ReadWriteOncePod is not checked. */
+  /** If omitted, ReadWriteOncePod is not checked. */
   claims?: Lister<coreV1.PersistentVolumeClaim>;
 }
 
@@ -90,7 +90,7 @@ export class Topology {
     const context = { domains, pods, namespaces: this.#namespaces };
     const spread = hard.length > 0 ? spreadFilter(pod, hard, domains, pods) : undefined;
     const affinity = filter.has("InterPodAffinity") ? affinityFilter(info, context) : undefined;
-    // Counts the users of the pod's ReadWriteOncePod PVCs.
+    // Counts the existing pods that use each of this pod's ReadWriteOncePod PVCs.
     const users = (this.#claims && filter.has("VolumeRestrictions") ? readWriteOncePodClaims(pod, this.#claims) : []).map((claim) =>
       pods.of(usersOf(claim)),
     );

@@ -3,10 +3,10 @@
 import { RESOURCES_MAX, VERDICT_MASK_SHIFT, VERDICT_NODE_NAME, VERDICT_TAINT, VERDICT_UNSCHEDULABLE } from "../../wasm/scheduler/layout.ts";
 import type { Profile } from "./framework/profile.ts";
 
-/** Bits of a pod's mask byte. */
+/** The MASK_ bits form one byte per node, which records the filters that rejected the node for a pod. */
 export const MASK_AFFINITY = 1;
 export const MASK_PORTS = 2;
-/** A resource that has no column. */
+/** NodeResourcesFit, for a resource that has no column in the kernel's node table. */
 export const MASK_RESOURCES = 4;
 /** VolumeBinding or VolumeZone. */
 export const MASK_VOLUMES = 8;

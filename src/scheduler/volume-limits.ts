@@ -39,7 +39,10 @@ function volumesOf(pod: core.Pod, { claims, volumes, classes }: LimitListers): M
   return found;
 }
 
-/** Refuses nodes without a driver that sets `preventPodSchedulingIfMissing`; undefined if the pod uses no such driver. */
+/**
+ * Returns a filter that rejects nodes on which a CSI driver of the pod is not installed. Only drivers that set
+ * `preventPodSchedulingIfMissing` are checked. Returns undefined if the pod uses no such driver.
+ */
 export function missingDrivers(pod: core.Pod, listers: LimitListers): Limits | undefined {
   const required = [...volumesOf(pod, listers).values()].filter((name) => listers.drivers.get(name)?.spec.preventPodSchedulingIfMissing);
   if (required.length === 0) return undefined;

@@ -34,9 +34,9 @@ export interface VolumeNeeds {
   readonly preFilterReason?: string;
   /** Returns the reason if the node is rejected. */
   rejection(node: core.Node): string | undefined;
-  /** The bindings that must precede the pod's on a feasible node. */
+  /** Returns the PVC bindings that must complete before the pod can be bound to this node. */
   bindings(node: core.Node): BindingInfo[];
-  /** For each storage class, the bytes that the unbound claims request, and those that the node offers them. */
+  /** For each StorageClass, the bytes that the unbound PVCs request and the capacity available to them on the node. */
   utilization(node: core.Node): { requested: number; capacity: number }[];
 }
 

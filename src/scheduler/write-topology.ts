@@ -11,11 +11,11 @@ function logarithmsFor(rows: number): Float64Array {
   return logarithms.subarray(0, rows + 2);
 }
 
-/** Returns the byte offset of the topology. May replace the views of `columns`. */
+/** Returns the byte offset of the topology. The memory may grow, which replaces the typed arrays of `columns`. */
 export function writeTopology({ terms, mayBeFirst, requireAllTopologies, weights }: BatchTopology, columns: Columns): number {
   const rows = Math.ceil(columns.rows / 4) * 4;
   const shared = new Map<Int32Array, number>();
-  /** Padding rows have no domain. */
+  /** Copies a per-node table of domain IDs into kernel memory once, and returns its byte offset. Padding rows get -1 (no domain). */
   const byRow = (table: Int32Array) => {
     let at = shared.get(table);
     if (at === undefined) {

@@ -1,7 +1,7 @@
 // Allocates simulated IP addresses from the reserved 240.0.0.0/4, so that traffic to them reaches no real host.
 import { SIMULATED_NODE_NETWORK } from "../api/rules/simulated.ts";
 
-const text = (n: number): string => [n >>> 24, (n >>> 16) & 255, (n >>> 8) & 255, n & 255].join(".");
+const formatIPv4 = (n: number): string => [n >>> 24, (n >>> 16) & 255, (n >>> 8) & 255, n & 255].join(".");
 
 export class Addresses {
   readonly #first: number;
@@ -21,7 +21,7 @@ export class Addresses {
     return new Addresses(SIMULATED_NODE_NETWORK, 8);
   }
 
-  /** Skips past an address from an earlier run. */
+  /** Advances the allocator past an address that is already in use, for example after a restart. */
   markUsed(address: string | undefined): void {
     const parts = address?.split(".").map(Number) ?? [];
     const n = parts.reduce((sum, part) => sum * 256 + part, 0) - this.#first;
@@ -29,6 +29,6 @@ export class Addresses {
   }
 
   allocate(): string {
-    return text(this.#first + (this.#next++ % this.#count));
+    return formatIPv4(this.#first + (this.#next++ % this.#count));
   }
 }

@@ -22,7 +22,7 @@ const kinds = [
   ["ClusterResourceUsage", "Cluster"],
 ] as const;
 
-/** Keeps existing CRDs. The schemas are open, because the objects are validated when they are used. */
+/** Creates the KWOK CRDs that are missing. Their schemas accept any fields, because the objects are validated when they are used. */
 export async function installKwokCrds(api: ApiTransport): Promise<void> {
   const group = "kwok.x-k8s.io";
   const version = {

@@ -1,4 +1,4 @@
-// Gives Ingresses an address, as kubun's gateway does where there are real nodes. Nothing serves them.
+// Sets a load balancer IP in the status of Ingresses, as kubun's gateway does on real nodes. No traffic is served at that IP.
 import type * as networking from "../api/gen/networking/v1.ts";
 import type { InformerFactory } from "../client/informer.ts";
 import { builtin, keyOf } from "../client/resources.ts";

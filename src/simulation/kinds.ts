@@ -1,4 +1,4 @@
-// Finds the collection of a kind that a stage names.
+// Uses API discovery to find the resource for the kind in a Stage's resourceRef.
 import { type KubeObject, parseApiVersion } from "../api/object.ts";
 import { isNotFound } from "../api/status.ts";
 import { type Collection, collection } from "../client/resources.ts";

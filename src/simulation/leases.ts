@@ -12,7 +12,7 @@ import { inParallel } from "./parallel.ts";
 const NAMESPACE = "kube-node-lease";
 /** Milliseconds between checks for due renewals. */
 const TICK = 1000;
-/** A Lease is renewed after this fraction of its duration. A kubelet's quarter would be needless load with thousands of nodes. */
+/** A Lease is renewed after this fraction of its duration. The kubelet uses 0.25, which would add needless load with thousands of nodes. */
 const RENEW_FRACTION = 0.6;
 
 export class NodeLeases {
@@ -20,7 +20,7 @@ export class NodeLeases {
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #duration: number;
-  /** By node: its uid, and when its lease is due. */
+  /** Maps each node name to the node's UID and the time of its next Lease renewal. */
   readonly #nodes = new Map<string, { uid: string; due: number }>();
   #timer: Timer | undefined;
   #woken = false;
@@ -28,7 +28,7 @@ export class NodeLeases {
   #started = false;
   #stopped = false;
 
-  /** `duration` is the Lease's, in milliseconds. */
+  /** `duration` is the Lease duration in milliseconds. */
   constructor(api: ApiTransport, duration: number, clock: Clock, log: Logger) {
     this.#api = api;
     this.#duration = duration;

@@ -1,7 +1,7 @@
 /** The maximum number of concurrent requests. */
 export const MAX_REQUESTS = 32;
 
-/** Works on all items, a few at a time. Rejects with the first failure, once those under way are done. */
+/** Calls `work` for each item, at most `concurrency` at a time. After a failure, waits for the calls in flight and then rejects. */
 export async function inParallel<T>(items: readonly T[], work: (item: T) => Promise<void>, concurrency = MAX_REQUESTS): Promise<void> {
   let next = 0;
   let failed = false;

@@ -1,4 +1,5 @@
-// Creates the simulated nodes, keeps their Leases, and runs the controller of each kind: its Stages, or else the default one.
+// Creates the simulated nodes, renews their Leases, and runs one controller per kind: a StageController if the kind has
+// Stages, and kubun's built-in simulation otherwise.
 
 import { type Features, gatesOf } from "../api/features/gates.ts";
 import type * as core from "../api/gen/core/v1.ts";
@@ -33,7 +34,7 @@ import { SimulatedVolumes } from "./volumes.ts";
 
 export interface SimulationOptions extends Partial<Settings<typeof simulationOptions>>, Features {
   transport: ApiTransport;
-  /** Makes the created nodes strict: their pods are rejected, and wait for missing objects, as under a kubelet. */
+  /** Makes the created nodes strict: they run kubelet admission, and do not start pods that reference missing objects. */
   strict?: boolean | undefined;
   /** Selects the Ingresses that get an address. If absent, none does. */
   ingressFilter?: IngressFilter | undefined;
@@ -75,7 +76,7 @@ export class Simulation implements Component {
   readonly #leases: NodeLeases;
   readonly #podAddresses = Addresses.ofPods();
   readonly #nodeAddresses = Addresses.ofNodes();
-  /** The addresses of the nodes whose status has none. */
+  /** IPs allocated to nodes that have no InternalIP in their status, by node name. Pods use them as their hostIP. */
   readonly #unpublishedIps = new Map<string, string>();
   /** The names of the nodes that have a kubelet. */
   readonly #realNodes = new Set<string>();
@@ -171,7 +172,7 @@ export class Simulation implements Component {
     return this.#isFake(node) ? node : undefined;
   }
 
-  /** Beside real nodes, simulated ones publish no address, because network plugins would route to it. */
+  /** If the cluster has real nodes, simulated nodes publish no InternalIP, because CNI plugins would add routes to that IP. */
   get #hasNoRealNodes(): boolean {
     return this.#realNodes.size === 0;
   }
@@ -184,7 +185,7 @@ export class Simulation implements Component {
       return this.#leases.remove(name);
     }
     this.#realNodes.delete(name);
-    // The node's pods may have reached the cache first, or have been marked as not ready while it was down.
+    // Resync the node's pods: they may have reached the cache before the node, or been marked not ready while the node was down.
     const isNew = this.#leases.add(node);
     if (isNew || (before && (isReady(node) > isReady(before) || isStrict(node) !== isStrict(before))))
       for (const pod of this.#pods.lister.byIndex(BY_NODE, name)) this.#podController?.enqueue(pod);

@@ -13,7 +13,7 @@ import { collectionOf } from "./kinds.ts";
 import { MAX_REQUESTS } from "./parallel.ts";
 import { matchStage, type Rule, type StageContext, type Step } from "./stage/rule.ts";
 
-/** Limits a chain of stages with immediateNextStage. */
+/** The maximum number of stages that one sync applies in a row through immediateNextStage. */
 const MAX_IMMEDIATE = 100;
 
 export interface StageControllerOptions {
@@ -93,7 +93,7 @@ export class StageController {
       const next: KubeObject | undefined = await this.#playStage(rule, object);
       object = next;
       rule = rule.immediate && next ? matchStage(rules, next, random) : undefined;
-      // A stage with a delay starts from the watch event instead.
+      // If the next stage has a delay, stop here. The sync triggered by the object's watch event will schedule that stage.
       if (rule && next && rule.delay(next, clock.now(), random) > 0) rule = undefined;
     }
     planned.rule = undefined;
@@ -127,7 +127,7 @@ export class StageController {
       const { finalizers = [], resourceVersion } = (current ?? object).metadata;
       const next = step.next(finalizers);
       if (next.join() === finalizers.join()) return current;
-      // The precondition protects finalizers that others have just added.
+      // The precondition protects finalizers that other controllers have just added.
       return api.patch(target, "merge", { metadata: { finalizers: next, resourceVersion } });
     }
     if (step.type === "delete") {

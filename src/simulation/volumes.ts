@@ -44,14 +44,14 @@ export interface VolumesOptions {
   informers: InformerFactory;
   /** The simulated node of that name. */
   node(name: string): core.Node | undefined;
-  /** The nodes for a PVC that does not wait for a pod: none if a pod on a real node might use it. */
+  /** Candidate nodes for a PVC with Immediate binding. Empty if the cluster has real nodes, because a real pod might use the PVC. */
   candidates(): core.Node[];
   recorder: EventSink;
   clock: Clock;
   log: Logger;
 }
 
-/** Milliseconds until a PVC that no node can take is tried again. */
+/** The retry interval for a PVC that has no eligible node, in milliseconds. */
 const RETRY_PERIOD = 10_000;
 
 export class SimulatedVolumes {

@@ -59,7 +59,7 @@ class MemoryHost implements DirectHost {
     this.watches.close(new Refused("unavailable"));
   }
 
-  /** Notifies watchers after the writer, in the same order as a real member. */
+  /** Defers watch notifications to a microtask, so that the write resolves first, as it does on a Raft member. */
   #publish(): void {
     if (this.#publishing) return;
     this.#publishing = true;
@@ -70,7 +70,7 @@ class MemoryHost implements DirectHost {
   }
 }
 
-/** The store, and a first client of it. */
+/** An in-memory store that also implements StoreClient. `client()` creates additional clients. */
 export class MemoryStore extends DirectClient {
   readonly #host: MemoryHost;
 

@@ -31,7 +31,7 @@ export interface StoreOptions extends MemberOptions, Omit<Partial<EtcdServerOpti
 export type StoreNetwork = Required<Pick<StoreOptions, "name" | "listen" | "tls" | "advertiseClientUrls" | "peerUrls" | "peer">>;
 
 /**
- * A member of a store: the only one, or one of several.
+ * One etcd member, in a single-member or multi-member cluster.
  *
  * ```ts
  * const store = new Store({ dataDir: ".kubun/store" });

@@ -65,7 +65,7 @@ export async function openPage(url: string, flags: readonly string[] = [], certi
   const quiet = ["--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-gpu"];
   const browser = Bun.spawn(
     [
-      // A test that is killed takes its browser with it.
+      // The parent-death signal kills the browser if the test process is killed.
       ...["setpriv", "--pdeathsig", "KILL"],
       ...(certificate ? withCertificate(dir, certificate) : []),
       Bun.which("chromium")!,

@@ -37,7 +37,7 @@ export class TestCsiDriver implements AsyncDisposable {
     { context: Record<string, string>; secrets: Record<string, string>; publishContext: Record<string, string> }
   >();
   maxVolumes = 5n;
-  /** If set, creating and publishing a volume need it as the secret "password". */
+  /** If set, CreateVolume and NodePublishVolume require this value under the key "password" in their secrets. */
   password: string | undefined;
   /** The error for the next call, by method. */
   readonly failures = new Map<string, string | RpcError>();

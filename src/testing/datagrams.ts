@@ -11,7 +11,7 @@ export interface Datagrams extends Disposable {
   next(): string | undefined;
 }
 
-/** @param name a path, or an abstract name after a zero byte */
+/** @param name a socket path, or an abstract socket name that starts with a NUL byte */
 export function listenDatagrams(name: string): Datagrams {
   const { symbols: libc } = dlopen("libc.so.6", {
     socket: { args: [T.i32, T.i32, T.i32], returns: T.i32 },

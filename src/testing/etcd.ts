@@ -74,7 +74,7 @@ export interface EtcdMembers extends AsyncDisposable {
   start(index: number): void;
 }
 
-/** Starts several etcds as one cluster; resolves when each of them serves. */
+/** Starts an upstream etcd cluster with `count` members, and resolves when every member is healthy. */
 export async function startEtcdMembers(count: number): Promise<EtcdMembers> {
   const dir = mkdtempSync(join(tmpdir(), "kubun-etcds-"));
   const ports = freePorts(2 * count);

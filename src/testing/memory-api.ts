@@ -120,7 +120,7 @@ export class MemoryApi implements ApiTransport {
   async *watch<T>(target: Target, options: WatchOptions, signal: AbortSignal): AsyncIterable<WatchEvent<T>> {
     let wake = () => {};
     const since = Number(options.resourceVersion || this.#version);
-    const missed = this.#history.filter((h) => h.version > since && concerns(target, h.target, h.event)).map((h) => h.event);
+    const missed = this.#history.filter((h) => h.version > since && matchesWatch(target, h.target, h.event)).map((h) => h.event);
     const watcher: Watcher = { target, queue: missed, wake: () => wake() };
     this.#watchers.add(watcher);
     options.opened?.();
@@ -225,7 +225,7 @@ export class MemoryApi implements ApiTransport {
   #broadcast(target: Target, event: WatchEvent): void {
     this.#history.push({ version: this.#version, target, event });
     for (const w of this.#watchers) {
-      if (!concerns(w.target, target, event)) continue;
+      if (!matchesWatch(w.target, target, event)) continue;
       w.queue.push(event);
       w.wake();
     }
@@ -235,7 +235,7 @@ export class MemoryApi implements ApiTransport {
 const collectionKey = (t: Target) => `${t.group}/${t.resource}/`;
 const objectKey = (t: Target) => `${collectionKey(t)}${t.namespace ?? ""}/${t.name}`;
 
-const concerns = (watched: Target, target: Target, event: WatchEvent) =>
+const matchesWatch = (watched: Target, target: Target, event: WatchEvent) =>
   collectionKey(watched) === collectionKey(target) && (!watched.namespace || watched.namespace === event.object.metadata.namespace);
 
 function matchesFields(object: KubeObject, selector: string | undefined): boolean {

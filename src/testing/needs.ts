@@ -6,7 +6,7 @@
 // skipped test that is not listed in scripts/tests/allowed-skips.ts.
 import { existsSync } from "node:fs";
 
-/** "root", the name of a program, an absolute path, or a description and whether the machine has that. */
+/** "root", the name of a program, an absolute path, or a custom requirement such as `["IPv6", hasIPv6]`. */
 export type Need = string | readonly [what: string, isMet: boolean];
 
 /** What the embedded runtime needs to run a test's containers. */
@@ -47,8 +47,8 @@ export function lacks(...needs: readonly Need[]): boolean {
   return true;
 }
 
-/** Whether this is `npm run test:all`, which repeats more and also runs the slow tests. */
+/** Whether this is `npm run test:all`, which runs more iterations and also runs the slow tests. */
 export const isExhaustive = process.env.KUBUN_TEST_ALL === "1";
 
-/** What a slow test needs. */
+/** Pass this to `lacks` to run a slow test only in `npm run test:all`. */
 export const exhaustive: Need = ["npm run test:all, or KUBUN_TEST_ALL=1", isExhaustive];

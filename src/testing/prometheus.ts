@@ -1,4 +1,4 @@
-// Prometheus' text format (version 0.0.4), read as strictly as Prometheus does, and its protobuf format.
+// Parsers for Prometheus' text (version 0.0.4) and protobuf exposition formats. The text parser is as strict as Prometheus.
 import { sizeDelimitedDecodeStream } from "@bufbuild/protobuf/wire";
 import { type MetricFamily, MetricFamilySchema } from "../rpc/gen/prometheus/metrics_pb.ts";
 

@@ -9,7 +9,7 @@ export interface ContractStore {
 
 const bytes = (s: string) => new TextEncoder().encode(s);
 const text = (b: Uint8Array) => new TextDecoder().decode(b);
-const after = (prefix: string) => {
+const prefixEnd = (prefix: string) => {
   const b = bytes(prefix);
   b[b.length - 1]!++;
   return b;
@@ -89,10 +89,10 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
     const put = async (key: string, value: string, lease?: bigint) =>
       (await c.txn([], [{ type: "put", key: k(key), value: bytes(value), lease }])).revision;
     const remove = async (key: string) => (await c.txn([], [{ type: "delete", key: k(key) }])).revision;
-    const all = (options = {}) => c.range(bytes(prefix), { end: after(prefix), ...options });
+    const all = (options = {}) => c.range(bytes(prefix), { end: prefixEnd(prefix), ...options });
     const names = async (options = {}) => (await all(options)).kvs.map((kv) => `${text(kv.key).slice(prefix.length)}=${text(kv.value)}`);
     const watch = (options: WatchOptions = {}, collector = new Collector()) => {
-      const handle = c.watch(bytes(prefix), { end: after(prefix), ...options }, collector);
+      const handle = c.watch(bytes(prefix), { end: prefixEnd(prefix), ...options }, collector);
       return Object.assign(collector, { handle });
     };
     const refusal = async (promise: Promise<unknown>): Promise<StoreError> => {
@@ -181,7 +181,7 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
         [
           { type: "put", key: k("b"), value: bytes("x") },
           { type: "delete", key: k("a"), prevKv: true },
-          { type: "range", key: bytes(prefix), end: after(prefix) },
+          { type: "range", key: bytes(prefix), end: prefixEnd(prefix) },
         ],
       );
       expect(both.succeeded).toBe(true);
@@ -221,7 +221,7 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       expect(again.results[0]).toMatchObject({ type: "put", prevKv: { version: 1 } });
       const fresh = await c.txn([], [{ type: "put", key: k("b"), value: bytes("2"), prevKv: true }]);
       expect((fresh.results[0] as { prevKv?: unknown }).prevKv).toBeUndefined();
-      const gone = await c.txn([], [{ type: "delete", key: bytes(prefix), end: after(prefix), prevKv: true }]);
+      const gone = await c.txn([], [{ type: "delete", key: bytes(prefix), end: prefixEnd(prefix), prevKv: true }]);
       expect(gone.results[0]).toMatchObject({ deleted: 2, prevKvs: [{ version: 2 }, { version: 1 }] });
     });
 
@@ -291,8 +291,8 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
     });
 
     contract("a watch that starts in the future waits for it", async () => {
-      const now = await put("a", "1");
-      const w = watch({ startRevision: now + 2 });
+      const currentRevision = await put("a", "1");
+      const w = watch({ startRevision: currentRevision + 2 });
       await w.until((s) => s.createdAt !== undefined);
       await put("a", "2");
       await put("a", "3");

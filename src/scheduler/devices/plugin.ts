@@ -27,7 +27,7 @@ const MAX_SYNC_SLICES = 20;
 const TIMED_OUT = "timed out trying to allocate devices";
 /** The maximum length of `firstAvailable`, and the score of its first entry. */
 const MAX_SUBREQUESTS = 8;
-/** Milliseconds that the informer may take to show a claim that the scheduler created. */
+/** How long to wait for a newly created ResourceClaim to appear in the informer cache, in milliseconds. */
 const CACHE_TIMEOUT = 120_000;
 
 export interface DynamicResourcesOptions {
@@ -52,13 +52,13 @@ interface ClaimsToAllocate {
   /** The pod's unallocated claims, followed by the claim for its extended resources. */
   readonly claims: readonly Claim[];
   readonly extended: ExtendedClaim | undefined;
-  /** Cached results for claims with the same specs. */
+  /** Allocation results by node, shared between pods whose claims have identical specs. */
   readonly cache: ReturnType<Inventory["cachedAllocations"]>;
 }
 
 /** The plugin's state for one scheduling attempt. */
 interface State {
-  /** The pod's claims, in the order of its spec. PreBind replaces each with its stored version. */
+  /** The pod's claims, in the order of its spec. PreBind replaces each claim with the updated object from the API server. */
   readonly claims: Claim[];
   readonly provided: Provided;
   toAllocateOn(node: core.Node): ClaimsToAllocate;
@@ -127,7 +127,7 @@ export class DynamicResources implements SchedulerPlugin {
         if (!this.#inventory.hasClass(name)) return `request ${request}: device class ${name} does not exist`;
     }
     const provided = this.#inventory.providedTo(attempt.pod);
-    if (provided.size > 0) await this.#discardLeftovers(attempt.pod);
+    if (provided.size > 0) await this.#deleteStaleExtendedClaims(attempt.pod);
     const context = toAllocate.length + provided.size > 0 ? await this.#inventory.allocatorContext() : undefined;
     const toAllocateOn = this.#toAllocateOn(attempt.pod, toAllocate, provided);
     const state: State = {
@@ -144,7 +144,7 @@ export class DynamicResources implements SchedulerPlugin {
   }
 
   /** Deletes the extended resource claims of earlier attempts. Such a claim is specific to one node, so each attempt creates a new one. */
-  async #discardLeftovers(pod: core.Pod): Promise<void> {
+  async #deleteStaleExtendedClaims(pod: core.Pod): Promise<void> {
     const { claims } = this.#inventory;
     for (const claim of claims.inNamespace(pod.metadata.namespace).filter((one) => isExtendedClaimOf(one, pod))) {
       if (!this.#options.explains) await discard(this.#options.transport, claim);
@@ -153,14 +153,14 @@ export class DynamicResources implements SchedulerPlugin {
   }
 
   /** The claims to allocate depend on the node, because a node's device plugins may provide some of the extended resources. */
-  #toAllocateOn(pod: core.Pod, own: readonly Claim[], provided: Provided): State["toAllocateOn"] {
+  #toAllocateOn(pod: core.Pod, podClaims: readonly Claim[], provided: Provided): State["toAllocateOn"] {
     const byResources = new Map<string, ClaimsToAllocate>();
     return (node) => {
       const onNode = fromDevicesOn(node, provided);
       const key = [...onNode.keys()].join();
       if (!byResources.has(key)) {
         const extended = onNode.size > 0 ? extendedClaim(pod, onNode) : undefined;
-        const claims = extended ? [...own, extended.claim] : own;
+        const claims = extended ? [...podClaims, extended.claim] : podClaims;
         byResources.set(key, { claims, extended, cache: this.#inventory.cachedAllocations(claims) });
       }
       return byResources.get(key)!;
@@ -228,10 +228,10 @@ export class DynamicResources implements SchedulerPlugin {
     state.nodeAllocations.set(node.metadata.name!, { toAllocate: state.toAllocateOn(node), allocation: TIMED_OUT });
   }
 
-  filter(attempt: Attempt, at: NodeState): string | Refused | undefined {
-    const { node } = at;
+  filter(attempt: Attempt, nodeState: NodeState): string | Refused | undefined {
+    const { node } = nodeState;
     const state = this.#state(attempt);
-    const exhausted = exhaustedOn(at, attempt.pod, state.provided);
+    const exhausted = exhaustedOn(nodeState, attempt.pod, state.provided);
     if (exhausted) return exhausted;
     const unavailable = state.claims.filter(
       (claim) => !isAvailableOnNode(claim.status?.allocation, node) || this.#readiness(claim) instanceof Error,
@@ -339,7 +339,7 @@ export class DynamicResources implements SchedulerPlugin {
     const last = claims.push(created) - 1;
     const written = await reserve(transport, created, pod, chosen.get(placeholder));
     claims[last] = written;
-    // Until the cache has the claim, only the placeholder stops other pods from allocating its devices.
+    // Until the cache has the claim, only the pending allocation under the placeholder UID stops other pods from allocating its devices.
     await this.#until(() => this.#inventory.claims.get(keyOf(written)) !== undefined, clock.now() + CACHE_TIMEOUT);
     this.#inventory.claims.removePendingAllocation(written.metadata.uid!, written);
     this.#inventory.claims.removePendingAllocation(placeholder);

@@ -24,9 +24,9 @@ function append<K, V>(map: Map<K, V[]>, key: K, value: V): void {
 
 export class Pools {
   readonly #features: Features;
-  /** Node-local slices by node name. All other slices are in `#others`. */
+  /** Node-local slices by node name. All other slices are in `#nonLocalSlices`. */
   readonly #byNode = new Map<string, Slice[]>();
-  readonly #others: Slice[] = [];
+  readonly #nonLocalSlices: Slice[] = [];
   readonly #byPool = new Map<string, Slice[]>();
   readonly #poolsByNode = new WeakMap<core.Node, Pool[]>();
 
@@ -37,7 +37,7 @@ export class Pools {
       const { spec } = slice;
       if (!features.partitionable && (spec.perDeviceNodeSelection || spec.sharedCounters?.length)) continue;
       if (spec.nodeName) append(this.#byNode, spec.nodeName, slice);
-      else this.#others.push(slice);
+      else this.#nonLocalSlices.push(slice);
     }
   }
 
@@ -53,7 +53,7 @@ export class Pools {
 
   #gather(node: core.Node): Pool[] {
     const found = new Map<string, Slice[]>();
-    for (const slice of [...(this.#byNode.get(node.metadata.name!) ?? []), ...this.#others].sort(byName))
+    for (const slice of [...(this.#byNode.get(node.metadata.name!) ?? []), ...this.#nonLocalSlices].sort(byName))
       if (this.#isRelevant(slice, node)) append(found, poolOf(slice), slice);
     const pools = [...found].flatMap(([id, slices]) => this.#pool(id, slices, node) ?? []);
     // Prefer devices without binding conditions.

@@ -14,7 +14,7 @@ export class Selectors {
   /** The CEL value of each device. It records the driver, because slices of different drivers may share one device object. */
   readonly #values = new WeakMap<resource.Device, { driver: string; value: ReturnType<typeof deviceValue> }>();
 
-  /** `shared` is passed on to `compileSelector`. */
+  /** `shared` is whether devices can be shared between claims (consumable capacity). It is passed to `compileSelector`. */
   constructor(shared: boolean) {
     this.#shared = shared;
   }

@@ -8,7 +8,7 @@ import type { ExtendedClaim } from "./extended.ts";
 
 type Claim = resource.ResourceClaim;
 
-/** Protects a claim while it is allocated. */
+/** Prevents the deletion of a ResourceClaim while it is allocated. */
 const FINALIZER = "resource.kubernetes.io/delete-protection";
 /** The maximum number of attempts on conflicts. */
 const ATTEMPTS = 5;
@@ -80,7 +80,7 @@ export async function recordExtended(api: ApiTransport, pod: core.Pod, claim: Cl
   });
 }
 
-/** Deletes the claim of an attempt that failed, with its devices. */
+/** Removes the finalizer from a claim that a failed scheduling attempt created, and deletes the claim, which frees its devices. */
 export async function discard(api: ApiTransport, claim: Claim): Promise<void> {
   try {
     await api.patch(targetOf(claim), "strategic", {

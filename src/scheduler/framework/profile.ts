@@ -48,7 +48,7 @@ export interface Profile {
   /** Whether NodeResourcesFit ignores the extended resource. */
   ignores(resource: string): boolean;
   readonly addedAffinity: core.NodeAffinity | undefined;
-  /** Undefined for the system defaults. */
+  /** PodTopologySpread's default constraints. Undefined if `defaultingType` is System. */
   readonly defaultConstraints: readonly core.TopologySpreadConstraint[] | undefined;
   readonly hardPodAffinityWeight: number;
   readonly ignorePreferredTermsOfExistingPods: boolean;
@@ -64,7 +64,7 @@ export interface Profile {
   readonly percentageOfNodesToScore: number;
   /** The plugins that implement `SchedulerPlugin`, in order: custom plugins, and DynamicResources for pods with claims. */
   readonly plugins: Readonly<Record<ExtensionPoint, readonly FrameworkPlugin[]>>;
-  /** Whether `plugins` is empty after the queue's extension points, so that the kernel decides alone. */
+  /** True if `plugins` has at most PreEnqueue and QueueSort plugins, so the WebAssembly kernel alone selects the node. */
   readonly kernelOnly: boolean;
 }
 
@@ -87,7 +87,7 @@ function fitScoring({ scoringStrategy: s }: PluginArgs["NodeResourcesFit"]): Fit
   return { type, resources, shape: curveOf(s?.requestedToCapacityRatio?.shape ?? []) };
 }
 
-/** Shape scores range up to 10, and plugin scores up to 100. */
+/** Scales the scores of a configured shape (0 to 10) to plugin scores (0 to 100). */
 const curveOf = (shape: readonly ShapePoint[]): FitScoring["shape"] => shape.map((p) => [p.utilization, 10 * p.score]);
 
 const mostFreeStorage: readonly ShapePoint[] = [
@@ -95,7 +95,7 @@ const mostFreeStorage: readonly ShapePoint[] = [
   { utilization: 100, score: 0 },
 ];
 
-/** `managed` has the resources that only extenders check. */
+/** `managed` lists the extenders' managedResources that set `ignoredByScheduler`. NodeResourcesFit skips these resources. */
 function newProfile(
   config: ProfileConfig,
   gates: FeatureGates,

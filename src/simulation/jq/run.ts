@@ -86,7 +86,7 @@ const predicateResults = (input: unknown, args: readonly Filter[]) => {
   return [...from].flatMap((v) => [...test(v)]);
 };
 
-/** By name and number of arguments. */
+/** The supported jq built-in functions, keyed by "name/arity". */
 const functions: Readonly<Record<string, Call>> = {
   "empty/0": () => [],
   "not/0": simple((v) => !isTrue(v)),

@@ -13,7 +13,7 @@ export interface Behavior {
   readonly isOutOfMemory?: boolean;
   /** Whether the container's exit fails the pod, regardless of the restart policy. */
   readonly failsPod?: boolean;
-  /** The number of runs that exit in this way. Later ones behave as without an annotation. */
+  /** Limits the exit settings to the container's first N runs. For example, `exit=1,times=2` crashes twice and then runs normally. */
   readonly times?: number;
   readonly isUnready?: boolean;
   /** Why the annotation is not valid. */
@@ -58,7 +58,7 @@ function parse(annotation: string, text: string): Behavior {
 
 const none: Behavior = {};
 
-/** The container's own annotation takes the place of the pod's, which applies to regular containers only. */
+/** A per-container annotation overrides the pod-wide annotation. The pod-wide annotation does not apply to init or ephemeral containers. */
 export function behaviorOf({ metadata: { annotations }, spec }: core.Pod, container: core.Container): Behavior {
   if (!annotations) return none;
   const candidates = [
@@ -74,7 +74,7 @@ const isOwnedByJob = ({ metadata }: core.Pod): boolean => metadata.ownerReferenc
 const isHelmHook = ({ metadata, spec }: core.Pod): boolean =>
   metadata.annotations?.["helm.sh/hook"] !== undefined && spec.restartPolicy !== "Always";
 
-/** Tests often set only a Job owner on a pod. Such a pod completes too, although it has the default restart policy. */
+/** Treats restartPolicy Always as OnFailure for a Job-owned pod, so that it can complete. Tests often omit the policy on such pods. */
 export const completable = (pod: core.Pod): core.Pod =>
   (pod.spec.restartPolicy ?? "Always") === "Always" && isOwnedByJob(pod)
     ? { ...pod, spec: { ...pod.spec, restartPolicy: "OnFailure" } }
@@ -86,5 +86,5 @@ export function completes(pod: core.Pod, container: core.Container): boolean {
   return pod.spec.initContainers?.includes(container) === true && !isSidecar(container);
 }
 
-/** With this value of kubun.dev/simulate, a node rejects and blocks the pods that a kubelet would. */
+/** A node annotated kubun.dev/simulate=strict runs kubelet admission, and does not start pods that reference missing objects. */
 export const isStrict = (node: core.Node): boolean => node.metadata.annotations?.[annotationFor("simulate")] === "strict";

@@ -57,7 +57,7 @@ export class SimulatedKubelet {
   readonly #pods: Informer<core.Pod>;
   readonly #queue: WorkQueue;
   readonly #removeHandlers: (() => void)[] = [];
-  /** By namespace, the pods that lack an object. */
+  /** Pods that cannot start, for example because a ConfigMap, Secret or PVC is missing. Grouped by namespace. */
   readonly #blocked = new WaitingPods();
   /** By node, the pods whose resize does not fit yet. */
   readonly #deferred = new WaitingPods();
@@ -109,7 +109,7 @@ export class SimulatedKubelet {
     for (const key of keys) this.#queue.add(key);
   }
 
-  /** Tests write statuses to see how controllers react. Unless the node is strict, those stay until the pod changes. */
+  /** On a non-strict node, most status-only updates trigger no sync, so that a pod status written by a test is not overwritten. */
   #needsSync(before: core.Pod, pod: core.Pod): boolean {
     const node = this.#options.nodeOf(pod);
     if (!node) return false;
@@ -130,7 +130,7 @@ export class SimulatedKubelet {
     try {
       // Skip the final status of a pod that is about to be removed, to save a write.
       const needsStatus = !deletionTimestamp || finalizers?.length || isStrict(node);
-      const nextIn = needsStatus && !isTerminal(pod) ? await this.#report(pod, node) : Number.POSITIVE_INFINITY;
+      const nextIn = needsStatus && !isTerminal(pod) ? await this.#syncStatus(pod, node) : Number.POSITIVE_INFINITY;
       if (deletionTimestamp && !(deletionGracePeriodSeconds === 0 && finalizers?.length))
         await api.delete({ ...pods, namespace, name: name! }, { gracePeriodSeconds: 0, preconditions: { uid } });
       if (Number.isFinite(nextIn)) return { requeueAfter: Math.min(nextIn, MAX_WAIT) };
@@ -140,7 +140,7 @@ export class SimulatedKubelet {
   }
 
   /** Writes the pod's status, and returns the milliseconds until its next change. */
-  async #report(pod: core.Pod, node: core.Node): Promise<number> {
+  async #syncStatus(pod: core.Pod, node: core.Node): Promise<number> {
     const { informers, podsOn, nodeIp, allocateIP, gates, recorder, clock } = this.#options;
     const { name, namespace, uid, resourceVersion } = pod.metadata;
     const nodeName = node.metadata.name!;
@@ -160,12 +160,12 @@ export class SimulatedKubelet {
     });
     this.#deferred[condition({ status }, "PodResizePending")?.reason === "Deferred" ? "add" : "delete"](nodeName, keyOf(pod));
     const patch = statusPatch(pod.status ?? {}, preserveTerminatedStates(pod.spec, pod.status ?? {}, status));
-    // The status is the runtime's state, so it must not be computed from a stale pod.
+    // The simulated runtime's state is stored in the status, so the resourceVersion precondition rejects patches based on a stale pod.
     const body = { metadata: { resourceVersion }, status: patch };
     const written =
       patch && (await informers.transport.patch<core.Pod>({ ...pods, namespace, name: name!, subresource: "status" }, "strategic", body));
     for (const { type, reason, message } of events) recorder.event(referenceTo(pod, pods), type, reason, message);
-    return written && nextIn === 0 ? this.#report(written, node) : nextIn;
+    return written && nextIn === 0 ? this.#syncStatus(written, node) : nextIn;
   }
 
   async #startErrors(pod: core.Pod): Promise<StartErrors> {
@@ -177,7 +177,7 @@ export class SimulatedKubelet {
     ];
     this.#referencesSynced ??= Promise.race([
       this.#stopped.promise,
-      Promise.all([configMapInformer, secretInformer, claimInformer].map((each) => this.#follow(each))),
+      Promise.all([configMapInformer, secretInformer, claimInformer].map((each) => this.#retryBlockedPodsOnChange(each))),
     ]);
     await this.#referencesSynced;
     const namespace = pod.metadata.namespace!;
@@ -193,7 +193,7 @@ export class SimulatedKubelet {
   }
 
   /** Retries blocked pods when an object in their namespace changes. Resolves when the informer has synced. */
-  #follow(informer: Pick<Informer<KubeObject>, "on" | "synced">): Promise<void> {
+  #retryBlockedPodsOnChange(informer: Pick<Informer<KubeObject>, "on" | "synced">): Promise<void> {
     const retry = ({ metadata }: KubeObject) => this.#retry(this.#blocked.in(metadata.namespace));
     this.#removeHandlers.push(informer.on({ add: retry, update: retry }));
     return informer.synced;

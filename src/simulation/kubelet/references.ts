@@ -1,4 +1,4 @@
-// What keeps a pod on a strict node from starting: a ConfigMap, a Secret, a key or a bound PVC that is missing.
+// Finds the errors that prevent a pod from starting on a strict simulated node: a missing ConfigMap, Secret or key, or an unbound PVC.
 
 import type * as core from "../../api/gen/core/v1.ts";
 import { claimOf } from "../../api/rules/pod-references.ts";
@@ -53,7 +53,7 @@ function mountError(pod: core.Pod, volume: core.Volume, objects: ReferencedObjec
 
 async function configError(pod: core.Pod, container: core.Container, objects: ReferencedObjects): Promise<string | undefined> {
   const absent = (resource: string, name: string) => Promise.reject(notFound({ resource }, name));
-  // No container has written the files that variables are read from.
+  // Skip fileKeyRef variables, because simulated containers never write env files.
   const env = container.env?.filter(({ valueFrom }) => !valueFrom?.fileKeyRef);
   try {
     await environment(
@@ -68,7 +68,7 @@ async function configError(pod: core.Pod, container: core.Container, objects: Re
         services: {},
       },
     );
-    // The user of an image is not known.
+    // No image is pulled, so the image's USER is unknown and only runAsUser can be checked.
     verifyNonRoot(pod, container, container.securityContext?.runAsUser ?? pod.spec.securityContext?.runAsUser, {});
     return undefined;
   } catch (error) {

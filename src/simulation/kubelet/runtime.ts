@@ -1,5 +1,5 @@
-// The container runtime of a simulated pod. Its only storage is the pod's status, so it needs no memory between two syncs,
-// and continues after a restart or in a clone.
+// The container runtime of a simulated pod. Each sync rebuilds the runtime state from the pod's status, so the state
+// survives a restart and carries over to a cloned cluster.
 import { hash } from "node:crypto";
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
@@ -11,7 +11,7 @@ import { emptyRuntimePod, type RuntimeContainer, type RuntimePod, type RuntimeSa
 
 export const RUNTIME_NAME = "simulated";
 const SANDBOX_ID = "sandbox";
-/** The hash of a container that matches every spec. */
+/** A container hash that the kubelet treats as matching any spec, so the container is not restarted. */
 const UP_TO_DATE = "";
 
 export const statusesOf = ({ status }: core.Pod): core.ContainerStatus[] => [
@@ -54,18 +54,18 @@ function running(pod: core.Pod, spec: core.Container, restartCount: number, star
   };
 }
 
-/** The next run of a container. */
+/** Creates a running instance of the container, with the next restart count. */
 export const newContainer = (pod: core.Pod, rt: RuntimePod, spec: core.Container, now: number): RuntimeContainer =>
   running(pod, spec, nextRestartCount(pod, rt, spec.name), now);
 
-/** The run that a status describes. The last state of a waiting container is its newest run. */
+/** Rebuilds a container's latest instance from its status. For a waiting container, `lastState` describes that instance. */
 function restoredContainer(pod: core.Pod, spec: core.Container, status: core.ContainerStatus): RuntimeContainer | undefined {
   const { state = {}, lastState, containerID, image, imageID, restartCount = 0 } = status;
   const end = state.terminated ?? (state.waiting && containerID ? lastState?.terminated : undefined);
   const started = state.running ?? end;
   if (!started) return undefined;
   const run = running(pod, spec, restartCount, Date.parse(started.startedAt ?? "") || 0);
-  // In the clone of a real cluster, the status has the runtime's name of the image.
+  // In the clone of a real cluster, the status has the image name as normalized by the real runtime, which may differ from the spec.
   const isSameImage = image === spec.image || (state.running && containerID && !containerID.startsWith(RUNTIME_NAME) && isObserved(pod));
   return {
     ...run,
@@ -83,7 +83,7 @@ function restoredContainer(pod: core.Pod, spec: core.Container, status: core.Con
 
 export const isObserved = ({ metadata, status }: core.Pod): boolean => status?.observedGeneration === metadata.generation;
 
-/** What the pod's status says of its sandbox and containers. Containers have the resources of `pod.spec`. */
+/** Rebuilds the pod's sandbox and containers from its status. Container resources are taken from `pod.spec`. */
 export function restoredRuntime(pod: core.Pod): RuntimePod {
   const rt = emptyRuntimePod(pod.metadata.uid!);
   const { podIP, podIPs } = pod.status ?? {};

@@ -1,5 +1,5 @@
 // One sync of a pod on a simulated node. The kubelet's own functions decide the actions and the status, and the
-// actions take no time. Pure.
+// actions complete instantly. This file does no I/O.
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
@@ -48,7 +48,7 @@ export interface SyncResult {
 }
 
 /** The exit code of a container that is stopped: 128 + SIGTERM. */
-const STOPPED = 143;
+const SIGTERM_EXIT_CODE = 143;
 /** The minimum run time in milliseconds before an eviction or a restart of all containers. They have no backoff, and would busy-loop. */
 const MIN_LOOP_PERIOD = 1000;
 /** The number of restarts after which the backoff is at its limit. */
@@ -99,7 +99,7 @@ class PodSync {
     this.#events.set(message, { type, reason, message });
   }
 
-  /** Whether a time has come. If not, the next sync is scheduled for it. */
+  /** Whether `time` has been reached. If not, schedules the next sync for no later than `time`. */
   #isDue(time: number): boolean {
     const left = time - this.#input.now;
     if (left > 0) this.#nextIn = Math.min(this.#nextIn, left);
@@ -172,7 +172,7 @@ class PodSync {
   }
 
   #stopAll(): void {
-    for (const run of this.#rt.containers) if (isLive(run)) this.#exit(run, STOPPED);
+    for (const run of this.#rt.containers) if (isLive(run)) this.#exit(run, SIGTERM_EXIT_CODE);
     for (const sandbox of this.#rt.sandboxes) sandbox.ready = false;
   }
 
@@ -184,7 +184,7 @@ class PodSync {
       const exitBehavior: Behavior = run.restartCount < (behavior.times ?? Number.POSITIVE_INFINITY) ? behavior : {};
       const { exit = 0, runFor, failsPod, isOutOfMemory } = exitBehavior;
       if (exitBehavior.exit === undefined && runFor === undefined && !completes(this.#pod, spec)) continue;
-      // Watchers see a pod run before it succeeds.
+      // Defer the exit to the next sync, so that watchers see the Running phase before Succeeded.
       if (exit === 0 && this.#justStarted.has(run) && !runFor && this.#pod.spec.containers.includes(spec)) {
         this.#nextIn = 0;
         continue;
@@ -207,7 +207,7 @@ class PodSync {
       return isUp;
     }
     this.#resources.addRestarts(actions, pod, rt);
-    for (const { container } of actions.kill) this.#exit(container, STOPPED);
+    for (const { container } of actions.kill) this.#exit(container, SIGTERM_EXIT_CODE);
     const resizes = this.#resources.due(pod, rt);
     for (const { container, spec } of resizes) this.#resources.applied(pod, container, spec);
     return this.#start(actions) || actions.kill.length + resizes.length > 0;
@@ -274,5 +274,5 @@ class PodSync {
   }
 }
 
-/** Returns the status that the pod has once its node has done all that is due. */
+/** Applies all container starts and exits that are due at `input.now`, and returns the resulting pod status and events. */
 export const syncPod = (pod: core.Pod, input: SyncInput): SyncResult => new PodSync(completable(pod), input).run();

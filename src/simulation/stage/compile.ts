@@ -53,7 +53,7 @@ const hasAll =
   ({ metadata }) =>
     Object.entries(required).every(([key, value]) => metadata[field]?.[key] === value);
 
-/** The first value that an expression gives; undefined for none. */
+/** Compiles a CEL or jq expression into a function that returns its first result. Returns undefined if no expression is set. */
 function valueFrom(from: ExpressionFrom | undefined): ((object: KubeObject) => unknown) | undefined {
   if (from?.cel) return cel(from.cel.expression);
   const source = from?.jq?.expression ?? from?.expressionFrom;
@@ -166,7 +166,7 @@ function checkFields(stage: Stage): void {
   }
 }
 
-/** The steps that `next` stands for. */
+/** Returns `spec.steps` if it is set, and otherwise converts `spec.next` to the equivalent steps. */
 function stepsOf({ spec: { steps = [], next } }: Stage): StageStep[] {
   if (steps.length > 0 || !next) return steps;
   const { event, finalizers: finalizerChanges, patches = [], statusTemplate, statusSubresource = "status", statusPatchAs } = next;

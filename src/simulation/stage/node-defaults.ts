@@ -9,7 +9,7 @@ import { DEFAULT_VERSION, type KubernetesVersion, releaseOf } from "../../api/ve
 import { conditionsOfNode } from "./conditions.ts";
 import type { Rule, StageContext } from "./rule.ts";
 
-/** Milliseconds between heartbeats in a node's status, beside its Lease. */
+/** Milliseconds between updates of lastHeartbeatTime in a node's conditions. The node's Lease is renewed separately. */
 const heartbeat: readonly [min: number, max: number] = [600_000, 610_000];
 
 function rule(
@@ -44,7 +44,7 @@ const heartbeatConditions = (node: core.Node, now: string) =>
 const defaultCapacity = { cpu: "1k", memory: "1Ti", "ephemeral-storage": "1Ti", pods: "1M" };
 const KUBELET_PORT = 10_250;
 
-/** Fills in what the node's status lacks. Without `internalIp`, it gets only a hostname. */
+/** Returns a Ready node status, with defaults for missing fields. Without `internalIp`, only a Hostname address is added. */
 export function nodeStatus(node: core.Node, now: string, internalIp?: string, kubernetesVersion = DEFAULT_VERSION): core.NodeStatus {
   const { allocatable, capacity, nodeInfo, daemonEndpoints, addresses = [] } = node.status ?? {};
   const name = node.metadata.name!;
@@ -80,7 +80,7 @@ export function nodeStatus(node: core.Node, now: string, internalIp?: string, ku
 }
 
 /** Users advertise an extended resource by adding it to the capacity, and the kubelet makes it allocatable. */
-const unadvertised = ({ status: { capacity = {}, allocatable = {} } = {} }: core.Node): [string, string][] =>
+const pendingExtendedResources = ({ status: { capacity = {}, allocatable = {} } = {} }: core.Node): [string, string][] =>
   Object.entries(capacity).filter(([name, amount]) => !isNative(name) && allocatable[name] !== amount);
 
 /** @param internalIpOf the address to publish for a node that has none */
@@ -92,12 +92,12 @@ export const nodeStages = (internalIpOf: (node: core.Node) => string | undefined
   ),
   rule(
     "node-extended-resources",
-    (node) => isReady(node) && unadvertised(node).length > 0,
-    (node) => ({ allocatable: Object.fromEntries(unadvertised(node)) }),
+    (node) => isReady(node) && pendingExtendedResources(node).length > 0,
+    (node) => ({ allocatable: Object.fromEntries(pendingExtendedResources(node)) }),
   ),
   rule(
     "node-heartbeat-with-lease",
-    (node) => isReady(node) && unadvertised(node).length === 0,
+    (node) => isReady(node) && pendingExtendedResources(node).length === 0,
     (node, { now }) => ({ conditions: heartbeatConditions(node, now) }),
     heartbeat,
   ),

@@ -18,7 +18,7 @@ export interface StageContext {
   readonly now: string;
   /** The node's InternalIP, if it has one. */
   nodeIp(node: string): string | undefined;
-  /** The address that a pod has or gets. */
+  /** Allocates a pod IP, or returns the node's IP for a hostNetwork pod. */
   podIp(pod: { node: string; hostNetwork: boolean; uid: string }): string | undefined;
 }
 

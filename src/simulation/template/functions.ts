@@ -11,7 +11,7 @@ export const isTrue = (value: unknown): boolean => {
   return typeof value !== "object" || (Array.isArray(value) ? value.length > 0 : Object.keys(value).length > 0);
 };
 
-/** As Go's fmt prints it. */
+/** Formats a value as a Go template prints it, such as `[a b]` or `map[key:value]`. */
 export function formatValue(value: unknown): string {
   if (value === null || value === undefined) return "<no value>";
   if (Array.isArray(value)) return `[${value.map(formatValue).join(" ")}]`;

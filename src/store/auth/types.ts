@@ -40,7 +40,7 @@ export const ROOT = "root";
 export type AuthChange =
   | { do: "enable" }
   | { do: "disable" }
-  /** Gives a token to a user whose password a member has checked. */
+  /** Issues a simple token. The proposing member has already verified the user's password. */
   | { do: "authenticate"; user: string; token: string }
   | { do: "userAdd"; user: string; password: string; noPassword: boolean }
   | { do: "userDelete"; user: string }

@@ -3,13 +3,13 @@ import type { EventLog } from "../mvcc/log.ts";
 import type { Mvcc } from "../mvcc/mvcc.ts";
 import type { Version } from "../mvcc/types.ts";
 
-const SLICE = 2048;
+const ITEMS_PER_YIELD = 2048;
 
 const byRevision = (a: Version, b: Version) => a.modRevision - b.modRevision || a.sub - b.sub;
 
 /**
- * Returns the pairs as of the compacted revision and every change since, in revision order. It yields regularly. Writes
- * may be applied in between, but nothing may be pruned.
+ * Returns the key-value pairs at the compacted revision and every later change, in revision order. Yields periodically to
+ * avoid blocking the event loop. Writes may be applied between yields, but the history must not be pruned.
  */
 export function* collectVersions(mvcc: Mvcc): Generator<void, Version[]> {
   const { revision, compactRevision, log } = mvcc;
@@ -30,7 +30,7 @@ export function* pairsAt({ keys }: Mvcc, revision: number, visit: (v: Version) =
     let next: string | undefined;
     let seen = 0;
     keys.scan({ start, end: undefined }, (record, key) => {
-      if (seen++ === SLICE) {
+      if (seen++ === ITEMS_PER_YIELD) {
         next = key;
         return false;
       }
@@ -47,20 +47,20 @@ export function* pairsAt({ keys }: Mvcc, revision: number, visit: (v: Version) =
 export function* changes(log: EventLog, from: number, to: number, visit: (v: Version) => void): Generator<void, void> {
   for (let r = Math.max(from, log.first); r <= to; r++) {
     log.visit(r, ({ kv }) => visit(kv));
-    if (r % SLICE === 0) yield;
+    if (r % ITEMS_PER_YIELD === 0) yield;
   }
 }
 
 /** A merge sort by revision that yields regularly. It modifies `items`. */
 export function* sortInSlices(items: Version[]): Generator<void, Version[]> {
   let from = items;
-  for (let i = 0; i < from.length; i += SLICE) {
-    const run = from.slice(i, i + SLICE).sort(byRevision);
+  for (let i = 0; i < from.length; i += ITEMS_PER_YIELD) {
+    const run = from.slice(i, i + ITEMS_PER_YIELD).sort(byRevision);
     for (let k = 0; k < run.length; k++) from[i + k] = run[k]!;
     yield;
   }
   let to = new Array<Version>(from.length);
-  for (let width = SLICE; width < from.length; width *= 2) {
+  for (let width = ITEMS_PER_YIELD; width < from.length; width *= 2) {
     for (let start = 0; start < from.length; start += 2 * width) {
       const middle = Math.min(start + width, from.length);
       const end = Math.min(start + 2 * width, from.length);
@@ -68,7 +68,7 @@ export function* sortInSlices(items: Version[]): Generator<void, Version[]> {
       let b = middle;
       for (let k = start; k < end; k++) {
         to[k] = b >= end || (a < middle && byRevision(from[a]!, from[b]!) <= 0) ? from[a++]! : from[b++]!;
-        if (k % SLICE === SLICE - 1) yield;
+        if (k % ITEMS_PER_YIELD === ITEMS_PER_YIELD - 1) yield;
       }
     }
     [from, to] = [to, from];

@@ -1,4 +1,4 @@
-// The hashes that etcd compares members by: CRC-32C over its backend.
+// The CRC-32C hashes of the backend that etcd uses to detect inconsistent members.
 import type { BucketSource } from "../bolt/writer.ts";
 import { Refused } from "../mvcc/errors.ts";
 import type { Mvcc } from "../mvcc/mvcc.ts";
@@ -64,7 +64,8 @@ export function* hashKv(mvcc: Mvcc, at: number): Generator<void, HashKv> {
     hasher.add(keyValueSize(v), value);
   };
   if (compactRevision > 0) {
-    // As in etcd, a pair from before the compaction counts if it still exists at `revision`. If no key exists there, all count.
+    // As in etcd, a key version written at or before the compacted revision is hashed only if it is still current at `revision`.
+    // If no key exists at `revision`, every version that was current at the compacted revision is hashed.
     const fromBeforeCompaction: Version[] = [];
     let hasKeys = false;
     yield* pairsAt(mvcc, revision, (version) => {
@@ -81,7 +82,7 @@ export function* hashKv(mvcc: Mvcc, at: number): Generator<void, HashKv> {
   return { hash: hasher.value, compactRevision, revision };
 }
 
-/** These keys differ between members with the same data. */
+/** Keys excluded from the hash, because their values can differ between members that have the same data. */
 const ignored = new Set(["meta/consistent_index", "meta/term", "meta/storageVersion"]);
 
 /** Implements Maintenance.Hash, which covers the whole backend. It yields regularly. */

@@ -4,7 +4,7 @@ import { noBytes, Version } from "../mvcc/types.ts";
 import { viewOf } from "../wal/format.ts";
 
 type Copy = { copy(this: Uint8Array, into: Uint8Array, at: number, start: number, end: number): number };
-// Unlike set(), this needs no subarray.
+// Unlike Uint8Array.set, Buffer.copy can copy a range without allocating a subarray.
 const { copy } = Buffer.prototype as unknown as Copy;
 
 const SEPARATOR = 0x5f;
@@ -12,7 +12,7 @@ const TOMBSTONE = 0x74;
 const REVISION_BYTES = 17;
 const TWO_32 = 0x1_0000_0000;
 
-/** Bytes of a version's key: main u64 | "_" | sub u64, and "t" after a deletion; big-endian. */
+/** The size in bytes of a version's backend key: main u64 | "_" | sub u64 (big-endian), followed by "t" for a tombstone. */
 export const revisionSize = (v: Version) => (v.version === 0 ? REVISION_BYTES + 1 : REVISION_BYTES);
 
 function putU32(n: number, into: Uint8Array, at: number): void {
@@ -89,7 +89,7 @@ function putLease(lease: bigint, into: Uint8Array, at: number): number {
 const lengthSize = (length: number) => (length === 0 ? 0 : 1 + varintSize(length) + length);
 const numberSize = (n: number) => (n === 0 ? 0 : 1 + varintSize(n));
 
-/** Bytes of a version's value. */
+/** The size in bytes of a version encoded as an mvccpb.KeyValue. */
 export function keyValueSize(v: Version): number {
   const key = lengthSize(v.text.length);
   // A tombstone only stores the key.

@@ -1,4 +1,4 @@
-// Users and roles as etcd's backend keeps them.
+// Encodes and decodes users and roles in etcd's backend format.
 import { Permission_Type, RoleSchema, UserSchema } from "../../rpc/gen/etcd/auth_pb.ts";
 import { create, fromBinary, toBinary } from "../../rpc/model/protobuf.ts";
 import type { Access, AuthDump, Role, User } from "../auth/types.ts";
@@ -44,7 +44,7 @@ function roleOf(bytes: Uint8Array): Role {
 
 /** Reads the buckets auth, authUsers and authRoles. */
 export function readAuth(db: BoltReader): AuthDump {
-  // These defaults apply if an old etcd wrote nothing.
+  // These defaults apply if the auth bucket is empty, as it can be in a snapshot from an old etcd release.
   const auth: AuthDump = { enabled: false, revision: 1, users: [], roles: [] };
   for (const { key, value } of db.pairs("auth")) {
     if (text(key) === "authEnabled") auth.enabled = value[0] === 1;

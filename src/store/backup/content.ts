@@ -136,7 +136,7 @@ function metaOf({ index, term, compactRevision, members, clusterVersion }: Conte
   ];
 }
 
-/** The field was added in etcd 3.6. Older releases reject a file that has it. */
+/** The meta key `storageVersion` was added in etcd 3.6. Older releases reject a file that has it. */
 function hasStorageVersion(version: string): boolean {
   const [major, minor] = version.split(".").map(Number) as [number, number];
   return major > 3 || (major === 3 && minor >= 6);

@@ -12,13 +12,13 @@ import { StateMachine } from "../state/machine.ts";
 import type { Identity } from "../wal/format.ts";
 import { Wal } from "../wal/wal.ts";
 
-/** Added to the revision of a store that went back in time, so that it exceeds all that clients have seen, and they list again. */
+/** Added to the revision when a store is rolled back. The result exceeds any revision that clients have seen, and they must relist. */
 export const REVISION_BUMP = 1_000_000_000;
 
 /** The TTL in seconds for leases whose TTL is unknown. */
 export const UNKNOWN_TTL = 3600;
 
-/** The keys that exist now, in order. */
+/** Returns the latest version of every non-deleted key, in key order. */
 export function currentVersions({ mvcc }: StateMachine): Version[] {
   const versions: Version[] = [];
   mvcc.keys.scan({ start: "", end: undefined }, ({ latest }) => {

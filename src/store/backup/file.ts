@@ -5,7 +5,7 @@ import { BoltReader } from "../bolt/reader.ts";
 import { readAt } from "../wal/files.ts";
 
 const HASH_BYTES = 32;
-/** bbolt's page size is a multiple of this, so a remainder must be the hash. */
+/** A bbolt file's size is a multiple of 512 bytes, so a remainder of HASH_BYTES means that a hash is appended. */
 const SECTOR = 512;
 const CHUNK_BYTES = 1024 * 1024;
 

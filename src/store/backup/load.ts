@@ -12,7 +12,7 @@ const text = (b: Uint8Array) => new TextDecoder().decode(b);
 /**
  * Fills an empty state machine from a backend. Alarms are dropped, because they name members of the old cluster.
  *
- * @param now the time in milliseconds from which leases run
+ * @param now the time in milliseconds at which the leases' TTLs start
  * @param bump is added to the revision. Everything before it then counts as compacted.
  * @throws CorruptFile, or an Error for an invalid pair
  */

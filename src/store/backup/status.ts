@@ -8,7 +8,7 @@ export interface SnapshotStatus {
   /** CRC-32C over the names, keys and values of all buckets. */
   hash: number;
   revision: number;
-  /** Keys that exist, as etcd counts them since 3.6; before, it counted the pairs of all buckets. */
+  /** The number of non-deleted keys, as in etcd 3.6 and later. Earlier releases counted the entries of all buckets. */
   totalKey: number;
   /** Bytes of the backend. */
   totalSize: number;

@@ -1,5 +1,5 @@
-// Reads a bbolt file page by page, in order of the keys. Every page is checked
-// against its header and its place; the format has no checksum of pairs.
+// Reads a bbolt file page by page, in order of the keys. Each page's ID, type and bounds are validated.
+// bbolt has no checksums for key-value data, so a corrupted value is not detected.
 import { CorruptFile, viewOf } from "../wal/format.ts";
 import {
   BRANCH_ELEMENT,

@@ -52,11 +52,11 @@ export class ArrayPairs implements Pairs {
 
 /** The nodes at one level of a tree. */
 interface Level {
-  /** First element of each node: a pair in a leaf, a node of the level below in a branch. Ends with the number of elements. */
+  /** The index of each node's first element (a key-value pair in a leaf, a child node in a branch), followed by the element count. */
   readonly starts: number[];
-  /** First pair below each node. */
+  /** The index of the first key-value pair in each node's subtree. */
   readonly first: number[];
-  /** Page of each node. */
+  /** The first page number of each node, followed by the next free page number. */
   readonly pages: number[];
 }
 

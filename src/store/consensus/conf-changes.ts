@@ -39,7 +39,7 @@ export class ConfChanges {
     }
   }
 
-  /** Returns undefined while another change is pending, because `make` must see its result. */
+  /** Returns undefined while another change is pending, because `make` must build on the configuration that the pending change produces. */
   #propose(make: () => ConfChange): Position | undefined {
     const raft = this.#raft;
     if (raft.metaAt(this.#driver.applied())?.configuration !== raft.configuration) return undefined;

@@ -9,7 +9,7 @@ interface Waiter {
   reject(error: Error): void;
 }
 
-/** In milliseconds. It allows for slow disks and large entries. Two election timeouts are added to it. */
+/** Milliseconds allowed for slow disks and large entries. The request timeout is this value plus two election timeouts. */
 const BASE_REQUEST_TIMEOUT = 5000;
 
 export class Deadlines {
@@ -44,12 +44,12 @@ export class Deadlines {
     return new Refused(lost ? "timeout-connection-lost" : "timeout");
   }
 
-  /** Resolves once the entry at this position is applied; rejects when another took its place. */
+  /** Resolves once the entry at this position is applied; rejects if an entry from another term is applied at that index. */
   waitForEntry(at: Position, since: number): Promise<void> {
     return new Promise((resolve, reject) => this.#entryWaiters.push({ at, since, resolve, reject }));
   }
 
-  /** Resolves with the next entry that is applied. */
+  /** Resolves when the next entry is applied. */
   waitForNextEntry(since: number): Promise<void> {
     return new Promise((resolve, reject) => this.#nextEntryWaiters.push({ since, resolve, reject }));
   }
@@ -59,7 +59,7 @@ export class Deadlines {
     return new Promise((resolve, reject) => this.#transferWaiters.push({ target, since: performance.now(), resolve, reject }));
   }
 
-  /** Fails a leadership transfer to this member. */
+  /** Rejects pending leadership transfers whose target is member `id`. */
   abortTransfer(id: bigint): void {
     this.#transferWaiters = this.#transferWaiters.filter((w) => {
       if (w.target === id) w.reject(new Refused("bad-transferee"));

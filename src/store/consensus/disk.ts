@@ -17,7 +17,7 @@ export interface DiskEvents {
   durable(write: number): void;
   /** Installs a received snapshot, and resolves once it is durable. */
   install(meta: SnapshotMeta): Promise<void>;
-  /** A write was refused. The disk is not used again before retry() or discard(). */
+  /** Called when a WAL write fails. No more writes are attempted until retry() or discard() is called. */
   failed(error: WalError, writes: readonly Write[]): void;
 }
 

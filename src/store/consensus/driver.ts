@@ -174,7 +174,7 @@ export class RaftConsensus implements Consensus {
   step(messages: readonly Message[]): void {
     if (this.#stopped || this.#hasLostEntries) return;
     for (const message of messages) {
-      // A heartbeat's commit index never exceeds what this member acknowledged.
+      // The leader caps a heartbeat's commit index at this member's acknowledged index, so a shorter local log means data loss.
       if (message.type === "heartbeat" && message.commit > this.#raft.lastIndex) {
         this.#hasLostEntries = true;
         return this.#host.onDataLoss(message.commit, this.#raft.lastIndex);
@@ -256,7 +256,7 @@ export class RaftConsensus implements Consensus {
     while (this.#proposals.waiting > 0 && !this.#proposalsPaused && !(this.#isSingleMember && this.#disk.busy)) {
       const batch = this.#proposals.next();
       const proposed = this.#raft.propose(batch.map((p) => p.data));
-      // Proposals wait for a leader, or for capacity.
+      // Raft has no leader or cannot accept more entries now, so requeue the batch.
       if ("refused" in proposed) return this.#proposals.putBack(batch);
       this.#proposals.proposed(batch, "forwarded" in proposed ? proposed.context : undefined);
       // Process the Ready first, which starts the write.
@@ -280,7 +280,8 @@ export class RaftConsensus implements Consensus {
     }
     if (ready.committed.length > 0) this.#apply(ready.committed);
     if (ready.refused.length > 0) {
-      // The receiver is not the leader, or is overloaded. Retrying before the next tick would fail again.
+      // The member that received the forwarded proposals is not the leader, or is overloaded.
+      // Retrying before the next tick would fail again.
       this.#proposals.refused(new Set(ready.refused.map((r) => r.context)));
       this.#proposalsPaused = true;
     }
@@ -370,7 +371,7 @@ export class RaftConsensus implements Consensus {
       if (entries.length > 0) this.#deadlines.retracted(entries[0]!.index, refusal());
       return;
     }
-    // In a larger cluster, the others may still commit these entries, so their clients must not be given a failure.
+    // In a larger cluster, other members may still commit these entries, so their clients must not be given a failure.
     if (this.#isSingleMember) {
       this.#proposals.rejectAll(refusal());
       this.#deadlines.retracted(0, refusal());
@@ -379,7 +380,7 @@ export class RaftConsensus implements Consensus {
     this.#leadership.stepDown();
   }
 
-  /** Retries the write if the disk was full, or the leadership transfer if it is broken. */
+  /** Retries the failed write after DISK_RETRY. If the WAL is permanently broken, keeps trying to transfer leadership instead. */
   #retry(error: WalError): void {
     const retry = () => {
       if (!error.broken) return this.#disk.retry();

@@ -1,4 +1,4 @@
-// The request ID in front of each command. A member recognizes its own proposals by it, whichever leader appended them.
+// The request ID in front of each command. A member uses the ID to match applied entries to its own pending proposals.
 //
 //   0xe0 | origin u64 | number u48 | command
 //
@@ -6,7 +6,7 @@
 
 /** No encoded command starts with this byte. */
 const TAG = 0xe0;
-/** Bytes in front of a command. */
+/** The size of the envelope in bytes. */
 export const ENVELOPE = 15;
 
 /** Writes the envelope into the reserved prefix. It avoids a DataView, which would allocate an ArrayBuffer for every entry. */
@@ -23,7 +23,7 @@ export function writeEnvelope(data: Uint8Array, origin: Uint8Array, number: numb
   data[14] = high >>> 8;
 }
 
-/** Returns the proposal's number, or 0 if it has another origin. */
+/** Returns the proposal's number, or 0 if the entry was proposed by another process or has no envelope. */
 export function numberOf(data: Uint8Array, origin: Uint8Array): number {
   if (data[0] !== TAG) return 0;
   for (let i = 0; i < 8; i++) if (data[1 + i] !== origin[i]) return 0;

@@ -16,7 +16,7 @@ export interface Proposal {
   readonly number: number;
   /** Identifies the batch if it was forwarded to the leader. */
   context: number | undefined;
-  /** Milliseconds on the member's clock. */
+  /** When the proposal was submitted, in `performance.now()` milliseconds. */
   readonly since: number;
   readonly settle: ProposalCallbacks<unknown>;
 }
@@ -96,7 +96,7 @@ export class Proposals {
     return found;
   }
 
-  /** Rejects the proposals from before a time, oldest first. */
+  /** Rejects the proposals that were submitted no later than `before`, oldest first. */
   expire(before: number, reason: (p: Proposal) => Refused): void {
     for (const p of this.#inflight.values()) {
       if (p.since > before) break;

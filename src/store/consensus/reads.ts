@@ -18,7 +18,7 @@ interface Round {
   readonly reads: ReadBatch[];
 }
 
-/** Contexts must also be unique across restarts. */
+/** ReadIndex request IDs (contexts) start at a random value, so that they are not reused after a restart. */
 const firstContext = () => Math.floor(Math.random() * 2 ** 48);
 
 export class Reads {

@@ -31,7 +31,7 @@ export class Replay implements LogVisitor {
   #uncommitted: Entry[] = [];
 
   /**
-   * @param now the time in milliseconds from which leases run
+   * @param now the time in milliseconds at which the leases' TTLs start
    * @param catchUp the number of entries to keep for followers
    */
   constructor(state: StateMachine, snapshotTrigger: SnapshotTrigger, now: number, catchUp: number) {
@@ -76,7 +76,7 @@ export class Replay implements LogVisitor {
   /** Returns Raft's initial state. */
   stored(): StoredState {
     const { index, membership } = this.#state;
-    // A log from before membership was recorded has its writer as the only member.
+    // Old WALs record no membership. The member that wrote such a WAL is treated as the only member.
     const base = this.#base.configuration.voters.length > 0 ? this.#base : { ...this.#base, configuration: membership.configuration };
     return {
       hardState: { ...this.#hardState, commit: Math.max(this.#hardState.commit, index) },
@@ -86,7 +86,7 @@ export class Replay implements LogVisitor {
     };
   }
 
-  /** Also true for a log from before membership was recorded. */
+  /** Whether this member is the cluster's only member. Also true for an old WAL that records no membership. */
   get #isSingleMember(): boolean {
     const { configuration } = this.#state.membership;
     const { voters, learners } = configuration;

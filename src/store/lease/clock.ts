@@ -58,7 +58,7 @@ export class LeaseClock {
     return Math.max(0, Math.floor((lease.expiry - this.#time.elapsed()) / 1000));
   }
 
-  /** Sets the timer if a lease may expire before it fires. */
+  /** Reschedules the timer if the next lease expiry is earlier than the timer's current deadline. */
   wake(): void {
     if (!this.#running) return;
     const next = this.#lessor.nextExpiry();

@@ -12,14 +12,14 @@ export interface Lease {
   readonly id: bigint;
   /** Seconds. */
   readonly ttl: number;
-  /** Milliseconds on the clock of the caller. */
+  /** When the lease expires, in milliseconds on the same clock as the `now` arguments. */
   expiry: number;
   readonly keys: Set<string>;
 }
 
 export class Lessor {
   #leases = new Map<bigint, Lease>();
-  /** Ordered by the expiry at insertion. A renewed lease is pushed again when its entry comes up. */
+  /** Ordered by the expiry at insertion. A renewed lease is pushed again when its stale entry reaches the top of the heap. */
   #heap = new Heap<{ at: number; lease: Lease }>((a, b) => a.at < b.at);
 
   /** Counters for metrics. */
@@ -69,7 +69,7 @@ export class Lessor {
     return lease;
   }
 
-  /** Resets all TTLs. A new leader does not know how much of them has passed. */
+  /** Resets every lease to its full TTL, because a new leader does not know when each lease was last renewed. */
   renewAll(now: number): void {
     for (const lease of this.#leases.values()) lease.expiry = now + lease.ttl * 1000;
   }

@@ -1,4 +1,4 @@
-// Does what an administrator would when etcd fills up: compact, defragment and disarm. Otherwise NOSPACE would persist,
+// Compacts, defragments and disarms the NOSPACE alarm automatically when etcd fills up. Otherwise the alarm would persist,
 // even across restarts.
 import { logger } from "../../platform/log.ts";
 import type { Member } from "./member.ts";
@@ -10,8 +10,8 @@ const DISARM_THRESHOLD = 0.9;
 
 export class AutoMaintenance {
   readonly #member: Member;
-  /** The lowest size since the last compaction. Anything above it may be history. */
-  #floor = 0;
+  /** The smallest `sizeInUse` since the last compaction. Growth beyond this size may be old revisions that compaction can free. */
+  #baselineSize = 0;
   /** The previous round's revision, which watchers have had time to see. */
   #previousRevision: number;
   #timer: ReturnType<typeof setTimeout> | undefined;
@@ -46,16 +46,16 @@ export class AutoMaintenance {
     logger("etcd").info("Database is below its space quota; cleared the NOSPACE alarm", { size: state.size, quota });
   }
 
-  /** Compacts once history may have used half of the remaining space. */
+  /** Compacts once the database has grown halfway from its size after the last compaction to the quota. */
   async #compact(): Promise<void> {
     const { state, quota, consensus } = this.#member;
     const revision = this.#previousRevision;
     this.#previousRevision = state.mvcc.revision;
-    this.#floor = Math.min(this.#floor, state.sizeInUse);
-    const isDue = state.sizeInUse > Math.min((this.#floor + quota) / 2, state.full ? DISARM_THRESHOLD * quota : quota);
+    this.#baselineSize = Math.min(this.#baselineSize, state.sizeInUse);
+    const isDue = state.sizeInUse > Math.min((this.#baselineSize + quota) / 2, state.full ? DISARM_THRESHOLD * quota : quota);
     if (!isDue || !consensus.isLeader || revision <= state.mvcc.compactRevision) return;
     await this.#member.compact(revision, true);
-    this.#floor = state.sizeInUse;
+    this.#baselineSize = state.sizeInUse;
     logger("etcd").info("Compacted early to stay within the space quota", { revision, size: state.sizeInUse, quota });
   }
 }

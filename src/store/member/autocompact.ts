@@ -12,7 +12,7 @@ export type AutoCompaction =
 const REVISION_CHECK = 5 * 60_000;
 /** Samples of the revision that are taken in a retention period. */
 const SAMPLES = 10;
-/** Beyond an hour, etcd compacts hourly. */
+/** If the retention period is longer than an hour, etcd compacts hourly. */
 const HOUR = 3_600_000;
 
 /** Starts periodic compaction, and returns a function that stops it. */

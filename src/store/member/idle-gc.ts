@@ -10,7 +10,7 @@ export interface IdleGcOptions {
   idleDelay?: number;
   /** The growth of `used` that justifies a collection. Default 16 MiB. */
   thresholdBytes?: number;
-  /** A collection that takes more milliseconds doubles the threshold, up to sixteen times. Default 100. */
+  /** A collection that takes longer than this many milliseconds doubles the threshold, up to 16 × `thresholdBytes`. Default 100. */
   maxPause?: number;
   /** A monotonic clock in milliseconds. */
   now?(): number;

@@ -80,7 +80,7 @@ export class Member implements Host {
     this.#options = options;
     this.metrics = new MemberMetrics(options.slowApply);
     const { heartbeatInterval, electionTimeout } = options;
-    // As in etcd, this is one and a half election timeouts, in ticks.
+    // As in etcd, the minimum lease TTL is 1.5 election timeouts, rounded down to whole ticks and then up to whole seconds.
     this.#minLeaseTtl = Math.ceil((Math.floor((3 * Math.floor(electionTimeout / heartbeatInterval)) / 2) * heartbeatInterval) / 1000);
     this.snapshotTrigger = new SnapshotTrigger(options.snapshotCount);
     this.#quota = new Quota(this, options);
@@ -148,7 +148,7 @@ export class Member implements Host {
     return this.state.membership.isLearner(this.identity.memberId);
   }
 
-  /** All members as this one sees them. */
+  /** Returns every member's role and latency, as seen from this member. */
   members(): Promise<StoreMember[]> {
     return memberStatuses(this);
   }
@@ -270,7 +270,7 @@ export class Member implements Host {
     this.#consensus.abortTransferTo(id);
   }
 
-  /** Writes a snapshot now, and releases the log before it. */
+  /** Writes a snapshot now, and releases the WAL segments that the snapshot covers. */
   async snapshot(): Promise<void> {
     this.snapshotTrigger.reset(this.state.index);
     const { meta } = await this.snapshots.take();
@@ -345,7 +345,7 @@ export class Member implements Host {
       this.metrics.leaderChanges++;
     }
     if (isLeader && !this.#leading) {
-      // A new leader does not know how much of each TTL has passed.
+      // Reset every lease to its full TTL, because a new leader does not know when each lease was last renewed.
       this.state.lessor.renewAll(performance.now());
       this.leases.start();
       this.#version.start();

@@ -25,7 +25,7 @@ import { Wal } from "../wal/wal.ts";
 import { DEFAULT_PEER_URL } from "./cluster-options.ts";
 import type { FullOptions } from "./options.ts";
 
-/** The parts of a member that are loaded. */
+/** The subset of Member that `openMember` initializes or calls. */
 interface MemberParts {
   readonly state: StateMachine;
   readonly snapshots: Snapshots;
@@ -93,14 +93,14 @@ export async function openMember(member: MemberParts, options: FullOptions): Pro
       state.membership.restore({ ...singleMembership(), removed });
       needsSnapshot = true;
     } else if (!bootstrapped && state.membership.size === 0 && (state.index > 0 || wal.version === 1)) {
-      // The log predates recorded membership.
+      // This WAL is from an older version that recorded no membership, so assume a single-member cluster.
       state.membership.restore(singleMembership());
       needsSnapshot = true;
     }
     if (needsSnapshot) {
       if (state.index === 0) state.advance(firstPosition.index, firstPosition.term);
       await snapshots.take();
-      // The earlier entries must not be replicated.
+      // Drop the entries before the snapshot, so that joining members receive the snapshot and its membership instead.
       wal.restart(state.index, { term: Math.max(state.term, wal.hardState.term), vote: 0n, commit: state.index });
     }
     const stored = needsSnapshot || bootstrapped ? undefined : replay.stored();

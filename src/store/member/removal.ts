@@ -1,5 +1,5 @@
-// Decides when a removed member stops. The others may need its vote or its log to learn that the removal is committed
-// (raft/types.ts). So it stays until Raft dismisses it, every peer confirms the removal, or a timeout passes.
+// Decides when a removed member stops. The remaining members may need its vote or its log to learn that the removal is committed
+// (raft/types.ts). So the member keeps running until Raft dismisses it, every peer confirms the removal, or a timeout passes.
 
 import { logger } from "../../platform/log.ts";
 import type { Transport } from "../peer/transport.ts";
@@ -67,7 +67,7 @@ export class Removal {
   confirm(by: bigint): void {
     this.leave();
     this.#confirmedBy.add(by);
-    if (this.#others().every((id) => this.#confirmedBy.has(id))) this.end();
+    if (this.#peerIds().every((id) => this.#confirmedBy.has(id))) this.end();
   }
 
   /** Ends the wait, if there is one. Idempotent. */
@@ -77,12 +77,12 @@ export class Removal {
     this.#done?.resolve();
   }
 
-  #others(): bigint[] {
+  #peerIds(): bigint[] {
     const { state, identity } = this.#member;
     return state.membership.members.flatMap(({ id }) => (id === identity.memberId ? [] : [id]));
   }
 
   #poll(): void {
-    for (const id of this.#others()) if (!this.#confirmedBy.has(id)) this.#member.transport.probeRemoval(id);
+    for (const id of this.#peerIds()) if (!this.#confirmedBy.has(id)) this.#member.transport.probeRemoval(id);
   }
 }

@@ -8,7 +8,7 @@ import { MAX_TXN_OPS } from "../mvcc/check.ts";
 const MIB = 1024 * 1024;
 const UNLIMITED = Number.MAX_SAFE_INTEGER;
 
-/** The same setting under the name of etcd's flag. */
+/** Overrides an option's command-line flag name, for options whose property name differs from etcd's flag. */
 const withFlag = <T>(flag: string, option: Option<T>): Option<T> => ({ ...option, flag });
 
 const quota = integer("BYTES", 0, "database size in bytes above which writes are rejected; 0 means 2 GiB", [-1, UNLIMITED]);

@@ -14,7 +14,7 @@ export interface VersionHost {
 /** In milliseconds. */
 const INTERVAL = 4000;
 
-/** Major and minor as one number. */
+/** Converts a version to a comparable number, ignoring the patch level: "3.6.1" becomes 3006. */
 const rank = (version: string) => {
   const [major = 0, minor = 0] = version.split(".").map(Number);
   return major * 1000 + minor;

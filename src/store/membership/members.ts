@@ -157,7 +157,7 @@ export function fromPlain(p: PlainMembership): MembershipState {
   };
 }
 
-/** The base of a new cluster's log: see wal/format.ts. */
+/** Encodes the initial membership for the base record that starts a new cluster's WAL (see wal/format.ts). */
 export const encodeBase = (state: MembershipState): Uint8Array =>
   new TextEncoder().encode(JSON.stringify({ format: VERSION, ...plain(state) }));
 

@@ -31,7 +31,7 @@ const empty = new Uint8Array(0);
 /** The share of the leader's log that a learner needs for promotion. */
 const READY_FRACTION = 0.9;
 
-/** A scheme in any case, and a host with a port: no path, query or fragment. */
+/** Matches http(s)://host:port case-insensitively, with no path, query or fragment. */
 const PEER_URL = /^(https?):\/\/([^/?#\s]+:\d+)$/i;
 
 /**
@@ -103,7 +103,7 @@ function voters({ membership }: LeaderView) {
 function checkCanAdd(view: LeaderView, newlyStarted = 0): void {
   if (!view.strict) return;
   const { ids, started } = voters(view);
-  // A second member can only start after it was added.
+  // Skip the quorum check when growing from one member to two, because the second member cannot start until it has been added.
   const isSecondMember = started.length === 1 && ids.length === 1;
   if (!isSecondMember && started.length + newlyStarted < quorum(ids.length + 1)) throw new Refused("not-enough-started");
   if (ids.some((id) => !reachable(view, id))) throw new Refused("unhealthy");

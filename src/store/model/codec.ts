@@ -1,6 +1,6 @@
 // Encodes commands as the data of log entries. The first byte selects the encoding:
 //
-//   0x01  this file's own, with varints and length-prefixed bytes
+//   0x01  the binary format defined in this file, with varints and length-prefixed bytes
 //   0x02  an anonymous client's TxnRequest follows, unchanged
 //   0x0a  an anonymous client's PutRequest: 0x0a is the tag of its key
 import { type AuthChange, type AuthInfo, anonymous } from "../auth/types.ts";
@@ -250,7 +250,7 @@ function writeTexts(w: Writer, texts: readonly string[]): void {
   for (const text of texts) w.text(text);
 }
 
-/** Copies a request into a log entry. Parsing it there avoids a second copy of its values. */
+/** Copies a request into a log entry. The caller parses the request in place from that entry, so values are copied only once. */
 export function sentRequest(message: "PutRequest" | "TxnRequest", bytes: Uint8Array, headroom: number): SentRequest & { at: number } {
   // A put needs no marker, because it starts with its key's tag.
   const at = message === "PutRequest" ? headroom : headroom + 1;

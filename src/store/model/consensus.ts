@@ -7,7 +7,7 @@ import type { ConfChange, FollowerStatus, Status } from "../raft/types.ts";
 import type { WalError } from "../wal/wal.ts";
 import type { Command, ResultOf } from "./command.ts";
 
-/** One of these is called once, while the entry is applied. They must be fast, and must not throw. */
+/** Exactly one callback is called per proposal, possibly inside the apply loop. The callbacks must be fast, and must not throw. */
 export interface ProposalCallbacks<A> {
   resolve(answer: A): void;
   reject(error: Refused): void;
@@ -72,7 +72,7 @@ export interface Host {
   onDataLoss(acknowledged: number, last: number): void;
   /** Called after a successful write. */
   recovered(): void;
-  /** Called repeatedly while this member is not in the configuration and the others do not need it. */
+  /** Called repeatedly while this member is not in the configuration and the remaining members no longer need its vote or log. */
   dismissed(): void;
 }
 

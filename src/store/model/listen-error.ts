@@ -8,7 +8,7 @@ const errnoMessages: Record<string, string> = {
   EACCES: "permission denied",
 };
 
-/** An address that can't be listened at. */
+/** Thrown when a client or peer listener cannot bind its address. */
 export class ListenError extends Error {
   override name = "ListenError";
   readonly role: "client" | "peer";

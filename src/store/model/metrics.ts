@@ -49,7 +49,7 @@ export class MemberMetrics {
     14,
   );
   readonly snapFsync = this.#seconds("etcd_snap_fsync_duration_seconds", "The latency distributions of fsync called by snap.", 0.001, 14);
-  /** For snapshots from other members. */
+  /** Latencies of saving snapshots received from the leader. */
   readonly received = {
     save: this.#seconds("etcd_snap_db_save_total_duration_seconds", "The total latency distributions of v3 snapshot save", 0.1, 10),
     fsync: this.#seconds("etcd_snap_db_fsync_duration_seconds", "The latency distributions of fsyncing .snap.db file", 0.001, 14),
@@ -71,9 +71,9 @@ export class MemberMetrics {
   leaderChanges = 0;
   /** 1 while a leader's snapshot is being installed. */
   installing = 0;
-  /** Learners that became voters while this member led. */
+  /** The number of learners promoted to voters while this member was the leader. */
   promotions = 0;
-  /** The results of /health. */
+  /** The numbers of successful and failed /health checks. */
   healthy = 0;
   unhealthy = 0;
   /** Received bytes, by sending member. */

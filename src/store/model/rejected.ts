@@ -1,4 +1,4 @@
-// Logs failed TLS handshakes. Operators need the reason, and the client learns little.
+// Logs failed TLS handshakes. The client gets little detail, so operators need the reason in the server's log.
 import { logger } from "../../platform/log.ts";
 
 /** Maps BoringSSL's and Node's errors to the messages of Go's crypto/tls, which etcd's operators know. */

@@ -48,7 +48,7 @@ interface Touched {
 
 /**
  * A branch must not put a key twice, or both put and delete it. Like etcd's checkIntervals, this ignores open-ended
- * deletes, and a nested transaction's deletes of keys that an earlier one puts.
+ * deletes, and a nested transaction's deletes of keys that an earlier nested transaction puts.
  */
 function checkBranch(ops: readonly Op[]): Touched {
   const deletes: Span[] = [];

@@ -6,14 +6,14 @@ type Latin1 = {
 };
 const { latin1Slice, latin1Write } = Buffer.prototype as unknown as Latin1;
 
-/** A key's bytes as a string that sorts the same. */
+/** Converts a key to a Latin-1 string, which preserves bytewise sort order. */
 export const keyText = (key: Uint8Array): string => latin1Slice.call(key, 0, key.length);
 
 /** Like keyText(), for a part of a buffer. */
 export const keyTextAt = (bytes: Uint8Array, start: number, end: number): string => latin1Slice.call(bytes, start, end);
 
 export function writeKey(text: string, into: Uint8Array, at: number): void {
-  // A call into the runtime costs more than a few stores.
+  // For short keys, a JavaScript loop is faster than the native latin1Write call.
   if (text.length > 48) latin1Write.call(into, text, at, text.length);
   else for (let i = 0; i < text.length; i++) into[at + i] = text.charCodeAt(i);
 }
@@ -25,7 +25,7 @@ export function keyBytes(text: string): Uint8Array {
   return bytes;
 }
 
-/** Keys from `start` on, up to but not including `end`; `undefined` has no end. */
+/** The key range [start, end). An undefined `end` means no upper bound. */
 export interface Span {
   readonly start: string;
   readonly end: string | undefined;

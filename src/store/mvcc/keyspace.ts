@@ -62,12 +62,12 @@ export class Keyspace {
   #size = 0;
   #live = 0;
 
-  /** Keys that exist now. */
+  /** The number of keys that are not deleted. */
   get live(): number {
     return this.#live;
   }
 
-  /** Keys with any version left, deleted ones included. */
+  /** The number of keys in the index, including deleted keys whose tombstones have not been pruned. */
   get size(): number {
     return this.#size;
   }
@@ -79,7 +79,7 @@ export class Keyspace {
     return chunk.keys[at] === key ? chunk.records[at] : undefined;
   }
 
-  /** Makes `version` the latest of its key; returns the one before it. */
+  /** Makes `version` the key's latest version, and returns the previous version. */
   set(key: string, version: Version): Version | undefined {
     const c = this.#chunkFor(key);
     const chunk = this.#chunks[c];
@@ -132,7 +132,7 @@ export class Keyspace {
     if (chunk.keys.length === 0) this.#chunks.splice(c, 1);
   }
 
-  /** Visits the keys of a span in order, until `visit` answers false. */
+  /** Visits the keys of a span in order, until `visit` returns false. */
   scan(span: Span, visit: (record: KeyRecord, key: string) => boolean | void): void {
     const { start, end } = span;
     let c = this.#chunkFor(start);

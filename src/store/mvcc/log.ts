@@ -4,7 +4,7 @@ import type { Event } from "./types.ts";
 export class EventLog {
   /** The revision of the first slot. */
   #first: number;
-  /** A revision with one event, as most have, needs no array. */
+  /** One slot per revision. Most revisions have a single event, which is stored directly to avoid allocating an array. */
   #slots: (Event | readonly Event[])[] = [];
 
   constructor(first: number) {

@@ -25,7 +25,7 @@ export interface ModelEvent {
 const within = (key: string, from: string, end?: string) => (end === undefined ? key === from : key >= from && (end === "\0" || key < end));
 
 export class Model {
-  /** By revision; the first is that of an empty store. */
+  /** The full keyspace at each revision, indexed by revision. Revision 1 is the empty store. */
   readonly states: Map<string, Pair>[] = [new Map(), new Map()];
   readonly events: ModelEvent[] = [];
   readonly leases = new Set<bigint>();

@@ -155,7 +155,7 @@ export class Mvcc {
   }
 
   /**
-   * Makes revisions before this one unreadable. What they held is freed by prune().
+   * Makes revisions before this one unreadable. prune() frees their memory later.
    *
    * @throws Refused "compacted" or "future-revision"
    */
@@ -177,7 +177,7 @@ export class Mvcc {
     return to === this.#compacted;
   }
 
-  /** Events of revisions from `from` to `to`, of the keys in a span. */
+  /** Visits the events for keys in `span`, in revisions `from` through `to` inclusive. */
   events(from: number, to: number, span: Span, visit: (event: Event) => void): void {
     for (let r = from; r <= to; r++) {
       this.log.visit(r, (event) => {
@@ -187,8 +187,8 @@ export class Mvcc {
   }
 
   /**
-   * Starts from a snapshot: the pairs as of a compacted revision (0 for none), in order of
-   * their keys, and what that revision changed. replay() adds the revisions after it.
+   * Initializes the store from a snapshot. `pairs` has the key-value pairs at revision `compacted` (0 if never compacted), in
+   * key order. `changesAtCompaction` has the changes made by that revision. Call replay() to add later revisions.
    */
   restore(compacted: number, pairs: Iterable<Version>, changesAtCompaction: readonly Version[]): void {
     this.restoreAt(compacted);

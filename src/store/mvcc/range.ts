@@ -21,25 +21,25 @@ function filterOf(r: RangeRequest): Filter | undefined {
   return (v) => !((a && v.modRevision < a) || (b && v.modRevision > b) || (c && v.createRevision < c) || (d && v.createRevision > d));
 }
 
-/** @param now the newest revision, the one being written included */
-export function rangeOver(keys: Keyspace, request: RangeRequest, now: number): MvccRangeResult {
-  const at = request.revision && request.revision > 0 ? request.revision : Number.POSITIVE_INFINITY;
+/** @param currentRevision the store's latest revision, including a write transaction in progress */
+export function rangeOver(keys: Keyspace, request: RangeRequest, currentRevision: number): MvccRangeResult {
+  const readRevision = request.revision && request.revision > 0 ? request.revision : Number.POSITIVE_INFINITY;
   const span = spanOf(request.key, request.end);
   const filter = filterOf(request);
   if (span.single) {
-    const found = keys.find(span.start)?.at(at);
-    return buildResult(request, found && (!filter || filter(found)) ? [found] : [], found ? 1 : 0, now);
+    const found = keys.find(span.start)?.at(readRevision);
+    return buildResult(request, found && (!filter || filter(found)) ? [found] : [], found ? 1 : 0, currentRevision);
   }
-  const readsLatest = at >= now;
+  const readsLatest = readRevision >= currentRevision;
   const sort = request.sort && !(request.sort.target === "key" && !request.sort.descending) ? request.sort : undefined;
-  if (request.countOnly && readsLatest) return { revision: now, kvs: [], count: keys.count(span), more: false };
+  if (request.countOnly && readsLatest) return { revision: currentRevision, kvs: [], count: keys.count(span), more: false };
 
   // One key past the limit shows whether there are more.
   const scanLimit = request.limit && request.limit > 0 && (!sort || sort.ofPage) && !filter ? request.limit + 1 : Number.POSITIVE_INFINITY;
   const found: Version[] = [];
   let count = 0;
   keys.scan(span, (record) => {
-    const version = readsLatest ? (record.latest.version === 0 ? undefined : record.latest) : record.at(at);
+    const version = readsLatest ? (record.latest.version === 0 ? undefined : record.latest) : record.at(readRevision);
     if (!version) return true;
     count++;
     if (found.length < scanLimit) found.push(version);
@@ -48,7 +48,7 @@ export function rangeOver(keys: Keyspace, request: RangeRequest, now: number): M
   if (readsLatest && found.length >= scanLimit) count = keys.count(span);
   const matching = filter ? found.filter(filter) : found;
   if (sort) matching.sort(sort.descending ? (a, b) => order[sort.target](b, a) : order[sort.target]);
-  return buildResult(request, matching, count, now);
+  return buildResult(request, matching, count, currentRevision);
 }
 
 function buildResult(request: RangeRequest, found: Version[], count: number, revision: number): MvccRangeResult {

@@ -22,7 +22,7 @@ export interface TxnContext {
   hasLease(id: bigint): boolean;
 }
 
-/** The branch taken, for the transaction and those nested in it, decided before anything changes. */
+/** The selected branch of a transaction and of each nested transaction. All comparisons are evaluated before any write. */
 interface Plan {
   succeeded: boolean;
   ops: readonly Op[];
@@ -133,7 +133,7 @@ function runPut(mvcc: Mvcc, put: PutRequest): Version | undefined {
 
 const absent = new Version("", noBytes, 0, 0, 0, NO_LEASE, 0);
 
-/** For a missing key, value comparisons fail and the others compare with zero. */
+/** For a missing key, value comparisons fail and the version, revisions and lease are treated as 0. */
 function evaluateCompare(mvcc: Mvcc, c: Compare): boolean {
   const span = spanOf(c.key, c.end);
   if (span.single) {

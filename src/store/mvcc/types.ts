@@ -183,7 +183,7 @@ export class Version implements KeyValue {
     return this.valueEnd - this.valueAt;
   }
 
-  /** The value, as bytes that are not a view. */
+  /** Returns the value without creating a subarray view. Copies the value if it is only part of `bytes`. */
   valueBytes(): Uint8Array {
     return this.valueLength === this.bytes.length ? this.bytes : this.bytes.slice(this.valueAt, this.valueEnd);
   }

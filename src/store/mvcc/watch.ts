@@ -16,7 +16,7 @@ export interface WatchSpec {
 }
 
 export interface WatchSink {
-  /** All events of the watcher in the revisions since the last call up to `revision`. Never empty. */
+  /** Delivers the watcher's matching events since the previous call, up to and including `revision`. `events` is never empty. */
   events(events: readonly Event[], revision: number): void;
   /** The next revision was compacted, and the watcher has been removed. */
   compacted(revision: number): void;

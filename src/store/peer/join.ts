@@ -44,7 +44,7 @@ export interface Joined {
 }
 
 /**
- * The ids of a member that has been added to a running cluster.
+ * Asks the peers for the cluster ID, this member's ID and the member list. This member must already have been added to the cluster.
  * @throws BootstrapError with etcd's message
  */
 export async function joinCluster(name: string, cluster: InitialCluster, tls: TlsClientOptions | undefined): Promise<Joined> {

@@ -19,7 +19,7 @@ import { callerUrls, checkIdentity, URLS_ARE_CURRENT } from "./identity.ts";
 import { receiveSnapshot } from "./snapshot.ts";
 import type { PeerOptions, Transport } from "./transport.ts";
 
-/** The member, as its peers use it. */
+/** The subset of Member that the peer RPC handlers use. */
 export interface PeerHost {
   readonly identity: Identity;
   readonly state: StateMachine;
@@ -76,7 +76,7 @@ export async function servePeers(host: PeerHost, { listen, tls, allowed }: PeerO
       return {
         message(bytes) {
           if (admission instanceof Error) throw admission;
-          // Raft tolerates the loss of the messages that arrive during a DNS lookup.
+          // Drop messages while the certificate's address check, which may need DNS, is pending. Raft tolerates message loss.
           if (admission === "pending") return;
           from ??= recordCaller(call);
           host.metrics.receivedFrom(from, bytes.length);
@@ -103,7 +103,7 @@ export async function servePeers(host: PeerHost, { listen, tls, allowed }: PeerO
       }),
   });
   const peer = service(Peer, {
-    // A joining member does not know the cluster ID yet.
+    // `describe` skips the identity check, because a joining member does not know the cluster ID yet.
     describe: async (_, context) => {
       if (allowed?.matchesAddress) await checkAddress(context);
       checkCertificate(context, allowed);

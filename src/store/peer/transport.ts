@@ -17,7 +17,10 @@ import type { SnapshotSource } from "./snapshot.ts";
 export interface PeerOptions {
   /** Where the other members reach this one. */
   readonly listen: readonly Address[];
-  /** Peers use these URLs in place of the membership's. Without that, a majority with new addresses has no quorum to record them. */
+  /**
+   * This member's current peer URLs, which peers use instead of the URLs stored in the membership. If a majority of members
+   * changed their addresses, they could otherwise never form the quorum that is needed to update the membership.
+   */
   readonly currentUrls?: readonly string[];
   readonly tls?: TlsServerOptions;
   /** The client certificate and trusted CAs for connections to peers. */
@@ -38,7 +41,7 @@ export interface TransportEvents extends SnapshotSource {
 
 /** In milliseconds. */
 const ANNOUNCE_TIMEOUT = 1000;
-/** This is harmless: the peer notices when the connection closes. */
+/** A failed shutdown announcement is harmless: the peer detects the shutdown when the connection closes. */
 const logAnnounceFailure = (error: unknown) =>
   logger("etcd").info("Failed to notify peer of this member's shutdown", { error: String(error) }, 2);
 
@@ -49,7 +52,7 @@ export class Transport implements Network {
   readonly #events: TransportEvents;
   readonly #metrics: PeerMetrics;
   readonly #links = new Map<bigint, PeerLink>();
-  /** The URLs of peers that have called. An outdated member must reply to a leader that is not in its membership yet. */
+  /** Peer URLs learned from incoming RPCs. A lagging member needs them to reply to a leader that is not in its membership yet. */
   readonly #callers = new Map<bigint, readonly string[]>();
   /** The `currentUrls` of peers. Each applies until the peer's URLs change in the membership. */
   readonly #urlOverrides = new Map<bigint, { from: string | undefined; to: readonly string[] }>();

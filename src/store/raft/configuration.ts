@@ -5,7 +5,7 @@ import type { ConfChange, MemberChange, StoredState } from "./types.ts";
 
 export const emptyConfiguration: Configuration = { voters: [], outgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
-/** A new cluster starts here, so only a joining member is at index 0. */
+/** The initial log position of a new cluster's members. Only a member that joins an existing cluster starts at index 0. */
 const bootstrapEntry = { index: 1, term: 1 } as const;
 
 /** Returns the initial state of a new cluster's member. All members must pass the same voters. */
@@ -32,7 +32,7 @@ export const membersOf = (c: Configuration): bigint[] => sorted([...c.voters, ..
 /**
  * The configuration after a change.
  *
- * @throws RangeError for a change that this configuration can't take
+ * @throws RangeError if the change is invalid for `before`, such as removing the last voter
  */
 export function applyConfChange(before: Configuration, change: ConfChange): Configuration {
   if (change.changes.length === 0) return leaveJoint(before);

@@ -7,7 +7,7 @@ export class Disk {
   /** The last submitted index, and the last durable one. */
   #submitted: number;
   #durable: number;
-  /** Writes under way, and up to which index each makes the log durable. */
+  /** In-flight writes, each with the last log index that becomes durable when the write completes. */
   #pending: { write: number; index: number }[] = [];
 
   constructor(index: number) {
@@ -49,7 +49,7 @@ export class Disk {
     for (const p of this.#pending) p.index = Math.min(p.index, kept);
   }
 
-  /** All writes up to this one are durable. */
+  /** Records that all writes up to and including number `write` are durable. */
   finish(write: number): void {
     if (write > this.#write) throw new RangeError(`write ${write} can't be durable, the newest is ${this.#write}`);
     this.#done = Math.max(this.#done, write);

@@ -32,8 +32,8 @@ function refuse(node: Node, m: Vote): void {
 }
 
 /**
- * Prevents a deadlock: the candidate still counts this removed voter, but lacks the entries to get its vote. So this
- * member campaigns, without counting itself, and leads until the others know of its removal.
+ * Prevents a deadlock: a candidate that has not learned of this member's removal still needs this member's vote, but its log is
+ * too old to get it. So this member campaigns, without counting its own vote, and leads until the voters know of its removal.
  */
 function campaignIfRemoved(node: Node): void {
   if (!isVoter(node.configuration, node.id) && node.role.name === "follower") node.becomePreCandidate();

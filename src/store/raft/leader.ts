@@ -20,7 +20,7 @@ export class Leader extends MemberRole {
   readonly tracker: Tracker;
   readonly #replication: Replication;
   readonly #reads = new Reads();
-  /** The last entry that may be a conf change. No other is accepted until it is committed. */
+  /** The index of the last entry that may be a conf change. New conf changes are rejected until this index is committed. */
   #pendingConfIndex: number;
   /** Bytes of entries that are not committed. */
   #uncommitted = 0;
@@ -157,14 +157,14 @@ export class Leader extends MemberRole {
     if (from > log.last) return true;
     log.truncate(from);
     disk.replaced(from);
-    // The write that failed may have been the one with the term.
+    // The failed write may have contained the hard state, so write the hard state again.
     node.unsaved = true;
     this.#pendingConfIndex = Math.min(this.#pendingConfIndex, log.last);
     if (log.lastTerm !== term) this.#append(EntryType.empty, noData);
     return true;
   }
 
-  /** The first entry that some follower still needs and is likely to get. */
+  /** The lowest log index still needed by a follower that is active or is receiving a snapshot. */
   neededFrom(): number {
     let from = Infinity;
     for (const p of this.tracker.all()) {
@@ -238,7 +238,7 @@ export class Leader extends MemberRole {
     this.#confirmReads();
   }
 
-  /** Commits what a majority holds durably, if that is of this term (figure 8 of the Raft paper). */
+  /** Commits up to the highest index that is durable on a majority, if that entry is from the current term (figure 8 of the Raft paper). */
   #maybeCommit(): void {
     const { node } = this;
     const { log, disk } = node;
@@ -294,7 +294,7 @@ export class Leader extends MemberRole {
     this.node.send({ type: "timeoutNow", from: id, to, term });
   }
 
-  /** Steps down after losing its vote, and makes the most up-to-date voter campaign immediately. */
+  /** Steps down after a conf change removed this member from the voters, and makes the most up-to-date voter campaign immediately. */
   #stepDown(): void {
     this.node.notePeerCommit(this.node.commit);
     const successor = this.tracker.mostAdvanced();

@@ -102,7 +102,7 @@ export class Log {
     return this.#entries.slice(start, n);
   }
 
-  /** Returns the last position with at most this index and term. A log with that term at that index cannot match after it. */
+  /** Returns the last local position with index <= `index` and term <= `term`: the latest point where the peer's log can match. */
   findConflictByTerm(index: number, term: number): Position {
     let at = Math.min(index, this.last);
     for (; at > this.#base.index; at--) {
@@ -112,7 +112,7 @@ export class Log {
     return at === this.#base.index ? this.#base : { index: at, term: 0 };
   }
 
-  /** Makes an entry the base, and forgets it and those before. */
+  /** Discards the entries up to and including `index`, which becomes the log's base position. */
   compact(index: number): void {
     const count = index - this.#base.index;
     if (count <= 0) return;

@@ -22,7 +22,7 @@ export interface AppendResponse extends Envelope {
   /** The follower's durable match index, or the `prevIndex` that it rejected. */
   readonly index: number;
   readonly rejected: boolean;
-  /** If rejected: the last position of the follower at which both may still agree. */
+  /** If rejected: the last position at which the follower's log may still match the leader's. */
   readonly hintIndex: number;
   readonly hintTerm: number;
 }
@@ -67,7 +67,7 @@ export interface TimeoutNow extends Envelope {
   readonly type: "timeoutNow";
 }
 
-/** Asks the leader to propose. */
+/** Forwards a follower's proposals to the leader. */
 export interface Propose extends Envelope {
   readonly type: "propose";
   readonly kind: typeof EntryType.normal | typeof EntryType.confChange;
@@ -95,7 +95,7 @@ export interface ReadIndexResponse extends Envelope {
   readonly index: number;
 }
 
-/** Asks the leader to hand over. */
+/** Asks the leader to transfer leadership to `target`. */
 export interface TransferLeader extends Envelope {
   readonly type: "transferLeader";
   readonly target: bigint;

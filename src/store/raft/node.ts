@@ -57,8 +57,8 @@ export class Node {
   timeout = 0;
   /**
    * When a leader was last heard from. No vote is granted for an election timeout afterwards, which makes leader leases
-   * safe. So a new term does not reset it, and a restarted member counts from its start. It uses the clock, because
-   * ticks can come in bursts.
+   * safe. For the same reason, a new term does not reset this time, and a restart sets it to the start time. It is measured with
+   * the clock, because ticks can come in bursts.
    */
   #heardAt: number;
   reads: Read[] = [];
@@ -117,7 +117,7 @@ export class Node {
     return !this.unsaved && this.#savedBy <= this.disk.done;
   }
 
-  /** Whether this member was removed, and the others are known to have committed that. */
+  /** Whether this member was removed, and other members are known to have committed the removal. */
   get isDismissed(): boolean {
     return this.#peerCommit >= this.configuredAt && !membersOf(this.configuration).includes(this.id);
   }

@@ -28,7 +28,7 @@ export class Progress {
   needsResend = false;
   /** The latest ReadIndex round that the follower confirmed. */
   round = 0;
-  /** Until this time on the leader's clock, the follower votes for no other member. It counts from when the heartbeat was sent. */
+  /** The follower grants no votes until this time on the leader's clock. Computed from the send time of the last acknowledged heartbeat. */
   promisedUntil = Number.NEGATIVE_INFINITY;
 
   constructor(id: bigint, next: number, maxInflight: number, maxInflightBytes: number) {

@@ -93,7 +93,7 @@ export class Raft implements RaftCore {
     else if (isVoteRequest(m)) handleVoteRequest(node, m);
     else if (m.term < node.term) this.#respondToStaleLeader(m);
     else {
-      // A granted pre-vote carries a future term. Any other higher term has really begun.
+      // Adopt a higher term, unless it comes from a granted pre-vote, which only echoes the term that this member proposed.
       if (m.term > node.term && !(m.type === "preVoteResponse" && m.granted)) {
         node.becomeFollower(m.term, isFromLeader(m) ? m.from : 0n);
       }
@@ -118,7 +118,7 @@ export class Raft implements RaftCore {
   }
 
   campaign(): void {
-    // The leader's lease also forbids voting for oneself.
+    // Campaigning includes a self-vote, and no vote may be granted while the leader's lease may still be valid.
     if (!this.#node.inLease) this.#node.campaign();
   }
 
@@ -194,8 +194,8 @@ export class Raft implements RaftCore {
   }
 
   /**
-   * The commit index does not cause a write, but is included in any. A member that stores a conf change must know that
-   * the previous one is committed.
+   * A new commit index alone triggers no write, but is saved with every other write. This ensures that a member that stores a
+   * conf change also records that the previous conf change is committed.
    */
   #hardStateToWrite(hasOtherWrites: boolean): HardState | undefined {
     const { term, vote, commit, unsaved } = this.#node;

@@ -15,7 +15,7 @@ export class Reads {
   #index = 0;
   #round = 0;
 
-  /** The newest round; heartbeats carry it, so that a lost one does not hold reads up. */
+  /** The latest ReadIndex round number. Every heartbeat carries this number, so a lost heartbeat does not stall reads. */
   get round(): number {
     return this.#round;
   }
@@ -24,7 +24,7 @@ export class Reads {
     this.#waiting.push(request);
   }
 
-  /** Whether a round is wanted, and none is under way. */
+  /** Whether requests are waiting and no round is in flight. */
   get due(): boolean {
     return this.#inflight.length === 0 && this.#waiting.length > 0;
   }

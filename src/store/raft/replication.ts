@@ -24,7 +24,7 @@ export class Replication {
       if (entries.length === 0) return;
     }
     if (p.state !== "snapshot" && !this.#isInLog(p) && (!p.paused || p.needsResend)) this.#snapshot(p);
-    // The window is full, but all in-flight appends may be lost.
+    // The in-flight window is full. Send an empty append to get a response, in case all in-flight appends were lost.
     else if (p.state === "replicate" && p.needsResend) this.#append(p, none);
   }
 

@@ -26,7 +26,7 @@ export abstract class MemberRole implements RoleState {
 
   tick(): void {
     const { node } = this;
-    // The leader's lease also forbids voting for oneself.
+    // Campaigning includes a self-vote, and no vote may be granted while the leader's lease may still be valid.
     if (++node.elapsed < node.timeout || node.inLease) return;
     node.elapsed = 0;
     node.campaign();

@@ -44,7 +44,7 @@
 // Leases. If the leader holds a lease, `readIndex(context, "lease")` completes in the same Ready, or after one round
 // trip on a follower. Otherwise it is a `quorum` read. The driver treats both alike, and must not reuse a read index
 // for later reads. A heartbeat response promises not to vote for another member for the sender's election timeout. The
-// leader counts that from when it SENT the heartbeat, reduced by `maxClockDrift`, so ticks, delays and pauses cannot
+// leader measures that period from when it SENT the heartbeat, reduced by `maxClockDrift`, so ticks, delays and pauses cannot
 // extend a lease. This needs a clock that keeps running (CLOCK_MONOTONIC does while a process is stopped, but not while
 // the machine sleeps). A member must also not restart with a shorter election timeout before the old one has passed.
 
@@ -102,7 +102,7 @@ export interface RefusedProposal {
 
 export interface Ready {
   readonly messages: readonly Message[];
-  /** Number of this write, counting up; undefined if there is nothing for the disk. */
+  /** The sequence number of this disk write, to pass to `durable()`. Undefined if there is nothing to persist. */
   readonly write: number | undefined;
   readonly snapshot: SnapshotMeta | undefined;
   readonly hardState: HardState | undefined;
@@ -139,7 +139,7 @@ export interface RaftConfig {
   readonly maxUncommittedBytes?: number;
   /** Applied entries kept in memory for followers that are behind. Default 5 000. */
   readonly catchUpEntries?: number;
-  /** The size limit of those entries. Default 64 MiB. */
+  /** The maximum total size of the entries kept for slow followers. Default 64 MiB. */
   readonly catchUpBytes?: number;
 }
 
@@ -175,7 +175,7 @@ export interface RaftCore {
   readonly configuration: Configuration;
   readonly commit: number;
   readonly lastIndex: number;
-  /** Whether this member was removed, and the others no longer need it. It can change with any input, without a Ready. */
+  /** Whether this member was removed, and its peers no longer need its vote or log. This can change with any input, without a Ready. */
   readonly dismissed: boolean;
   /** The followers' status on the leader. Empty on other members. */
   readonly followers: readonly FollowerStatus[];

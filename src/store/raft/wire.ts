@@ -135,7 +135,7 @@ function writeBody(w: Writer, m: Message): void {
   }
 }
 
-/** The size of a varint field with this value, which is also that of a length prefix with its tag. */
+/** The encoded size of a tag plus the varint `n`, which may be a value or a length prefix. 0 if `n` is 0, because the field is omitted. */
 const fieldBytes = (n: number): number => (n === 0 ? 0 : 1 + varintBytes(n));
 
 /** Computes the length first, to avoid moving the bytes of every entry. */

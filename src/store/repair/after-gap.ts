@@ -1,8 +1,9 @@
 // Determines which branch each transaction took when earlier log entries are lost.
 //
 // After a gap, revisions differ from those that clients saw, so a comparison with a key's mod revision would always
-// fail. But each successful write of a key compared with a higher revision than the one before it, and each that failed
-// did not. That distinguishes them without knowing what the lost entries were.
+// fail. Instead, the outcome is inferred from the revision that each transaction expected. A successful write of a key expected
+// a higher mod revision than the previous successful write did, and a failed write did not. For example, if three writes of a
+// key expect mod revisions 7, 7 and 9, the second write failed.
 import { keyText } from "../mvcc/key.ts";
 import type { Compare, Op, TxnRequest } from "../mvcc/types.ts";
 
@@ -13,15 +14,15 @@ const writtenKeys = (ops: readonly Op[]): string[] =>
   ops.flatMap((op) => (op.type === "put" || op.type === "delete" ? keyText(op.key) : []));
 
 export class AfterGap {
-  /** The highest revision that a client compared with. */
+  /** The highest mod revision that any replayed transaction expected. */
   highestSeen = 0;
-  /** For each key, a revision that its mod revision is known to exceed. A comparison with this or a lower one has failed. */
+  /** The highest known stale mod revision of each key. A transaction that expected at most this revision must have failed. */
   readonly #staleRevisions = new Map<string, number>();
   readonly #absentUntil: number;
 
   /**
    * @param versions the keys that exist when the gap begins
-   * @param absentUntil a revision at which all other keys did not exist; 0 if some are lost
+   * @param absentUntil a revision at which no keys other than `versions` existed, or 0 if `versions` may be incomplete
    */
   constructor(versions: Iterable<{ text: string; modRevision: number }>, absentUntil: number) {
     for (const { text, modRevision } of versions) this.#staleRevisions.set(text, modRevision - 1);

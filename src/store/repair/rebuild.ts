@@ -21,7 +21,7 @@ function copyDurably(from: string, to: string): void {
   syncDirectory(to);
 }
 
-/** Copies the log and the snapshots into a new directory inside `dataDir`, and returns that. */
+/** Copies the log and the snapshots into a new directory inside `dataDir`, and returns the new directory's path. */
 export function keepOriginal(dataDir: string, walDir: string = join(dataDir, "wal")): string {
   const copy = mkdtempSync(join(dataDir, `before-repair-${new Date().toISOString().slice(0, 10)}-`));
   copyDurably(walDir, join(copy, "wal"));
@@ -32,7 +32,7 @@ export function keepOriginal(dataDir: string, walDir: string = join(dataDir, "wa
 }
 
 /**
- * Rebuilds the directory as a new single-member cluster. The caller holds its lock, and has kept the original. The new
+ * Rebuilds the directory as a new single-member cluster. The caller must hold the directory lock and call keepOriginal() first. The new
  * snapshot is written before the old log is deleted, so a repair after an interruption finds the same data.
  */
 export async function rebuild(

@@ -73,7 +73,7 @@ export function scanLog(dir: string): ScannedLog {
         break;
       } catch (error) {
         if (!(error instanceof CorruptFile)) throw error;
-        // The rest of a segment is often zeros that were reserved.
+        // The rest of a segment is often preallocated zeros, which are not reported as damage.
         const next = findFrame(bytes, error.offset & ~7, sequence);
         log.damage.push(damageIn(path, bytes, error.offset, next ?? Math.max(error.offset, bytes.findLastIndex((b) => b !== 0) + 1)));
         at = next ?? bytes.length;

@@ -51,7 +51,7 @@ export function authService(context: ServerContext) {
       return { header: header(context, revision) };
     });
 
-  /** Checks again after a read barrier, because this member may be behind. */
+  /** Throws unless the user has the root role. A failed check is repeated after a read barrier, because the local state may be stale. */
   async function requireRoot(by: AuthInfo): Promise<void> {
     const allowed = () => !authenticator.enabled || member.state.auth.isRoot(by.user);
     if (allowed()) return;

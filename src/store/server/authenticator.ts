@@ -57,9 +57,9 @@ export class Authenticator {
         return await run(by);
       } catch (error) {
         if (!(error instanceof Refused) || error.refusal !== "auth-old-revision") throw error;
-        const now = await this.authenticate(call);
+        const currentAuthInfo = await this.authenticate(call);
         // A JWT's revision is fixed, so a retry cannot succeed.
-        if (now.revision <= by.revision) throw error;
+        if (currentAuthInfo.revision <= by.revision) throw error;
       }
     }
   }

@@ -1,5 +1,5 @@
 // Implements Maintenance.Downgrade. The target version is replicated through the log. The cluster then reports that
-// version, and writes snapshots that it can restore.
+// version, and writes snapshots that the target etcd release can restore.
 import { DowngradeRequest_DowngradeAction as Action, type DowngradeRequest } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { Refused } from "../mvcc/errors.ts";

@@ -1,4 +1,4 @@
-// The paths of etcd's gateway, as its .proto files annotate them.
+// Maps the HTTP paths of etcd's JSON gateway to gRPC methods, following the HTTP annotations in etcd's .proto files.
 
 const KV = "/etcdserverpb.KV/";
 const LEASE = "/etcdserverpb.Lease/";

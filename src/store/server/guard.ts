@@ -86,7 +86,7 @@ function guardedMethod(
   };
 }
 
-/** Wraps a method with a single request, which is passed on once it is authorized. */
+/** Wraps a raw method that takes one request message. The message is buffered until the caller has been authorized. */
 function guardedRaw(
   method: RawMethod,
   authenticator: Authenticator,
@@ -113,13 +113,13 @@ function guardedRaw(
   });
 }
 
-/** Uses the methods of `on` while auth is enabled, and otherwise the faster ones of `off`. */
-export function switchOnAuth(off: Service, on: Service, authenticator: Authenticator): Service {
-  const impl: Record<string, unknown> = { ...off.impl };
-  for (const [name, checked] of Object.entries(on.impl)) {
+/** Dispatches each call to `withAuth` while auth is enabled, and otherwise to the faster `withoutAuth`. */
+export function switchOnAuth(withoutAuth: Service, withAuth: Service, authenticator: Authenticator): Service {
+  const impl: Record<string, unknown> = { ...withoutAuth.impl };
+  for (const [name, checked] of Object.entries(withAuth.impl)) {
     const fast = impl[name];
     if (!(fast instanceof RawMethod && checked instanceof RawMethod)) throw new Error(`${name} has no two forms`);
     impl[name] = new RawMethod((call) => (authenticator.enabled ? checked : fast).open(call));
   }
-  return { desc: off.desc, impl };
+  return { desc: withoutAuth.desc, impl };
 }

@@ -89,7 +89,7 @@ export function kvService(context: ServerContext) {
     sent,
   });
 
-  /** Auth may have been enabled during the barrier, and this client is anonymous. */
+  /** Rejects this unauthenticated read if auth was enabled while the request waited for the read barrier. */
   const requireAuthDisabled = () => {
     if (authenticator.enabled) throw new Refused("user-empty");
   };

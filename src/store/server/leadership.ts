@@ -19,7 +19,7 @@ const notForLearner = () => rpcError(new Refused("not-for-learner"));
 
 const wantsLeader = (context: HandlerContext) => context.requestHeaders.get(HAS_LEADER) === "true";
 
-/** The methods that a learner serves. */
+/** A learner serves `serializableMethods` only for serializable requests, and always serves `learnerMethods`. */
 const serializableMethods = new Set(["Range"]);
 const learnerMethods = new Set(["Status", "Snapshot"]);
 
@@ -159,7 +159,7 @@ async function* untilLeaderLoss(responses: AsyncIterable<unknown>, leader: Leade
     }
   } finally {
     unsubscribe();
-    // Don't await this: a handler that waits for a request only ends with the call.
+    // Not awaited: if the handler is waiting for the next request message, return() does not resolve until the RPC ends.
     iterator.return?.().catch(() => {});
   }
 }

@@ -35,7 +35,7 @@ export function leaseService(context: ServerContext) {
     async *leaseKeepAlive(requests, call) {
       for await (const { ID } of requests) {
         if (authenticator.enabled) await authorize(call, "write", () => [lessor.get(ID)]);
-        // A lease that is gone answers with a TTL of 0.
+        // The response has a TTL of 0 if the lease has expired or does not exist.
         yield await withRpcErrors(async () => ({ header: header(context), ID, TTL: BigInt(await member.keeper.renew(ID)) }));
       }
     },

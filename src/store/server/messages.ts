@@ -45,7 +45,7 @@ function sortOf(r: RangeRequest): CoreRange["sort"] {
   return r.sortOrder === RangeRequest_SortOrder.NONE ? { target, descending, ofPage: true } : { target, descending };
 }
 
-/** 0 means no bound. A negative bound is below all revisions of keys, like revision 1. */
+/** Converts a min or max revision filter; 0 means no filter. A negative value is equivalent to 1, because key revisions start at 2. */
 const bound = (revision: bigint) => (revision < 0n ? 1 : Number(revision));
 
 export function rangeOf(r: RangeRequest): { type: "range" } & CoreRange {

@@ -38,7 +38,7 @@ function* byMethod({ methods }: Scrape, value: (m: BoundMethod) => number | Iter
   }
 }
 
-/** Codes that calls have ended with, and OK. */
+/** Yields a method's completed calls per gRPC status code. Codes with a count of 0 are omitted, except for OK. */
 function* handled({ stats }: BoundMethod): Generator<Sample> {
   for (const [code, n] of stats.handled.entries()) if (n > 0 || code === Code.OK) yield [{ grpc_code: Code[code]! }, n];
 }
@@ -292,7 +292,7 @@ const storeRows: readonly Row[] = [
   ],
 ];
 
-/** grpc_server_handling_seconds, of methods whose calls are timed. */
+/** Renders the grpc_server_handling_seconds histogram, which only has samples if `timeCalls` is set. */
 function handlingSeconds({ methods }: Scrape): string {
   const set = new MetricSet();
   const seconds = set.histogram(

@@ -58,16 +58,16 @@ export class Queue {
     return (await authenticator.runAs(this.#call, (by) => member.grantLease(DEFAULT_TTL, 0n, by))).id;
   }
 
-  /** A lease's key, in hexadecimal as Go prints an int64. */
+  /** Returns the key "NAME/LEASE". The lease ID is in signed hexadecimal, as Go's %x formats an int64. */
   keyOf(lease: bigint): Uint8Array {
     const id = BigInt.asIntN(64, lease);
     return Buffer.concat([this.prefix, encoder.encode(id.toString(16))]);
   }
 
-  /** Runs a transaction that writes as the client. */
+  /** Runs a write transaction with the client's permissions. */
   write(txn: TxnRequest): Promise<MvccTxnResult> {
     const { authenticator, member, maxTxnOps } = this.#context;
-    // The transaction contains client input.
+    // Validate the transaction, because its keys and values come from the client.
     checkTxn(txn, maxTxnOps);
     return authenticator.runAs(this.#call, (by) => member.propose({ type: "txn", by, ...txn }));
   }
@@ -85,7 +85,7 @@ export class Queue {
     return { revision: answer.revision, kvs: kvsOf(answer, 0) };
   }
 
-  /** Resolves once no key is left that was created up to this revision. */
+  /** Resolves once all keys in the queue with a create revision of at most `upTo` have been deleted. */
   async waitUntilFirst(upTo: number): Promise<void> {
     // A maxCreateRevision of 0 would mean no limit.
     while (upTo > 0) {
@@ -163,7 +163,7 @@ export class Queue {
   }
 
   get #range() {
-    // "/" is followed by "0".
+    // The range end is the prefix with its last byte incremented: "/" (0x2f) becomes "0" (0x30).
     const end = Uint8Array.from(this.prefix);
     end[end.length - 1] = 0x30;
     return { key: this.prefix, end };

@@ -32,7 +32,7 @@ interface ActiveWatch {
   isIdle: boolean;
 }
 
-/** The stream's watchers are paused above this. */
+/** A stream's watchers are paused when its unsent responses exceed this size. */
 const MAX_QUEUED_BYTES = 4 * 1024 * 1024;
 /** The ID in responses that do not belong to one watch. */
 const NO_WATCH = -1n;

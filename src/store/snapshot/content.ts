@@ -9,7 +9,7 @@ import type { SnapshotId } from "./file.ts";
 import { visitFlat } from "./flat.ts";
 import { type Packed, Packer, unpack } from "./packed.ts";
 
-/** How many keys are scanned for one chunk, whether or not they have a version in it. */
+/** The maximum number of keys scanned per chunk, including keys that did not exist at the compacted revision. */
 const CHUNK_KEYS = 2048;
 
 interface Head {
@@ -25,7 +25,7 @@ interface Head {
   };
 }
 
-/** Pairs and changes are lists in older formats. */
+/** In snapshot formats 1 and 2, `pairs` and `changes` are flat arrays (flat.ts) instead of `Packed`. */
 type Chunk = Head | { pairs: Packed } | { changes: Packed };
 
 /** Returns the chunks of a snapshot of the current state. Entries may be applied while the chunks are read, but nothing may be pruned. */
@@ -86,7 +86,7 @@ export class SnapshotLoader {
     this.#id = id;
   }
 
-  /** @param now the time in milliseconds from which leases run */
+  /** @param now the time in milliseconds at which the leases' TTLs start */
   add(chunk: unknown, now: number): void {
     const c = chunk as Partial<Head & { pairs: Packed | unknown[]; changes: Packed | unknown[] }>;
     if (c.head) {

@@ -1,5 +1,5 @@
-// A snapshot's file: "kubunsnp" | version u32 | crc32c u32 of these, and then chunks of { bytes u32 | crc32c u32 | CBOR
-// }. The last chunk holds their count, so that truncation is detected.
+// A snapshot file has a header { "kubunsnp" | version u32 | crc32c u32 of the preceding bytes }, followed by chunks
+// { length u32 | crc32c u32 | CBOR }. The last chunk holds the number of preceding chunks, so that truncation is detected.
 import { closeSync, fstatSync, openSync, readdirSync, renameSync, rmSync, writeSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -18,7 +18,7 @@ export const CHUNK_HEADER = 8;
 const NAME = /^([0-9a-f]{16})-([0-9a-f]{16})\.snap$/;
 const NAME_OR_RECEIVED = /^[0-9a-f]{16}-([0-9a-f]{16})\.(?:received\.snap\.tmp|snap)$/;
 
-/** A snapshot holds everything up to an entry of the log. */
+/** The index and term of the last log entry that a snapshot includes. */
 export interface SnapshotId {
   index: number;
   term: number;
@@ -40,7 +40,7 @@ export function snapshotIdOf(name: string): SnapshotId | undefined {
   return match ? { term: Number.parseInt(match[1]!, 16), index: Number.parseInt(match[2]!, 16) } : undefined;
 }
 
-/** The newest snapshot of a directory. Also removes what an interrupted write left. */
+/** The newest snapshot of a directory. Also deletes the temporary files of interrupted writes. */
 export function newestSnapshot(dir: string): (SnapshotId & { path: string }) | undefined {
   let newest: (SnapshotId & { path: string }) | undefined;
   for (const name of readdirSync(dir)) {

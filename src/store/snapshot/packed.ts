@@ -1,5 +1,5 @@
-// Packs versions into a snapshot chunk: one row of numbers for each, and their concatenated keys and values. This takes
-// an eighth of the time of seven CBOR items per version.
+// Packs versions into a snapshot chunk: one row of numbers for each, and their concatenated keys and values. This is
+// eight times faster than encoding seven CBOR items per version.
 //
 //   row   key bytes u32 | value bytes u32 | create revision f64 |
 //         mod revision f64 | version f64 | lease i64 | sub u32, little-endian
@@ -75,7 +75,7 @@ function grown(bytes: Uint8Array, minSize: number): Uint8Array<ArrayBuffer> {
 /**
  * Visits the versions in the order in which they were added. Their values are copies.
  *
- * @throws Error where rows and bytes do not fit together
+ * @throws Error if the lengths in `rows` do not add up to the length of `bytes`
  */
 export function unpack({ rows, bytes }: Packed, visit: (version: Version) => void): void {
   const view = new DataView(rows.buffer, rows.byteOffset, rows.byteLength);

@@ -1,4 +1,4 @@
-// Writes, loads and installs a member's snapshots. It also runs pruning, which must pause during those.
+// Writes, loads and installs a member's snapshots. Also prunes compacted versions, except while a snapshot is written or installed.
 import { existsSync, mkdirSync, renameSync } from "node:fs";
 import { syncDirectory } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";

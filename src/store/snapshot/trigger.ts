@@ -11,12 +11,12 @@ export class SnapshotTrigger {
   #index = 0;
   #bytes = 0;
 
-  /** @param entries the minimum number between two snapshots */
+  /** @param entries the minimum number of log entries between two snapshots */
   constructor(entries: number) {
     this.#entries = entries;
   }
 
-  /** An entry of the log was applied, or replayed at the start. */
+  /** Counts the size of a log entry that was applied, or replayed at startup. */
   applied(dataBytes: number): void {
     this.#bytes += dataBytes + ENTRY_OVERHEAD;
   }

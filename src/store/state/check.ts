@@ -11,7 +11,7 @@ export interface Leases {
   get(id: bigint): Lease | undefined;
 }
 
-/** @throws Refused where `by` may not do this now */
+/** @throws Refused if the user in `by` is not authorized to run the command */
 export function permitCommand(auth: Auth, leases: Leases, by: AuthInfo, command: Command): void {
   switch (command.type) {
     case "txn":
@@ -30,7 +30,7 @@ export function permitCommand(auth: Auth, leases: Leases, by: AuthInfo, command:
   }
 }
 
-/** Checks both branches. */
+/** Authorizes the comparisons and the operations of both branches, regardless of which branch will run. */
 export function permitTxn(auth: Auth, leases: Leases, by: AuthInfo, txn: TxnRequest): void {
   // Even an empty transaction needs a user.
   auth.requireUser(by);
@@ -39,7 +39,7 @@ export function permitTxn(auth: Auth, leases: Leases, by: AuthInfo, txn: TxnRequ
   for (const op of txn.failure) permitOp(auth, leases, by, op);
 }
 
-/** Checks every key that is attached to a lease. Revoking or renewing it counts as writing them. */
+/** Checks every key that is attached to a lease. Revoking or renewing a lease requires write permission for all its keys. */
 export function permitLease(auth: Auth, by: AuthInfo, access: "read" | "write", lease: Lease | undefined): void {
   if (!lease || auth.isRoot(by.user)) return;
   for (const key of lease.keys) auth.permit(by, access, keySpan(key));

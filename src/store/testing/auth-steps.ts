@@ -194,7 +194,7 @@ export class AuthSteps {
   #op(): MessageInitShape<typeof RequestOpSchema> {
     switch (this.#random.pick(["range", "range", "put", "delete"])) {
       case "put":
-        // No key twice in one transaction.
+        // The random suffix avoids etcd's "duplicate key" error for two puts of one key in a transaction.
         return { request: { case: "requestPut", value: this.#put(bytes(`${this.#random.pick(someKeys)}${this.#random.below(1e9)}`)) } };
       case "delete":
         return {

@@ -18,9 +18,9 @@ export type Operation = Span &
     | { type: "get"; value: Value }
     /** `previous` is the value that the put reports as replaced, if that was requested. */
     | { type: "put"; value: string; previous?: Value }
-    /** `deleted` is whether there was something; absent without an answer. */
+    /** `deleted` is whether the key existed. It is undefined if no response arrived. */
     | { type: "delete"; deleted?: boolean }
-    /** If the key has `expect`, it gets `value`. `succeeded` is absent without an answer; `found` is what the other branch read. */
+    /** Writes `value` if the key equals `expect`. `succeeded` is undefined without a response. `found` is the value read on failure. */
     | { type: "cas"; expect: Value; value: Value; succeeded?: boolean; found?: Value }
   );
 
@@ -29,7 +29,7 @@ export type Verdict =
   | {
       linearizable: false;
       key: string;
-      /** The longest valid order, and the operations none of which can follow it. */
+      /** `prefix` is the longest valid ordering found. `stuck` has the candidates for the next operation, all of which failed. */
       prefix: Operation[];
       stuck: Operation[];
     };
@@ -87,11 +87,11 @@ function describe(o: Operation): string {
 /** A search state. */
 interface Node {
   value: Value;
-  /** Answered operations before this one have all taken effect. */
+  /** All answered operations with an index below this value have been linearized. */
   prefix: number;
-  /** Later answered operations that have taken effect, ascending. */
+  /** The indexes, in ascending order, of linearized answered operations after `prefix`. */
   beyond: readonly number[];
-  /** Unanswered operations that have taken effect, ascending. */
+  /** The indexes, in ascending order, of linearized operations that received no response. */
   unanswered: readonly number[];
   /** Whether the last operation was unanswered, in which case the next must observe its effect. */
   mustBeObserved: boolean;
@@ -99,7 +99,7 @@ interface Node {
   taken: Operation | undefined;
 }
 
-/** Configurations after which a history counts as too concurrent to be decided. */
+/** The maximum number of search states to visit per key before the checker gives up. */
 const MAX_CONFIGURATIONS = 4_000_000;
 
 class Search {
@@ -160,7 +160,7 @@ class Search {
       let hasDelete = false;
       for (const [u, o] of this.#unanswered.entries()) {
         if (o.call > horizon) break;
-        // Unanswered deletes are all alike, so the first unused one stands for the rest. An outage leaves thousands.
+        // Unanswered deletes are interchangeable, so only try the first that is not yet linearized. An outage can leave thousands.
         if (hasDelete && o.type === "delete") continue;
         if (node.unanswered.includes(u) || (node.mustBeObserved && isBlind(o))) continue;
         hasDelete ||= o.type === "delete";

@@ -91,7 +91,7 @@ export class Requests {
     }
   }
 
-  /** A watch that sees events of one kind at least. */
+  /** Generates a watch request. It may filter out puts or deletes, but never both. */
   watch({ revision }: KnownRevisions): MessageInitShape<typeof WatchCreateRequestSchema> {
     const random = this.#random;
     const startRevision = random.pick([0, 0, 1, 2, ...Array.from({ length: 8 }, () => random.below(revision + 3))]);
@@ -102,7 +102,7 @@ export class Requests {
       filters: random.pick([[], [], [0], [1]]),
       prevKv: random.chance(0.5),
       fragment: random.chance(0.3),
-      // A watch from the past may be canceled, and when its ID becomes free depends on timing.
+      // Use no explicit ID with a start revision: the watch may be canceled as compacted, which frees its ID at an unpredictable time.
       watchId: startRevision === 0 ? random.pick([0n, 0n, 1000n, 1001n]) : 0n,
     };
   }

@@ -26,9 +26,9 @@ export interface Write extends Call {
   revision?: number;
 }
 
-/** An answered range. */
+/** A range request that received a response. */
 export interface Read extends Call {
-  /** The range's keys. */
+  /** Whether a key is within the requested range. */
   includes: (key: string) => boolean;
   found: { key: string; value: string; modRevision: number }[];
   /** The revision in the response's header. */
@@ -120,7 +120,7 @@ function matchWrites(revisions: ReadonlyMap<number, Change[]>, writes: readonly 
   return { violations, owner };
 }
 
-/** A write that starts after a response must have a higher revision, and a read at least the same. */
+/** If a call starts after a response with revision R, a write must get a revision above R, and a read must see at least R. */
 function checkRealTime(revisions: ReadonlyMap<number, Change[]>, writes: readonly Write[], reads: readonly Read[]): string[] {
   interface OrderedCall extends Call {
     revision: number;

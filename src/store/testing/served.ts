@@ -1,4 +1,4 @@
-// A store with users, served on a port, and clients of it.
+// A test fixture that serves a store on a local port, with gRPC clients and helpers that set up auth users.
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -6,7 +6,7 @@ import { type RealEtcd, startEtcd } from "../../testing/etcd.ts";
 import type { StoreOptions } from "../mod.ts";
 import { TestServer } from "./served.ts";
 
-/** The seeds of a run; KUBUN_STORE_SEEDS=7,8,9 takes others. */
+/** Returns the random seeds for a test. Set KUBUN_STORE_SEEDS=7,8,9 to override the defaults. */
 export const seedsOf = (...defaults: number[]): number[] => process.env.KUBUN_STORE_SEEDS?.split(",").map(Number) ?? defaults;
 
 /** These fields differ between clusters. */

@@ -26,7 +26,7 @@ export class WatchStream implements Disposable {
     this.#responses = createClient(Watch, channel).watch(this.#requests, { signal: this.#stop.signal })[Symbol.asyncIterator]();
   }
 
-  /** Opens a stream with a watch on the barrier key, whose events show that all earlier ones have arrived. */
+  /** Opens a stream with a watch on the barrier key. An event for that key proves that all earlier events on the stream have arrived. */
   static async open(channel: Channel): Promise<WatchStream> {
     const stream = new WatchStream(channel);
     stream.send({ case: "createRequest", value: { key: barrier, watchId: BARRIER_ID } });

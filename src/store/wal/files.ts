@@ -34,7 +34,7 @@ export function dropCached(fd: number): void {
 const ENOSPC = 28;
 const EDQUOT = 122;
 
-/** Reserves bytes of a file, so that writes into them don't have to grow it. False where the disk is full. */
+/** Preallocates a byte range, so that later writes do not have to extend the file. Returns false if the disk is full. */
 export function reserve(fd: number, offset: number, length: number): boolean {
   // Other errors only mean that the file system does not support preallocation.
   const errno = libc().posix_fallocate(fd, BigInt(offset), BigInt(length));

@@ -1,4 +1,4 @@
-// The WAL's bytes. A segment is a header and then frames; a frame is what one
+// The WAL's on-disk format. A segment is a header and then frames; a frame is what one
 // fdatasync made durable, and holds the records of one group commit. All
 // numbers are little-endian.
 //
@@ -15,8 +15,9 @@
 //     base         like entry; the initial membership of a new cluster
 //     hard state   term u64 | vote u64 | commit u64
 //
-// An entry replaces all earlier ones from its index on, which is how the log of a new leader wins. A segment likewise
-// replaces everything from its first index on, which resets the log after a received snapshot. Version 1 only had
+// An entry replaces all previously written entries with the same or a higher index. This is how a new leader's entries
+// overwrite conflicting entries in an append-only file.
+// A segment likewise replaces everything from its first index on, which resets the log after a received snapshot. Version 1 only had
 // entries and hard states.
 
 import { EntryType, type Position } from "../raft/entry.ts";

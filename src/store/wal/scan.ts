@@ -11,7 +11,7 @@ import {
   SEGMENT_HEADER,
 } from "./format.ts";
 
-/** Disks write sectors whole; one that was never written reads as zeros. */
+/** Disks write each sector atomically, and a sector that was never written reads as zeros. */
 const SECTOR = 512;
 
 export interface ScanResult {
@@ -27,7 +27,7 @@ export interface ScanResult {
  * Visits the records of a segment in order.
  *
  * @param last whether this is the newest segment, the only one that may end torn
- * @param from the offset of the frame that `firstFrame` numbers
+ * @param from the offset at which to start. The frame there must have the sequence number `firstFrame`.
  * @throws CorruptFile for any damage other than a torn tail
  */
 export function scanSegment(

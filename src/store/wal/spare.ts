@@ -1,12 +1,12 @@
 // Preallocates the next segment and fills it with zeros, like etcd's filePipeline. On the test machine, an fdatasync of
-// overwritten blocks takes 0.14 ms, and one of blocks that were only reserved 0.24 ms.
+// overwritten blocks takes 0.14 ms, compared with 0.24 ms for blocks that were preallocated but never written.
 import { closeSync, openSync, rmSync, statfsSync, write } from "node:fs";
 import { join } from "node:path";
 import { fdatasync } from "../../platform/durable.ts";
 import { logger } from "../../platform/log.ts";
 import { reserve } from "./files.ts";
 
-/** Larger writes would delay the log's own. */
+/** The size of each zero-filling write. Larger writes would delay WAL appends. */
 const WRITE_BYTES = 512 * 1024;
 /** No spare is created unless the disk has space for this many segments. */
 const MIN_FREE_SEGMENTS = 4;

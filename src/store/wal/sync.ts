@@ -3,7 +3,7 @@
 // pool.
 import { fdatasync, fdatasyncSync } from "../../platform/durable.ts";
 
-/** Milliseconds that an fdatasync on the event loop may take, on average. */
+/** If the average fdatasync takes longer than this many milliseconds, syncs move from the event loop to the thread pool. */
 const MAX_INLINE_MILLIS = 1;
 /** The weight of the newest sample in the moving average. */
 const WEIGHT = 1 / 8;
@@ -54,7 +54,7 @@ export class DataSync {
     }
     this.#remainingOnPool = this.#backoff;
     this.#backoff = Math.min(this.#backoff * 2, MAX_BACKOFF);
-    // Reset the average, so that the next inline sync decides alone.
+    // Set the average to the threshold, so that the next inline sync's duration alone determines whether syncs stay inline.
     this.#average = MAX_INLINE_MILLIS;
   }
 }

@@ -30,7 +30,7 @@ export interface WalOptions {
   /** The newest snapshot's index. Only later entries are visited. */
   after: number;
   visit: LogVisitor;
-  /** fdatasync, for tests that break it. */
+  /** Replaces fdatasync, so that tests can inject failures. */
   sync?: (fd: number) => Promise<void>;
   /** Skips fsync. This is faster, but a machine crash loses acknowledged writes. */
   unsafeNoFsync?: boolean;
@@ -155,7 +155,7 @@ export class Wal {
             options.visit.entry(entry);
             visitedPastSnapshot = true;
           } else if (visitedPastSnapshot) {
-            // The snapshot covers this entry, but it still replaces the later ones.
+            // The snapshot covers this entry, but the entry still invalidates the higher-index entries that were already visited.
             options.visit.truncate(options.after + 1);
             visitedPastSnapshot = false;
           }
@@ -189,7 +189,7 @@ export class Wal {
 
   /**
    * Opens the log in a directory, or creates one.
-   * @throws CorruptFile naming file and offset, for all but a torn tail
+   * @throws CorruptFile with the file and offset, for any damage other than a torn final write
    */
   static open(dir: string, options: WalOptions): Wal {
     mkdirSync(dir, { recursive: true, mode: 0o700 });

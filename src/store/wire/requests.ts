@@ -19,10 +19,10 @@ export const readRangeRequest = (bytes: Uint8Array): RangeOp | undefined => read
 
 export const readDeleteRequest = (bytes: Uint8Array): DeleteOp | undefined => readCommon(bytes, 0, readDelete);
 
-/** A transaction that starts at `at`. The request's bytes may be kept. */
+/** Decodes a TxnRequest at offset `at`. The result may retain `bytes`. */
 export const readTxnRequest = (bytes: Uint8Array, at = 0): TxnRequest | undefined => readCommon(bytes, at, readTxn);
 
-/** These bytes go into the log unchanged, so accept only what earlier releases can read. */
+/** Reads a varint below `limit`. Fast-path requests are stored in the Raft log verbatim, and older releases must decode them too. */
 function readNumber(r: Reader, limit = 2 ** 49): number {
   const value = r.uint();
   return value < limit ? value : leaveFastPath();

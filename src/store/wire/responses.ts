@@ -149,7 +149,7 @@ export function rangeResponse(header: ResponseHeader, revision: number, answer: 
   return out;
 }
 
-/** RangeStreamResponses that merge to the response of a Range. Each has at most `maxBytes` of keys and values, or one key. */
+/** Splits a range result into RangeStreamResponse messages. Each has at most `maxBytes` of keys and values, or a single larger pair. */
 export function* rangeStreamResponses(header: ResponseHeader, answer: MvccRangeResult, maxBytes: number): Generator<Uint8Array> {
   const { kvs, revision } = answer;
   let from = 0;

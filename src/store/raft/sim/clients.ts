@@ -172,7 +172,7 @@ export class Clients {
     });
   }
 
-  /** Puts a value if the key still has the one that it read before. */
+  /** Compare-and-swap: reads the key, and then puts a new value if the key's value is unchanged. */
   #cas(client: number, machine: Machine, key: string, done: () => void): void {
     this.#get(client, machine, key, "quorum", (expect) => {
       const value = `v${this.#values++}`;

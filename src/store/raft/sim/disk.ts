@@ -6,7 +6,7 @@ import type { HardState, StoredState } from "../types.ts";
 import type { Random } from "./random.ts";
 import type { Schedule } from "./schedule.ts";
 
-/** The state machine as of an index, as a snapshot has it. */
+/** A snapshot of the state machine at `meta.index`. */
 export interface SavedState {
   meta: SnapshotMeta;
   chunks: readonly unknown[];
@@ -22,7 +22,7 @@ export interface Frame {
 export interface DiskEvents {
   /** All writes up to this one are on the disk. */
   synced(write: number): void;
-  /** A write failed, along with those queued behind it. The disk is unused until retry() or discard(), or for good if it is broken. */
+  /** A write failed, along with those queued behind it. Writes resume after retry() or discard(), unless the disk is broken. */
   failed(frames: readonly Frame[], broken: boolean): void;
 }
 
@@ -77,7 +77,7 @@ export class SimDisk {
     this.#entries = this.#entries.filter((e) => e.index > saved.meta.index);
   }
 
-  /** Fails all writes until a restart. The first may be partly stored. */
+  /** Fails all writes until a restart. A random prefix of the first failing batch is still persisted. */
   break(): void {
     this.#broken = true;
   }

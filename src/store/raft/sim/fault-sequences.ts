@@ -34,7 +34,7 @@ export class FaultSequences {
     this.#cluster = cluster;
   }
 
-  /** Whether a sequence is running. Other faults would mostly spoil it. */
+  /** Whether a sequence is running. Most random faults are skipped meanwhile, because they would disrupt the sequence. */
   get busy(): boolean {
     return this.#busy;
   }
@@ -65,14 +65,15 @@ export class FaultSequences {
   }
 
   /**
-   * Figure 8 of the Raft paper: two leaders append different entries at one index. The first returns until it commits,
-   * and then the second returns.
+   * Figure 8 of the Raft paper: two leaders append different entries at one index. Each is isolated before it replicates
+   * its entry. The first leader is reconnected, re-elected, and isolated again as soon as its commit index advances. The second
+   * leader is then reconnected and campaigns, which must not overwrite a committed entry.
    */
   olderTerm(first: Machine): void {
     const { network } = this.#cluster;
     this.#isolate(first);
     this.#write(first);
-    this.#whenLeads(first, (rival) => {
+    this.#whenOtherLeads(first, (rival) => {
       this.#isolate(rival);
       this.#afterDelay(5, 40, () => {
         network.heal();
@@ -84,7 +85,7 @@ export class FaultSequences {
             network.heal();
             this.#isolate(first);
             this.#keepCampaigning(rival);
-            this.#whenLeads(first, () => this.#finish());
+            this.#whenOtherLeads(first, () => this.#finish());
           },
         );
       });
@@ -181,7 +182,7 @@ export class FaultSequences {
   pausedLeader(leader: Machine): void {
     const { random, electionMillis } = this.#cluster;
     leader.stop(random.between(0.9, 3) * electionMillis);
-    this.#whenLeads(leader, (m) => {
+    this.#whenOtherLeads(leader, (m) => {
       for (let i = 0; i < 3; i++) this.#afterDelay(1, 30, () => this.#write(m));
       this.#afterDelay(50, 300, () => this.#finish());
     });
@@ -192,7 +193,7 @@ export class FaultSequences {
     const { random, machines } = this.#cluster;
     this.#isolate(leader);
     for (const m of machines()) if (m !== leader) m.burst(10 + random.below(15));
-    this.#whenLeads(leader, (m) => {
+    this.#whenOtherLeads(leader, (m) => {
       for (let i = 0; i < 3; i++) this.#afterDelay(1, 30, () => this.#write(m));
       this.#afterDelay(50, 300, () => this.#finish());
     });
@@ -221,7 +222,7 @@ export class FaultSequences {
     const { random, network } = this.#cluster;
     this.#isolate(leader);
     for (let i = 5 + random.below(20); i > 0; i--) this.#write(leader);
-    this.#whenLeads(leader, (m) => {
+    this.#whenOtherLeads(leader, (m) => {
       for (let i = random.below(8); i > 0; i--) this.#afterDelay(0, 30, () => this.#write(m));
       this.#afterDelay(30, 60, () => {
         m.snapshot();
@@ -248,7 +249,7 @@ export class FaultSequences {
     this.#afterDelay(1, 8, () => this.#keepCampaigning(machine));
   }
 
-  #whenLeads(except: Machine, then: (machine: Machine) => void): void {
+  #whenOtherLeads(except: Machine, then: (machine: Machine) => void): void {
     this.#when((m, what, status) => m !== except && what === "status" && status?.role === "leader", then);
   }
 

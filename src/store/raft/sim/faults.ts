@@ -33,7 +33,7 @@ const faults = {
 type Fault = keyof typeof faults;
 type Weights = Record<Fault, number>;
 
-/** Each run boosts some faults and disables others, which finds bugs that need many of one kind. */
+/** Each run boosts some faults and disables others, to find bugs that only appear after many faults of the same kind. */
 function weightsOf(random: Random): Weights {
   const weights = { ...faults };
   for (const fault of Object.keys(weights) as Fault[]) {
@@ -93,7 +93,7 @@ export class Faults {
     if (!this.#ended && random.chance(0.2)) schedule.after(random.between(0, 3), () => this.#reboot(machine));
   }
 
-  /** A removed leader keeps running until it is dismissed. */
+  /** Permanently shuts down a removed member. A member that knows of its own removal keeps running until Raft reports it as dismissed. */
   #retire(machine: Machine, isRemovalApplied = false): void {
     const { retires, schedule, random } = this.#cluster;
     const canRetire = () => !machine.retired && !machine.leads && (machine.isRemoved ? machine.raft?.dismissed : isRemovalApplied);

@@ -5,7 +5,7 @@ import type { Change } from "../../testing/revisions.ts";
 import type { Entry, Position } from "../entry.ts";
 import type { Status } from "../types.ts";
 
-/** An invariant that a step broke. */
+/** Thrown when a simulation step violates a Raft safety invariant. */
 export class Violation extends Error {
   override name = "Violation";
 }
@@ -44,7 +44,7 @@ export class Observer {
     this.#leaders.set(term, id);
     for (let index = this.#committed.length - 1; index > 0; index--) {
       const committed = this.#committed[index];
-      // A leader of an older term that has only now counted its votes need not have the entry.
+      // A leader only needs the entries committed in earlier terms. Delayed votes can elect it after a later term has committed more.
       if (!committed || committed.by >= term) continue;
       const leaderEntryTerm = termAt(index);
       if (leaderEntryTerm === Infinity) return;

@@ -40,7 +40,7 @@ export class Machine {
   #configuration: Configuration;
   /** Received snapshots by index, until Raft decides whether to install them. */
   #received = new Map<number, SavedState>();
-  /** Snapshots being installed, by write. */
+  /** Snapshots being installed, keyed by the sequence number of the disk write that persists them. */
   readonly #installs = new Map<number, SavedState>();
   /** Whether the member was removed and permanently shut down. */
   retired = false;
@@ -129,7 +129,7 @@ export class Machine {
     this.retired = true;
   }
 
-  /** Steps a message. */
+  /** Passes a message from the network to Raft. */
   receive({ message, state }: Packet): void {
     this.#input((raft) => {
       if (message.type === "snapshot" && state) this.#received.set(message.meta.index, state);
@@ -303,7 +303,7 @@ export class Machine {
     raft.durable(write);
   }
 
-  /** As in the driver, unreplicated entries are retracted, and others are retried. */
+  /** As in the driver, a single member with a full disk retracts the failed entries. In a larger cluster, the write is retried. */
   #failed(raft: Raft, frames: readonly Frame[], broken: boolean): void {
     this.#world.trace(() => `the disk of ${this.id} ${broken ? "breaks" : "is full"}`);
     const isOnlyMember = this.leads && membersOf(raft.configuration).every((id) => id === this.id);

@@ -1,7 +1,7 @@
 // Known and plausible Raft bugs, as edits of this source. The simulator should detect each.
 
 export interface Edit {
-  /** Below src/store/raft. */
+  /** The path, relative to src/store/raft. */
   file: string;
   /** Must occur exactly once. */
   find: string;

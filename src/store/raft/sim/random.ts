@@ -51,7 +51,7 @@ export class Random {
     return out;
   }
 
-  /** One of the keys of a table of weights. */
+  /** Picks a random key, with a probability proportional to its weight. */
   weighted<K extends string>(weights: Readonly<Record<K, number>>): K {
     const entries = Object.entries(weights) as [K, number][];
     let at = this.next() * entries.reduce((sum, [, w]) => sum + w, 0);

@@ -24,7 +24,7 @@ export class Schedule {
     this.#heap.push({ at: this.#now + delay, order: this.#order++, run });
   }
 
-  /** Runs events until this time, or until `done` returns true. Returns whether it did. */
+  /** Runs events until this time, or until `done` returns true. Returns false if the time limit was reached first. */
   run(until: number, done: () => boolean = () => false): boolean {
     while (!done()) {
       const first = this.#heap.peek();

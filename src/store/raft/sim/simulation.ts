@@ -34,9 +34,9 @@ const FAULT_DURATION = 4000;
 const RECOVERY = 200 * ELECTION * TICK;
 
 /**
- * Runs the history of a seed.
+ * Runs one simulation, which the seed fully determines.
  *
- * @throws Violation, or what the checks of the whole history throw
+ * @throws Violation, or an error from the final linearizability and revision checks
  */
 export function simulate(seed: number, options: SimulationOptions = {}): Summary {
   const simulation = new Simulation(seed, options);
@@ -131,7 +131,7 @@ class Simulation {
     };
   }
 
-  /** Sends reads to detect stale leaders, mostly while there are several. */
+  /** Sends reads to detect stale leaders, mostly while several members consider themselves the leader. */
   #probeLeaders(): void {
     this.#schedule.after(this.#random.between(2, 8), () => {
       const leaders = this.#machines.filter((m) => m.leads);
@@ -215,7 +215,7 @@ class Simulation {
   }
 }
 
-/** Generates clock rates within the allowed drift. Sometimes one is slowest and all others are fastest. */
+/** Generates clock rates within the allowed drift. Some runs use the worst case: one clock at the minimum rate, the rest at the maximum. */
 function ratesOf(random: Random, drift: number): () => number {
   const slowest = 0.95;
   const fastest = (slowest / (1 - drift)) * 0.999;

@@ -10,7 +10,7 @@ export function save(state: StateMachine, raft: Raft): SavedState | undefined {
   return meta && { meta, chunks: Array.from(snapshotOf(state).chunks, copyOf) };
 }
 
-/** Creates a state machine from a snapshot. Leases run from `now`, in milliseconds. */
+/** Creates a state machine from a snapshot. Lease TTLs start at `now`, in milliseconds. */
 export function load(saved: SavedState | undefined, now: number): StateMachine {
   const state = new StateMachine();
   if (!saved) return state;
@@ -20,7 +20,7 @@ export function load(saved: SavedState | undefined, now: number): StateMachine {
   return state;
 }
 
-/** Each chunk is overwritten by the next. */
+/** Copies a chunk's byte arrays, because the snapshot encoder reuses its buffers for the next chunk. */
 function copyOf(value: unknown): unknown {
   if (value instanceof Uint8Array) return value.slice();
   if (Array.isArray(value) || typeof value !== "object" || value === null) return value;

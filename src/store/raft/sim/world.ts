@@ -13,7 +13,7 @@ export interface World<Machine> {
   options: Omit<RaftConfig, "id" | "random" | "clock"> & { tickMillis: number };
   /** Returns a unique ID for a proposal or read. */
   unique(): number;
-  /** How fast the clock of the next machine is. */
+  /** Returns the clock rate for a new machine, relative to virtual time (1 means no drift). */
   rate(): number;
   trace(line: () => string): void;
   /** Called for a machine's events before any other machine learns of them. */

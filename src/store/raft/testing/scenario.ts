@@ -143,7 +143,7 @@ export class Scenario {
     }
   }
 
-  /** Simulates a full disk. A single member retracts the entries, and others keep them for a retry. */
+  /** Simulates a full disk. A cluster's only member retracts the entries. A member of a larger cluster keeps them for a retry. */
   refuse(member: Member): void {
     const first = member.pending.flatMap((w) => w.entries)[0];
     const retracted = first !== undefined && member.raft!.retract(first.index);

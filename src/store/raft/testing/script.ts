@@ -73,7 +73,7 @@ const commands: Record<string, Command> = {
       s.input(id(member), (raft) => raft.propose(datas.map((d) => Buffer.from(d)))),
     );
   },
-  /** propose-bytes ID N: one entry of so many bytes. */
+  /** propose-bytes ID N: proposes one entry of N bytes. */
   "propose-bytes": (s, a) =>
     proposed(
       s,
@@ -110,7 +110,7 @@ const commands: Record<string, Command> = {
   "tick-election": (s, a) => {
     for (const m of selectedMembers(s, a.words)) for (let i = 0; i < Number(m.options.electionTicks ?? 10); i++) s.tick(m.id);
   },
-  /** tick-burst ID N: ticks that no time passes between. */
+  /** tick-burst ID N: delivers N ticks without advancing the clock. */
   "tick-burst": (s, a) => {
     for (let i = 0; i < Number(a.words[1]); i++) s.input(id(a.words[0]), (raft) => raft.tick());
   },
@@ -119,7 +119,7 @@ const commands: Record<string, Command> = {
   cut: (s, a) => {
     for (const link of a.words) s.cut(link);
   },
-  /** isolate ID: no messages from it nor to it. */
+  /** isolate ID: drops all messages to and from the member. */
   isolate: (s, a) => {
     const isolated = id(a.words[0]);
     for (const m of s.members) {
@@ -153,7 +153,7 @@ const commands: Record<string, Command> = {
   "report-unreachable": (s, a) => s.input(id(a.words[0]), (raft) => raft.reportUnreachable(id(a.words[1]))),
   /** report-snapshot ID MEMBER ok|failed */
   "report-snapshot": (s, a) => s.input(id(a.words[0]), (raft) => raft.reportSnapshot(id(a.words[1]), a.words[2] === "ok")),
-  /** compact ID INDEX: as after a snapshot of the state. */
+  /** compact ID INDEX: compacts the member's log up to INDEX, as if it had taken a snapshot. */
   compact: (s, a) => s.input(id(a.words[0]), (raft) => raft.compact(Number(a.words[1]))),
   /** Discards the output so far. */
   quiet: (s) => {

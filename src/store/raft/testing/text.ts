@@ -6,14 +6,14 @@ import type { HardState } from "../types.ts";
 
 const at = ({ index, term }: Position) => `${index}/${term}`;
 
-/** `5/2 "foo"`: index, term, data, or how much of it there is. */
+/** Formats an entry as index/term and data, such as `5/2 "foo"`. For data over 30 bytes, only the length is shown. */
 export function entryText(e: Entry): string {
   if (e.type === EntryType.empty) return `${at(e)} -`;
   if (e.data.length > 30) return `${at(e)} ${e.data.length} bytes`;
   return `${at(e)} ${e.type === EntryType.confChange ? "change" : JSON.stringify(Buffer.from(e.data).toString())}`;
 }
 
-/** Lists of more than four are cut short. */
+/** Formats a list of entries. If there are more than four, only the first and the last are shown. */
 export function entriesText(entries: readonly Entry[]): string {
   if (entries.length <= 4) return entries.map(entryText).join(", ");
   return `${entryText(entries[0]!)} … ${entryText(entries.at(-1)!)}`;
