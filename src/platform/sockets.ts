@@ -11,8 +11,8 @@ export interface HostPort {
 export interface UdpSocket {
   readonly port: number;
   /**
-   * Returns false if the socket is full: wait for `drain`. It may throw an earlier datagram's ICMP error, and then has
-   * not sent this one.
+   * Returns false if the socket is full: wait for `drain`. It may throw an earlier datagram's ICMP error, in which case
+   * `data` was not sent.
    */
   send(data: Uint8Array, port: number, address: string): boolean;
   close(): void;

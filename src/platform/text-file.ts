@@ -1,4 +1,4 @@
-// Text files that people write, in the encodings and with the line endings that their editors and shells use.
+// Decodes user-written text files: UTF-8 or UTF-16, with or without a byte order mark, and with LF, CRLF or CR line endings.
 import { readFileSync } from "node:fs";
 
 type Encoding = "utf-8" | "utf-16le" | "utf-16be" | "utf-32";
@@ -17,7 +17,7 @@ const encodingError = (problem: string): Error => Object.assign(new Error(`${pro
 
 /**
  * The text of UTF-8 or UTF-16 bytes, without a byte order mark and with "\n" as the line ending.
- * @throws Error that names the first line in another encoding. Such bytes are tolerated in a `#` comment.
+ * @throws Error that names the first line with invalid bytes. Invalid bytes are tolerated in a `#` comment.
  */
 export function decodeText(bytes: Uint8Array): string {
   const start = Buffer.from(bytes.subarray(0, 4)).toString("hex");

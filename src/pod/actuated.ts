@@ -16,7 +16,7 @@ export interface Resize {
 }
 
 /** Returns which of CPU and memory changed. */
-const changes = (before: Resources, after: Resources): string[] =>
+const changedResourceNames = (before: Resources, after: Resources): string[] =>
   ["cpu", "memory"].filter((name) => before.limits?.[name] !== after.limits?.[name] || before.requests?.[name] !== after.requests?.[name]);
 
 /** The resources applied to a container. */
@@ -30,7 +30,7 @@ const desiredResources = (pod: coreV1.Pod, container: coreV1.Container): Applied
   podLimits: pod.spec.resources?.limits,
 });
 
-/** A container without a CPU or memory limit has that of its pod. */
+/** A container without a CPU or memory limit inherits the pod-level limit. */
 function effective({ own, podLimits = {} }: AppliedResources): Resources {
   const inherited = Object.entries(podLimits).filter(([name]) => name === "cpu" || name === "memory");
   return inherited.length === 0 ? own : { ...own, limits: { ...Object.fromEntries(inherited), ...own.limits } };
@@ -43,7 +43,7 @@ export class ActuatedResources {
   /** The spec last applied to the pod's cgroup. Undefined until the worker's first sync. */
   podSpec: coreV1.PodSpec | undefined;
 
-  /** By name, the last container that was stopped for a resize. */
+  /** Maps a container name to the ID of its last instance that was stopped for a resize. */
   readonly #restarting = new Map<string, string>();
 
   /** Returns a running container's actual resources for its status, if known. */
@@ -84,7 +84,7 @@ export class ActuatedResources {
   addRestarts(actions: PodActions, pod: coreV1.Pod, rt: RuntimePod): void {
     if (actions.killPod || actions.reset) return;
     for (const { container, spec, before, after } of this.due(pod, rt)) {
-      const changed = changes(before, after);
+      const changed = changedResourceNames(before, after);
       const restarts = spec.resizePolicy?.some((p) => p.restartPolicy === "RestartContainer" && changed.includes(p.resourceName));
       if (!restarts || actions.kill.some((k) => k.container === container)) continue;
       this.#restarting.set(spec.name, container.id);

@@ -33,9 +33,9 @@ export interface AdmissionContext {
   hasDevicePlugin?(resource: string): boolean;
   /** Whether the kernel has AppArmor, and it is on. */
   apparmor: boolean;
-  /** What the node declares; absent without the feature gate NodeDeclaredFeatures. */
+  /** The node's status.declaredFeatures; absent without the feature gate NodeDeclaredFeatures. */
   declaredFeatures?: readonly string[] | undefined;
-  /** The policy by which guaranteed pods get CPUs or memory of their own, if any. */
+  /** Names the CPU manager or memory manager policy that gives Guaranteed pods exclusive CPUs or memory, if one is enabled. */
   pinnedBy?: string;
   /** Why the sizeLimit of memory-backed volumes cannot change on this node, if so. */
   noVolumeResize?: "is disabled" | "is not supported on cgroups v1" | undefined;
@@ -113,7 +113,7 @@ function insufficientResource(
   const native = [...resources, ...(hugePagesOf(pod.spec) as `hugepages-${string}`[])].map(
     (name) => [name, allocatable[name] ?? 0] as const,
   );
-  // Messages give CPUs in thousandths, the rest in bytes.
+  // Messages report CPU in millicores, and memory and storage in bytes.
   for (const [name, quantity] of [...native, ...extended]) {
     const requested = ownRequests.get(name) ?? 0;
     if (requested === 0) continue;
@@ -133,7 +133,7 @@ function checkPressure(pod: coreV1.Pod, conditions: readonly coreV1.NodeConditio
   return { reason: "Evicted", message: `The node had condition: [${conditions.join(" ")}]. ` };
 }
 
-/** Whether a refusal follows from the Node's labels, taints or extended resources, which others change. */
+/** Whether an admission failure was caused by the Node's labels, taints or extended resources, which other API clients can change. */
 export const dependsOnNode = ({ reason }: AdmissionFailure): boolean => /^(NodeAffinity|TaintToleration|OutOf.*\/.*)$/.test(reason);
 
 /** Returns the reason to reject a pod, or undefined to admit it. */

@@ -44,7 +44,7 @@ export function withAllocation(pod: coreV1.Pod, allocation: PodAllocation): core
   return { ...pod, spec };
 }
 
-/** By the name of a memory-backed volume. */
+/** Maps the name of each memory-backed volume to its sizeLimit. */
 type SizeLimits = ReadonlyMap<string, string | undefined>;
 
 const sizeLimitsOf = ({ spec }: coreV1.Pod): SizeLimits => new Map(memoryVolumesOf(spec).map((v) => [v.name, v.emptyDir.sizeLimit]));
@@ -141,7 +141,7 @@ export class Allocations {
 
   /**
    * Whether the scheduler should evaluate a resize again, because it found capacity and the kubelet did not. Returns true only
-   * once per shortage until `forgetDisputes`, or the two would loop for as long as they disagree.
+   * once per shortage until `forgetDisputes`, or the scheduler and the kubelet would loop for as long as they disagree.
    */
   disputes(pod: coreV1.Pod, { message }: PendingResize): boolean {
     if (!evaluationOf(pod) || !message.startsWith(SHORTAGE)) return false;
@@ -157,7 +157,7 @@ export class Allocations {
 
   /**
    * Orders pending resizes: those that do not grow first, then by priority, Guaranteed QoS and arrival. If the
-   * scheduler `preempts` for resizes, a pod that may have preempted precedes its equals that never do.
+   * scheduler `preempts` for resizes, pods with preemptionPolicy Never come last among pods of equal priority.
    */
   sortPendingResizes(waiting: Iterable<coreV1.Pod>, preempts: boolean): coreV1.Pod[] {
     const grows = (pod: coreV1.Pod) => {

@@ -1,5 +1,5 @@
 // Per-key exponential backoff (k8s.io/client-go/util/flowcontrol). The delay doubles with each failure, and resets
-// after twice the maximum without one, not counting the wait itself.
+// when the time from a retry to the next failure exceeds twice the maximum delay.
 
 interface Entry {
   delay: number;

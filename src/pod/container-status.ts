@@ -1,4 +1,4 @@
-// Container statuses of the API from what the runtime reports (upstream's
+// Converts the runtime's container states to API ContainerStatus objects (upstream's
 // convertToAPIContainerStatuses).
 
 import { resolve } from "node:path";
@@ -181,7 +181,7 @@ function containerStatus(
 /** The total size limit of a pod's termination messages, in bytes (upstream's MaxPodTerminationMessageLogLength). */
 const MAX_MESSAGES = 12 * 1024;
 
-/** Truncates a container's termination messages to its share. */
+/** Truncates a container's termination messages to `limit` bytes, the container's share of the per-pod limit. */
 function withinLimit(status: coreV1.ContainerStatus, limit: number): coreV1.ContainerStatus {
   const truncate = (state: coreV1.ContainerState | undefined) => {
     const end = state?.terminated;

@@ -18,7 +18,7 @@ export class TextBudget {
 /**
  * Replaces $(NAME) with the result of `lookup`; $$ stands for one dollar, and a name
  * without a value stays as written (Kubernetes API, Container.command).
- * @throws ConfigError before it builds more than the budget has left
+ * @throws ConfigError if the expanded text would exceed the remaining budget
  */
 export function expand(text: string, lookup: (name: string) => string | undefined, budget = new TextBudget()): string {
   // No reference can end after the last ")". Searching for a ")" at each "$(" would take quadratic time.

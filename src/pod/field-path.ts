@@ -34,7 +34,7 @@ export function goQuoted(text: string): string {
   return `"${escaped.join("")}"`;
 }
 
-/** A map as the downward API writes it: key="escaped value" a line, sorted. */
+/** Formats labels or annotations for the downward API: one key="escaped value" per line, sorted by key. */
 export function formatMap(map: Record<string, string> | undefined): string {
   return Object.keys(map ?? {})
     .sort()

@@ -1,15 +1,15 @@
-// Huge pages, as resources such as "hugepages-2Mi" and as the kernel names them. Pure.
+// Converts between huge page resource names, such as "hugepages-2Mi", page sizes and hugetlb cgroup limits. Pure.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { fromValue, toBytes } from "../api/quantity.ts";
 import { isHugePages } from "../api/validation/resource-names.ts";
 
-/** Bytes in pages of each size, by the resource. */
+/** Maps a resource name, such as "hugepages-2Mi", to the total bytes of huge pages of that size. */
 export type HugePages = Readonly<Record<string, number>>;
 
-/** @param size bytes of a page */
+/** @param size the page size in bytes */
 export const hugePagesResource = (size: number): string => `hugepages-${fromValue(size, "BinarySI")}`;
 
-/** Bytes of one page of a resource. */
+/** Returns the page size in bytes for a resource name such as "hugepages-2Mi". */
 export const pageSize = (resource: string): number => toBytes(resource.slice("hugepages-".length));
 
 /** Formats a page size as in the file names of the hugetlb cgroup controller, such as "2MB". */

@@ -24,7 +24,7 @@ const POD_LIMITS_ANNOTATION = "kubun.dev/pod-limits";
 /** The devices that a container was given. */
 const DEVICES_ANNOTATION = "kubun.dev/devices";
 const PORTS_ANNOTATION = "io.kubernetes.container.ports";
-/** In the order in which upstream writes them. */
+/** The JSON fields of a port in PORTS_ANNOTATION, in upstream's order. */
 const portFields = ["name", "hostPort", "containerPort", "protocol", "hostIP"];
 
 /** A sidecar's index in start order. Upstream has no such annotation. */
@@ -70,7 +70,7 @@ export const containerLabels = (pod: coreV1.Pod, container: coreV1.Container): R
   [CONTAINER_NAME_LABEL]: container.name,
 });
 
-/** IDs of devices, by their resource. */
+/** Maps an extended resource name to the IDs of the allocated devices. */
 export type DeviceIds = Readonly<Record<string, readonly string[]>>;
 
 export function containerAnnotations(
@@ -153,7 +153,7 @@ const identity = (c: { name: string; image?: string }) => `{"image":${JSON.strin
 
 /**
  * Hashes the fields whose change replaces a running container: its name and image (upstream's pickFieldsToHash). The
- * bytes are formatted as Go prints them, so that either kubelet can take over from the other.
+ * bytes are formatted as Go prints them, so that kubun's and upstream's kubelets can adopt each other's containers.
  */
 export const containerHash = (c: { name: string; image?: string }): string =>
   hashOf(`([]uint8)[${new TextEncoder().encode(identity(c)).join(" ")}]`);

@@ -7,7 +7,7 @@ export interface ImageUser {
   username?: string;
 }
 
-/** Throws ConfigError where a container must not run as root and would. */
+/** Throws ConfigError if a container has runAsNonRoot, but its user is root or is not numeric. */
 export function verifyNonRoot(pod: coreV1.Pod, container: coreV1.Container, runAsUser: number | undefined, image: ImageUser): void {
   const nonRoot = container.securityContext?.runAsNonRoot ?? pod.spec.securityContext?.runAsNonRoot;
   if (!nonRoot) return;

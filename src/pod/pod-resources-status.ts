@@ -22,13 +22,13 @@ const totalsOf = (spec: coreV1.PodSpec, gates: FeatureGates): Resources => ({
 });
 
 /**
- * The resources that a running pod's cgroup enforces. From 1.38 on, the pod's totals stand in for those that a cgroup
+ * The resources that a running pod's cgroup enforces. From 1.38 on, the pod's totals are reported for resources that a cgroup
  * does not record.
  */
 function enforced(spec: coreV1.PodSpec, gates: FeatureGates): Resources {
   const declared = gates.has("PodStatusTotals") ? totalsOf(spec, gates) : spec.resources;
   const { cpuRequest, cpuLimit = 0, memoryLimit } = podTotals(spec);
-  // 1.37 alone reports a pod-level request without the pod's overhead.
+  // Only Kubernetes 1.37 reports a pod-level memory request without the pod's overhead.
   const memory = gates.has("PodStatusDeclaredMemory") && declared?.requests?.memory ? undefined : podRequests(spec).get("memory");
   return {
     requests: {
@@ -48,7 +48,7 @@ const isSet = (list: object) => Object.keys(list).length > 0;
 
 /**
  * @param allocated the spec with the resources that the node has granted
- * @param actuated the spec with those that are enforced; undefined unless the pod is running
+ * @param actuated the spec with the resources that the pod's cgroup enforces; undefined unless the pod is running
  */
 export function podResourcesStatus(
   allocated: coreV1.PodSpec,

@@ -8,7 +8,7 @@ import { podQos, qosClass } from "../api/rules/qos.ts";
 import { type Amounts, amount, podLimits, podRequests } from "../api/rules/resources.ts";
 import { SYSTEM_NODE_CRITICAL } from "../api/rules/well-known.ts";
 
-/** Zero where there is none. */
+/** Parses a CPU quantity into millicores. An unset quantity is 0. */
 const milliCpu = (text: string | undefined): number => (text === undefined ? 0 : toMilli(text));
 const bytes = (text: string | undefined): number => (text === undefined ? 0 : toBytes(text));
 
@@ -18,7 +18,7 @@ export const PAGE = 4096;
 /** Microseconds. */
 export const DEFAULT_CPU_PERIOD = 100_000;
 
-/** cpu.shares for a request: 1024 a CPU, from 2 to 262144. */
+/** Converts a request in millicores to cpu.shares: 1024 per CPU, clamped to the range 2 to 262144. */
 export const cpuShares = (milli: number): number => (milli === 0 ? 2 : Math.min(262_144, Math.max(2, Math.floor((milli * 1024) / 1000))));
 
 /** Returns the CFS quota in microseconds per period: at least 1000, or 0 for no limit. */

@@ -19,7 +19,7 @@ const triggers = (container: coreV1.Container, exitCode: number | undefined) =>
 
 const exitCodeOf = (run: RuntimeContainer | undefined) => (run?.state === "exited" ? run.exitCode : undefined);
 
-/** Whether a restart is due or in progress. The pod's last status counts too, as the container that caused it is removed. */
+/** Whether a restart is due or in progress. Also checks pod.status, because the triggering container may already be removed. */
 export function isRestartingAll(pod: coreV1.Pod, rt: RuntimePod): boolean {
   if (!canRestartAll(pod.spec)) return false;
   const { conditions, containerStatuses = [], initContainerStatuses = [] } = pod.status ?? {};
@@ -31,7 +31,7 @@ export function isRestartingAll(pod: coreV1.Pod, rt: RuntimePod): boolean {
   });
 }
 
-/** The containers that remain to be removed. Those that caused the restart are last, so that the next kubelet can finish it. */
+/** The containers that remain to be removed. The triggering containers come last, so a restarted kubelet still sees the trigger. */
 export function containersToRemove(pod: coreV1.Pod, rt: RuntimePod): RuntimeContainer[] {
   if (!isRestartingAll(pod, rt)) return [];
   const runs = containersOf(pod).flatMap((c) =>

@@ -24,7 +24,7 @@ export interface RuntimeContainer {
   termination?: TerminationInfo;
   /** The resources that the container was created with. */
   resources?: coreV1.ResourceRequirements;
-  /** The pod-level limits at that time. */
+  /** The pod-level limits when the container was created. */
   podLimits?: Record<string, string>;
   devices?: DeviceIds;
   /** Paths of the recursive read-only mounts. */
@@ -63,7 +63,7 @@ export const emptyRuntimePod = (uid: string, name = "", namespace = ""): Runtime
   containers: [],
 });
 
-/** The newest container of a name. */
+/** Returns the most recent instance of the named container. */
 export const findContainer = (rt: RuntimePod, name: string): RuntimeContainer | undefined => rt.containers.find((c) => c.name === name);
 
 export const isLive = (c: RuntimeContainer): boolean => c.state === "running" || c.state === "unknown";

@@ -1,5 +1,5 @@
 // The difference of two pod statuses as a strategic merge patch, so that
-// conditions that others write in between are not lost.
+// conditions that other components write concurrently are not lost.
 
 import { deepEqual } from "../api/equal.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
@@ -14,7 +14,7 @@ function addressPatch(before: Addresses = [], after: Addresses = []): unknown[] 
   return [...after, ...gone.map((g) => ({ $patch: "delete", ip: g.ip }))];
 }
 
-/** The patch of `status` that turns one into the other; undefined when nothing changes. */
+/** Returns the status patch that turns `before` into `after`; undefined when nothing changes. */
 export function statusPatch(
   before: coreV1.PodStatus,
   after: coreV1.PodStatus,
@@ -25,7 +25,7 @@ export function statusPatch(
   const b = after as Record<string, unknown>;
   for (const key of new Set([...Object.keys(a), ...Object.keys(b)])) {
     if (key === "conditions" || deepEqual(a[key], b[key])) continue;
-    // Other writers set these fields, and not every status of a kubelet has them.
+    // Never delete a field that another component owns: the status that the kubelet computes may simply omit it.
     if (b[key] === undefined && !kubeletFields.has(key)) continue;
     if (key === "podIPs" || key === "hostIPs") patch[key] = addressPatch(a[key] as Addresses, b[key] as Addresses);
     else if (key === "resources" || key === "allocatedResources") patch[key] = { $patch: "replace", ...(b[key] as object) };

@@ -97,10 +97,10 @@ export function podPhase(
   return "Pending";
 }
 
-type Draft = Pick<coreV1.PodCondition, "type" | "status" | "reason" | "message">;
+type ConditionDraft = Pick<coreV1.PodCondition, "type" | "status" | "reason" | "message">;
 
-const trueCondition = (type: string): Draft => ({ type, status: "True" });
-const falseCondition = (type: string, reason: string, message?: string): Draft => ({
+const trueCondition = (type: string): ConditionDraft => ({ type, status: "True" });
+const falseCondition = (type: string, reason: string, message?: string): ConditionDraft => ({
   type,
   status: "False",
   reason,
@@ -113,7 +113,7 @@ function initializedCondition(
   regular: coreV1.ContainerStatus[],
   phase: string,
   staysTrue: boolean,
-): Draft {
+): ConditionDraft {
   const specs = pod.spec.initContainers ?? [];
   if (phase === "Succeeded") return { ...trueCondition("Initialized"), reason: "PodCompleted" };
   const incomplete = specs.filter((c) => {
@@ -136,7 +136,7 @@ function lastSidecarRan({ spec }: coreV1.Pod, status: coreV1.PodStatus | undefin
   return last !== undefined && isSidecar(last) && status?.initContainerStatuses?.at(-1)?.started === true;
 }
 
-function containersReady(pod: coreV1.Pod, statuses: coreV1.ContainerStatus[], phase: string): Draft {
+function containersReady(pod: coreV1.Pod, statuses: coreV1.ContainerStatus[], phase: string): ConditionDraft {
   const type = "ContainersReady";
   if (phase === "Succeeded") return falseCondition(type, "PodCompleted");
   if (phase === "Failed") return falseCondition(type, "PodFailed");
@@ -149,7 +149,7 @@ function containersReady(pod: coreV1.Pod, statuses: coreV1.ContainerStatus[], ph
   return messages.length === 0 ? trueCondition(type) : falseCondition(type, "ContainersNotReady", messages.join(", "));
 }
 
-function readyCondition(pod: coreV1.Pod, containers: Draft): Draft {
+function readyCondition(pod: coreV1.Pod, containers: ConditionDraft): ConditionDraft {
   if (containers.status !== "True") return { ...containers, type: "Ready" };
   const messages: string[] = [];
   for (const gate of pod.spec.readinessGates ?? []) {
@@ -161,7 +161,7 @@ function readyCondition(pod: coreV1.Pod, containers: Draft): Draft {
   return messages.length === 0 ? trueCondition("Ready") : falseCondition("Ready", "ReadinessGatesNotReady", messages.join(", "));
 }
 
-function restartingCondition(phase: string, isRestarting: boolean): Draft {
+function restartingCondition(phase: string, isRestarting: boolean): ConditionDraft {
   if (isTerminalPhase(phase as coreV1.PodPhase))
     return falseCondition(RESTARTING_CONDITION, phase === "Failed" ? "PodFailed" : "PodCompleted");
   if (!isRestarting) return { type: RESTARTING_CONDITION, status: "False" };
@@ -172,7 +172,7 @@ function restartingCondition(phase: string, isRestarting: boolean): Draft {
   };
 }
 
-function sandboxCondition(problem: string | undefined, gates: FeatureGates): Draft {
+function sandboxCondition(problem: string | undefined, gates: FeatureGates): ConditionDraft {
   const type = "PodReadyToStartContainers";
   if (!problem) return trueCondition(type);
   return gates.has("SandboxConditionReason") ? falseCondition(type, "PodSandboxNotReady", problem) : { type, status: "False" };
@@ -199,7 +199,12 @@ const BY_KUBELET = "TerminationByKubelet";
 export const isOwn = ({ type, reason }: Pick<coreV1.PodCondition, "type" | "reason">): boolean =>
   ownedConditions.has(type) || (type === "DisruptionTarget" && reason === BY_KUBELET);
 
-function withTransitionTime(draft: Draft, before: coreV1.PodCondition | undefined, pod: coreV1.Pod, now: number): coreV1.PodCondition {
+function withTransitionTime(
+  draft: ConditionDraft,
+  before: coreV1.PodCondition | undefined,
+  pod: coreV1.Pod,
+  now: number,
+): coreV1.PodCondition {
   // PodResizePending is always True, so a new reason counts as a transition.
   const isSame = before?.status === draft.status && (draft.type !== PENDING || before.reason === draft.reason);
   return {
@@ -228,7 +233,7 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
   if (input.termination?.rejected ?? (old.phase === "Failed" && old.reason !== undefined && !old.containerStatuses))
     return { ...common, phase: "Failed", conditions: (old.conditions ?? []).filter((c) => !ownedConditions.has(c.type)) };
 
-  // Once its containers are removed, the last status of a pod that has ended is all that is known of it.
+  // Keep the last status of a terminal pod whose containers were removed: the runtime has no state to recompute it from.
   const isGone = rt.sandboxes.length === 0 && rt.containers.length === 0;
   if (isGone && isTerminalPhase(old.phase) && old.containerStatuses?.every(({ state }) => !state?.running)) return old;
 
@@ -250,7 +255,7 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
   // Since 1.36, a pod stays Initialized when its sidecars stop before any regular container has run.
   const wasInitialized =
     input.gates.has("InitializedStaysTrue") && (old.conditions ?? []).some((c) => c.type === "Initialized" && c.status === "True");
-  const drafts: Draft[] = [
+  const drafts: ConditionDraft[] = [
     sandboxCondition(sandboxProblem(pod, rt), input.gates),
     initializedCondition(pod, statuses.init, statuses.regular, phase, wasInitialized),
     readyCondition(pod, ready),

@@ -23,7 +23,7 @@ const allowedPattern = new RegExp(PATTERN_FORMAT);
 
 type Namespace = "ipc" | "net" | "uts" | "user";
 
-/** @param name with dots */
+/** @param name a sysctl name in dotted form */
 const sysctlNamespace = (name: string): Namespace | undefined =>
   name === "kernel.domainname" ? "uts" : name.startsWith("user.") ? "user" : ipcOrNet(name);
 
@@ -71,10 +71,10 @@ export class SysctlAllowlist {
   }
 }
 
-/** By name with dots. Throws an Error for a name that is invalid, not namespaced or repeated. */
+/** Parses "name=value,..." into a map keyed by dotted name. Throws an Error for a name that is invalid, not namespaced or repeated. */
 export function parseDefaultSysctls(text: string): Record<string, string> {
   const values: Record<string, string> = {};
-  // A value can be a list, as that of net.ipv4.ip_local_reserved_ports.
+  // Split only at commas that precede "name=", because a value can contain commas (net.ipv4.ip_local_reserved_ports).
   for (const pair of text.split(/,(?=[^,=]*=)/).filter(Boolean)) {
     const [, raw = "", value = ""] = /^([^=]*)=(.*)$/.exec(pair) ?? [];
     if (raw.length > MAX_LENGTH || !namePattern.test(raw)) throw new Error(`${JSON.stringify(pair)} is not a sysctl name with a value`);

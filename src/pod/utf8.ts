@@ -15,7 +15,7 @@ export function utf8(bytes: Uint8Array, what: string): string {
 /** Bytes from 0x80 up that are not UTF-8 are kept in a string as the lone surrogates U+DC80 to U+DCFF, as in PEP 383. */
 const ESCAPE = 0xdc00;
 
-/** Any bytes as a string from which `unescapedBytes` restores them, also after it was joined with text. */
+/** Losslessly converts arbitrary bytes to a string. `unescapedBytes` restores the bytes, even after concatenation with other text. */
 export const escapedText = (bytes: Buffer): string =>
   isUtf8(bytes) ? decoder.decode(bytes) : Array.from(bytes, (byte) => String.fromCharCode(byte < 0x80 ? byte : ESCAPE + byte)).join("");
 

@@ -11,7 +11,7 @@ const HOSTNAME_LABEL = "kubernetes.io/hostname";
 
 const hostnameOf = ({ metadata }: core.Node): string => metadata.labels?.[HOSTNAME_LABEL] ?? metadata.name!;
 
-/** Whether the claim waits for a volume of this node. */
+/** Whether the PVC is waiting to be provisioned, and the scheduler selected this node for it. */
 export const shouldProvision = (claim: core.PersistentVolumeClaim, node: string): boolean =>
   isWaitingForVolume(claim) && claim.metadata.annotations?.[volumeAnnotations.selectedNode] === node;
 
@@ -28,7 +28,7 @@ export function unsupportedReason({ spec }: core.PersistentVolumeClaim, { parame
   return unknown === undefined ? undefined : `unknown parameter ${JSON.stringify(unknown)} of the StorageClass`;
 }
 
-/** The project ID for a volume's disk quota. It is large, to avoid those of programs that count from 1. */
+/** The project ID for a volume's disk quota. It is large, to avoid collisions with programs that allocate project IDs from 1. */
 export const projectOf = (volume: string): number =>
   (createHash("sha256").update(volume).digest().readUInt32LE(0) & 0x3fff_ffff) | 0x4000_0000;
 
@@ -64,7 +64,7 @@ export function isBelow(volume: core.PersistentVolume, root: string): boolean {
   );
 }
 
-/** The path is not enough: machines have the same paths, and a data directory can be moved. */
+/** Checks the PV's node affinity. The path cannot identify the node: nodes use identical paths, and a data directory can be moved. */
 export function isOnNode({ spec }: core.PersistentVolume, node: core.Node): boolean {
   const hostnames = spec.nodeAffinity?.required?.nodeSelectorTerms[0]?.matchExpressions?.[0]?.values;
   return hostnames?.includes(hostnameOf(node)) ?? true;

@@ -34,8 +34,8 @@ export interface ProvisionerOptions {
 }
 
 const PATH_ANNOTATION = "kubun.dev/path";
-const CLAIM = "claim ";
-const VOLUME = "volume ";
+const CLAIM_KEY_PREFIX = "claim ";
+const VOLUME_KEY_PREFIX = "volume ";
 
 export class Provisioner implements Component {
   readonly name = "kubun-provisioner";
@@ -61,9 +61,9 @@ export class Provisioner implements Component {
     if (existsSync(this.#options.root)) makePrivateDirectory(this.#options.root);
     const claims = this.#informers.for(persistentVolumeClaims);
     const volumes = this.#informers.for(persistentVolumes);
-    const enqueueClaim = (claim: core.PersistentVolumeClaim) => this.#queue.add(CLAIM + keyOf(claim));
+    const enqueueClaim = (claim: core.PersistentVolumeClaim) => this.#queue.add(CLAIM_KEY_PREFIX + keyOf(claim));
     claims.on({ add: enqueueClaim, update: (_, claim) => enqueueClaim(claim) });
-    const enqueueVolume = (volume: core.PersistentVolume) => this.#queue.add(VOLUME + volume.metadata.name);
+    const enqueueVolume = (volume: core.PersistentVolume) => this.#queue.add(VOLUME_KEY_PREFIX + volume.metadata.name);
     volumes.on({ add: enqueueVolume, update: (_, volume) => enqueueVolume(volume) });
     this.#informers.start();
     // Do not block other components: the node registers later, and the API server may be down.
@@ -86,13 +86,13 @@ export class Provisioner implements Component {
   readonly #pathOf = (name: string): string => join(this.#options.root, name);
 
   async #reconcile(key: string): Promise<void> {
-    if (key.startsWith(VOLUME)) {
-      const volume = this.#informers.for(persistentVolumes).lister.get(key.slice(VOLUME.length));
+    if (key.startsWith(VOLUME_KEY_PREFIX)) {
+      const volume = this.#informers.for(persistentVolumes).lister.get(key.slice(VOLUME_KEY_PREFIX.length));
       if (!volume || !(await this.#isOwn(volume))) return;
       await (shouldDelete(volume) ? this.#delete(volume) : this.#annotatePath(volume));
       return;
     }
-    const claim = this.#informers.for(persistentVolumeClaims).lister.get(key.slice(CLAIM.length));
+    const claim = this.#informers.for(persistentVolumeClaims).lister.get(key.slice(CLAIM_KEY_PREFIX.length));
     if (!claim) return;
     if (shouldProvision(claim, this.#options.nodeName)) await this.#provision(claim);
     else await this.#expand(claim);

@@ -25,7 +25,7 @@ export function udpFrontends(services: Iterable<readonly ServicePort[]>): UdpFro
   return { addresses, nodePorts };
 }
 
-/** Whether the entry belongs to a Service that no longer has its endpoint. */
+/** Whether a conntrack entry sends a Service's traffic to an address that is not one of the Service's current endpoints. */
 export function isStale(entry: TrackedFlow, frontends: UdpFrontends, isLocal: (ip: string) => boolean): boolean {
   const backend = `${entry.backend}:${entry.backendPort}`;
   const service = frontends.addresses.get(`${entry.destination}:${entry.destinationPort}`);

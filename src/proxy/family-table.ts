@@ -15,10 +15,10 @@ import type { LocalNode } from "./topology.ts";
 
 /** Above this many Services, the drift check skips set elements, because nft takes seconds to list 100,000. */
 const MAX_LISTED_SERVICES = 1000;
-/** The corresponding limit for elements. A Maglev table has up to a thousand. */
+/** The drift check also skips set elements if there are more than this many. One Maglev table has up to a thousand elements. */
 const MAX_LISTED_ELEMENTS = 30_000;
 
-/** The keys of the table's fragments that belong to no Service. No object key starts with a colon. */
+/** The keys of the table's fragments that belong to no Service. The leading colon avoids collisions with Service keys. */
 const NETWORKS = ":networks";
 const NODE_PORTS = ":nodeports";
 
@@ -34,7 +34,7 @@ export class FamilyTable {
   #options: FamilyTableOptions;
   readonly #table: NftTable;
   readonly #ports = new Map<string, ServicePort[]>();
-  /** How many elements each Service has. */
+  /** The number of nftables set and map elements, by Service key. */
   readonly #elements = new Map<string, number>();
   /** Whether the table must exist. A cluster without IPv6 has no IPv6 table. */
   #needed: boolean;
@@ -148,7 +148,7 @@ export class FamilyTable {
     return false;
   }
 
-  /** Also schedules conntrack cleanup: a UDP flow that began without the table would bypass NAT for as long as its client sends. */
+  /** Forces a table rebuild and a conntrack cleanup. A UDP flow that began while the table was missing would keep bypassing NAT. */
   #invalidate(): void {
     this.#table.invalidate();
     for (const [key, ports] of this.#ports) if (ports.some((p) => p.protocol === "udp")) this.#udpChanged.add(key);

@@ -30,7 +30,7 @@ export function healthCheckOf(
   return { port, endpoints: Math.max(...counts) };
 }
 
-interface Served extends HealthCheck {
+interface ServedHealthCheck extends HealthCheck {
   service: coreV1.Service;
   /** Undefined while another program has the port. */
   server: HttpServer | undefined;
@@ -54,7 +54,7 @@ function listen(port: number, answer: () => Response): HttpServer {
 
 export class HealthChecks {
   readonly #options: HealthChecksOptions;
-  readonly #served = new Map<string, Served>();
+  readonly #served = new Map<string, ServedHealthCheck>();
 
   constructor(options: HealthChecksOptions) {
     this.#options = options;
@@ -70,7 +70,7 @@ export class HealthChecks {
     void before?.server?.stop();
     this.#served.delete(key);
     if (!service || !desired) return;
-    const served: Served = { ...desired, service, server: undefined };
+    const served: ServedHealthCheck = { ...desired, service, server: undefined };
     this.#served.set(key, served);
     const reason = this.#open(served);
     if (reason !== undefined) this.#options.failed(service, desired.port, reason);
@@ -87,7 +87,7 @@ export class HealthChecks {
   }
 
   /** Returns the error message if the port cannot be opened. */
-  #open(served: Served): string | undefined {
+  #open(served: ServedHealthCheck): string | undefined {
     try {
       served.server = listen(served.port, () => this.#answer(served));
       return undefined;
@@ -96,7 +96,7 @@ export class HealthChecks {
     }
   }
 
-  #answer({ service, endpoints: localEndpoints }: Served): Response {
+  #answer({ service, endpoints: localEndpoints }: ServedHealthCheck): Response {
     const { namespace, name } = service.metadata;
     const serviceProxyHealthy = this.#options.isHealthy();
     return Response.json(

@@ -8,7 +8,7 @@ export type Hash = (typeof hashes)[number];
 
 const annotationOf = (service: coreV1.Service): string | undefined => service.metadata.annotations?.[LOAD_BALANCING_ANNOTATION];
 
-/** The mode that a Service's annotation names; `fallback` without a valid one. */
+/** Returns the load balancing mode from the Service's annotation, or `fallback` if the annotation is absent or invalid. */
 export function loadBalancingOf(service: coreV1.Service, fallback: LoadBalancing): LoadBalancing {
   return loadBalancingModes.find((mode) => mode === annotationOf(service)) ?? fallback;
 }
@@ -22,7 +22,7 @@ export function annotationProblem(service: coreV1.Service, fallback: LoadBalanci
 }
 
 /**
- * The hash of a mode; undefined for a random choice.
+ * Returns the hash that a load balancing mode uses, or undefined if endpoints are chosen at random.
  * @param external for node ports, external IPs and load balancer IPs, where a flow may move to another node
  */
 export function hashFor(mode: LoadBalancing, external: boolean): Hash | undefined {

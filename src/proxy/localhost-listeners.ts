@@ -1,4 +1,4 @@
-// Serves TCP NodePorts on localhost from this process, where the kernel cannot forward from there: on ::1,
+// A userspace proxy for TCP NodePorts on the loopback addresses from which the kernel cannot forward: on ::1,
 // and on 127.0.0.1 without route_localnet (upstream's pkg/proxy/localnodeportproxy).
 import { connect, createServer, type Server, type Socket } from "node:net";
 import type { Family } from "../api/rules/ip.ts";

@@ -52,7 +52,7 @@ export interface ProxyOptions extends Partial<ProxySettings> {
   podCidrs: readonly string[];
   /** The pod CIDRs whose egress the proxy masquerades. The pod network handles the others. Default: all. */
   outgoing?: readonly string[];
-  /** The entries of `podCidrs` that hold worker nodes behind this host. Services treat them as external clients. */
+  /** The entries of `podCidrs` that contain worker nodes routed through this host. Services treat these nodes as external clients. */
   hostCidrs?: readonly string[];
   /** Service CIDRs in addition to the ServiceCIDR objects. Their unallocated addresses are rejected instead of routed. */
   serviceCidrs?: readonly string[];
@@ -62,8 +62,8 @@ export interface ProxyOptions extends Partial<ProxySettings> {
    */
   routed?: () => readonly string[];
   /**
-   * Sets a kernel setting ("net/ipv4/conf/all/route_localnet") so that the caller
-   * can put it back. With it, NodePorts are served on 127.0.0.1 as well.
+   * Sets a sysctl ("net/ipv4/conf/all/route_localnet"). The caller is responsible for restoring the
+   * old value. If this callback is given, NodePorts are served on 127.0.0.1 as well.
    */
   setSysctl?: (key: string, value: string) => void;
   /** Keeps the proxy from taking node ports and external IPs that another cluster on the machine has. */
@@ -86,7 +86,7 @@ const retryBackoff = { initial: 100, max: 30_000 };
 const LIST_DELAY = 2_000;
 /** Milliseconds between checks of the host's routes and nftables generation. */
 const POLL_PERIOD = 1_000;
-/** Milliseconds between attempts to get a port that another cluster has. */
+/** Milliseconds between attempts to claim a port that another cluster on this machine is using. */
 const CONFLICT_PERIOD = 2_000;
 
 const TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time";
@@ -204,7 +204,7 @@ export class KubeProxy implements Component, Status {
     if (this.#options.status) this.#status = serveStatus(this, this.#options.status, this.#log);
     await this.#run();
     if (this.#notReadyReason) throw new Error(this.#notReadyReason);
-    // Enable this only after the table has its loopback guard.
+    // Enable route_localnet only after the table has the rule that drops external packets to 127.0.0.0/8.
     this.#options.setSysctl?.("net/ipv4/conf/all/route_localnet", "1");
     this.#scheduleResync();
   }

@@ -17,9 +17,9 @@ export interface RuleContext {
   family: Family;
   /** Whether the table has the set of pod CIDRs. */
   hasPods: boolean;
-  /** The entries of that set that hold worker nodes instead of pods. */
+  /** The CIDRs in the pod-networks set that contain worker nodes instead of pods. */
   hostCidrs?: readonly string[];
-  /** As in TableOptions. */
+  /** Gives each Service its own chain, for old nft versions. See `TableOptions.chainPerService`. */
   chainPerService?: boolean | undefined;
   maglev: Maglev;
 }
@@ -86,7 +86,7 @@ function addPort(piece: Piece, p: ServicePort, { family, hasPods, hostCidrs = []
 
   const external = p.nodePort > 0 || allExternalIPs.length > 0;
   const destination = (e: Endpoint) => `${e.ip} . ${e.port}`;
-  /** The endpoint of each value of the hash, or of the random number. */
+  /** Returns the endpoint lookup table, indexed by the packet's hash (Maglev) or by a random number. */
   const slotsOf = (endpoints: readonly Endpoint[], hash: Hash | undefined): readonly Endpoint[] => {
     if (hash === undefined || endpoints.length === 1) return endpoints;
     // Hash the endpoints without their port, so that a client reaches the same pod on every port of the Service.

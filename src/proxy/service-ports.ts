@@ -30,7 +30,7 @@ export interface ServicePort {
   loadBalancerVIPs: string[];
   /** The CIDRs that may reach the load balancer IPs. Empty allows all. */
   loadBalancerSourceRanges: string[];
-  /** Seconds that a client stays with its endpoint; undefined without affinity. */
+  /** The ClientIP session affinity timeout in seconds; undefined without affinity. */
   affinity: number | undefined;
   loadBalancing: LoadBalancing;
   internalLocal: boolean;
@@ -46,7 +46,7 @@ const skipLabels = ["service.kubernetes.io/service-proxy-name", "service.kuberne
 const isSkipped = ({ metadata }: coreV1.Service | discoveryV1.EndpointSlice) =>
   skipLabels.some((label) => metadata.labels?.[label] !== undefined);
 
-/** False for headless and ExternalName Services, and for those of another proxy. */
+/** False for headless and ExternalName Services, and for Services that are labeled for another service proxy. */
 export function isProxied(service: coreV1.Service): boolean {
   return clusterIPsOf(service.spec).length > 0 && service.spec?.type !== "ExternalName" && !isSkipped(service);
 }
@@ -102,7 +102,7 @@ function sourceRangesOf(
   const isNodeAllowed = (localNode.addresses ?? [])
     .flatMap((text) => parseAddress(text) ?? [])
     .some((a) => networks.some((n) => contains(n, a)));
-  // A node that holds a load balancer IP connects to it from that IP.
+  // If the node is allowed, also allow the load balancer IPs: a node that has such an IP assigned uses it as the source address.
   return [...new Set([...networks.map(formatNetwork), ...(isNodeAllowed ? loadBalancerIPs : [])])];
 }
 

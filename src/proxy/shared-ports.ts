@@ -19,7 +19,7 @@ export class SharedPorts {
   readonly #onConflict: (key: string, message: string) => void;
   /** The desired claims, by Service key. */
   readonly #desired = new Map<string, PortClaim[]>();
-  /** Descriptions of the claims that other clusters have, by the key of the Service. */
+  /** Maps a Service key to its port claims that were refused because another cluster holds the port (see `describeClaim`). */
   #refused = new Map<string, string[]>();
   /** True at first, to drop the claims of Services that were deleted while the proxy was down. */
   #changed = true;

@@ -13,7 +13,7 @@ export interface TableOptions {
   outgoing?: readonly string[];
   /** The entries of `podCidrs` that hold worker nodes. */
   hostCidrs?: readonly string[];
-  /** Serve NodePorts on 127.0.0.0/8 too, which needs net.ipv4.conf.all.route_localnet. IPv6 has no such setting, and does without. */
+  /** Serve NodePorts on 127.0.0.0/8 too, which needs net.ipv4.conf.all.route_localnet. Ignored for IPv6, which has no such sysctl. */
   localhostNodePorts: boolean;
   /** Serve NodePorts only on the addresses of a nodePortsPiece. */
   limitsNodePorts?: boolean;
@@ -42,7 +42,7 @@ export interface ServiceNetworks {
   routed: readonly string[];
 }
 
-/** The CIDRs of one family that no other contains, because interval sets reject overlaps. */
+/** Returns the family's CIDRs without any that are nested in a larger CIDR, because interval sets reject overlaps. */
 function withoutOverlaps(family: Family, list: readonly string[]): string[] {
   const networks = [...new Set(list)].map(parseNetwork).filter((n) => n.family === family);
   return networks.filter((n) => !networks.some((o) => o !== n && o.prefix < n.prefix && overlaps(o, n))).map(formatNetwork);
@@ -56,7 +56,7 @@ export function networksPiece(family: Family, { serviceCidrs, routed }: ServiceN
   return { elements };
 }
 
-/** The networks whose addresses serve NodePorts, in a table that limits them. */
+/** The set elements for the CIDRs whose addresses serve NodePorts. Requires a table with `limitsNodePorts`. */
 export const nodePortsPiece = (family: Family, networks: readonly string[]): NftPiece => ({
   elements: new Map(withoutOverlaps(family, networks).map((network) => [`nodeport-networks ${network}`, ""])),
 });
@@ -122,7 +122,7 @@ export function proxyBase(options: TableOptions): NftBase {
       {
         name: "services",
         rules: [
-          // Replies of pods to clients outside of the pod network have to come back through here.
+          // Masquerade clients outside the pod network, so that replies return through this node, which reverses the DNAT.
           ...(podCidrs.length > 0 ? [`${ip} daddr @cluster-ips ${ip} saddr != @pod-networks jump mark-for-masquerade`] : []),
           `${ip} daddr . meta l4proto . th dport vmap @service-ips`,
           `${nodePorts} @service-nodeports`,

@@ -106,7 +106,7 @@ export class TestNode implements AsyncDisposable {
     return this.in(where, "curl", "-sS", "--max-time", String(seconds), `http://${address}/`);
   }
 
-  /** The answer over UDP. */
+  /** Sends a UDP datagram, and returns the reply "name client-address", or "no answer" after 20 seconds. */
   queryUdp(where: number | "node" | "outside", ip: string, port: number, options: { from?: number } = {}): Promise<string> {
     const code = `
       const s = await Bun.udpSocket({ port: ${options.from ?? 0}, hostname: "${ip.includes(":") ? "::" : "0.0.0.0"}", socket: { data(_, d) { console.log(d.toString()); process.exit(0); } } });

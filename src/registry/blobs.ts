@@ -55,7 +55,7 @@ export class Blobs {
     return { status: 202 };
   }
 
-  /** Mounts a blob of another repository, takes a whole blob, or opens an upload. */
+  /** Mounts a blob of another repository, accepts a monolithic upload, or starts a chunked upload. */
   async beginUpload(request: RepositoryRequest): Promise<RegistryResponse> {
     const { repository, url } = request;
     const [mount, from] = [url.searchParams.get("mount"), url.searchParams.get("from") ?? ""];
@@ -105,14 +105,14 @@ export class Blobs {
     return { file, size: found.size };
   }
 
-  /** A write after the digest was checked would corrupt the blob. */
+  /** Allows one request per upload at a time, because a write after the digest was checked would corrupt the blob. */
   #lock(id: string): Disposable {
     if (this.#busy.has(id)) throw new RegistryError("BLOB_UPLOAD_INVALID", `another request is writing to upload ${id}`);
     this.#busy.add(id);
     return { [Symbol.dispose]: () => void this.#busy.delete(id) };
   }
 
-  /** Returns the upload's file. */
+  /** Appends the request body to the upload's file, and returns the file's path. */
   async #append({ reference, headers, body }: RepositoryRequest, { sync }: { sync: boolean }): Promise<string> {
     const { file, size } = this.#upload(reference);
     const range = headers["content-range"];

@@ -1,4 +1,4 @@
-// Requests and responses as the handlers see them, whichever server carries them.
+// The request and response types of the registry's handlers, independent of the HTTP server implementation.
 import type { Readable } from "node:stream";
 
 export interface RegistryRequest {
@@ -18,7 +18,7 @@ export interface RepositoryRequest extends RegistryRequest {
 export interface RegistryResponse {
   status: number;
   headers?: Record<string, string | number>;
-  /** A function is not called for HEAD, and needs a content-length among the headers. */
+  /** A buffer, or a function that opens a stream. A streamed body needs content-length in `headers`, and is not opened for HEAD. */
   body?: Buffer | (() => Readable);
 }
 

@@ -1,4 +1,4 @@
-// The grammar of the names in a request. They become file names, so nothing else is let through.
+// Validates repository names, tags and digests. They are used as file names, so validation also prevents path traversal.
 import { RegistryError } from "./errors.ts";
 
 const COMPONENT = /^[a-z0-9]+(?:(?:\.|_|__|-+)[a-z0-9]+)*$/;

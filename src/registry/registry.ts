@@ -1,4 +1,4 @@
-// The registry's ports: plain HTTP on the loopback for the machine's programs, and HTTPS for the nodes of other machines, which show a
+// The registry's listeners: plain HTTP on loopback for local clients, and HTTPS for nodes on other machines, which present a
 // client certificate and may only pull.
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
@@ -37,7 +37,7 @@ export interface RegistryOptions {
 const GARBAGE_AGE = 3_600_000;
 const LOOPBACK_HOST = /^(?:(?:[\w-]+\.)*localhost|127\.0\.0\.1)(?::\d+)?$/i;
 
-/** A manifest has the media type that was pushed, so a browser must not run it as a page of this origin. */
+/** The pushing client chooses a manifest's Content-Type. The CSP sandbox keeps browsers from running it as a page of this origin. */
 const commonHeaders = { "docker-distribution-api-version": "registry/2.0", "content-security-policy": "sandbox" };
 
 const log = logger("registry");
@@ -113,7 +113,7 @@ export class Registry implements Component {
     const port = await this.#listen(local, "127.0.0.1", this.#options.port);
     if (nodes) {
       const { host, group, ...pem } = nodes;
-      // node:https does not give the client's certificate on Bun. With HTTP/1.1, the requests of node:http2 are those of node:http.
+      // node:https does not expose the client certificate on Bun, so use node:http2. For HTTP/1.1, it emits node:http request objects.
       const remote = createSecureServer({ ...pem, allowHTTP1: true, requestCert: true, rejectUnauthorized: true });
       remote.on("request", (request: IncomingMessage, response: ServerResponse) => {
         void serve(api, (incoming) => checkNode(incoming, group), request, response);
@@ -133,7 +133,7 @@ export class Registry implements Component {
     this.#port = port;
   }
 
-  /** Presents another certificate to the nodes' new connections. */
+  /** Replaces the HTTPS listener's serving certificate. Existing connections are unaffected. */
   useCertificate(pair: Pick<NodeAccess, "cert" | "key">): void {
     this.#remote?.setSecureContext({ ...pair, ca: this.#options.nodes?.ca });
   }

@@ -4,7 +4,7 @@
 //   blobs/ALGORITHM/HEX                  layers, configs and manifests
 //   repositories/NAME/_blobs/DIGEST      empty
 //   repositories/NAME/_manifests/DIGEST  the media type
-//   repositories/NAME/_exports/DIGEST    the same, of an image of the cluster; removed on open
+//   repositories/NAME/_exports/DIGEST    the media type of a manifest exported from the cluster's image store; removed on open
 //   repositories/NAME/_tags/TAG          the digest
 //   uploads/ID                           removed on open
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, utimesSync } from "node:fs";
@@ -69,7 +69,7 @@ export class Storage {
     return names.some((name) => name.startsWith("_")) ? [parent, ...nested] : nested;
   }
 
-  /** Returns a repository's blob, if it exists. A client skips pushing a blob that it finds, so the lookup counts as a use. */
+  /** Returns a repository's blob, if it exists. A client skips pushing a blob that it finds, so its mtime is refreshed to delay GC. */
   blob(repository: string, digest: string): { path: string; size: number } | undefined {
     const path = this.#blobPath(digest);
     const found = existsSync(this.#path(repository, "_blobs", digest)) ? statSync(path, { throwIfNoEntry: false }) : undefined;

@@ -31,9 +31,9 @@ type Requests = AsyncIterable<Message>;
 
 const calls = {
   unary: (channel: Channel, method: DescMethod) => (request: Message, options?: CallOptions) =>
-    single(channel, method, options, (call) => sendOne(call, request), decoderOf(method)),
+    callWithSingleResponse(channel, method, options, (call) => sendOne(call, request), decoderOf(method)),
   client_streaming: (channel: Channel, method: DescMethod) => (requests: Requests, options?: CallOptions) =>
-    single(channel, method, options, (call) => sendAll(call, requests), decoderOf(method)),
+    callWithSingleResponse(channel, method, options, (call) => sendAll(call, requests), decoderOf(method)),
   server_streaming: (channel: Channel, method: DescMethod) => (request: Message, options?: CallOptions) =>
     stream(channel, method, options, (call) => sendOne(call, request), decoderOf(method)),
   bidi_streaming: (channel: Channel, method: DescMethod) => (requests: Requests, options?: CallOptions) =>
@@ -60,7 +60,7 @@ export function openRequests(
   const captureCall = (call: GrpcClientCall) => {
     opened = call;
   };
-  single(channel, method, {}, captureCall, decoderOf(method)).then(() => ended(undefined), ended);
+  callWithSingleResponse(channel, method, {}, captureCall, decoderOf(method)).then(() => ended(undefined), ended);
   return opened!;
 }
 
@@ -98,7 +98,7 @@ export const callWith = <T extends object>(
   options: CallOptions,
   decode: Decode<T>,
 ): Promise<T> =>
-  single(
+  callWithSingleResponse(
     channel,
     method,
     options,
@@ -119,7 +119,7 @@ export const streamWith = <T extends object>(
 ): AsyncIterable<T> => stream(channel, method, options, (call) => sendAll(call, requests as Requests), decode);
 
 /** Makes a call that has one response. */
-function single<T extends object>(
+function callWithSingleResponse<T extends object>(
   channel: Channel,
   method: DescMethod,
   options: CallOptions = {},

@@ -34,7 +34,7 @@ export interface RpcOptions {
   compressFrom?: number;
   /** Origins whose pages may call over gRPC-Web and Connect, "*" for all. Default: none. */
   cors?: readonly string[];
-  /** Serves reflection to the callers for whom this resolves. Default: no reflection. */
+  /** Enables gRPC server reflection, and authorizes each reflection call: a rejection denies it. Default: no reflection. */
   reflection?(call: HandlerContext): Promise<unknown>;
   /** JSON routes in the style of grpc-gateway. Default: none. */
   gateway?: Gateway;
@@ -62,7 +62,7 @@ export interface RpcServerOptions extends RpcOptions {
 export interface RpcListener {
   /** The bound address, with the actual port if 0 was requested. */
   readonly address: Address;
-  /** Presents another certificate to new connections. PEM texts. */
+  /** Replaces the serving certificate and key, both in PEM, for new connections. */
   useCertificate(pair: { cert: string; key: string }): Promise<void>;
   /** Stops accepting calls, and gives running ones `grace` milliseconds to finish (default 0). */
   close(grace?: number): Promise<void>;

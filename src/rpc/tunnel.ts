@@ -1,5 +1,5 @@
 // Connections that a node opens to an API server, so that the server can reach a node behind NAT or a firewall. Each
-// carries one TCP connection, so flow control is the kernel's, and a slow reader blocks no other.
+// carries one TCP connection, so TCP provides flow control, and a slow reader does not block other tunnels.
 //
 // After the upgrade, both ends send lines. Empty ones are heartbeats. The server requests a connection with "HOST PORT".
 // The node replies with an error message or with "OK", after which the tunnel carries that connection's bytes.

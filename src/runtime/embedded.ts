@@ -1,5 +1,5 @@
 // The embedded runtime: the CRI on a unix socket, over an OCI runtime, conmon
-// and CNI plugins. Stopping it leaves containers running; the next adopts them.
+// and CNI plugins. Stopping it leaves containers running; they are adopted at the next start.
 
 import { chmodSync, mkdirSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
@@ -44,7 +44,7 @@ export interface EmbeddedRuntimeOptions extends layout.RuntimePaths {
   installedPlugins?: InstalledPluginsOptions;
   /** Translates the paths in CDI specs to host paths. */
   hostPathOf?: HostPathOf;
-  /** The path of the machine's root directory, on a node that has its own. */
+  /** The path at which the host's root file system is visible, if this node runs with a separate root directory. */
   machineRoot?: string | undefined;
   /** The default parent cgroup of pods. */
   cgroupParent: string;
@@ -161,9 +161,9 @@ export class EmbeddedRuntime implements Component {
         }),
         importService(images, o.machineRoot),
       ],
-      // The kubelet's limit for the same messages.
+      // Matches the kubelet's size limit for CRI messages.
       maxReceiveSize: 16 << 20,
-      // The kubelet has one connection, on which pulls, hooks and probes that hang must not hold up its other calls.
+      // No stream limit: the kubelet uses one connection, and hung pulls, hooks and probes must not block its other calls.
       http2: { maxConcurrentStreams: 0xffffffff },
     });
     rmSync(o.socketPath, { force: true });

@@ -145,7 +145,7 @@ export async function removeAll(unresolved: RemoveAllOptions): Promise<void> {
   if (options.cgroupParent === undefined) removeProfile(profileName(options.clusterId));
   freeAddresses(settings.cniConfDir, sandboxes);
   for (const parent of parents) await removeCgroup(parent);
-  // Images may lie on a disk that the user has mounted below the root.
+  // Unmount only below these directories, not the whole root: the user may have mounted a disk for images there.
   for (const dir of [layout.containers(options), layout.sandboxes(options), layout.exits(options), options.runDir]) {
     detachAllUnder(dir);
     await removeTree(dir);

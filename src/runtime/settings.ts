@@ -10,5 +10,5 @@ export const runtimeOptions = {
   ),
 };
 
-/** The names of containerd's command line client. openSUSE has the second. */
+/** The names of containerd's command line client. openSUSE calls it containerd-ctr. */
 export const ctrNames: readonly string[] = ["ctr", "containerd-ctr"];

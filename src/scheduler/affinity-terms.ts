@@ -8,7 +8,7 @@ export interface AffinityTerm {
   readonly key: string;
   readonly topologyKey: string;
   readonly namespaces: ReadonlySet<string>;
-  /** Undefined without a namespaceSelector. */
+  /** Matches a namespace's labels against the term's namespaceSelector. Undefined if the term has no namespaceSelector. */
   readonly inNamespace: LabelMatcher | undefined;
   readonly everyNamespace: boolean;
   readonly selector: coreV1.PodAffinityTerm["labelSelector"];
@@ -86,7 +86,7 @@ export function affinityTerms(pod: coreV1.Pod): AffinityTerms | undefined {
   };
 }
 
-/** `namespaceLabels` are those of the pod's namespace. */
+/** Whether a pod matches a term's namespaces and label selector. `namespaceLabels` are the labels of the pod's namespace. */
 export function termMatches(term: AffinityTerm, pod: coreV1.Pod, namespaceLabels: Labels): boolean {
   const { namespace, labels } = pod.metadata;
   const matchesNamespace = term.everyNamespace || term.namespaces.has(namespace!) || (term.inNamespace?.(namespaceLabels) ?? false);

@@ -1,7 +1,8 @@
-// The affinity and spread terms of a batch of identical pods, encoded for the kernel, which updates the counts as it places each pod.
+// The affinity and spread terms of a batch of identical pods, encoded for the WebAssembly scheduling kernel.
+// The kernel updates the per-domain pod counts as it places each pod.
 import type { Scope } from "./pod-counts.ts";
 
-/** `domains` is indexed by row, and `counts` by domain. See TERM_* in wasm/scheduler/layout.ts. */
+/** `domains` maps a node row to its topology domain, and `counts` is indexed by domain. See TERM_* in wasm/scheduler/layout.ts. */
 export interface BatchTerm {
   kind: number;
   domains: Int32Array;
@@ -16,7 +17,7 @@ export interface BatchTerm {
 
 export interface BatchTopology {
   terms: readonly BatchTerm[];
-  /** Whether the pods match their own affinity terms, so that the first may go anywhere if no other pod matches. */
+  /** Whether the pods match their own affinity terms, which exempts the first pod from these terms if no other pod matches. */
   mayBeFirst: boolean;
   requireAllTopologies: boolean;
   weights: { spread: number; affinity: number };

@@ -51,7 +51,7 @@ export class Cache {
   nodes(): Iterable<NodeInfo> {
     return this.#nodes.values();
   }
-  /** The image's size in bytes on each row that has it. */
+  /** Maps the row of each node that has the image to the image's size in bytes. */
   image(name: string): ReadonlyMap<number, number> | undefined {
     return this.#images.get(name);
   }
@@ -101,7 +101,7 @@ export class Cache {
     if (podState) this.#removePod(podState);
   }
 
-  /** Adds a pod to a node ahead of its binding. `counted` means that the kernel has already added its requests. */
+  /** Adds a pod to a node ahead of its binding. `counted` means that the WebAssembly kernel has already added its requests. */
   assumePod(info: PodInfo, node: string, counted = false): void {
     if (this.#pods.has(info.key)) throw new Error(`pod ${info.key} is in the cache already`);
     this.#addPod(info, node, true, !counted);

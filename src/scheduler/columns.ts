@@ -1,4 +1,5 @@
-// The nodes in the kernel's memory, laid out as wasm/scheduler/layout.ts says.
+// Stores node data by column in the memory of the WebAssembly scheduling kernel. Each node is a row, and each resource has a slot
+// (a column index). wasm/scheduler/layout.ts defines the layout.
 
 import * as L from "../../wasm/scheduler/layout.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
@@ -52,7 +53,7 @@ export class Columns {
   get resources(): readonly string[] {
     return [...this.#slots.keys()];
   }
-  /** Sets of taints seen so far; 0 is the empty one. */
+  /** The distinct lists of node taints seen so far, indexed by taint set ID. ID 0 is the empty list. */
   get taintSets(): readonly (readonly coreV1.Taint[])[] {
     return this.#taints;
   }
@@ -166,7 +167,7 @@ export class Columns {
     }
   }
 
-  /** Moves the columns to their places for `capacity` rows. */
+  /** Resizes every column to `capacity` rows, and copies the existing data to the new offsets. */
   #layOut(capacity: number): void {
     const oldCapacity = this.#capacity;
     const oldHeader = oldCapacity === 0 ? [] : Array.from({ length: 10 }, (_, i) => this.#word(i));

@@ -61,7 +61,7 @@ export class Cycle {
   }
 
   /**
-   * Pods with the same key can share a batch: those without inter-pod constraints, or those of one template. Returns
+   * Pods with the same key can share a batch: all pods without inter-pod constraints, or pods from the same template. Returns
    * undefined if the pod must be scheduled alone. `before` is the previous pod's key.
    */
   batchKey(info: PodInfo, before?: string): string | undefined {
@@ -116,7 +116,7 @@ export class Cycle {
     return nodes;
   }
 
-  /** These scores are normalized over the feasible nodes, so the kernel must filter first. */
+  /** Adds topology spread and inter-pod affinity scores. They are normalized over the feasible nodes, so the kernel filters first. */
   #addScores(scoresOf: NonNullable<TopologyRules["scores"]>): void {
     const { columns } = this.#cache;
     columns.run(1, false);
@@ -191,7 +191,7 @@ export class Cycle {
     return at;
   }
 
-  /** `filters` is whether an untolerated taint rejects the node. */
+  /** Writes the pod's result for each taint set, and returns the table's offset. With `filters`, untolerated taints reject a node. */
   #taintTable(tolerations: readonly coreV1.Toleration[], filters: boolean): number {
     const sets = this.#cache.columns.taintSets;
     if (sets.length === 1) return 0;
@@ -301,7 +301,7 @@ export class Cycle {
   }
 }
 
-/** Pods with the same key have the same terms, and match the same terms. */
+/** Returns a pod's template key. Pods with equal keys have the same affinity and spread terms, and are selected by the same terms. */
 function templateOf({ metadata: { namespace, labels, ownerReferences }, spec }: coreV1.Pod): string {
   const owner = ownerReferences?.find((o) => o.controller)?.uid;
   const { affinity, topologySpreadConstraints, nodeSelector, tolerations } = spec;
@@ -317,7 +317,7 @@ function pinnedNode({ pod: { spec }, profile }: PodInfo): string | undefined {
 
 const bytesOf = (table: Int32Array) => new Uint8Array(table.buffer, table.byteOffset, table.byteLength);
 
-/** Whether the kernel's columns cover everything for which the pod competes with other pods. */
+/** Whether the pod needs only resources that the kernel tracks: no host ports, no PVCs, and no resources without a column. */
 const usesOnlyColumns = (info: PodInfo) => info.ports.length === 0 && info.usage.others.length === 0 && !info.hasClaims;
 
 /** Whether all scores come from data that the kernel keeps up to date during a batch. */

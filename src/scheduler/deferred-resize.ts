@@ -1,5 +1,5 @@
 // Checks whether a pod's deferred resize fits on its node (upstream's DeferredPodScheduling, and NodeResourcesFit for
-// such a pod). No other filter, custom plugin or extender runs, because the pod is already there.
+// such a pod). No other filter, custom plugin or extender runs, because the pod is already bound to the node.
 import { RESOURCE_PODS } from "../../wasm/scheduler/layout.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { disablesResizePreemption, isResizeDeferred } from "../api/rules/deferred-resize.ts";

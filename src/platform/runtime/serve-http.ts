@@ -20,7 +20,7 @@ export interface HttpServer {
   stop(): Promise<void>;
 }
 
-/** The idle timeout, in which Bun includes the time that a handler takes. A Unix socket, whose clients are our own, has none. */
+/** The TCP idle timeout. Bun counts a handler's running time as idle. Unix sockets have only trusted clients, and no timeout. */
 const IDLE_SECONDS = 90;
 const MAX_BODY_BYTES = 16 * 2 ** 20;
 

@@ -53,7 +53,7 @@ export interface TerminalChild extends Child {
 export function spawnInTerminal(argv: readonly string[], data: (chunk: Uint8Array) => void): TerminalChild {
   const { promise: drained, resolve } = Promise.withResolvers<void>();
   const child = runtime.spawn([...argv], {
-    // The buffer belongs to the terminal.
+    // Copy the chunk, because the terminal may reuse its buffer.
     terminal: { data: (_, chunk) => data(chunk.slice()), exit: () => resolve() },
   });
   const terminal = child.terminal!;

@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 
 const CHUNK = 256 * 1024;
 /** Milliseconds between reads of a non-blocking pipe that is empty. */
-const RETRY = 2;
+const RETRY_DELAY_MS = 2;
 
 /** The number of bytes read, or undefined if there are none yet. */
 const readInto = (buffer: Uint8Array): Promise<number | undefined> =>
@@ -20,7 +20,7 @@ export async function* standardInput(): AsyncGenerator<Uint8Array> {
   for (;;) {
     const length = await readInto(buffer);
     if (length === 0) return;
-    if (length === undefined) await delay(RETRY);
+    if (length === undefined) await delay(RETRY_DELAY_MS);
     else yield buffer.slice(0, length);
   }
 }

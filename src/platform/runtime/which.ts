@@ -11,7 +11,7 @@ export const which = (name: string, ...directories: string[]): string | undefine
 /** Where distributions install programs outside of an ordinary PATH. */
 export const systemDirectories = ["/usr/local/sbin", "/usr/sbin", "/sbin", "/usr/libexec/podman", "/usr/lib/podman", "/usr/libexec/crio"];
 
-/** Appends the system directories to PATH: after `su`, and in cron jobs, it lacks those of nft, ip and runc. */
+/** Appends the system directories to PATH: after `su`, and in cron jobs, PATH lacks the directories of nft, ip and runc. */
 export function extendPath(): void {
   const path = process.env.PATH?.split(":") ?? ["/usr/local/bin", "/usr/bin", "/bin"];
   process.env.PATH = [...new Set([...path, ...systemDirectories])].join(":");

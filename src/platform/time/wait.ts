@@ -2,9 +2,9 @@
 import { type Clock, realClock, wait } from "./clock.ts";
 
 export interface PollOptions {
-  /** The pause after an attempt. A function gives each pause, such as that of a `Backoff`. */
+  /** The delay between attempts, or a function that returns the next delay, such as `Backoff.next`. */
   interval: number | (() => number);
-  /** The attempt that ends after this time is the last one. Without it, there is no limit. */
+  /** Checked after each attempt, so a running attempt is not interrupted. Default: no timeout. */
   timeout?: number;
   /** Ends the polling early. */
   signal?: AbortSignal;
@@ -29,7 +29,7 @@ export async function pollUntil<T>(
   return undefined;
 }
 
-/** Calls `attempt` until it succeeds. Rejects with its last error after the timeout or an abort, or if that is not retriable. */
+/** Calls `attempt` until it succeeds. Rejects with its last error after the timeout or an abort, or if the error is not retriable. */
 export async function retry<T>(
   attempt: () => T | Promise<T>,
   options: PollOptions & { isRetriable?: (error: unknown) => boolean },

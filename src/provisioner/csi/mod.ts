@@ -96,7 +96,7 @@ export class CsiController implements Component {
     return this.#notReadyReason ?? this.#informers.trouble;
   }
 
-  /** Resolves at once: the driver may start later, and so may the apiserver. */
+  /** Does not wait for the CSI driver or the API server, because either may start after this controller. */
   async start(): Promise<void> {
     const watch = (kind: string, of: Informer<never>) => {
       const add = (object: Parameters<typeof keyOf>[0]) => this.#queue.add(`${kind} ${keyOf(object)}`);
@@ -237,7 +237,7 @@ export class CsiController implements Component {
     if (!attachment) return;
     const { metadata, spec, status } = attachment;
     const ownFinalizer = finalizer(this.#driver);
-    const others = (metadata.finalizers ?? []).filter((f) => f !== ownFinalizer);
+    const otherFinalizers = (metadata.finalizers ?? []).filter((f) => f !== ownFinalizer);
     const hasFinalizer = metadata.finalizers?.includes(ownFinalizer) ?? false;
     const isDeleting = metadata.deletionTimestamp !== undefined;
     if (isDeleting ? !hasFinalizer : status?.attached) return;
@@ -251,12 +251,12 @@ export class CsiController implements Component {
         .get<core.PersistentVolume>({ ...persistentVolumes, name: spec.source.persistentVolumeName! })
         .catch((error: unknown) => (isDeleting ? ignoreMissing(error) : Promise.reject(error)));
       // Without the PV, the volume handle to detach is unknown.
-      if (!volume) return void (await setFinalizers(others));
-      if (!isDeleting && !hasFinalizer) await setFinalizers([...others, ownFinalizer]);
+      if (!volume) return void (await setFinalizers(otherFinalizers));
+      if (!isDeleting && !hasFinalizer) await setFinalizers([...otherFinalizers, ownFinalizer]);
       const context = this.#capabilities.has(Can.PUBLISH_UNPUBLISH_VOLUME)
         ? await this.#publishOrUnpublish(volume, spec.nodeName, isDeleting)
         : {};
-      if (isDeleting) await setFinalizers(others);
+      if (isDeleting) await setFinalizers(otherFinalizers);
       else await patchStatus({ attached: true, attachmentMetadata: context, attachError: null as never });
     } catch (error) {
       const errorCode = error instanceof RpcError ? error.code : null;

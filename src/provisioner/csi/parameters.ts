@@ -14,7 +14,7 @@ export interface Parameters {
   secrets: Partial<Record<Purpose, Required<core.SecretReference>>>;
 }
 
-/** Throws an Error for a variable that doesn't exist. */
+/** Substitutes template variables, such as pvc.name. Throws an Error for an unknown variable. */
 function resolveTemplate(text: string, variables: Readonly<Record<string, string | undefined>>): string {
   return text.replace(/\$\{([^}]*)\}/g, (_, name: string) => {
     const value = variables[name];
@@ -23,7 +23,7 @@ function resolveTemplate(text: string, variables: Readonly<Record<string, string
   });
 }
 
-/** Throws an Error that names what is wrong. */
+/** Parses a StorageClass's parameters for one PVC. Throws for an unknown reserved key or an invalid Secret reference. */
 export function parametersOf(all: Readonly<Record<string, string>>, claim: core.PersistentVolumeClaim, volume: string): Parameters {
   const { name, namespace, annotations = {} } = claim.metadata;
   const namespaceVariables = { "pv.name": volume, "pvc.namespace": namespace };

@@ -34,7 +34,7 @@ export class GrpcClientCall<T = Message> implements StreamListener, PendingCall,
   #encoding: string | undefined;
   #done = false;
   #retried = false;
-  /** Requests queued before the stream opened. If there are no more to come, they are kept for a transparent retry. */
+  /** Requests queued before the stream opened. If the request stream is already complete, they are kept for a transparent retry. */
   #requests: Uint8Array[] = [];
   #requestsEnded = false;
   #drained: (() => void) | undefined;

@@ -11,7 +11,7 @@ export const listsGzip = (value: string | undefined): boolean =>
 
 export const compress = (data: Uint8Array): Uint8Array => zlib().gzipSync(data, { level: 1 });
 
-/** Throws RpcError: Unimplemented for another encoding, ResourceExhausted for a message over `max` bytes. */
+/** Throws RpcError: Unimplemented for an encoding other than gzip, ResourceExhausted for a message over `max` bytes. */
 export function decompress(data: Uint8Array, encoding: string | undefined, max: number): Uint8Array {
   if (encoding === undefined || encoding === "identity") {
     throw new RpcError(Code.Internal, "grpc: compressed flag set with identity or empty encoding");

@@ -47,7 +47,7 @@ export class Deframer {
       const from = at + PREFIX_SIZE;
       if (chunk.length - from < length) break;
       at = from + length;
-      this.#listener.frame(chunk[from - PREFIX_SIZE]!, part(chunk, from, at), PREFIX_SIZE + length);
+      this.#listener.frame(chunk[from - PREFIX_SIZE]!, sliceMessage(chunk, from, at), PREFIX_SIZE + length);
     }
     return at < chunk.length ? this.#reassemble(chunk, at) : 0;
   }
@@ -64,7 +64,7 @@ export class Deframer {
         const length = this.#size(head, 0);
         if (chunk.length - at >= length) {
           at += length;
-          this.#emit(part(chunk, at - length, at), at - from);
+          this.#emit(sliceMessage(chunk, at - length, at), at - from);
           continue;
         }
         this.#body = new Uint8Array(length);
@@ -95,7 +95,7 @@ export class Deframer {
 }
 
 /** Copies small messages, because a view would keep the whole chunk alive. */
-function part(chunk: Uint8Array, from: number, to: number): Uint8Array {
+function sliceMessage(chunk: Uint8Array, from: number, to: number): Uint8Array {
   return (to - from) * 2 < chunk.buffer.byteLength ? chunk.slice(from, to) : chunk.subarray(from, to);
 }
 

@@ -3,13 +3,13 @@
 import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import type { ErrorDetail } from "../model/types.ts";
 
-const HOST = "type.googleapis.com/";
+const TYPE_URL_PREFIX = "type.googleapis.com/";
 
 export function encodeStatus(code: number, message: string, details: readonly ErrorDetail[]): Uint8Array {
   const writer = new BinaryWriter().tag(1, WireType.Varint).int32(code).tag(2, WireType.LengthDelimited).string(message);
   for (const { type, value } of details) {
     writer.tag(3, WireType.LengthDelimited).fork();
-    writer.tag(1, WireType.LengthDelimited).string(HOST + type);
+    writer.tag(1, WireType.LengthDelimited).string(TYPE_URL_PREFIX + type);
     writer.tag(2, WireType.LengthDelimited).bytes(value).join();
   }
   return writer.finish();

@@ -3,9 +3,9 @@ import type { Input } from "./input.ts";
 
 const SIZE_LINE = /^([0-9a-fA-F]{1,12})[ \t]*(?:;[\t\x20-\x7e\x80-\xff]*)?$/;
 const MAX_LINE = 4096;
-/** The limit on trailers and on chunk framing beyond each chunk's allowance, in bytes. */
+/** The maximum bytes of trailers and excess chunk framing in a body. It stops a peer from sending mostly chunk extensions. */
 const MAX_OVERHEAD = 16 * 1024;
-/** The allowance of framing bytes per chunk. */
+/** Each chunk may have this many framing bytes, plus twice its data size, before they count towards MAX_OVERHEAD. */
 const FREE_OVERHEAD = 16;
 
 /** Reads a body incrementally, by Content-Length or chunked (RFC 9112, sections 6 and 7). */

@@ -24,11 +24,11 @@ export interface Http1ClientEvents {
 const MAX_HEAD = 256 * 1024;
 const MAX_INTERIM_RESPONSES = 16;
 const HIGH_WATER = 256 * 1024;
-/** Bytes of a response that its listener has not consumed. */
+/** Reading from the socket pauses when the listener has more than this many unconsumed response bytes. */
 const MAX_UNREAD = 256 * 1024;
 const nothing = new Uint8Array(0);
 
-/** A request in flight. Its methods do nothing once the connection has moved on. */
+/** A request in flight. Its methods do nothing once the response is complete or the connection is closed. */
 class Call implements Exchange {
   readonly listener: StreamListener;
   readonly #connection: Http1Client;
@@ -36,7 +36,7 @@ class Call implements Exchange {
   isHead = false;
   /** How the request's body is sent; "none" once it is complete. */
   framing: "none" | "length" | "chunked" | "upgrade" | "tunnel" = "none";
-  /** Bytes that are still to be sent by the request's Content-Length. */
+  /** The remaining bytes of the request body, according to its Content-Length. */
   left = 0;
   /** Undefined until the response's head has come. */
   body: BodyReader | "close" | undefined;
@@ -96,7 +96,7 @@ export class Http1Client {
   /**
    * Sends a request. With the field "upgrade", data beyond the Content-Length may be sent only after a 101.
    * @param fields :method, :scheme, :path and :authority in this order, then the other fields
-   * @throws {Error} for a value that would end its line; nothing is sent then
+   * @throws {Error} before anything is sent, if the method, path or a header value has an invalid character such as CR or LF
    */
   request(fields: readonly string[], end: boolean, listener: StreamListener, spellings?: Spellings): Exchange {
     const call = new Call(this, listener);
@@ -185,7 +185,7 @@ export class Http1Client {
     } catch (error) {
       return this.#fail((error as Error).message);
     }
-    // Bytes that no request asked for must not become the response to the next one.
+    // Close on unsolicited bytes, which would otherwise be parsed as the response to the next request.
     if (!this.#call && this.#input.length > 0) this.#close();
   }
 

@@ -26,7 +26,7 @@ export interface Http1Events {
 }
 
 export interface Http1Options {
-  /** Bytes of a request's head. Default 64 KiB. */
+  /** The maximum size of the request line and headers, in bytes. Default 64 KiB. */
   maxHead?: number;
   /**
    * Proxy mode: the fields that a request's Connection header lists are removed, names and upgrade protocols keep their case,
@@ -142,7 +142,7 @@ export class Http1Connection implements ExchangeOwner {
 
   finish(): void {
     this.ended = true;
-    // After a normal close, an HTTP/1.0 client would take the partial body for the whole (RFC 9112, section 8).
+    // After a normal close, an HTTP/1.0 client would treat a truncated body as complete, so send a TCP reset (RFC 9112, section 8).
     if (this.#exchange?.closeDelimited) this.needsReset = true;
     this.#exchange = undefined;
     // Discard further input until the peer closes.

@@ -4,7 +4,7 @@ import type { StreamListener } from "../model/stream.ts";
 import type { Head } from "./head.ts";
 import { type Spellings, spell } from "./names.ts";
 
-/** The connection, as an exchange uses it. */
+/** The part of Http1Connection that an Http1Exchange calls. */
 export interface ExchangeOwner {
   /** Field names are written as their sender spelled them, instead of in lower case. */
   readonly proxy: boolean;

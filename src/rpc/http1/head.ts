@@ -114,7 +114,7 @@ export function readHead(text: string, scheme: string): Head {
   };
 }
 
-/** The forms of a target (RFC 9112, section 3.2). */
+/** Parses a request target in origin, asterisk or absolute form (RFC 9112, section 3.2). */
 function targetOf(method: string, target: string, host: string): { path: string; authority: string } {
   if (target.charCodeAt(0) === 47 || (target === "*" && method === "OPTIONS")) return { path: target, authority: host };
   const [, authority, rest = ""] = ABSOLUTE.exec(target) ?? [];

@@ -67,7 +67,7 @@ export class Input {
   /** Like `head`, for a response. Bare LFs, which servers written in shell often send, are converted to CRLF (RFC 9112, section 2.2). */
   responseHead(): string | undefined {
     const bytes = this.#bytes;
-    // The bytes of earlier calls are not searched again.
+    // Bytes that an earlier call scanned are not scanned again, so assume that they contain a bare LF.
     let mayHaveBareLf = this.#searched > this.#start;
     for (let at = Math.max(this.#start, this.#searched); at < this.#end; at++) {
       if (bytes[at] !== 10) continue;

@@ -3,7 +3,7 @@
 import { fieldValue } from "../model/fields.ts";
 import { NAME } from "./syntax.ts";
 
-/** Alternating lower-case names, and how the sender of a message spelled them. */
+/** A flat list of pairs: a lower-case header name, then the name in its original case, such as ["etag", "ETag"]. */
 export type Spellings = readonly string[];
 
 const MAX_CACHED = 1000;
@@ -17,7 +17,7 @@ function memoized<T>(convert: (name: string) => T): (name: string) => T {
     if (cached !== undefined) return cached;
     if (name.length > MAX_CACHED_LENGTH) return convert(name);
     if (cache.size >= MAX_CACHED) cache.clear();
-    // A slice would keep the whole head in memory.
+    // Copy the name: it is a substring of the message head, which the cache would otherwise keep in memory.
     const copy = Buffer.from(name, "latin1").toString("latin1");
     const converted = convert(copy);
     cache.set(copy, converted);
@@ -31,6 +31,6 @@ export const lowerCaseName: (name: string) => string = memoized((name) => (NAME.
 /** "Content-Type" for "content-type". */
 const capitalized = memoized((name) => name.replace(/(?<=^|-)[a-z]/g, (letter) => letter.toUpperCase()));
 
-/** A name as its sender spelled it, or else in the usual form. */
+/** Returns a header name in its original case if known, and otherwise in canonical form, such as "Content-Type". */
 export const spell = (name: string, spellings: Spellings | undefined): string =>
   (spellings && fieldValue(spellings, name)) ?? capitalized(name);

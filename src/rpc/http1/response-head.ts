@@ -11,7 +11,7 @@ export interface ResponseHead {
   readonly status: number;
   /** The connection may be reused. */
   readonly keepAlive: boolean;
-  /** Bytes of the body, if the request's method and the status allow one. "close": it ends with the connection. */
+  /** The body length in bytes, if the method and status allow a body. "close" means that the body ends when the connection closes. */
   readonly length: number | "chunked" | "close";
 }
 

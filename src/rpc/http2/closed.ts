@@ -10,7 +10,7 @@ export type CloseReason =
   | "reset here"
   /** The peer skipped this ID. */
   | "never opened"
-  /** The stream closed too long ago to know. */
+  /** The stream is no longer among the recently closed streams, so its close reason is unknown. */
   | "forgotten";
 
 const kinds: readonly CloseReason[] = ["ended", "reset by the peer", "reset here"];
@@ -28,7 +28,7 @@ export class ClosedStreams {
     this.#kinds[at] = kinds.indexOf(reason);
   }
 
-  /** The stream must be neither open nor idle. */
+  /** Returns how a stream was closed. Call it only for a stream that is neither open nor idle. */
   find(id: number): CloseReason {
     const count = Math.min(this.#count, CAPACITY);
     for (let at = 0; at < count; at++) if (this.#ids[at] === id) return kinds[this.#kinds[at]!]!;

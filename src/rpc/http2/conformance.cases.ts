@@ -1,4 +1,4 @@
-// Each row has the frames that a client sends after its preface, and the server's expected frames after its own.
+// Each row has the frames that a client sends after its preface, and the frames expected from the server after the server's preface.
 // "closed" means that the server closes the connection.
 import { Flag, type Frames, FrameType, Setting } from "../testing/raw-http2.ts";
 
@@ -11,7 +11,7 @@ const ok = ["HEADERS 1 200", "DATA 1 END_STREAM"];
 const protocol = goaway("PROTOCOL_ERROR");
 const size = goaway("FRAME_SIZE_ERROR");
 const reset = (code: string, id = 1) => [`RST_STREAM ${id} ${code}`];
-/** A field as a literal without indexing, unchecked and without Huffman. */
+/** Encodes a header as an HPACK "literal without indexing", with no validation and no Huffman coding. */
 const literal = (name: string, value: string) => [
   0,
   name.length,

@@ -233,7 +233,7 @@ export class Connection implements StreamOwner, FrameTarget {
   }
 
   /** Handles DATA or HEADERS on a closed stream. That is an error unless the frame may have been in flight. */
-  #notOpen(id: number, length: number): void {
+  #onClosedStreamFrame(id: number, length: number): void {
     const reason = this.#streams.closeReason(id);
     // Clients are exempt: after a cancellation, many small frames may legitimately be in flight.
     if (!this.client && length < DRIBBLE) this.onIgnored();
@@ -245,7 +245,7 @@ export class Connection implements StreamOwner, FrameTarget {
   onData(id: number, b: Uint8Array, start: number, end: number, last: boolean, length: number): void {
     this.#inflow.received(length);
     const stream = this.#streams.get(id);
-    if (!stream) return this.#notOpen(id, length);
+    if (!stream) return this.#onClosedStreamFrame(id, length);
     if (stream.remoteEnded || (this.client && !stream.gotHead)) {
       return this.#streamError(stream, stream.remoteEnded ? ErrorCode.STREAM_CLOSED : ErrorCode.PROTOCOL_ERROR, "DATA out of place");
     }
@@ -271,7 +271,7 @@ export class Connection implements StreamOwner, FrameTarget {
     const block = this.#decoder.decode(b, start, end);
     const stream = this.#streams.get(id);
     if (!stream) {
-      if (this.client || id <= this.#streams.lastPeerId) return this.#notOpen(id, end - start);
+      if (this.client || id <= this.#streams.lastPeerId) return this.#onClosedStreamFrame(id, end - start);
       return this.#newRequest(id, block, last);
     }
     if (stream.remoteEnded) return this.#streamError(stream, ErrorCode.STREAM_CLOSED, "HEADERS after the end");
@@ -298,7 +298,7 @@ export class Connection implements StreamOwner, FrameTarget {
 
   #newRequest(id: number, block: DecodedBlock, last: boolean): void {
     this.#streams.lastPeerId = id;
-    // The stream is beyond our GOAWAY, so the client knows that it was not processed.
+    // The ID is above the last stream ID in our GOAWAY, so the client knows that it was not processed.
     if (id > this.#goaway.last) return this.#streams.refuse(id);
     const stream = new Stream(id, this, this.#peerInitialWindow, this.#inflow.streamSize);
     stream.gotHead = true;

@@ -95,7 +95,7 @@ export class FrameReader {
     this.#expect = preface;
   }
 
-  /** Throws Http2Error for a wrong preface or a frame that is too long, and what the handler throws. */
+  /** Throws Http2Error for a wrong preface or a frame that is too long. Errors from the handler propagate. */
   push(chunk: Uint8Array): void {
     let at = 0;
     if (this.#expect) {

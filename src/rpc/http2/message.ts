@@ -10,8 +10,8 @@ const connectionFields = new Set(["connection", "keep-alive", "proxy-connection"
 const isPseudo = (name: string) => name.charCodeAt(0) === 58;
 const isSpace = (code: number) => code === 32 || code === 9;
 
-/** The length of the body that the regular fields announce. */
-function regularFields(fields: readonly string[], from: number): number {
+/** Validates the fields after the pseudo-headers. Returns the content-length, UNKNOWN_LENGTH or MALFORMED. */
+function checkRegularFields(fields: readonly string[], from: number): number {
   let length = UNKNOWN_LENGTH;
   for (let i = from; i < fields.length; i += 2) {
     const name = fields[i]!;
@@ -29,7 +29,7 @@ function validPath(path: string, method: string): boolean {
   return path.charCodeAt(0) === 47 || (path === "*" && method === "OPTIONS");
 }
 
-/** The length of a request's body, UNKNOWN_LENGTH or MALFORMED. */
+/** Validates a request's header section. Returns the content-length, UNKNOWN_LENGTH or MALFORMED. */
 export function checkRequest(fields: readonly string[]): number {
   let method: string | undefined;
   let scheme: string | undefined;
@@ -69,17 +69,17 @@ export function checkRequest(fields: readonly string[]): number {
     const value = fields[at]!;
     if (value.length > 0 && isSpace(value.charCodeAt(0))) return MALFORMED;
   }
-  return regularFields(fields, i);
+  return checkRegularFields(fields, i);
 }
 
 /** Like checkRequest, for a response. HTTP/2 has no 101 (section 8.6). */
 export function checkResponse(fields: readonly string[]): number {
   if (fields[0] !== ":status" || !/^[1-5][0-9][0-9]$/.test(fields[1]!) || fields[1] === "101") return MALFORMED;
-  return regularFields(fields, 2);
+  return checkRegularFields(fields, 2);
 }
 
 export function malformedTrailers(fields: readonly string[], end: boolean): boolean {
-  return !end || regularFields(fields, 0) === MALFORMED;
+  return !end || checkRegularFields(fields, 0) === MALFORMED;
 }
 
 /** Whether a header list has more bytes than `limit`, as SETTINGS_MAX_HEADER_LIST_SIZE counts them (section 6.5.2). */

@@ -4,13 +4,13 @@ import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 export interface PingPolicy {
   /** The minimum interval between pings, in milliseconds. Default 300,000; etcd uses 5,000. */
   minInterval?: number;
-  /** Also permit that rate while no stream is open, instead of one ping in two hours. Default false. */
+  /** Also applies `minInterval` while no stream is open. Otherwise an idle client may ping once in two hours. Default false. */
   withoutStreams?: boolean;
 }
 
-const WITHOUT_STREAMS = 7_200_000;
+const IDLE_MIN_INTERVAL_MS = 7_200_000;
 /** How many early pings are tolerated since the last response frame. */
-const STRIKES = 2;
+const MAX_PING_STRIKES = 2;
 
 /** Enforces a PingPolicy on one connection. */
 export class PingGuard {
@@ -26,7 +26,7 @@ export class PingGuard {
   }
 
   /**
-   * Throws Http2Error with ENHANCE_YOUR_CALM.
+   * Records a received PING. Throws Http2Error with ENHANCE_YOUR_CALM if the client pings too often.
    * @param now milliseconds
    * @param streams the number of open streams
    * @param sent response frames so far. A ping after new frames is always allowed, as clients use it to measure bandwidth
@@ -39,8 +39,8 @@ export class PingGuard {
       this.#strikes = 0;
       return;
     }
-    const interval = streams === 0 && !this.#withoutStreams ? WITHOUT_STREAMS : this.#minInterval;
-    if (now - last < interval && ++this.#strikes > STRIKES) throw new TooManyPings();
+    const interval = streams === 0 && !this.#withoutStreams ? IDLE_MIN_INTERVAL_MS : this.#minInterval;
+    if (now - last < interval && ++this.#strikes > MAX_PING_STRIKES) throw new TooManyPings();
   }
 }
 

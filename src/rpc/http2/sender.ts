@@ -176,7 +176,7 @@ export class Sender {
     }
   }
 
-  /** Data waits for the connection's window or for the socket. */
+  /** Whether any stream has data that is blocked by the connection's flow control window or by socket backpressure. */
   get waiting(): boolean {
     return this.#waiting.size > 0;
   }

@@ -3,7 +3,7 @@ import type { Stream } from "../model/stream.ts";
 import { ClosedStreams, type CloseReason } from "./closed.ts";
 import { MAX_WINDOW } from "./frame.ts";
 
-/** A client stops a few thousand IDs short of the maximum, an edge that servers rarely exercise. */
+/** The limit for a client's stream IDs. It is a few thousand below 2^31-1, because servers are rarely tested at the maximum. */
 export const IDS_END = MAX_WINDOW - 2 * 4096;
 
 /** Tracks a connection's open streams, used IDs and recently closed streams. */

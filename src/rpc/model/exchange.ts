@@ -4,7 +4,7 @@ import type { ErrorCode } from "./http2-errors.ts";
 export interface Exchange {
   /** `fields` alternates names and values, with `:status` first. With `end`, there is no body. */
   sendHeaders(fields: readonly string[], end?: boolean, spellings?: readonly string[]): void;
-  /** In HTTP/1.1: alternating lower-case names of the peer's head, and how the peer spelled them. */
+  /** HTTP/1.1 only: the peer's header names as flat pairs of lower case and original case, such as ["etag", "ETag"]. */
   readonly spellings?: readonly string[] | undefined;
   /** Returns false if data was queued: wait for `drain` before sending more or reusing `data`. */
   sendData(data: Uint8Array, end?: boolean, prefix?: Uint8Array): boolean;

@@ -1,9 +1,9 @@
 /** A larger buffer is released when it empties, so that a burst does not hold memory for the life of the connection. */
 const MAX_RETAINED = 64 * 1024;
 /** The size of a pooled buffer. It holds a whole burst, because senders stop one frame past 256 KiB. */
-const LARGE = 512 * 1024;
+const POOLED_SIZE = 512 * 1024;
 const MAX_POOLED = 8;
-/** A pool of LARGE buffers, shared by all connections. */
+/** A pool of buffers of POOLED_SIZE bytes, shared by all connections. */
 const pool: Uint8Array[] = [];
 
 /** A connection's output buffer. */
@@ -50,8 +50,8 @@ export class Output {
       this.#small = new Uint8Array(capacity);
       return this.#small;
     }
-    if (capacity > LARGE) return new Uint8Array(capacity);
-    return pool.pop() ?? new Uint8Array(LARGE);
+    if (capacity > POOLED_SIZE) return new Uint8Array(capacity);
+    return pool.pop() ?? new Uint8Array(POOLED_SIZE);
   }
 
   byte(value: number): void {
@@ -70,7 +70,7 @@ export class Output {
     if (this.start < this.end) return;
     this.start = this.end = 0;
     if (this.bytes === this.#small) return;
-    if (this.bytes.length === LARGE && pool.length < MAX_POOLED) pool.push(this.bytes);
+    if (this.bytes.length === POOLED_SIZE && pool.length < MAX_POOLED) pool.push(this.bytes);
     this.bytes = this.#small;
   }
 }

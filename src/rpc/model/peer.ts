@@ -12,7 +12,7 @@ export interface Peer {
   readonly unverified?: Uint8Array | undefined;
 }
 
-/** The IP in a peer's address. An IPv4 client of a dual-stack socket has its plain address. */
+/** Extracts the IP from "host:port". An IPv4-mapped address, such as ::ffff:10.0.0.1, becomes 10.0.0.1. */
 export const ipOf = (address: string): string =>
   address
     .replace(/:\d*$/, "")

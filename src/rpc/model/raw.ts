@@ -52,7 +52,7 @@ export interface RawCall extends HandlerContext {
   send(message: RawMessage): boolean;
   /** Ends the call, with status OK if there is no error. */
   end(error?: RpcError): void;
-  /** Ends the call with what a handler threw. */
+  /** Fails the call as if its handler had thrown `error`. Anything but an RpcError is logged and reported as Unknown. */
   fail(error: unknown): void;
 }
 
@@ -68,7 +68,7 @@ export interface RawListener {
   canceled?(error: RpcError): void;
 }
 
-/** Replaces a handler in a ServiceImpl. */
+/** A method that handles encoded messages. A ServiceImpl accepts it in place of a typed handler function. */
 export class RawMethod {
   readonly open: (call: RawCall) => RawListener;
   constructor(open: (call: RawCall) => RawListener) {
@@ -99,7 +99,7 @@ export const rawUnary = (handle: (request: Uint8Array, context: HandlerContext) 
 export interface Reply {
   /** Call either this or fail(), once. */
   send(response: RawMessage): void;
-  /** Ends the call with what a handler would have thrown. */
+  /** Fails the call as if its handler had thrown `error`. */
   fail(error: unknown): void;
 }
 

@@ -11,7 +11,7 @@ export interface Service {
 
 export { PreparedMessage, type Reply, raw, rawReply, rawUnary } from "./raw.ts";
 
-/** Pairs a service of proto/ with its implementation, whose types follow from it. */
+/** Pairs a service descriptor generated from proto/ with its implementation. The handlers' types are inferred from the descriptor. */
 export function service<S extends DescService>(desc: S, impl: ServiceImpl<S>): Service {
   return { desc, impl: impl as Record<string, unknown> };
 }

@@ -21,7 +21,7 @@ export interface StreamListener {
   failed(failure: StreamFailure): void;
 }
 
-/** The connection, as a stream uses it. */
+/** The part of the HTTP/2 connection that a Stream calls. */
 export interface StreamOwner {
   writeHeaders(stream: Stream, fields: readonly string[], end: boolean): void;
   /** Writes all of the data at once, or nothing and returns false; see Sender.direct. */
@@ -53,7 +53,7 @@ export class Stream {
   queueOffset = 0;
   /** Bytes in the queue. */
   queued = 0;
-  /** To be sent after the queue: END_STREAM, or trailers with it. */
+  /** How to end the stream once the queue is empty: `true` sends END_STREAM, and a field list is sent as trailers with END_STREAM. */
   endAfterQueue: true | readonly string[] | undefined;
   readonly #owner: StreamOwner;
 
@@ -101,7 +101,7 @@ export class Stream {
     this.queued += data.length;
   }
 
-  /** Moves `length` bytes of the queue to the end of `out`, and takes them off the window. */
+  /** Moves `length` bytes of the queue to the end of `out`, and subtracts them from the send window. */
   dequeue(length: number, out: Output): void {
     let at = out.reserve(length);
     for (let left = length; left > 0; ) {

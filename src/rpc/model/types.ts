@@ -126,7 +126,7 @@ export interface TlsServerOptions {
   requireClientCert?: boolean;
   /** TLS 1.2 cipher suites, as colon-separated OpenSSL names. */
   ciphers?: string;
-  /** Key exchange groups, in the same form. */
+  /** Key exchange groups, as colon-separated OpenSSL names. */
   curves?: string;
   /** Serve no HTTP/2. */
   http1Only?: boolean;

@@ -1,4 +1,5 @@
-// Prometheus' protobuf format. It is derived from the text, so that the two cannot differ in anything but native buckets.
+// Converts metrics from Prometheus' text exposition format to its protobuf format, and adds native histogram buckets.
+// Converting the text guarantees that both formats report the same samples.
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { sizeDelimitedEncode } from "@bufbuild/protobuf/wire";

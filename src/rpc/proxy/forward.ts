@@ -22,13 +22,13 @@ export interface ForwardPolicy {
   readonly timeout?: number | undefined;
   /** The timeout of each attempt. */
   readonly attemptTimeout?: number | undefined;
-  /** How long the server may be silent while the proxy waits for it, and how long it may refuse to read. */
+  /** Idle timeouts: `read` while the proxy waits for response data, and `send` while the server accepts no more request data. */
   readonly idle?: { readonly read?: number | undefined; readonly send?: number | undefined } | undefined;
   /** The size limit of the request body, in bytes. */
   readonly maxBody?: number | undefined;
   /**
-   * Retries any request. Without it, a request is retried only if that is safe: the server
-   * has not seen it, or it is idempotent and the connection broke before the response.
+   * Enables retries for any request. Without this policy, only safe retries are made: the server
+   * has not processed the request, or the method is idempotent and the connection broke before the response.
    */
   readonly retry?: RetryPolicy | undefined;
 }
@@ -98,7 +98,7 @@ class Attempt implements Borrower, StreamListener {
 /**
  * Starts to forward a request.
  * @param end the request has no body
- * @returns the listener for the rest of the client's side
+ * @returns the listener for the client's request body, trailers and errors
  */
 export function forward(client: Exchange, end: boolean, destination: Destination): StreamListener {
   return new Forward(client, end, destination);
@@ -109,12 +109,12 @@ class Forward implements StreamListener {
   readonly #destination: Destination;
   #attempt: Attempt | undefined;
   #retries = 0;
-  /** The request's body so far, while another attempt may need it. */
+  /** The buffered request body, to send again on a retry. Undefined once a retry is no longer possible. */
   #replay: Uint8Array[] | undefined = [];
   #replayBytes = 0;
   #requestEnded: boolean;
   #trailers: readonly string[] | undefined;
-  /** Bytes from each side that the other has not consumed. */
+  /** Request bytes that the server has not accepted yet, and response bytes that the client has not accepted yet. */
   #requestPending = 0;
   #responsePending = 0;
   #responded = false;
@@ -131,7 +131,7 @@ class Forward implements StreamListener {
     const { policy, bodyTimeout } = destination;
     if (policy.timeout) this.#deadline = setTimeout(() => this.#fail(504, new Error("request timeout")), policy.timeout);
     if (!end && bodyTimeout) this.#bodyTimer = setTimeout(() => this.#bodyStalled(), bodyTimeout);
-    this.#try(undefined);
+    this.#startAttempt(undefined);
   }
 
   // The methods below handle the client's events.
@@ -148,21 +148,21 @@ class Forward implements StreamListener {
     if (server && this.#replayBytes > MAX_REPLAY) this.#replay = undefined;
     this.#replay?.push(data);
     if (server?.sendData(data, end)) this.serverDrained();
-    else this.#watchServer();
+    else this.#resetIdleTimer();
   }
 
   headers(trailers: readonly string[]): void {
     this.#trailers = trailers;
     this.#endRequest();
     this.#attempt?.server?.sendHeaders(trailers, true);
-    this.#watchServer();
+    this.#resetIdleTimer();
   }
 
   drain(): void {
     const bytes = this.#responsePending;
     this.#responsePending = 0;
     this.#attempt?.server?.consume(bytes);
-    this.#watchServer();
+    this.#resetIdleTimer();
   }
 
   failed({ error }: StreamFailure): void {
@@ -187,7 +187,7 @@ class Forward implements StreamListener {
   // The methods below handle the server's events.
 
   /** Restarts the idle timeout. It runs only while the server, not the client, holds up the exchange. */
-  #watchServer(): void {
+  #resetIdleTimer(): void {
     const { idle } = this.#destination.policy;
     if (!idle) return;
     clearTimeout(this.#idleTimer);
@@ -197,7 +197,7 @@ class Forward implements StreamListener {
     if (timeout) this.#idleTimer = setTimeout(() => this.#fail(504, new Error("the backend was idle for too long")), timeout);
   }
 
-  #try(failed: Origin | undefined, cause?: Error): void {
+  #startAttempt(failed: Origin | undefined, cause?: Error): void {
     if (this.#finished) return;
     const destination = this.#destination;
     const origin = destination.pick(failed);
@@ -222,7 +222,7 @@ class Forward implements StreamListener {
       this.#fail(502, error as Error);
       return false;
     }
-    this.#watchServer();
+    this.#resetIdleTimer();
     if (isEmpty) return true;
     const { server } = attempt;
     if (this.#replayBytes > MAX_REPLAY) this.#replay = undefined;
@@ -239,7 +239,7 @@ class Forward implements StreamListener {
     this.#requestPending = 0;
     if (!this.#requestEnded) this.#bodyTimer?.refresh();
     this.#client.consume(bytes);
-    this.#watchServer();
+    this.#resetIdleTimer();
   }
 
   attemptFailed(status: 502 | 504, error: Error, unprocessed: boolean): void {
@@ -256,9 +256,9 @@ class Forward implements StreamListener {
     const failed = this.#attempt!;
     this.#attempt = undefined;
     failed.abandon();
-    this.#watchServer();
-    if (retry?.backoff) setTimeout(() => this.#try(failed.origin, cause), retry.backoff);
-    else this.#try(failed.origin, cause);
+    this.#resetIdleTimer();
+    if (retry?.backoff) setTimeout(() => this.#startAttempt(failed.origin, cause), retry.backoff);
+    else this.#startAttempt(failed.origin, cause);
     return true;
   }
 
@@ -273,7 +273,7 @@ class Forward implements StreamListener {
       this.#responded = true;
       this.#replay = undefined;
       client.sendHeaders(this.#destination.respond(fields), end, this.#attempt?.server?.spellings);
-      this.#watchServer();
+      this.#resetIdleTimer();
     }
     if (end && this.#finish()) this.#destination.done(this.#sent);
   }
@@ -284,7 +284,7 @@ class Forward implements StreamListener {
     const writable = this.#client.sendData(data, end);
     if (end && this.#finish()) this.#destination.done(this.#sent);
     else if (writable) this.drain();
-    else this.#watchServer();
+    else this.#resetIdleTimer();
   }
 
   #fail(status: FailureStatus, error: Error): void {

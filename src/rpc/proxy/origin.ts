@@ -13,11 +13,11 @@ export interface OriginOptions {
   readonly connectTimeout?: number;
   /** The maximum number of idle HTTP/1.1 connections. Default 0. */
   readonly maxIdle?: number;
-  /** Replaces the DNS lookup for each new connection. `failures` counts the failed ones, to try another address. */
+  /** Replaces the DNS lookup for each new connection. `failures` counts failed connection attempts, for rotating through addresses. */
   readonly resolve?: ((failures: number) => Promise<string>) | undefined;
 }
 
-/** A connection of either version that can take a request now. */
+/** An HTTP/1.1 or HTTP/2 connection that can take a request now. */
 export interface ClientConnection {
   request(fields: readonly string[], end: boolean, listener: StreamListener, spellings?: Spellings): Exchange;
 }
@@ -45,13 +45,13 @@ export class Origin {
   /** When a connection attempt last failed, by performance.now(); undefined after a success. */
   failedAt: number | undefined;
   readonly #options: OriginOptions;
-  /** The most recently used is last. */
+  /** The idle HTTP/1.1 connections, with the most recently used last. */
   readonly #idle: Http1Client[] = [];
   /** How many connections at the start of #idle have been unused since the last sweep. */
   #unused = 0;
   #sweeper: Timer | undefined;
   #http2: Http2Client[] = [];
-  /** Set while an HTTP/2 connection is being opened. */
+  /** The borrowers that wait for the HTTP/2 connection being dialed. Undefined if no dial is in progress. */
   #waiting: Borrower[] | undefined;
   #draining = false;
   #failures = 0;
@@ -83,7 +83,7 @@ export class Origin {
     );
   }
 
-  /** Closes the idle connections, and the others when their requests have ended. */
+  /** Closes the idle connections, and busy connections when their requests have ended. */
   drain(): void {
     this.#draining = true;
     for (const connection of this.#idle.splice(0)) connection.drain();

@@ -14,7 +14,7 @@ export interface Relayed {
   readonly origin: string;
   /** For an origin with https. */
   readonly tls?: TlsClientOptions | undefined;
-  /** The Host header; by default that of the origin. */
+  /** The Host header; defaults to the host and port of `origin`. */
   readonly authority?: string;
   readonly method: string;
   /** The path, including the query. */
@@ -31,7 +31,7 @@ export interface RelayedResponse {
   readonly body: ReadableStream<Uint8Array>;
 }
 
-/** Bytes of either body that may wait for the other side. */
+/** The maximum bytes of a request or response body to buffer before applying backpressure. */
 const WINDOW = 256 * 1024;
 const noRetry: ForwardPolicy = { retry: { attempts: 0, codes: [], backoff: 0 } };
 const nothing = new Uint8Array(0);
@@ -135,7 +135,7 @@ export async function relay(request: Relayed, body: AsyncIterable<Uint8Array> | 
  */
 export function relayUpgrade(request: Relayed, { socket, head }: { socket: Duplex; head: Uint8Array }): Promise<void> {
   return new Promise((resolve, reject) => {
-    // A client that followed a redirect would take its credentials there (CVE-2022-3172).
+    // Remove the Location header: a client that followed a redirect would send its credentials to the redirect target (CVE-2022-3172).
     const respond = (fields: readonly string[]) => withoutFields(fields, (name) => name === "location");
     const exchange = new UpgradeExchange(socket, head);
     const listener = forward(exchange, false, {

@@ -1,4 +1,4 @@
-// The client's side of a request for an upgrade, as an exchange that `forward` can serve.
+// Adapts the client socket of an HTTP upgrade request to the Exchange interface, so that `forward` can proxy it.
 import type { Duplex } from "node:stream";
 import { reasons } from "../http1/exchange.ts";
 import { type Spellings, spell } from "../http1/names.ts";
@@ -20,7 +20,7 @@ export class UpgradeExchange implements Exchange {
   #listener: StreamListener | undefined;
   /** Bytes from the client that may not be passed on yet. */
   #buffered: Uint8Array;
-  /** How many more bytes may be passed on: the rest of the request's body, and all after a 101. */
+  /** How many more bytes may be passed on: the rest of the request's body, or Infinity after a 101 response. */
   #forwardableBytes = 0;
   #unread = 0;
   #declined = false;

@@ -58,7 +58,7 @@ export function acceptSpdy(upgrade: Upgrade, protocols: readonly string[]): { ch
   return { channel: new NodeChannel(upgrade.socket, upgrade.head), protocol };
 }
 
-/** The first of the client's protocols that is among `protocols`; a client that names none asks for "". */
+/** The first of the client's protocols that is among `protocols`; a request without a subprotocol matches the entry "". */
 export function websocketProtocol(upgrade: Upgrade, protocols: readonly string[]): string | undefined {
   const requested = requestedProtocols(upgrade.request);
   return (requested.length === 0 ? [""] : requested).find((name) => protocols.includes(name));

@@ -7,7 +7,7 @@ import { CloseCode } from "../websocket/frames.ts";
 
 /** In v5, half-closes the channel that the second byte names. */
 const CLOSE_CHANNEL = 255;
-/** Upstream copies with Go's io.Copy, and some clients reject much larger messages. */
+/** The maximum bytes per sent message: the buffer size of Go's io.Copy, which upstream uses. Some clients reject much larger messages. */
 const MAX_PAYLOAD = 32 * 1024;
 const HIGH_WATER = 256 * 1024;
 const LOW_WATER = 64 * 1024;
@@ -31,7 +31,7 @@ class ChannelStream implements ByteStream {
     return this.#ended ? undefined : this.#channels.send(this.#number, data);
   }
 
-  /** The protocol has no half-close in this direction. The stream ends with the WebSocket. */
+  /** The protocol has no half-close from server to client. The stream ends with the WebSocket. */
   end(): void {
     this.#ended = true;
   }
@@ -50,7 +50,7 @@ export class WebSocketChannels {
   #paused = false;
   #drain: { promise: Promise<void>; resolve(): void } | undefined;
 
-  /** @param onClosed the WebSocket has ended; its streams have too */
+  /** @param onClosed called with the close code after the WebSocket has closed and all of its streams have ended */
   constructor(socket: WebSocketConnection, protocol: string, channels: readonly number[], onClosed: (code: number) => void) {
     this.#socket = socket;
     this.#base64 = protocol.includes("base64");
@@ -80,7 +80,7 @@ export class WebSocketChannels {
   /** @internal */
   send(number: number, data: Uint8Array): Promise<void> | undefined {
     let writable = true;
-    // Empty data is a message too.
+    // Run at least once, so that empty data is sent as an empty message.
     for (let at = 0; at === 0 || at < data.length; at += MAX_PAYLOAD) {
       const part = data.subarray(at, at + MAX_PAYLOAD);
       writable = this.#base64

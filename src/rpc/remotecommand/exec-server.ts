@@ -30,7 +30,7 @@ export interface ExecSession {
   readonly stdin: AsyncIterable<Uint8Array> | undefined;
   readonly stdout: Sink | undefined;
   readonly stderr: Sink | undefined;
-  /** Sizes of the client's terminal; ends with the client. */
+  /** Terminal resize events from the client. The iteration ends when the client disconnects. */
   readonly resize: AsyncIterable<TerminalSize> | undefined;
   /** Aborts if the client disconnects before finish(). */
   readonly signal: AbortSignal;

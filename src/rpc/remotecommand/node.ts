@@ -4,7 +4,7 @@ import type { ByteChannel, ChannelEvents } from "../model/bytes.ts";
 /** Milliseconds to wait for the peer to close after our half-close. */
 const LINGER = 10_000;
 
-/** A socket of node:net, node:tls or an 'upgrade' event as a channel. */
+/** Adapts a socket from node:net, node:tls or an 'upgrade' event to the ByteChannel interface. */
 export class NodeChannel implements ByteChannel {
   readonly #socket: Duplex;
   #head: Uint8Array | undefined;
@@ -47,7 +47,7 @@ export class NodeChannel implements ByteChannel {
     const socket = this.#socket;
     if (socket.destroyed) return;
     socket.end();
-    // Closing with bytes unread would make the kernel drop what the peer has not read yet.
+    // Keep reading: closing a socket with unread input sends a TCP reset, which can discard output that the peer has not read yet.
     socket.resume();
     const linger = setTimeout(() => socket.destroy(), LINGER);
     linger.unref();

@@ -41,12 +41,12 @@ interface Pair {
 
 const validPort = (port: number) => Number.isInteger(port) && port > 0 && port < 65536;
 
-async function report(run: Promise<void>, port: number, error: ByteStream): Promise<void> {
+async function reportForwardingError(run: Promise<void>, port: number, error: ByteStream): Promise<void> {
   try {
     await run;
   } catch (cause) {
     const [prefix, reason] = [`error forwarding port ${port}`, cause instanceof Error ? cause.message : String(cause)];
-    // A proxy passes on what its backend reported.
+    // When proxying, the backend's error message may already have the prefix.
     const text = reason.startsWith(prefix) ? reason : `${prefix}: ${reason}`;
     error.write(new TextEncoder().encode(text));
   }
@@ -58,7 +58,7 @@ function servePairs(channel: ByteChannel, handle: PortHandler): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
   const forward = async (pair: Required<Pair>) => {
     const port = Number(pair.data.headers.port);
-    await report(handle(port, pair.data), port, pair.error);
+    await reportForwardingError(handle(port, pair.data), port, pair.error);
     pair.data.end();
   };
   new SpdyConnection("server", channel, {
@@ -125,7 +125,7 @@ function serveChannels(upgrade: Upgrade, protocol: string, handle: PortHandler):
     channels.ignoreInput(2 * i + 1);
     data.write(name);
     error.write(name);
-    return report(handle(port, withoutHalfClose(data)), port, error);
+    return reportForwardingError(handle(port, withoutHalfClose(data)), port, error);
   });
   Promise.all(forwards).then(() => channels.close());
   return promise;

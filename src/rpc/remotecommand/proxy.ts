@@ -50,7 +50,7 @@ export async function proxyExec(upgrade: Upgrade, target: DialTarget, streams: E
   const finished = Promise.all([readStatus(backend.protocol, backend.streams.error!.readable), ...output]).then(([status]) =>
     sendStatus(client, status),
   );
-  // What the client sent before it closed is still copied, but the pod may never read it.
+  // After the client disconnects, finish copying its buffered stdin. The wait is bounded, because the container may never read stdin.
   await Promise.race([finished, client.closed.then(() => waitAtMost(input, STREAM_TIMEOUT))]);
   client.close();
   backend.close();

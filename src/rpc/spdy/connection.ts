@@ -72,7 +72,7 @@ export class SpdyStream implements ByteStream {
 export interface SpdyEvents {
   /** The other side opens a stream: accept or reset it. */
   stream?(stream: SpdyStream): void;
-  /** The connection has ended; its streams have too. */
+  /** Called after the connection and all of its streams have ended. */
   closed?(error: Error | undefined): void;
 }
 
@@ -227,7 +227,7 @@ export class SpdyConnection {
     }
   }
 
-  /** Data frames are passed on as they come; control frames only when whole. */
+  /** Delivers data frame payloads incrementally, and buffers each control frame until it is complete. */
   #parse(chunk: Uint8Array): void {
     let rest = chunk;
     if (this.#partial) {
@@ -343,7 +343,7 @@ export class SpdyConnection {
         return stream.readable.end(status === RstStatus.CANCEL ? undefined : error);
       }
       case Type.PING:
-        // Echo only the peer's pings, which differ from ours in parity (section 2.6.5).
+        // Echo only the peer's pings. Clients use odd ping IDs, and servers use even IDs (section 2.6.5).
         if (this.#client === (id % 2 === 0)) {
           const frame = control(Type.PING, 0, 4);
           frame.set(b.subarray(0, 4), 8);

@@ -38,7 +38,7 @@ export class HeaderWriter {
   }
 }
 
-/** Reads blocks that any compressor wrote. */
+/** Decompresses and parses header blocks. Unlike HeaderWriter, it supports all deflate block types. */
 export class HeaderReader {
   readonly #inflater = new Inflater(spdyDictionary());
 

@@ -12,13 +12,13 @@ const codeLengthOrder = [16, 17, 18, 0, 8, 7, 9, 6, 10, 5, 11, 4, 12, 3, 13, 2, 
 const WINDOW = 32768;
 const MAX_BITS = 15;
 
-/** A canonical code: how many symbols of each length, and the symbols in order. */
-interface Code {
+/** A canonical Huffman code: the number of symbols for each code length, and the symbols sorted by code. */
+interface HuffmanCode {
   counts: Uint16Array;
   symbols: Uint16Array;
 }
 
-function makeCode(lengths: ArrayLike<number>): Code {
+function makeCode(lengths: ArrayLike<number>): HuffmanCode {
   const counts = new Uint16Array(MAX_BITS + 1);
   for (let i = 0; i < lengths.length; i++) counts[lengths[i]!]!++;
   counts[0] = 0;
@@ -34,7 +34,7 @@ function makeCode(lengths: ArrayLike<number>): Code {
   return { counts, symbols };
 }
 
-let fixed: { literals: Code; distances: Code } | undefined;
+let fixed: { literals: HuffmanCode; distances: HuffmanCode } | undefined;
 function fixedCodes() {
   const lengths = new Uint8Array(288);
   for (let i = 0; i < 288; i++) lengths[i] = i < 144 ? 8 : i < 256 ? 9 : i < 280 ? 7 : 8;
@@ -102,7 +102,7 @@ export class Inflater {
     return value;
   }
 
-  #symbol({ counts, symbols }: Code): number {
+  #symbol({ counts, symbols }: HuffmanCode): number {
     let code = 0;
     let first = 0;
     let index = 0;
@@ -145,7 +145,7 @@ export class Inflater {
     for (let i = 0; i < length; i++) this.#emit(this.#byte());
   }
 
-  #dynamicCodes(): { literals: Code; distances: Code } {
+  #dynamicCodes(): { literals: HuffmanCode; distances: HuffmanCode } {
     const literals = this.#bits(5) + 257;
     const distances = this.#bits(5) + 1;
     const codes = this.#bits(4) + 4;
@@ -167,7 +167,7 @@ export class Inflater {
     return { literals: makeCode(lengths.slice(0, literals)), distances: makeCode(lengths.slice(literals)) };
   }
 
-  #compressed({ literals, distances }: { literals: Code; distances: Code }): void {
+  #compressed({ literals, distances }: { literals: HuffmanCode; distances: HuffmanCode }): void {
     for (;;) {
       const symbol = this.#symbol(literals);
       if (symbol < 256) this.#emit(symbol);

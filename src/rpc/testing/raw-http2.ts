@@ -64,7 +64,7 @@ export class Frames {
   }
 }
 
-/** One end of a socket. */
+/** A scripted HTTP/2 client or server on one socket. */
 export class RawPeer {
   /** The received frames, such as "HEADERS 1 END_STREAM 200" or "GOAWAY PROTOCOL_ERROR". */
   readonly lines: string[] = [];

@@ -104,7 +104,7 @@ export class Channel {
     return promise.finally(() => signal?.removeEventListener("abort", abort));
   }
 
-  /** Fails the calls that run and closes the connection. */
+  /** Fails all in-flight and queued calls, and closes the connection. */
   close(): void {
     if (this.#state === "closed") return;
     this.#state = "closed";
@@ -185,7 +185,7 @@ export class Channel {
     const { initial, max } = this.options.backoff ?? { initial: 100, max: 5000 };
     const delay = Math.min(max, initial * 1.6 ** this.#failures++) * (0.8 + Math.random() * 0.4);
     this.#retry = setTimeout(() => {
-      // Without waiting calls, leave the reconnect to the next one.
+      // If no call is waiting, go idle. The next call triggers the reconnect.
       if (this.#pending.length === 0) this.#state = "idle";
       else this.#connect();
     }, delay);

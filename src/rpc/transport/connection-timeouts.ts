@@ -2,7 +2,7 @@
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 
 export interface ConnectionLimits {
-  /** Milliseconds for TLS and the first frame or head. Default 120 000. */
+  /** The timeout in milliseconds for the TLS handshake and the first HTTP/2 frame or HTTP/1.1 request head. Default 120 000. */
   handshakeTimeout?: number;
   /** Milliseconds without a stream after which a connection is drained. Default: never. */
   maxIdle?: number;
@@ -18,7 +18,7 @@ export interface ConnectionLimits {
   lingerTimeout?: number;
 }
 
-/** A connection whose time is limited. */
+/** The view of a connection that ConnectionTimeouts needs to enforce its limits. */
 export interface TimedConnection {
   readonly connection: {
     readonly ended: boolean;

@@ -33,7 +33,7 @@ export class HttpVersionDetector<S extends Terminable> {
     this.#timeouts.watch(waiting);
   }
 
-  /** Buffers input until the version is known, and then returns both. */
+  /** Buffers input until the version is known, and then returns the version and the buffered bytes. */
   receive(socket: S, chunk: Uint8Array): { version: 1 | 2; bytes: Uint8Array } | undefined {
     const waiting = this.#waiting.get(socket);
     if (!waiting) return undefined;

@@ -38,7 +38,7 @@ export interface ListenOptions extends ConnectionOptions {
   /** The server is a reverse proxy: see Http1Options. */
   proxy?: boolean;
   keepalive?: Keepalive;
-  /** Handles an HTTP/2 request. Returns the listener for the rest of it, or undefined to refuse it. */
+  /** Handles an HTTP/2 request. Returns the listener for its body and trailers, or undefined to refuse the stream. */
   request(stream: Stream, fields: readonly string[], end: boolean, peer: Peer): StreamListener | undefined;
   /** Handles an HTTP/1.1 request. Without this, only HTTP/2 is served. */
   request1?(exchange: Exchange, fields: string[], end: boolean, peer: Peer): StreamListener | undefined;
@@ -97,7 +97,7 @@ function addressOf({ remoteAddress: host, remotePort }: Socket<unknown>): string
 /** Milliseconds for a client to read a response before its upload is canceled. */
 const RESET_DELAY = 1000;
 
-/** curl 7.88 drops a response that arrives together with RST_STREAM. */
+/** Resets a stream after a delay, because curl 7.88 drops a response that arrives together with RST_STREAM. */
 function resetLater(stream: Stream): void {
   setTimeout(() => stream.reset(ErrorCode.NO_ERROR), RESET_DELAY).unref();
 }
@@ -253,7 +253,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
     for (const owner of owners) owner.connection.drain();
   };
   let reopened: Promise<unknown> = Promise.resolve();
-  /** Bun cannot change the certificates of an open listener. */
+  /** Reopens the listener with new TLS options, because Bun cannot change the certificates of an open listener. */
   const reopen = (changed: Partial<TlsServerOptions>) => {
     const done = reopened.then(async () => {
       if (closing) return;

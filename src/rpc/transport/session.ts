@@ -4,9 +4,9 @@ import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import type { Output } from "../model/output.ts";
 import { atTurnEnd } from "./flush.ts";
 
-/** More than this is written without waiting for the turn to end. */
+/** If handling input leaves more than this many bytes of output, they are written before the end of the event loop turn. */
 const FLUSH_THRESHOLD = 128 * 1024;
-/** A keepalive tick that takes this multiple of its period is ignored. */
+/** A keepalive tick is ignored if the time since the previous tick exceeds the timer's period by this factor. */
 const LATE_TICK_FACTOR = 1.5;
 
 export interface Keepalive {

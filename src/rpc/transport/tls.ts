@@ -1,7 +1,7 @@
 import { tlsTrustOptions } from "../../platform/crypto/trust.ts";
 import type { TlsClientOptions, TlsServerOptions } from "../model/types.ts";
 
-/** Protocols as ALPN writes them: a length before each name (RFC 7301, section 3.1). */
+/** Encodes protocol names in ALPN wire format, with a length byte before each name (RFC 7301, section 3.1). */
 function alpn(...names: string[]): ArrayBuffer {
   return Uint8Array.from(names.flatMap((name) => [name.length, ...Buffer.from(name, "latin1")])).buffer;
 }

@@ -17,7 +17,7 @@ const TRAILERS = 0x80;
 
 export class GrpcWebCall extends WebCall {
   readonly #contentType: string;
-  /** Both bodies are base64. */
+  /** Whether the call uses grpc-web-text, whose request and response bodies are base64. */
   readonly #text: boolean;
   readonly #deframer: Deframer;
   /** An incomplete base64 group, carried over to the next chunk. */

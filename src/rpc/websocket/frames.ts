@@ -41,7 +41,7 @@ export interface FrameEvents {
   close(code: number, reason: string): void;
 }
 
-/** Writes a chunk after the first `used` bytes. A buffer that has to grow doubles, so that a long message costs no more than its length. */
+/** Writes a chunk after the first `used` bytes. The buffer grows by doubling, so buffering a long message takes linear time. */
 function appended(buffer: Uint8Array, used: number, chunk: Uint8Array): Uint8Array {
   let target = buffer;
   if (buffer.length < used + chunk.length) {
@@ -61,7 +61,7 @@ export class FrameParser {
   #rest: Uint8Array = new Uint8Array(0);
   #restLength = 0;
   #need = 2;
-  /** The first #partsSize bytes are the joined fragments of a message. A list could be grown without limit by empty fragments. */
+  /** A message's fragments, joined in the first #partsSize bytes. An array would let a peer exhaust memory with empty fragments. */
   #parts: Uint8Array = new Uint8Array(0);
   #partsSize = 0;
   /** The opcode of the fragmented message in progress. */

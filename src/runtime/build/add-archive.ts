@@ -9,7 +9,7 @@ import { type ImageRoot, type NewFile, rootOwner } from "./image-root.ts";
 
 const open = async (file: string) => tarEntries(await decompressed(createReadStream("", { fd: openSync(bytesOf(file), "r") })));
 
-/** Whether a file is a plain or compressed tar. @throws Unsupported for a compression that only Docker can undo. */
+/** Whether a file is a plain or compressed tar. @throws Unsupported for xz and bzip2, which this builder cannot decompress. */
 export async function isArchive(file: string): Promise<boolean> {
   const compression = compressionOfFile(bytesOf(file));
   if (compression === "xz" || compression === "bzip2")

@@ -17,17 +17,17 @@ export interface LayerFile<File = string> {
   mediaType: string;
 }
 
-/** An image outside of a runtime. */
+/** An image as its config and layer blob files, independent of any runtime's image store. */
 export interface ExportedImage<File = string> {
   configBytes: Uint8Array;
-  /** The lowest first. */
+  /** Ordered from the base layer to the top layer. */
   layers: readonly LayerFile<File>[];
 }
 
 /** A base image. */
 export interface Base {
   config: ImageConfig;
-  /** Blobs of its layers as files; absent where the runtime that imports the image has them. */
+  /** The base image's layer blobs. Omitted if the runtime that will import the built image already has these layers. */
   layers?: readonly LayerFile[];
   /** The base image's files; empty if absent. */
   files?: ImageFiles;
@@ -69,7 +69,7 @@ export function manifestOf({ configBytes, layers }: ExportedImage<string | undef
   return Buffer.from(JSON.stringify(manifest));
 }
 
-/** Writes the image with its own layers on those of its base. */
+/** Writes an image archive with the newly built `layers` on top of the base image's layers. */
 export function writeImage(archive: string, name: string, config: ImageConfig, base: Base, layers: readonly BuiltLayer[]): BuiltImage {
   // Layers that the importing runtime already has are referenced by digest only.
   const baseLayers =
@@ -96,7 +96,7 @@ export function writeArchive(archive: string, name: string, image: ExportedImage
   return { archive, id: digestOf(configBytes) };
 }
 
-/** Copies an archive to a file, gzipped if the name says so. */
+/** Copies an archive to a file, gzipped if the file name ends in .gz or .tgz. */
 export async function saveArchive(archive: string, file: string): Promise<void> {
   const source = createReadStream(archive);
   if (/\.(gz|tgz)$/.test(file)) await pipeline(source, createGzip(), createWriteStream(file));

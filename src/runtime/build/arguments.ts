@@ -1,4 +1,4 @@
-// Build arguments: those that every Dockerfile has, and those that ARG declares.
+// Build arguments: predefined arguments, such as TARGETPLATFORM, and arguments declared with ARG.
 import { architecture } from "../images/oci.ts";
 import { formatPlatform } from "../images/platforms.ts";
 import { type Instruction, nameAndValue } from "./dockerfile.ts";
@@ -6,7 +6,7 @@ import { expand, quotedWords, type Variables } from "./words.ts";
 
 export const ownPlatform = `linux/${architecture}`;
 
-/** Docker also takes "arm64", "linux" and "linux/aarch64". */
+/** Normalizes a platform to "os/arch[/variant]". Like Docker, it also accepts "arm64", "linux" and "linux/aarch64". */
 export function fullPlatform(text: string): string {
   const [os, arch = architecture, variant] = text.includes("/") || text === "linux" ? text.split("/") : ["linux", text];
   return formatPlatform({ os, architecture: arch, variant });

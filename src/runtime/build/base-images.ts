@@ -1,5 +1,5 @@
-// The stages that a build needs, and the images that they name. This reads any Dockerfile and never throws: the builder reports
-// what is wrong.
+// Finds the stages that a build target depends on, and the images that they reference. This analysis never throws, even for an
+// invalid or unsupported Dockerfile: the builder reports such errors later.
 import { parseReference } from "../../api/rules/image-reference.ts";
 import { type BuildArgs, declareArguments, fullPlatform, ownPlatform, predefinedArguments } from "./arguments.ts";
 import { BLANKS, type Dockerfile, type Instruction } from "./dockerfile.ts";
@@ -56,11 +56,11 @@ export interface BuildTarget {
   platform?: string;
 }
 
-/** The instructions of the stages that the target depends on, and the images that those name. */
+/** The instructions of the stages that the target depends on, and the images that these stages reference. */
 export function neededBy({ instructions }: Dockerfile, goal: BuildTarget): { instructions: Instruction[]; images: ImageUse[] } {
   const platform = fullPlatform(goal.platform || ownPlatform);
   const globals = predefinedArguments(goal.buildArgs, platform);
-  // After an ARG that only the builder can evaluate, any variable may have another value there.
+  // Once an ARG cannot be evaluated here, variable values are unreliable, so image references with variables are skipped.
   let areArgsKnown = true;
   const declare = (i: Instruction): boolean => {
     declareArguments(i, globals, goal.buildArgs, globals);

@@ -1,5 +1,5 @@
-// The built-in builder: one stage that copies files and sets metadata, or a directory as the root file system. It takes only what it
-// builds as Docker's BuildKit does, which test/differential/images checks, and throws `Unsupported` for the rest.
+// The built-in builder: one stage that copies files and sets metadata, or a directory as the root file system. It supports only
+// features for which its output matches BuildKit's (checked in test/differential/images), and throws `Unsupported` for other features.
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, posix } from "node:path";
@@ -25,9 +25,9 @@ export { type Base, type BuiltImage, saveArchive } from "./archive.ts";
 export interface BuildOptions {
   dir: string;
   name: string;
-  /** Dockerfile; looked for in the directory if absent. */
+  /** The Dockerfile's path. By default, `dir` is searched for a Dockerfile or Containerfile. */
   file?: string;
-  /** The files of `dir`, if the caller has them already. */
+  /** The build context of `dir`, if the caller has already scanned it. */
   context?: BuildContext;
   buildArgs?: BuildArgs;
   /** Resolves the image of a FROM instruction, or throws. */
@@ -55,9 +55,9 @@ class Build {
   #author: string | undefined;
   /** The variables that instructions can use, each with its value from the latest ARG or ENV. */
   #variables: Map<string, string>;
-  /** The variables from before FROM; undefined until then. */
+  /** The global build arguments, declared before FROM. Undefined until FROM has been processed. */
   #globals: Variables | undefined;
-  /** The variables that stay in the image. */
+  /** The ENV variables, which are saved in the image config, unlike ARG variables. */
   readonly #environment = new Map<string, string>();
   #hasCmd = false;
 
@@ -71,7 +71,7 @@ class Build {
 
   plainDirectory(): BuiltImage {
     this.#layers.push(writeLayer(join(this.#workDir, "0.tar"), this.#context.files()));
-    this.#record("ADD . /", true);
+    this.#addHistory("ADD . /", true);
     if (existsSync(join(this.#options.dir, "bin/sh"))) this.#config.Cmd = ["/bin/sh"];
     return this.#write();
   }
@@ -87,14 +87,14 @@ class Build {
       }
       const files = this.#root.takeLayer();
       if (files.length > 0) this.#layers.push(writeLayer(join(this.#workDir, `${this.#layers.length}.tar`), files));
-      if (this.#globals !== undefined && i.name !== "FROM") this.#record(`${i.name} ${i.rest}`, files.length > 0);
+      if (this.#globals !== undefined && i.name !== "FROM") this.#addHistory(`${i.name} ${i.rest}`, files.length > 0);
     }
     if (this.#globals === undefined) throw new Error("the Dockerfile has no FROM instruction");
     return this.#write();
   }
 
-  /** The time is fixed, so that the same input gives the same image. */
-  #record(step: string, hasLayer: boolean): void {
+  /** Adds an entry to the image's history. Its timestamp is fixed, so that builds are reproducible. */
+  #addHistory(step: string, hasLayer: boolean): void {
     this.#history.push({ created: new Date(0).toISOString(), created_by: step, ...(hasLayer ? {} : { empty_layer: true }) });
   }
 
@@ -115,7 +115,7 @@ class Build {
         return;
       case "ENTRYPOINT":
         this.#config.Entrypoint = this.#command(i);
-        // A CMD of the base was meant for the base's entrypoint.
+        // As in Docker, ENTRYPOINT clears a CMD inherited from the base image.
         if (!this.#hasCmd) this.#config.Cmd = undefined;
         return;
       case "CMD":
@@ -160,7 +160,7 @@ class Build {
     return expand(text, this.#variables);
   }
 
-  /** Quotes do not join these words; only the JSON form can have spaces. */
+  /** Splits and expands an instruction's arguments. Spaces split even inside quotes, so an argument with spaces needs the JSON form. */
   #words(i: Instruction): string[] {
     return (jsonWords(i) ?? i.rest.split(BLANKS)).map((word) => this.#expand(word));
   }
@@ -280,14 +280,14 @@ function portsOf(word: string): string[] {
 }
 
 /**
- * The given file, or else the directory's own, if it has one.
+ * Returns the Dockerfile's path: `given` if set, otherwise the Dockerfile or Containerfile in `dir`, or undefined if there is none.
  * @throws Error if the directory or the given file does not exist, or if its only Dockerfiles have other names
  */
 export function findDockerfile(dir: string, given: string | undefined): string | undefined {
   if (!existsSync(dir) || !statSync(dir).isDirectory()) throw new Error(`${dir}: no such directory`);
   if (given !== undefined && !existsSync(given)) throw new Error(`${given}: no such file`);
   const found = given ?? defaultDockerfiles.map((f) => join(dir, f)).find((f) => existsSync(f));
-  // Such a directory is a source tree, and must not become a root file system.
+  // A directory with a file such as Dockerfile.prod is a source tree, so fail instead of packing it as a root file system.
   const other =
     found === undefined &&
     readdirSync(dir)

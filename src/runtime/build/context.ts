@@ -74,7 +74,7 @@ export class BuildContext {
     return { leftOut, isAll };
   }
 
-  /** Undefined if the path itself is left out. */
+  /** Returns the topmost excluded paths below `path`, or undefined if `path` itself is excluded. */
   #leftOutBelow(path: string, rules: Ignore, isInDataDir: boolean): string[] | undefined {
     if (rules.ignoresAll) return undefined;
     const full = this.#root + path;
@@ -91,7 +91,7 @@ export class BuildContext {
     return isAll && (hasKeys || rules.isIgnored) ? undefined : leftOut;
   }
 
-  /** Looks up a path that leads through no symbolic link. */
+  /** Returns the file at a path, or undefined if it is missing or excluded. The path's parents must not be symbolic links. */
   find(path: string): NewFile | undefined {
     for (let at = path; at !== ""; at = at.slice(0, at.lastIndexOf("/"))) if (this.leftOut.has(at)) return undefined;
     return statOf(this.#root + path) && fileAt(this.#root + path);
@@ -102,7 +102,7 @@ export class BuildContext {
   }
 
   /**
-   * A directory's files by their paths in it, each directory before its content.
+   * Recursively yields the files of `directory` with paths relative to it, each directory before its content.
    * @param excluded the rules of COPY --exclude
    */
   *files(directory = "", excluded = Ignore.of([]), under = ""): Generator<[path: string, file: NewFile]> {

@@ -43,7 +43,7 @@ export function sourcesOf(context: BuildContext, pattern: string): Source[] {
 export interface Copy {
   /** The absolute path in the image. */
   destination: string;
-  /** Whether the instruction writes the destination as a directory. */
+  /** Whether the destination is spelled as a directory, such as "app/" or ".". */
   isDirectory: boolean;
   /** From --chown, --chmod and --exclude. */
   owner: Owner | undefined;
@@ -53,7 +53,7 @@ export interface Copy {
   scratch: (() => string) | undefined;
 }
 
-/** Copies a directory's content, or a file into a directory or to a name. @throws Error where something else is in the way. */
+/** Copies a directory's content, or a file into a directory or to a file path. @throws Error if a file and a directory conflict. */
 export async function copySource(root: ImageRoot, context: BuildContext, { name, path, file }: Source, copy: Copy): Promise<void> {
   const { destination, owner = rootOwner, mode, excluded, scratch } = copy;
   if (file.type !== "directory" && excluded.child(bytesOf(name).toString()).isIgnored)

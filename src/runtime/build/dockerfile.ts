@@ -39,7 +39,7 @@ export class DockerfileError extends Error {
   }
 }
 
-/** Something that Docker may build, and that the built-in builder leaves to another one. */
+/** Thrown for a Dockerfile feature that the built-in builder lacks, but that an external builder such as Docker may support. */
 export class Unsupported extends Error {
   override name = "Unsupported";
 }
@@ -61,7 +61,7 @@ function directivesOf(lines: readonly string[]): Dockerfile["directives"] {
 export function parseDockerfile(text: string): Dockerfile {
   const lines = text.split("\n");
   const directives = directivesOf(lines);
-  // The escape character at the end of a line joins it with the next, unless it follows another one.
+  // The escape character at the end of a line joins it with the next, unless the escape character is doubled.
   const continued = directives.escape?.value === "`" ? /(?<!`)`[ \t]*$/ : /(?<!\\)\\[ \t]*$/;
   const isBlank = (line: string): boolean => /^\s*(#|$)/.test(line);
   const instructions: Instruction[] = [];

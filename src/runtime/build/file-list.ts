@@ -11,7 +11,7 @@ type ListedFile = Omit<ImageFile, "$typeName">;
 /** The size limit of a user or group database in the list, in bytes. */
 const MAX_CONTENT = 4 << 20;
 
-/** Every file that containers of these unpacked layers see; the topmost layer comes first. */
+/** Yields every file in the merged (overlay) view of unpacked layers. `layers` are directories, topmost first. */
 export function* listFiles(layers: readonly string[], directory = ""): Generator<ListedFile> {
   const [files, merged] = [filesOfDirs(layers), new MergedLayers(layers)];
   // Collect the names of all layers. `merged.find` then drops those that a whiteout or an opaque directory hides.

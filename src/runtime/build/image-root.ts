@@ -41,7 +41,7 @@ export class ImageRoot {
     return this.#added.get(path) ?? this.#base.find(path);
   }
 
-  /** A small file's content, links followed. `readSource` reads what was copied from this machine. */
+  /** Reads a small file, following symbolic links. For a file that this build added, `readSource` reads its source on the host. */
   read(path: string, readSource: (source: string) => Buffer): Buffer | undefined {
     const real = this.resolve(path);
     const added = this.#added.get(real);

@@ -65,7 +65,7 @@ function sourceHeader(source: string, type: EntryType): Partial<TarHeader> & { i
   return {
     size: type === "file" ? Number(s.size) : 0,
     xattrs: new Map(names.map((name) => [binary(name), getXattr(bytesOf(source), name) ?? Buffer.alloc(0)])),
-    // glibc's major and minor.
+    // Split st_rdev like glibc's major() and minor() macros.
     ...(type.endsWith("device")
       ? { devmajor: Number((s.rdev >> 8n) & 0xfffn), devminor: Number((s.rdev & 0xffn) | ((s.rdev >> 12n) & 0xfff00n)) }
       : {}),

@@ -10,9 +10,9 @@ const entryOf = (file: string, name: string): string[] | undefined =>
     .find((fields) => fields[0] === name && /^\d+$/.test(fields[2] ?? ""));
 
 /**
- * Resolves "user", "user:group" or numbers by the image's own files. Without a
+ * Resolves "user", "user:group" or numbers using the image's /etc/passwd and /etc/group. Without a
  * group, the GID is a named user's primary group, or equals a numeric UID.
- * @throws Unsupported for a name that is not in them, which Docker takes for root.
+ * @throws Unsupported for an unknown user or group name, which Docker treats as root.
  */
 export function ownerOf(text: string, passwd: string, group: string): Owner {
   const [user = "", groupName] = text.split(/:(.*)/s, 2);

@@ -27,7 +27,7 @@ export function matcher(pattern: string, deep = false): RegExp {
 
 export const hasWildcard = (pattern: string): boolean => /[*?[]/.test(pattern.replace(/\\./g, ""));
 
-/** The line of a .dockerignore file that matches only this path. Undefined if not every version of Docker has one. */
+/** Escapes a path as an exact .dockerignore pattern. Undefined if it has characters that some Docker versions cannot match literally. */
 export const literal = (path: string): string | undefined =>
   /^\s|\s$|[\p{Cc}\ufffd\ufeff\\^+(){}|$]/u.test(path) ? undefined : path.replace(/[*?[\]!#]/g, "\\$&");
 
@@ -97,7 +97,7 @@ export function readBuildFile(file: string): string {
   }
 }
 
-/** The lines of Docker's and Podman's ignore files: those of the Dockerfile if it has any, or else the directory's. */
+/** Reads .dockerignore and .containerignore in `dir`. Per-Dockerfile files, such as Dockerfile.dockerignore, replace them. */
 export function ignoreLines(dir: string, dockerfile: string | undefined): string[] {
   const filesAt = (stem: string): string[] => [`${stem}.dockerignore`, `${stem}.containerignore`].filter((path) => existsSync(path));
   const own = dockerfile === undefined ? [] : filesAt(dockerfile);

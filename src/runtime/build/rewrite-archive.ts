@@ -1,4 +1,4 @@
-// Writes the images of an archive to another one, uncompressed and with the names that they have been given.
+// Rewrites an image archive as an uncompressed tar, with the image names that the caller assigned.
 import { mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { type Descriptor, digestOf, type Manifest, MediaType } from "../../api/rules/image-manifest.ts";
@@ -14,7 +14,7 @@ export async function renamedArchive(file: string, names: readonly string[], dir
   return rewriteArchive(join(dir, "renamed.tar"), await readArchive(file, dir, names));
 }
 
-/** Writes images as an OCI layout or, where they have no manifest, as Docker does. Returns the file. */
+/** Writes images as an OCI layout or, if they have no manifest, in `docker save` format. Returns the file. */
 export function rewriteArchive(file: string, images: readonly ArchivedImage[]): string {
   using tar = new TarFile(file);
   const written = new Set<string>();

@@ -9,7 +9,7 @@ const CAPABILITY = "security.capability";
 
 /**
  * Keeps modes, times, links and file capabilities. Devices and FIFOs are left out.
- * @param to a new directory, below a private one
+ * @param to the directory to create. Its parent must be inaccessible to other users
  */
 export function stageContext(context: BuildContext, to: string): string {
   mkdirSync(to, { recursive: true });

@@ -48,7 +48,7 @@ class Expansion {
     while (this.#at < this.#text.length) {
       const c = this.#text[this.#at++]!;
       if (c === '"') return out;
-      // Other backslashes stay.
+      // Inside double quotes, a backslash escapes only ", $ and another backslash.
       if (c === "\\" && /["$\\]/.test(this.#text[this.#at] ?? "")) out += this.#text[this.#at++]!;
       else if (c === "$") out += this.#variable();
       else out += c;
@@ -81,7 +81,7 @@ class Expansion {
 /** Removes quotes from a word and substitutes variables. @throws Error for invalid syntax. */
 export const expand = (word: string, variables: Variables): string => new Expansion(word, variables).run();
 
-/** NAME=value pairs, or the old form of one name and a value to the end of the line. */
+/** Parses the arguments of ENV or LABEL: NAME=value pairs, or the legacy "NAME value" form, whose value is the rest of the line. */
 export function pairs(instruction: string, text: string, variables: Variables): [string, string][] {
   const list = quotedWords(text);
   if (list.length > 0 && !list[0]!.includes("=")) {

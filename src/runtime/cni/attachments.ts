@@ -18,7 +18,7 @@ export interface Attachment {
   addresses: readonly string[];
   /** The host's interfaces, in the order of the CNI result: the bridge, if any, and then the pod's veth. */
   links: readonly string[];
-  /** Whether one of kubun's pod networks made the links. Those of other plugins are left alone. */
+  /** Whether one of kubun's pod networks made the links. Links that third-party CNI plugins created are not repaired. */
   ownsLinks: boolean;
   /** The host ports whose rules kubun manages. */
   hostPorts: readonly PortMapping[];

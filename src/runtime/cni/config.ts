@@ -39,7 +39,7 @@ export function loadConfig(dir: string): CniConfig {
 
 /**
  * Parses a list, or a single plugin's configuration as a list of one.
- * @param pluginsOf loads the plugins in the network's own directory, which run after those of the list
+ * @param pluginsOf loads the plugins in the subdirectory named after the network, which run after the inlined plugins
  */
 export function parseConfig(text: string, pluginsOf: (network: string) => CniPlugin[] = () => []): CniConfig {
   const value = JSON.parse(text) as Partial<CniConfig> & Partial<CniPlugin>;

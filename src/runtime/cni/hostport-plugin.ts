@@ -1,4 +1,5 @@
-// The CNI plugin by which containerd opens host ports. It sees every pod's CNI result, and records it for repairs.
+// The CNI plugin by which containerd opens host ports. It also records each pod's CNI result, so that attachments.ts can
+// restore rules, bridge ports and routes that another program removes.
 import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { type CniPlugin, type CniProgram, NETWORK_NAME } from "../../network/cni.ts";

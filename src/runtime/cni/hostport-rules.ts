@@ -9,7 +9,7 @@ export interface HostPort {
   protocol: (typeof protocols)[number];
   hostPort: number;
   containerPort: number;
-  /** Absent for all addresses of the host. 0.0.0.0 and :: stand for all of one family. */
+  /** If omitted, the port is open on all host addresses. 0.0.0.0 means all IPv4 addresses, and :: all IPv6 addresses. */
   hostIP?: Address;
 }
 
@@ -30,7 +30,7 @@ export function parseHostPort({ protocol: name, hostPort, containerPort, hostIP:
 export const portsOf = (pod: Address, ports: readonly HostPort[]): HostPort[] =>
   ports.filter(({ hostIP }) => hostIP === undefined || hostIP.family === pod.family);
 
-/** The table for one address of a pod, as nft(8) reads it. */
+/** Renders the nftables table that forwards host ports to one pod IP, in nft(8) syntax. */
 export function hostPortRules(name: string, pod: Address, ports: readonly HostPort[]): string {
   const v6 = pod.family === "IPv6";
   const [ip, podIp] = [v6 ? "ip6" : "ip", formatAddress(pod)];

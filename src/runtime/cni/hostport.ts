@@ -1,5 +1,5 @@
 // Host ports of pods, in an nftables table per pod, for networks whose plugins
-// don't do it (Debian's portmap plugin needs iptables).
+// do not implement port mappings (Debian's portmap plugin needs iptables).
 
 import { existsSync, writeFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
@@ -49,7 +49,7 @@ function claimHostPorts(clusterId: string, sandboxId: string, ports: readonly Ho
   }
 }
 
-/** The pod's first address of each family that has a port. */
+/** Returns the DNAT targets: the pod's first IP in each IP family for which a host port is requested. */
 function targetsOf(podIps: readonly string[], ports: readonly HostPort[]): Address[] {
   const families = Map.groupBy(
     podIps.flatMap((ip) => parseAddress(ip) ?? []),
@@ -85,7 +85,7 @@ export async function addHostPorts(
   const pods = targetsOf(podIps, ports);
   if (pods.length === 0) return;
   claimHostPorts(clusterId, sandboxId, ports);
-  // Packets from loopback addresses may leave only by links where this is set; the table's guard makes it safe.
+  // route_localnet lets packets from 127.0.0.0/8 reach the pod. The table's guard chain keeps pods from reaching the host's loopback.
   for (const link of pods.some(({ family }) => family === "IPv4") ? links : []) {
     const file = `/proc/sys/net/ipv4/conf/${link}/route_localnet`;
     if (existsSync(file)) writeFileSync(file, "1");
@@ -108,7 +108,7 @@ export async function removeHostPorts(clusterId: string, sandboxId: string, mapp
   await forgetUdpFlows(mappings);
 }
 
-/** Closes every port that pods of a cluster have. */
+/** Deletes the host port tables of all of a cluster's pods. */
 export async function removeAllHostPorts(clusterId: string): Promise<void> {
   if (which("nft") === undefined) return;
   const { stdout } = await run(["nft", "list", "tables"]);

@@ -88,7 +88,7 @@ export class InstalledPlugins {
   }
 
   #writeLauncher(): void {
-    // CNI_PATH cannot contain a path with a colon, which that of the data directory may have.
+    // Refer to `installDir` through a symlink: its path may contain a colon, which is the separator in CNI_PATH.
     const plugins = join(dirname(this.#options.searchDir), "installed");
     replaceLink(this.#options.installDir, plugins);
     writeAtomic(this.#launcher, launcherScript(this.#options, plugins));

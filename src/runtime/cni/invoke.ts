@@ -110,14 +110,14 @@ function failure(plugin: string, command: string, stdout: string, fallback: stri
   }
 }
 
-/** Connects a namespace: each plugin in order gets the result of the one before. */
+/** Runs CNI ADD for each plugin in order, passing the previous plugin's result as prevResult. */
 export async function addNetwork(config: CniConfig, target: CniTarget, binDirs: readonly string[]): Promise<CniResult> {
   let result: CniResult | undefined;
   for (const plugin of config.plugins) result = (await invoke("ADD", config, plugin, target, binDirs, result)) ?? result;
   return result ?? {};
 }
 
-/** Disconnects a namespace, in reverse order. Every plugin is called, and the first failure is thrown at the end. */
+/** Runs CNI DEL for the plugins in reverse order. Every plugin is called, and the first failure is thrown at the end. */
 export async function delNetwork(config: CniConfig, target: CniTarget, binDirs: readonly string[], cached?: CniResult): Promise<void> {
   const failures: unknown[] = [];
   for (const plugin of [...config.plugins].reverse()) {
@@ -130,7 +130,7 @@ export async function delNetwork(config: CniConfig, target: CniTarget, binDirs: 
   if (failures.length > 0) throw failures[0];
 }
 
-/** The pod's addresses in a result of any version. Plugins may also report those of the host's interfaces. */
+/** Extracts the pod's IPs from a result of any CNI version, ignoring IPs of other interfaces, such as host-side links. */
 export function addressesOf({ ips = [], ip4, ip6, interfaces = [] }: CniResult, ifName: string): string[] {
   const podIps = ips.filter(({ interface: index = -1 }) => (interfaces[index]?.name ?? ifName) === ifName);
   return [...podIps.map(({ address }) => address), ip4?.ip, ip6?.ip].flatMap((cidr) => cidr?.split("/")[0] ?? []);
@@ -175,7 +175,7 @@ async function executeAll(command: "STATUS" | "GC", config: CniConfig, sources: 
 /** @throws CniError if a plugin cannot connect pods now. */
 export const networkStatus = (config: CniConfig, sources: PluginSources): Promise<void> => executeAll("STATUS", config, sources);
 
-/** Makes the plugins release the resources of all other attachments (GC). No ADD or DEL may run meanwhile. */
+/** Runs CNI GC, which releases the resources of every attachment that is not in `valid`. No ADD or DEL may run meanwhile. */
 export async function collectNetwork(
   config: CniConfig,
   sources: PluginSources,

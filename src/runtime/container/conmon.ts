@@ -37,7 +37,7 @@ export class CreateError extends Error {
   override name = "CreateError";
 }
 
-/** conmon splits the path at a colon, so such a path goes through a link in the bundle, its working directory. */
+/** conmon splits its log argument at colons. A log path with a colon is therefore passed via a symlink in the bundle, conmon's cwd. */
 function logArgument(bundle: string, path: string): string {
   if (!path.includes(":")) return path;
   symlinkSync(dirname(path), join(bundle, "logs"));

@@ -140,7 +140,7 @@ export class Containers {
     const name = config.image?.image ?? "";
     const image = this.#options.images.find(name);
     if (image === undefined) throw new RpcError(Code.NotFound, `failed to resolve image ${JSON.stringify(name)}: not found`);
-    // Hold the layers until the container is registered, which copying image volumes may delay.
+    // Protect the layers from deletion until the container is registered. Copying image volumes can make that take a while.
     const mounted = imagesOf(config, this.#options.images);
     const layers = [...new Set([image, ...mounted.values()].flatMap((i) => i.layers))];
     using _hold = this.#options.images.hold(layers);
@@ -428,7 +428,7 @@ export class Containers {
     try {
       if (existsSync(this.dir(record))) this.#save(record);
     } catch (error) {
-      // The disk may be full. The next runtime recovers the status from conmon's exit file.
+      // The disk may be full. After a restart, the runtime recovers the status from conmon's exit file.
       this.#options.log.error("Failed to save the container's exit status", error, { containerID: record.id });
     }
     entry.reaping = this.#reap(record).catch((error: unknown) => {

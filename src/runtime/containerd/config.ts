@@ -21,7 +21,7 @@ export interface ContainerdOptions extends ContainerdPaths {
   cniBinDirs: readonly string[];
   /** Plugins that run in this process. */
   ownPlugins?: ProgramsOptions | undefined;
-  /** Plugins that pods install. Its `searchDir` is that of `ownPlugins`. */
+  /** Plugins that pods install. Their `searchDir` must be the directory that has the executables for `ownPlugins`. */
   installedPlugins?: InstalledPluginsOptions;
 }
 

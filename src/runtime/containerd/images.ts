@@ -1,4 +1,4 @@
-// Builds the images that no registry has, and stores them in containerd as a layer blob and a snapshot of hard links.
+// Builds the built-in pause and Bun images, and stores them in containerd as a layer blob and a snapshot of hard links.
 
 import { createHash } from "node:crypto";
 import { createReadStream, createWriteStream, lstatSync, mkdirSync, readdirSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
@@ -66,7 +66,7 @@ async function putImage(
   fill: (root: string) => ProcessDefaults,
 ): Promise<{ id: string; settled: Promise<void> }> {
   const scratch = join(paths.root, "kubun-import", digestOf(name).slice(-12));
-  // An earlier start may have been killed.
+  // Remove leftovers of an earlier import that was interrupted.
   rmSync(scratch, { recursive: true, force: true });
   mkdirSync(scratch, { recursive: true });
   const file = join(scratch, "layer.tar");

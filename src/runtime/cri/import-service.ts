@@ -1,4 +1,4 @@
-// Images beyond the CRI: importing archives, listing their files and exporting their layers.
+// A gRPC service for image operations that the CRI lacks: importing archives, listing their files and exporting their layers.
 import { setImmediate } from "node:timers/promises";
 import { Images } from "../../rpc/gen/kubun/runtime/images_pb.ts";
 import { type Service, service } from "../../rpc/model/service.ts";

@@ -40,7 +40,7 @@ export interface RuntimeServiceOptions {
 }
 
 /** Milliseconds between SIGTERM and SIGKILL when a pod is stopped with containers in it. */
-const SANDBOX_STOP = 0;
+const SANDBOX_STOP_GRACE_MS = 0;
 
 const unimplemented = (what: string) => new RpcError(Code.Unimplemented, `${what} is not implemented`);
 
@@ -58,7 +58,7 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
     const record = sandboxes.find(id);
     if (record === undefined) return;
     sandboxes.close(record);
-    await Promise.all(containers.ofSandbox(record.id).map((c) => containers.stop(c.id, SANDBOX_STOP)));
+    await Promise.all(containers.ofSandbox(record.id).map((c) => containers.stop(c.id, SANDBOX_STOP_GRACE_MS)));
     await sandboxes.stop(record);
   }
 

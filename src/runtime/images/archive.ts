@@ -107,7 +107,7 @@ class Archive {
 /** An image of an archive before its layers are unpacked. */
 export interface ArchivedImage {
   image: NewImage;
-  /** Files with its layers, lowest first; undefined for those that the archive hasn't got. */
+  /** The paths of the layer tars, base layer first. An entry is undefined if the archive lacks that layer. */
   layers: (string | undefined)[];
 }
 
@@ -160,7 +160,7 @@ function readOciLayout(archive: Archive, names: readonly string[]): ArchivedImag
   const all = manifestsIn(archive);
   // Unnamed entries may be metadata, such as attestations.
   const named = namedManifests(archive);
-  // Entries of one name are the platforms of one image.
+  // Index entries with the same name are variants of one image for different platforms.
   const groups = named.length > 0 ? [...Map.groupBy(named, nameOf).values()] : [all];
   const entries = groups.map((manifests) => forThisMachine({ manifests }) ?? manifests[0]);
   return entries.map((entry) => {

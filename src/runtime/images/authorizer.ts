@@ -47,7 +47,7 @@ const basic = (username: string, password: string): string => `Basic ${Buffer.fr
 
 /**
  * The ways to ask for a token, in the order in which they are tried. Servers differ in which they
- * implement. Like Docker, we send a password by GET first, which the specification requires of all.
+ * implement. Like Docker, we send a password by GET first, which the specification requires every server to support.
  */
 function tokenRequests({ parameters }: Challenge, scope: string, { username, password, identityToken }: Login): TokenRequest[] {
   const realm = URL.parse(parameters.get("realm") ?? "");
@@ -88,7 +88,7 @@ function parseToken(body: Buffer, now: number): Grant {
   return { authorization: `Bearer ${token}`, expires: seconds > 0 ? now + seconds * 1000 : Number.POSITIVE_INFINITY };
 }
 
-/** The authorization of one repository's requests. Each origin only gets the answer to its own challenge. */
+/** Provides Authorization headers for one repository. A token is cached per origin, and is sent only to the origin that demanded it. */
 export class Authorizer {
   readonly #scope: string;
   readonly #credentials: Credentials | undefined;
@@ -111,7 +111,7 @@ export class Authorizer {
   }
 
   /**
-   * Obtains what the WWW-Authenticate header of a URL asks for. Returns the new Authorization
+   * Answers a WWW-Authenticate challenge from `url`, with a bearer token or basic auth. Returns the new Authorization
    * header, or undefined if no challenge can be answered.
    */
   async answer(url: URL, header: string, send: SendTokenRequest): Promise<string | undefined> {

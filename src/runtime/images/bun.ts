@@ -52,7 +52,7 @@ function hostFiles(machineRoot = ""): HostFile[] {
   });
 }
 
-/** Changes whenever one of the files does, without reading them. */
+/** Hashes the files' inodes, sizes and mtimes, to detect changes without reading their content. */
 function fingerprint(list: readonly HostFile[]): string {
   const identities = list.map(({ source, target }) => {
     const s = statSync(source);
@@ -61,7 +61,7 @@ function fingerprint(list: readonly HostFile[]): string {
   return digestOf(JSON.stringify(["kubun.dev/bun", 1, bunVersion, bunRevision, bunProgram().isKubun, identities]));
 }
 
-/** Writes the root into a directory; returns the bytes of its files. */
+/** Writes the image's root file system into `root`. Returns the total size of the host files in bytes. */
 function writeRoot(root: string, list: readonly HostFile[]): number {
   let size = 0;
   // A merged /usr, as on Debian, so that both library paths work.
@@ -117,7 +117,7 @@ export async function ensureBunImage(store: ImageStore, inUse: ReadonlySet<strin
 /** Identifies the image's content. It changes with Bun or its libraries. */
 export const bunFingerprint = (): string => fingerprint(hostFiles());
 
-/** Writes the root file system and its config elsewhere, for other runtimes. */
+/** Writes the image's root file system into `root` and returns its process config, for importing the image into containerd. */
 export function writeBunRoot(root: string): { config: ImageConfig["config"] } {
   writeRoot(root, hostFiles());
   return { config: config("").config };

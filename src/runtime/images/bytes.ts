@@ -1,4 +1,4 @@
-// Names in images are bytes, and need not be UTF-8. Here they are strings with
+// File names in images are bytes, and need not be UTF-8. Here they are strings with
 // one character for each byte, so that they can be split, compared and looked up
 // as text, and still reach the file system as they were.
 

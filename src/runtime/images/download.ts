@@ -23,12 +23,12 @@ class PartialBlob implements Disposable {
     this.#fd = openSync(file, "a");
   }
 
-  /** Reads what an earlier download has left. */
+  /** Hashes and counts the bytes that an interrupted download already wrote to the file. */
   async resume(file: string): Promise<void> {
     for await (const chunk of createReadStream(file)) this.#count(chunk as Uint8Array);
   }
 
-  /** Appends what a response adds to the file. A server may ignore the range and start from the first byte. */
+  /** Appends a response body, skipping bytes that the file already has. A server may ignore the Range header and start at byte 0. */
   async append({ status, headers, body }: Reply): Promise<void> {
     const range = headers.get("content-range");
     const start = range === null ? (status === 206 ? this.length : 0) : Number(/^bytes (\d+)-/.exec(range)?.[1]);

@@ -81,8 +81,8 @@ export function libraryDirs(): string[] {
 }
 
 /**
- * Everything that a program loads before it starts: linker and libraries, as
- * path on this machine. @throws Error naming a library that can't be found.
+ * Returns the host paths of a program's dynamic linker and of all shared libraries that it needs, transitively.
+ * @throws Error naming a library that can't be found.
  */
 export function sharedObjects(program: string): string[] {
   const dirs = libraryDirs();

@@ -35,7 +35,7 @@ export class Endpoint {
   readonly #repository: string;
   readonly #authorizer: Authorizer;
   readonly #clock: Clock;
-  /** The URL of the API, once the host has responded there. */
+  /** The API's base URL, with the scheme (HTTP or HTTPS) that worked. Undefined until the host has responded. */
   #api: URL | undefined;
 
   constructor(host: RegistryHost, repository: string, credentials: Credentials | undefined, clock: Clock) {
@@ -65,7 +65,7 @@ export class Endpoint {
     }
   }
 
-  /** @param sent receives the Authorization header of each origin on the way */
+  /** @param sent filled with the Authorization header that was sent to each origin in the redirect chain */
   async #send<T>(request: ApiRequest, read: ReadReply<T>, sent: Map<string, string | undefined>): Promise<T> {
     const sendTo = async (api: URL): Promise<T> => {
       const url = new URL(`${api.href.replace(/\/$/, "")}/${this.#repository}/${request.path}`);
@@ -84,7 +84,7 @@ export class Endpoint {
       try {
         return await exchange({ ...request, url, headers: { ...this.host.headers, ...request.headers } }, hop, onReply, this.#clock);
       } catch (error) {
-        // 400 is also how HTTPS servers answer plain HTTP.
+        // An error status confirms the scheme, except for 400, which HTTPS servers also return for a plain HTTP request.
         if (error instanceof UnexpectedStatus && error.status !== 400) this.#api = api;
         throw error;
       }

@@ -14,13 +14,13 @@ export class DigestMismatch extends Error {
   override name = "DigestMismatch";
 }
 
-/** A URL for a message. The query of a redirect often holds a signature that grants access. */
+/** Formats a URL for an error message. Query values are redacted, because redirects often use presigned URLs. */
 function redacted({ origin, pathname, searchParams }: URL): string {
   const query = [...searchParams].map(([name, value]) => `${name}=${["ns", "scope", "service"].includes(name) ? value : "REDACTED"}`);
   return origin + pathname + (query.length > 0 ? `?${query.join("&")}` : "");
 }
 
-/** Characters of a registry's explanation that an error repeats. */
+/** The maximum number of characters of a registry's error text to include in an error message. */
 const MAX_EXPLANATION = 500;
 
 /** The messages of an error response in the format of the distribution specification or of OAuth2, or else its text. */
@@ -82,7 +82,7 @@ function connectionFailure(code: string, { host, hostname }: URL): string | unde
   return failures[code];
 }
 
-/** Failures that the next attempt would repeat. */
+/** The codes of connection errors that are not worth retrying. */
 const permanent = new Set(["ENOTFOUND", "ENETUNREACH", "EPROTO"]);
 
 /** A connection that could not be made, or ended before its response did. */
@@ -105,7 +105,7 @@ export class ConnectionError extends Error {
   }
 }
 
-/** `failed to pull and unpack image "…": …` with the status that fits. */
+/** Wraps a pull error as an RpcError with the message `failed to pull and unpack image "…": …` and a matching gRPC code. */
 export function wrapPullError(name: string, error: unknown): RpcError {
   if (error instanceof RpcError) return error;
   let reference = name;

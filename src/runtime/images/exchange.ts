@@ -7,7 +7,7 @@ import { ConnectionError, UnexpectedStatus } from "./errors.ts";
 
 /** Milliseconds until the response headers, as in containerd. */
 export const HEADER_TIMEOUT = 30_000;
-/** Milliseconds between two parts of a body. */
+/** The idle timeout between two chunks of a response body, in milliseconds. */
 const BODY_TIMEOUT = 60_000;
 /** Bytes of an error response that are read. */
 const MAX_ERROR_BODY = 64_000;
@@ -45,7 +45,7 @@ export async function readAll({ body }: Pick<Reply, "body">, what: string, limit
 
 /**
  * Sends a request, follows redirects, and passes a successful response to `read`.
- * @param hop gives the credentials and TLS settings for each URL on the way
+ * @param hop gives the credentials and TLS settings for each URL in the redirect chain
  * @throws UnexpectedStatus, ConnectionError
  */
 export async function exchange<T>(request: HttpRequest, hop: (url: URL) => Hop, read: ReadReply<T>, clock: Clock): Promise<T> {

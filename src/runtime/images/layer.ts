@@ -31,7 +31,7 @@ export function resolveInside(root: string, path: string): string {
   return root + bytesOf(follow(binary(path), (at) => linkTarget(base + at))).toString();
 }
 
-/** Sets an extended attribute. Those of overlayfs are skipped, because they could expose files outside the layer. */
+/** Sets an extended attribute. trusted.* and overlayfs attributes are skipped, because they could expose files outside the layer. */
 function setAttribute(path: string, name: string, value: Uint8Array): void {
   if (name.startsWith("trusted.") || name.startsWith(overlayAttributes)) return;
   try {
@@ -110,7 +110,7 @@ class LayerWriter {
   }
 
   #whiteout(directory: string, name: string): void {
-    // AUFS' own bookkeeping (".wh..wh.plnk") hides nothing.
+    // Ignore invalid names, and AUFS metadata files such as ".wh..wh.plnk", which are not whiteouts.
     if (name === "" || name === "." || name === ".." || name.startsWith(WHITEOUT)) return;
     const path = `${this.#root}${directory}/${name}`;
     const existing = statOf(path);

@@ -27,11 +27,11 @@ export interface ProcessDefaults {
   StopSignal?: string;
   /** The shell for shell-form commands. A Docker extension. */
   Shell?: string[];
-  /** Instructions for builds on this image. Docker's own addition. */
+  /** The ONBUILD instructions, which run when this image is used as a base. A Docker extension. */
   OnBuild?: string[] | null;
 }
 
-/** This machine as GOARCH names it. */
+/** This machine's CPU architecture as a GOARCH value, such as "amd64". */
 export const architecture: string = process.arch === "x64" ? "amd64" : process.arch;
 
 /** The size limits of a manifest or index (as in containerd), and of a config, in bytes. They apply to pulls and imports. */
@@ -88,7 +88,7 @@ export function parseConfig(bytes: Uint8Array, mediaType: string = MediaType.con
   return config as ImageConfig;
 }
 
-/** The image's history, or else one with an entry for each layer. Buildah cannot build on an image that has fewer. */
+/** Returns the image's history, or a placeholder entry per layer. Buildah rejects a base image with fewer history entries than layers. */
 export const historyOf = ({ history, rootfs }: ImageConfig): NonNullable<ImageConfig["history"]> =>
   history?.length ? history : rootfs.diff_ids.map(() => ({ created: new Date(0).toISOString() }));
 
@@ -96,7 +96,7 @@ const SHA256 = /^sha256:[0-9a-f]{64}$/;
 
 export const isSha256 = (digest: string): boolean => SHA256.test(digest);
 
-/** The hash function of a digest. @throws Error for anything but a digest, so that none becomes part of a URL. */
+/** Returns a digest's algorithm, such as "sha256". @throws Error for a malformed digest, which must not be inserted into a URL. */
 export function algorithmOf(digest: string): string {
   if (!/^(sha256:[0-9a-f]{64}|sha384:[0-9a-f]{96}|sha512:[0-9a-f]{128})$/.test(digest))
     throw new Error(`invalid digest ${JSON.stringify(digest)}`);
@@ -110,7 +110,7 @@ export function verified(bytes: Buffer, digest: string): Buffer {
   return bytes;
 }
 
-/** The hex part of a digest. Throws where it isn't sha256, so that a digest never names a path by accident. */
+/** The hex part of a digest. Throws unless it is a well-formed sha256 digest, because the result is used in file paths. */
 export function hex(digest: string): string {
   if (!SHA256.test(digest)) throw new Error(`unsupported digest ${JSON.stringify(digest)}: only sha256 is supported here`);
   return digest.slice(7);

@@ -23,7 +23,7 @@ export function formatPlatform({ os, architecture = "", variant }: Platform): st
   return `${String(os || "linux").toLowerCase()}/${alias ? name.replace(...alias) : name}`;
 }
 
-/** The architectures that each one can run, best first. */
+/** Maps a host architecture to the image architectures that it can run, best first. */
 const compatible: Readonly<Record<string, readonly string[]>> = {
   amd64: ["amd64", "386"],
   arm64: ["arm64", "arm/v8", "arm/v7", "arm/v6", "arm/v5"],
@@ -38,7 +38,7 @@ const amd64Levels = [
 
 /**
  * The platforms that a machine runs, best first. Like containerd, it prefers the baseline, so that
- * all nodes run the same image. Higher levels that the CPU supports serve images that have nothing else.
+ * all nodes run the same image. Higher x86-64 levels that the CPU supports, such as amd64/v3, are only a fallback.
  */
 export function platformsOf(arch: string, cpuinfo: string): string[] {
   const flags = new Set(/^flags\s*:(.*)$/m.exec(cpuinfo)?.[1]?.split(" "));

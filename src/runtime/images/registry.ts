@@ -23,7 +23,7 @@ import type { Hold, ImageRecord, ImageStore } from "./store.ts";
 export type { Credentials } from "./authorizer.ts";
 
 /** Layers fetched at once. */
-const PARALLEL = 3;
+const MAX_PARALLEL_DOWNLOADS = 3;
 
 const LAYER_TYPE = /^application\/vnd\.(oci\.image\.layer|docker\.image\.rootfs)\./;
 
@@ -43,7 +43,7 @@ function unsupportedManifest(value: unknown): Error {
   return new Error(isSchema1 ? "Docker image manifests of schema 1 are not supported; rebuild the image" : "unsupported manifest format");
 }
 
-/** An error of resolving a name, in containerd's words. */
+/** Wraps a failure to resolve an image reference, using containerd's error messages. */
 function resolveError(name: string, error: unknown): Error {
   let reason = message(error);
   if (error instanceof UnexpectedStatus && error.status === 401) {
@@ -62,12 +62,12 @@ export class Puller {
   readonly #store: ImageStore;
   readonly #hosts: typeof hostsOf;
   readonly #clock: Clock;
-  /** Pulls under way, by reference and credentials: asking twice fetches once. */
+  /** In-flight pulls, keyed by reference and credentials, so that concurrent identical pulls are deduplicated. */
   readonly #running = new Map<string, Promise<ImageRecord>>();
   /** Directories of partial downloads, by digest. */
   readonly #partialDownloads = new Map<string, string>();
 
-  /** @param hostsOf where a registry's images come from */
+  /** @param hosts returns the mirrors and the server to try for a registry domain */
   constructor(store: ImageStore, hosts = hostsOf, clock: Clock = realClock) {
     this.#store = store;
     this.#hosts = hosts;
@@ -109,7 +109,7 @@ export class Puller {
     return this.#store.add({
       config,
       configBytes,
-      // Users name the digest of what the tag points to, which may be an index.
+      // The repo digest is the digest of the top-level manifest, which may be an index.
       manifestBytes: top,
       nestedManifests: nested,
       names: reference.digest === undefined ? [name] : [],
@@ -166,7 +166,10 @@ export class Puller {
     };
     const open = ids.map((_, i) => async () => openBlob(await blob(i)));
     try {
-      const [names] = await Promise.all([this.#store.addLayers(ids, open, hold), ...Array.from({ length: PARALLEL }, worker)]);
+      const [names] = await Promise.all([
+        this.#store.addLayers(ids, open, hold),
+        ...Array.from({ length: MAX_PARALLEL_DOWNLOADS }, worker),
+      ]);
       return names;
     } catch (error) {
       failed.abort(error);

@@ -17,7 +17,7 @@ const MAX_RETRY_AFTER = 30_000;
 const throttled = new Set([408, 429]);
 const unavailable = new Set([500, 502, 503, 504]);
 
-/** Whether a later request may get another status. */
+/** Whether an HTTP status indicates throttling or a temporary server error, so that a retry may succeed. */
 export const isTransientStatus = (status: number): boolean => throttled.has(status) || unavailable.has(status);
 
 /** The milliseconds that a Retry-After header asks for (RFC 9110, section 10.2.3); 0 if it is invalid or too long. */
@@ -26,7 +26,7 @@ function retryAfter(header: string, now: number): number {
   return delay <= MAX_RETRY_AFTER ? delay : 0;
 }
 
-/** The minimum delay before a retry, in milliseconds; undefined if there should be none. */
+/** The minimum delay before a retry, in milliseconds; undefined if the error should not be retried. */
 function minimumDelay(error: unknown, isLastHost: boolean, now: number): number | undefined {
   if (error instanceof ConnectionError) return isLastHost && error.isTransient ? 0 : undefined;
   if (error instanceof UnexpectedStatus) {
@@ -41,7 +41,7 @@ export interface RetryOptions {
   /** An unavailable mirror is not retried. The next host is tried instead. */
   readonly isLastHost: boolean;
   readonly signal?: AbortSignal | undefined;
-  /** Bytes received so far. An attempt that adds some before its connection breaks does not count. */
+  /** Returns the bytes received so far. If an attempt receives data before its connection breaks, the failure count is reset. */
   readonly progress?: (() => number) | undefined;
 }
 

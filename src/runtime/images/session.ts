@@ -24,13 +24,13 @@ export interface Resolved {
 }
 
 export interface BlobOptions extends Pick<RetryOptions, "signal"> {
-  /** Bytes that the caller has already, so that each attempt asks for the rest. */
+  /** Returns the number of bytes already downloaded. Each attempt resumes from there with a Range request. */
   readonly offset?: () => number;
 }
 
 const isNotFound = (error: unknown): boolean => error instanceof UnexpectedStatus && error.status === 404;
 
-/** The failure that a user can act on. A mirror that is down or lacks an image does not hide what the other hosts said. */
+/** Picks the error to report after all hosts failed. An HTTP error such as 401 outranks a mirror's 404 or connection error. */
 function mostRelevant(failures: readonly unknown[], what: string): unknown {
   const others = failures.filter((error) => !isNotFound(error));
   const refusal = others.find((error) => error instanceof UnexpectedStatus);
@@ -48,7 +48,7 @@ export class Session {
   }
 
   /**
-   * Resolves a tag or digest to a digest. It uses HEAD, which rate limits do not count. Also for a digest, success shows that
+   * Resolves a tag or digest to a digest. It uses HEAD, which rate limits do not count. A digest is requested too, to verify that
    * the credentials give access to the image.
    * @param name of the image, for errors
    */
@@ -71,7 +71,7 @@ export class Session {
     return this.#tryHosts(isTag ? "resolves" : "pulls", name, attempt);
   }
 
-  /** A manifest or an index, verified. */
+  /** Fetches a manifest or an index, and verifies its digest. */
   manifest(digest: string): Promise<Buffer> {
     algorithmOf(digest);
     const request = { method: "GET", path: `manifests/${digest}`, headers: manifestHeaders } as const;

@@ -52,7 +52,7 @@ interface Table {
 
 export interface NewImage {
   config: ImageConfig;
-  /** The config as it was received, so that its digest stays. */
+  /** The config's original bytes. Serializing `config` again could change its digest, which is the image ID. */
   configBytes?: Uint8Array;
   manifestBytes?: Uint8Array;
   /** If `manifestBytes` is an index, the manifests that lead from it to the image. */
@@ -184,7 +184,7 @@ export class ImageStore {
     return this.hasLayer(name) ? name : undefined;
   }
 
-  /** Returns the indexes of the layers to unpack. Any but the first may turn out to exist. */
+  /** Returns the indexes of the layers to unpack. It may include stored layers, whose names depend on a lower layer that is missing. */
   missing(diffIds: readonly string[]): number[] {
     const names: string[] = [];
     return diffIds.flatMap((diffId, i) => {
@@ -236,7 +236,7 @@ export class ImageStore {
 
   /**
    * Unpacks a layer, plain or compressed, onto those below it, unless it is already stored. Returns its name.
-   * @throws if the content is not what `diffId` promises.
+   * @throws if the content does not match `diffId`.
    */
   addLayer(diffId: string, open: OpenLayer, lower: readonly string[] = []): Promise<string> {
     const found = this.findLayer(diffId, lower);
@@ -268,7 +268,7 @@ export class ImageStore {
     );
   }
 
-  /** Adds a layer whose files `fill` puts into the directory it is given; it returns their bytes. */
+  /** Adds a layer without a tar. `fill` writes the layer's files into `diff`, and returns their total size in bytes. */
   async buildLayer(layer: string, fill: (diff: string) => Promise<number> | number): Promise<void> {
     await this.#createLayer(fill, () => ({ fits: "any", names: [layer] }));
   }

@@ -87,7 +87,7 @@ class Input {
     return all;
   }
 
-  /** False if the archive ends first. */
+  /** Skips `length` bytes. Returns false if the archive ends before that. */
   async skip(length: number): Promise<boolean> {
     for (let left = length; left > 0; ) {
       const part = await this.some(left);
@@ -147,7 +147,7 @@ function checkSum(block: Buffer): void {
 
 type Records = [key: string, value: string][];
 
-/** Lines of "length key=value". */
+/** Parses the records of a pax extended header, each of the form "length key=value". */
 function paxRecords(content: Buffer): Records {
   const records: Records = [];
   for (let at = 0; at < content.length; ) {
@@ -178,7 +178,7 @@ function integer(value: string): number {
 
 type Extent = [at: number, length: number];
 
-/** Pairs of numbers as extents of a file's data. */
+/** Converts a sparse map, given as alternating offsets and lengths, to validated extents. */
 function extents(numbers: readonly number[], size: number): Extent[] {
   const found: Extent[] = [];
   let end = 0;
@@ -349,7 +349,7 @@ class Reader {
   }
 }
 
-/** The beginning of a long name, where the format has a field for it. */
+/** Returns the ustar prefix field (the directory part of a long name) with a trailing slash, or "" if the header has none. */
 function prefix(block: Buffer): string {
   const magic = block.toString("latin1", 257, 263);
   // GNU's format stores two timestamps in this field. Go before 1.8 wrote a prefix anyway, which Go's reader still accepts.
@@ -360,7 +360,7 @@ function prefix(block: Buffer): string {
   return found === "" ? "" : `${found}/`;
 }
 
-/** The entries of a plain tar, which is read to its very end. @throws TarError where it is damaged or torn. */
+/** Yields the entries of an uncompressed tar, then drains the source. @throws TarError if the archive is corrupt or truncated. */
 export async function* tarEntries(source: AsyncIterable<Uint8Array>): AsyncGenerator<TarEntry> {
   const input = new Input(source);
   const reader = new Reader(input);

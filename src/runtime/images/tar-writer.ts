@@ -22,7 +22,7 @@ export const paddingOf = (size: number): Buffer => Buffer.alloc((BLOCK - (size %
 /** Ends an archive. */
 export const end: Buffer = Buffer.alloc(2 * BLOCK);
 
-/** A line of "length key=value", whose length counts itself. */
+/** Encodes a pax record, "length key=value". The length includes its own digits. */
 function record(key: string, value: Buffer): Buffer {
   const rest = Buffer.concat([Buffer.from(` ${key}=`), value, Buffer.from("\n")]);
   let length = rest.length + 1;
@@ -46,7 +46,7 @@ function ustar(
   return block;
 }
 
-/** An entry's header; its content and `paddingOf` that have to follow it. */
+/** Encodes an entry's header. The caller must then write the entry's content, followed by `paddingOf(size)`. */
 export function tarHeader(entry: TarHeader): Buffer {
   const { name, type, linkname = "", mtime = 0n } = entry;
   const records: Buffer[] = [];

@@ -3,7 +3,7 @@
 export interface Transfer {
   /** The image's name. */
   name: string;
-  /** Bytes of its layers, as they are stored in the registry or the archive. */
+  /** The transferred and total bytes of the image's missing layers, measured before decompression. */
   done: number;
   total: number;
 }

@@ -19,11 +19,11 @@ export const allBut = (directory: string, text: string): string[] =>
  */
 export function defaultProfile(name: string, daemon = "unconfined", abi?: string): string {
   const denied = [
-    // This covers all of /proc except the processes and the shared memory sizes.
+    // Deny writes to /proc, except for /proc/<pid>/ and /proc/sys/kernel/shm*.
     "/proc/* w",
     ...["/proc/[^1-9s]**", "/proc/s[^y]**", "/proc/sy[^s]**", ...allBut("/proc/sys/", "kernel/shm")].map((path) => `${path} w`),
     ...["/proc/kcore", "/proc/sysrq-trigger"].map((path) => `${path} rwklx`),
-    // This covers all of /sys except cgroups.
+    // Deny writes to /sys, except for /sys/fs/cgroup.
     ...allBut("/sys/", "fs/cgroup").map((path) => `${path} wklx`),
     ...["/sys/firmware/**", "/sys/kernel/security/**", "/sys/devices/virtual/powercap/**"].map((path) => `${path} rwklx`),
     "mount",

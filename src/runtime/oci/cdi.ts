@@ -111,7 +111,7 @@ function withHostPaths(edits: Edits, hostPathOf: HostPathOf): Edits {
   };
 }
 
-/** Gives a container the devices of these names. Throws an Error for one that no file describes. */
+/** Applies the container edits of the named CDI devices to an OCI spec. Throws an Error if no CDI spec file defines a device. */
 export async function injectDevices(
   spec: OciSpec,
   names: readonly string[],

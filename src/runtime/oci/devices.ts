@@ -23,7 +23,7 @@ function* walk(dir: string): Generator<OciDevice> {
     const path = `${dir}/${entry}`;
     if (skipped.has(path)) continue;
     const s = lstatSync(path, { throwIfNoEntry: false });
-    // Root of a user namespace may not read the directories of the machine's root.
+    // In a user namespace, skip directories that are not world-readable: they belong to the host's root user.
     if (s?.isDirectory()) yield* isInUserNamespace() && (s.mode & 0o005) !== 0o005 ? [] : walk(path);
     else if (s?.isCharacterDevice() || s?.isBlockDevice()) {
       const device = describeDevice(path, path);
@@ -32,7 +32,7 @@ function* walk(dir: string): Generator<OciDevice> {
   }
 }
 
-/** A device, or all devices in a directory, under another path. @throws Error if there is none. */
+/** Maps the device at `hostPath`, or all devices in that directory, to `containerPath`. @throws Error for any other file. */
 export function devicesAt(hostPath: string, containerPath: string): OciDevice[] {
   const real = realpathSync(hostPath);
   if (statSync(real).isDirectory()) {

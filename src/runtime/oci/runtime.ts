@@ -43,7 +43,7 @@ export class OciRuntime {
     this.#isRunc = path.endsWith("/runc");
   }
 
-  /** Flags before the command. */
+  /** The global flags, which precede the subcommand. */
   get globals(): string[] {
     return ["--root", this.root];
   }
@@ -69,7 +69,8 @@ export class OciRuntime {
       await mustRun(this.command("start", id), { timeout: TIMEOUT });
       return;
     }
-    // This is all that `runc start` does. The container's init process blocks in open(2) until the FIFO has a reader, and writes one byte
+    // Read exec.fifo directly instead of spawning `runc start`, which does nothing more.
+    // The container's init process blocks in open(2) until the FIFO has a reader, and writes one byte
     // before it continues.
     const fd = openSync(fifo, constants.O_RDONLY | constants.O_NONBLOCK);
     try {

@@ -2,7 +2,7 @@
 // affect the host, and others fail with EPERM. Those in `byCapability` are allowed only with that capability.
 import type { OciSeccomp } from "./types.ts";
 
-const always = `accept accept4 access adjtimex alarm bind brk cachestat capget capset chdir chmod chown chown32 clock_adjtime
+const alwaysAllowed = `accept accept4 access adjtimex alarm bind brk cachestat capget capset chdir chmod chown chown32 clock_adjtime
 clock_adjtime64 clock_getres clock_getres_time64 clock_gettime clock_gettime64 clock_nanosleep clock_nanosleep_time64 close close_range
 connect copy_file_range creat dup dup2 dup3 epoll_create epoll_create1 epoll_ctl epoll_ctl_old epoll_pwait epoll_pwait2 epoll_wait
 epoll_wait_old eventfd eventfd2 execve execveat exit exit_group faccessat faccessat2 fadvise64 fadvise64_64 fallocate fanotify_mark fchdir
@@ -57,7 +57,7 @@ const ENOSYS = 38;
 /** Values of personality(2) that change nothing a container relies on. */
 const personalities = [0x0, 0x0008, 0x20000, 0x20008, 0xffffffff];
 
-/** All but AF_ALG (38) and AF_VSOCK (40). A rule can compare an argument only once, so these are three ranges. */
+/** Allows all socket families except AF_ALG (38) and AF_VSOCK (40). A rule can compare an argument only once, hence three rules. */
 const socketFamilies = [
   ["SCMP_CMP_LT", 38],
   ["SCMP_CMP_EQ", 39],
@@ -79,14 +79,14 @@ export function defaultProfile(bounding: readonly string[]): OciSeccomp {
     defaultErrnoRet: 1,
     architectures: architectures[process.arch] ?? [],
     syscalls: [
-      { names: [...new Set([...always, ...extra])], action: ALLOW },
+      { names: [...new Set([...alwaysAllowed, ...extra])], action: ALLOW },
       ...personalities.map((value) => ({ names: ["personality"], action: ALLOW, args: [{ index: 0, value, op: "SCMP_CMP_EQ" }] })),
       ...socketFamilies.map(([op, value]) => ({ names: ["socket"], action: ALLOW, args: [{ index: 0, value, op }] })),
       ...(admin
         ? []
         : [
             { names: ["clone"], action: ALLOW, args: [{ index: 0, value: CLONE_NEW, valueTwo: 0, op: "SCMP_CMP_MASKED_EQ" }] },
-            // libc falls back to clone, whose flags a filter can see.
+            // Seccomp cannot inspect the flags of clone3. ENOSYS makes libc fall back to clone, whose flags are filtered above.
             { names: ["clone3"], action: "SCMP_ACT_ERRNO", errnoRet: ENOSYS },
           ]),
     ],

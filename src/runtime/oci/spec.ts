@@ -11,7 +11,7 @@ import { userSpec } from "./users.ts";
 
 export interface SandboxView {
   hostname: string;
-  /** Pinned namespaces; absent ones are the host's. */
+  /** The paths of the pod's bind-mounted namespace files. If an entry is absent, the pod uses the host's namespace. */
   namespaces: { net?: string; ipc?: string; uts?: string; user?: string };
   /** The host ID range of the pod's user namespace, if any. */
   users?: { hostId: number; length: number } | undefined;
@@ -83,7 +83,7 @@ const propagation: Readonly<Record<MountPropagation, string>> = {
 const cleaned = (path: string) => posix.resolve("/", path);
 const depth = (path: string) => path.split("/").filter((p) => p !== "").length;
 
-/** The kernel's file systems. */
+/** The mounts of /proc, /dev, /sys and the other pseudo file systems. */
 function kernelMounts({ sandbox, cgroupOptions = [] }: SpecInput, privileged: boolean): OciMount[] {
   const restricted = ["nosuid", "noexec", "nodev"];
   const access = privileged ? "rw" : "ro";
@@ -106,7 +106,7 @@ function kernelMounts({ sandbox, cgroupOptions = [] }: SpecInput, privileged: bo
       destination: "/sys/fs/cgroup",
       type: "cgroup",
       source: "cgroup",
-      // A mount from the host's cgroup namespace sets the options of the host's mount, too.
+      // A privileged container mounts in the host's cgroup namespace, which overwrites the host's cgroup2 options. So repeat them.
       options: [...restricted, "relatime", access, ...(privileged ? cgroupOptions : [])],
     },
   ];
@@ -182,7 +182,7 @@ function namespaces(input: SpecInput): OciNamespace[] {
   else if (mode === NamespaceMode.POD && sandbox.pidHolder !== undefined)
     list.push({ type: "pid", path: `/proc/${sandbox.pidHolder}/ns/pid` });
   else if (mode !== NamespaceMode.NODE) list.push({ type: "pid" });
-  // Node agents run privileged, and look at the cgroups of other pods.
+  // Privileged containers stay in the host's cgroup namespace, because node agents need to see the cgroups of other pods.
   if (input.cgroupVersion === 2 && !input.config.linux?.securityContext?.privileged) list.push({ type: "cgroup" });
   return list;
 }
@@ -199,7 +199,7 @@ function seccomp(input: SpecInput, privileged: boolean, bounding: readonly strin
   }
 }
 
-/** The whole configuration. @throws Error if there is nothing to run or a capability is unknown. */
+/** Builds a container's complete OCI spec (config.json). @throws Error if there is nothing to run or a capability is unknown. */
 export function containerSpec(input: SpecInput): OciSpec {
   const { config, image, user, sandbox } = input;
   const security = config.linux?.securityContext;

@@ -1,4 +1,4 @@
-// A user namespace as the OCI runtime takes it (runtime-spec, config-linux.md, "User namespace mappings").
+// Builds the user namespace fields of an OCI spec (runtime-spec, config-linux.md, "User namespace mappings").
 import type { OciIdMapping, OciNamespace } from "./types.ts";
 
 interface UserSpec {

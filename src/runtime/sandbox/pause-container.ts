@@ -18,7 +18,7 @@ import { pauseProgram } from "./pause.ts";
 import type { SandboxRecord } from "./record.ts";
 import { hostIdRangeOf } from "./users.ts";
 
-/** The user of upstream's pause image: root in a container cannot trace its processes. */
+/** The UID of upstream's pause image. With a different UID, a container's root user cannot ptrace the pause process by default. */
 const PAUSE_USER = 65535;
 /** This is lower than any container's score, because all containers of the pod die with this process. */
 const OOM_SCORE_ADJ = -998;

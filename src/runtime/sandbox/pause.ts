@@ -21,7 +21,7 @@ function arm64(): Buffer {
   return code;
 }
 
-/** A static ELF executable for an architecture as Node names it. @throws Error for others than x64 and arm64. */
+/** Returns the pause program as a static ELF executable. `arch` is a `process.arch` value. @throws Error unless it is x64 or arm64. */
 export function pauseProgram(arch: string = process.arch): Buffer {
   if (arch !== "x64" && arch !== "arm64") throw new Error(`no pause program for ${arch}`);
   const code = arch === "x64" ? x64 : arm64();

@@ -80,7 +80,7 @@ function inNamespaces(pins: Partial<Record<NamespaceKind, string>>, visit: () =>
 export class Sandboxes implements AttachmentSource {
   readonly #options: SandboxOptions;
   readonly #all = new Map<string, SandboxRecord>();
-  /** Teardowns under way: a second one waits for the first. */
+  /** In-flight teardowns by sandbox ID. A concurrent stop of the same sandbox awaits the existing promise. */
   readonly #stopping = new Map<string, Promise<void>>();
   /** The CNI garbage collection in progress. Other CNI calls must wait for it. */
   #collecting: Promise<void> | undefined;
@@ -110,7 +110,7 @@ export class Sandboxes implements AttachmentSource {
     this.#collecting = this.#collectNetwork();
   }
 
-  /** A power cut can lose the record of a sandbox whose address a plugin still holds. */
+  /** Runs CNI GC, because a power failure can lose the record of a sandbox whose address a plugin still holds. */
   async #collectNetwork(): Promise<void> {
     const valid = Array.from(this.#all.keys(), (containerID) => ({ containerID, ifname: IF_NAME }));
     try {
@@ -182,7 +182,7 @@ export class Sandboxes implements AttachmentSource {
       ready: false,
       handler,
       config,
-      // A pod on the host's network has the host's name too.
+      // A hostNetwork pod also shares the host's UTS namespace, and so its hostname.
       namespaces: {
         ...(hostNetwork ? {} : { net: layout.netnsFile(this.#options, id), uts: pin("uts") }),
         ...(hostIpc ? {} : { ipc: pin("ipc") }),
@@ -260,7 +260,7 @@ export class Sandboxes implements AttachmentSource {
   async remove(record: SandboxRecord): Promise<void> {
     await this.stop(record);
     await this.#removeState(record.id);
-    // The kubelet removes a parent cgroup that it named.
+    // If the kubelet specified the cgroup parent, the kubelet is responsible for removing it.
     if (!record.config.linux?.cgroupParent) await removeCgroup(this.cgroupParent(record));
     this.#all.delete(record.id);
     this.#emit(record, ContainerEventType.CONTAINER_DELETED_EVENT);
@@ -378,7 +378,7 @@ export class Sandboxes implements AttachmentSource {
         await this.#collecting;
         const target = this.#target(record, netns);
         await delNetwork(config, target, this.#options.cniBinDirs, result).catch(async (error: unknown) => {
-          // The plugin may have been replaced or reconfigured since, and the pod could then be neither restarted nor deleted.
+          // Retry with the current CNI config if it has changed since ADD. Otherwise the pod could never be restarted or deleted.
           const current = await this.#network().catch(() => config);
           if (deepEqual(current.plugins, config.plugins)) throw error;
           await delNetwork(current, target, this.#options.cniBinDirs);

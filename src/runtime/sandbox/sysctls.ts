@@ -1,4 +1,4 @@
-// Kernel parameters of a sandbox: the pod's own, over the defaults of containerd 2.
+// Computes a sandbox's sysctls: containerd 2's defaults, overridden by the sysctls that the pod requests.
 
 import type { IdRange } from "../../platform/linux/user-namespace.ts";
 import { dottedSysctl } from "../../platform/sysctl-name.ts";
@@ -14,7 +14,7 @@ export interface SysctlContext {
   isNested: boolean;
 }
 
-/** The kernel reads group IDs in the user namespace of the writer, which is the runtime's and not the pod's. */
+/** Translates the pod's GIDs to host GIDs, because the kernel interprets them in the user namespace of the writer (the runtime). */
 function asHostGroups(range: string, { hostId, length }: IdRange): string {
   return range.replace(/\d+/g, (gid) => String(hostId + Math.min(Number(gid), length - 1)));
 }

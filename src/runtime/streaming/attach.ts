@@ -13,7 +13,7 @@ export interface AttachRequest {
   /** Directory of the container. */
   bundle: string;
   tty: boolean;
-  /** Whether the container's own input ends with the client's. */
+  /** Whether the container's stdin is closed when the attached client closes its stdin. */
   stdinOnce: boolean;
 }
 

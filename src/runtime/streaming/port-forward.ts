@@ -29,7 +29,7 @@ async function dial(netns: string | undefined, port: number): Promise<net.Socket
   throw new Error(`failed to connect to localhost:${port} inside namespace ${JSON.stringify(netns ?? "host")}, ${failures.join(" ")}`);
 }
 
-/** In the words of Go's net package, which clients match on. */
+/** Formats a connection error like Go's net package, because clients match on that text. */
 function dialFailure(family: 4 | 6, port: number, { code = "", message }: NodeJS.ErrnoException): string {
   const reasons: Readonly<Record<string, string>> = {
     ECONNREFUSED: "connect: connection refused",
@@ -85,7 +85,7 @@ async function forward(netns: string | undefined, port: number, stream: ByteStre
   });
   socket.on("end", () => {
     stream.end();
-    // A client may wait for the error stream, which ends with this function, before it ends its own half.
+    // Avoid a deadlock: a client may keep its side open until the error stream ends, which happens only when this function returns.
     halfClosed = setTimeout(() => (socket.writableNeedDrain ? halfClosed?.refresh() : socket.end()), HALF_CLOSED_MS);
   });
   await ended.promise;

@@ -23,7 +23,7 @@ type Pending =
   | { kind: "attach"; request: AttachRequest & Streams }
   | { kind: "portforward"; request: PortForwardRequest };
 
-/** Milliseconds that a token waits for its client. */
+/** How long an unused streaming URL stays valid, in milliseconds. */
 const TOKEN_TTL = 60_000;
 const MAX_PENDING = 1000;
 /** The limit on concurrent execs. Each is a process of the OCI runtime, whose memory no pod is charged for. */

@@ -19,7 +19,7 @@ import { message } from "../model/errors.ts";
 import { ctrNames } from "../settings.ts";
 import type { ImageTarget } from "./target.ts";
 
-/** Implements them with `ctr`. */
+/** Implements image import, export and base image lookup by running `ctr`. */
 export function containerdImages(socket: string): Pick<ImageTarget, "import" | "base" | "export" | "transfers"> {
   const ctr = (...args: string[]) =>
     mustRun([ctrNames.find((name) => which(name)) ?? "ctr", "--address", socket, "--namespace", "k8s.io", "images", ...args]);
@@ -61,7 +61,7 @@ export function containerdImages(socket: string): Pick<ImageTarget, "import" | "
   };
 }
 
-/** Finds the image of this machine in an OCI layout, and moves its layers to `dir`. */
+/** Finds the image for this machine's platform in an OCI layout, and moves its layers to `dir`. */
 function takeFromLayout(layout: string, dir: string): ExportedImage {
   const blob = (digest: string) => join(layout, "blobs/sha256", hex(digest));
   const read = (path: string) => JSON.parse(readFileSync(path, "utf8")) as unknown;

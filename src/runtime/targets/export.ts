@@ -33,7 +33,7 @@ async function writeBlob(tar: AsyncIterable<Uint8Array>, dir: string): Promise<L
   }
 }
 
-/** @param repack gives the tar of a layer, counted from the lowest */
+/** @param repack streams the layer at `index` as a tar. Index 0 is the base layer */
 export async function exportRepacked(
   id: string,
   config: ImageConfig,
@@ -42,7 +42,7 @@ export async function exportRepacked(
 ): Promise<ExportedImage> {
   const layers: LayerFile[] = [];
   for (const index of config.rootfs.diff_ids.keys()) {
-    // A layer's directories take their owners and modes from the layers below.
+    // The cache key includes all lower layers, because a layer's implicit directories inherit their owners and modes from them.
     const key = config.rootfs.diff_ids.slice(0, index + 1).join();
     const layer = cache.get(key) ?? (await writeBlob(repack(index), dir));
     cache.set(key, layer);

@@ -80,7 +80,7 @@ export async function remoteTarget(socket: string): Promise<ImageTarget> {
         ...common,
         async import(file, names) {
           try {
-            // An isolated node would resolve an absolute link in its own root directory.
+            // Resolve symlinks here: a node with a separate root directory would resolve an absolute symlink inside that root.
             const done = await images.import({ path: realPath(file), names: [...names] }, { timeout: TIMEOUT });
             return done.images.flatMap((i) => i.names);
           } catch (error) {

@@ -16,8 +16,8 @@ import { busyboxLayer, dockerArchive } from "./archives.ts";
 
 export const BUSYBOX = "test.local/busybox:1";
 
-/** Starts at a random number to avoid tests in other processes, and increases for each runtime of this process. */
-let subnets = process.pid;
+/** The counter that picks each test runtime's subnet. It starts at the PID, to make collisions between test processes unlikely. */
+let nextSubnet = process.pid;
 
 export class TestHost implements AsyncDisposable {
   readonly id = randomBytes(4).toString("hex");
@@ -43,7 +43,7 @@ export class TestHost implements AsyncDisposable {
       cgroupParent: `/kubun-${this.id}`,
     };
     mkdirSync(this.options.cniConfDir);
-    const subnet = `10.199.${subnets++ % 256}.0/24`;
+    const subnet = `10.199.${nextSubnet++ % 256}.0/24`;
     const plugin = {
       type: "bridge",
       bridge: this.#bridge,

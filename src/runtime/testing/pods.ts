@@ -29,7 +29,7 @@ export async function runPod(host: TestHost, more: Partial<PodInit> = {}, handle
   return { id: podSandboxId, config };
 }
 
-/** Creates and starts a container that runs a line of shell, unless `more` says otherwise. */
+/** Creates and starts a container that runs `shell` with `sh -c`. `more` overrides fields of the container config. */
 export async function startContainer(
   host: TestHost,
   pod: { id: string; config: PodInit },

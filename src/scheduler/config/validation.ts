@@ -69,7 +69,7 @@ function validatePercentage(value: number | undefined, at: string, errors: Error
   if (value !== undefined && (value < 0 || value > 100)) errors.invalid(at, value, "not in valid range [0-100]");
 }
 
-/** Returns schema errors, and adds all others to `errors`. */
+/** Returns schema errors, and adds all other validation errors to `errors`. */
 function validatePluginConfig({ pluginConfig = [] }: ProfileConfig, path: string, extendsPoint: Extends, errors: Errors): string[] {
   const malformed: string[] = [];
   pluginConfig.forEach(({ name, args }, i) => {

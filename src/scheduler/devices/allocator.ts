@@ -69,7 +69,7 @@ export function* allocate(node: core.Node, claims: readonly resource.ResourceCla
   );
 }
 
-/** Rejects only this node. */
+/** Allocation failed on a node that has an invalid pool. Unlike an AllocationError, this rejects only that node. */
 export class InvalidPools extends Error {
   override name = "InvalidPools";
   constructor() {

@@ -13,7 +13,7 @@ export const hasBindingConditions = (claim: Claim): boolean => resultsWithCondit
 export const bindingDeadline = ({ status }: Claim, timeout: number): number =>
   Date.parse(status?.allocation?.allocationTimestamp ?? "") + timeout;
 
-/** @param timeout milliseconds from the allocation */
+/** Checks the binding conditions of a claim's devices. `timeout` is in milliseconds, counted from the allocationTimestamp. */
 export function readiness(claim: Claim, now: number, timeout: number): "ready" | "waiting" | Error {
   const { name } = claim.metadata;
   for (const result of resultsWithConditions(claim)) {

@@ -4,7 +4,7 @@ import type * as resource from "../../api/gen/resource/v1.ts";
 import { formatQuantity, parseQuantity, type Quantity } from "../../api/quantity.ts";
 
 const nano = (text: string) => parseQuantity(text).nano;
-/** Steps are counted in whole numbers or, with DRAFractionalCapacityRange, in thousandths. */
+/** The precision of a request policy's validRange, in nano-units: 1, or 0.001 with DRAFractionalCapacityRange. */
 const WHOLE = 1_000_000_000n;
 const MILLI = 1_000_000n;
 const roundedUp = (amount: bigint, by: bigint) => ((amount + by - 1n) / by) * by;

@@ -1,8 +1,8 @@
-// Counters that devices of a pool share: partitions of one card, for example.
+// Counters that devices of a pool share: for example, the memory that all partitions of one GPU draw from.
 import { parseQuantity } from "../../api/quantity.ts";
 import { type AllocatedState, type Candidate, deviceId, type Pool } from "./model.ts";
 
-/** The remainder of a pool's counters, in billionths, by "set/counter". */
+/** Maps "set/counter" to the unallocated amount of that counter in a pool, in nano-units. */
 type AvailableCounters = Map<string, bigint>;
 
 export class Counters {

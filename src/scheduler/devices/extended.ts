@@ -50,8 +50,8 @@ interface Request {
 }
 
 /**
- * Each long-running container gets devices of its own. An init container borrows those of the containers that
- * start after it, and all init containers share one more request for what they need beyond that.
+ * Each long-running container gets devices of its own. An init container reuses the devices of the containers that
+ * start after it. If init containers need more devices, they share one additional request, sized for the largest shortfall.
  */
 function requestsFor(pod: core.Pod, resourceName: string): { requests: Request[]; mappings: core.ContainerExtendedResourceRequest[] } {
   const initCount = pod.spec.initContainers?.length ?? 0;

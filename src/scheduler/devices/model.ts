@@ -1,7 +1,7 @@
 // Types that the allocator's modules share.
 import type * as resource from "../../api/gen/resource/v1.ts";
 
-/** "driver/pool/device": a driver's and a device's name have no slash. */
+/** "driver/pool/device". This is unambiguous, because only the pool name can contain a slash. */
 export type DeviceId = string;
 
 export const deviceId = ({ driver, pool, device }: { driver: string; pool: string; device: string }): DeviceId =>

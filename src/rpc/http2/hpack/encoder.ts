@@ -49,7 +49,7 @@ export class HpackEncoder {
     this.#maxSize = Math.min(limit, 4096);
   }
 
-  /** The peer's SETTINGS_HEADER_TABLE_SIZE. */
+  /** Resizes the dynamic table to the peer's SETTINGS_HEADER_TABLE_SIZE, capped at this encoder's limit. */
   resize(peer: number): void {
     const size = Math.min(peer, this.#limit);
     if (size === this.#maxSize) return;

@@ -12,7 +12,7 @@ const EOS = 256;
 const lengths = Uint8Array.from(LENGTHS, (digit) => Number.parseInt(digit, 36));
 const codes = new Uint32Array(257);
 
-/** For state and nibble: next state in the low byte, then the flags, then the symbol in the third byte. */
+/** The decoder's state table, indexed by state * 16 + nibble. An entry has the next state in byte 0, flags in 1, and the symbol in 2. */
 let transitions: Uint32Array | undefined;
 const EMIT = 0x100;
 const FAIL = 0x200;
@@ -100,7 +100,7 @@ export function encode(text: string, out: Uint8Array, at: number): number {
   return at;
 }
 
-/** Decodes [start, end) into `out`, which holds twice the input; returns the length, or -1 where the padding or EOS is wrong. */
+/** Decodes [start, end) into `out`, which must be twice the input's size. Returns the length, or -1 for invalid padding or an EOS. */
 export function decode(bytes: Uint8Array, start: number, end: number, out: Uint8Array): number {
   transitions ??= build();
   const table = transitions;

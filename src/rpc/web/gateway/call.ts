@@ -60,7 +60,7 @@ export function serveGateway(
   const bound = method && methods.get(method);
   if (!bound) return sendText(exchange, 404, "Not Found\n");
   if (request.method !== "POST") return sendText(exchange, 405, "Method Not Allowed\n");
-  // Only a token identifies the caller: behind a real gateway, the server sees the gateway's certificate.
+  // Drop the client certificate, so that only a token authenticates. Upstream's gateway is a proxy, which does not forward certificates.
   const caller: Peer = { address: peer.address, certificate: undefined, certificateError: undefined };
   const streams = bound.method.methodKind === "client_streaming" || bound.method.methodKind === "bidi_streaming";
   const call = new GatewayCall(exchange, metadataOf(fields), bound, caller, options, streams);

@@ -1,7 +1,7 @@
 // An incremental JSON reader (RFC 8259). Numbers keep their text, because 64-bit integers do not fit a double. Errors
 // use the wording of Go's encoding/json, as in grpc-gateway.
 
-/** A number as it is written. */
+/** A JSON number, kept as source text to avoid losing precision. */
 export class JsonNumber {
   readonly text: string;
   constructor(text: string) {
@@ -14,7 +14,7 @@ export type Json = null | boolean | string | JsonNumber | readonly Json[] | Read
 /** The text is not JSON, or does not match the message's schema. */
 export class JsonError extends Error {}
 
-/** The text ends within a value: there may be more. */
+/** The text ends in the middle of a value. The caller can retry when more input has arrived. */
 export class JsonIncomplete extends JsonError {}
 
 const SPACE = /[ \t\r\n]*/y;

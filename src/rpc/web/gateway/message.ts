@@ -1,5 +1,5 @@
 // Converts JSON to messages with the rules and error messages of golang/protobuf's jsonpb, which etcd's gateway uses.
-// It accepts both field names, 64-bit integers as numbers or strings, base64 bytes, enums by name or number, and null
+// It accepts .proto and camelCase field names, 64-bit integers as numbers or strings, base64 bytes, enums by name or number, and null
 // for unset fields. Unknown fields are ignored. Maps and well-known types are not supported.
 import type { DescEnum, DescField, DescMessage, Message } from "@bufbuild/protobuf";
 import { create, protobufEs } from "../../model/protobuf.ts";

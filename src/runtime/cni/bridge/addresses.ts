@@ -12,7 +12,7 @@ const LOCK_TIMEOUT = 10_000;
 
 const ownerOf = (container: string, ifName: string) => `${container}\r\n${ifName}`;
 
-/** The first address after the network's own. */
+/** The gateway is the subnet's first host address, such as 10.244.0.1 in 10.244.0.0/24. */
 export const gatewayOf = (subnet: Network): Address => nthAddress(subnet, 1);
 
 export class LocalAddresses {

@@ -77,7 +77,7 @@ function find(netlink: Netlink, name: string): messages.Link | undefined {
 
 const randomBytes = (length: number) => crypto.getRandomValues(new Uint8Array(length));
 
-/** Sets a sysctl if it exists. The IPv6 ones may not. */
+/** Sets a sysctl if it exists. The IPv6 sysctls are missing on a kernel without IPv6. */
 function setSysctl(path: string, value: string): void {
   const file = `/proc/sys/net/${path}`;
   if (existsSync(file) && readFileSync(file, "utf8").trim() !== value) writeFileSync(file, value);
