@@ -35,7 +35,7 @@ export interface MainProcess {
   onReady(): Promise<void>;
 }
 
-/** Carries the plan of a detached process that replaces itself during its start. */
+/** The environment variable that preserves the start plan when a detached process re-executes itself during startup. */
 const PLAN_VARIABLE = "KUBUN_START_PLAN";
 
 /** Milliseconds that a process may take to answer, or to end after it was killed. */
@@ -66,7 +66,7 @@ const detachedCommand = (command: string, dir: DataDir, verbosity: number): stri
 
 function spawnDetached([program, ...args]: readonly string[], errors: number | "ignore"): ChildProcess {
   const child = spawn(program!, args, { detached: true, stdio: ["pipe", "pipe", errors] });
-  // `detach` reports a process that has exited.
+  // Ignore write errors: they mean that the child has exited, which `detach` reports.
   child.stdin!.on("error", () => undefined);
   return child;
 }
@@ -84,7 +84,7 @@ export function preloadDetached(dir: DataDir, verbosity: number): Preloaded {
   return { child, [Symbol.dispose]: () => void child.stdin?.end() };
 }
 
-/** In a detached process: blocks until its parent closes standard input. Undefined if that sent no plan. */
+/** In a detached process: blocks until its parent closes standard input. Returns undefined if the parent sent no plan. */
 export function receivePlan(): StartPlan | undefined {
   const inherited = process.env[PLAN_VARIABLE];
   delete process.env[PLAN_VARIABLE];
@@ -113,7 +113,7 @@ function append(log: number, text: string | Uint8Array): void {
   try {
     writeSync(log, Buffer.from(text));
   } catch {
-    // As on stderr: a full disk loses log lines, and nothing else.
+    // Drop the log line, so that a full disk does not crash the process.
   }
 }
 
@@ -206,7 +206,7 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
     else replaceProcess(main, progress instanceof DetachedProgress);
   });
   const leftSession = progress instanceof DetachedProgress ? leaveSession(stored) : Promise.resolve();
-  // A process that is spawned earlier would stay in the login session.
+  // Wait until this process has left the login session, because child processes spawned before then would stay in the session.
   const [, { startMachine }] = await Promise.all([leftSession, import("./start.ts")]);
   const running = await startMachine(dir, plan, progress, interrupt.signal).catch((error: Error) => {
     if (interrupt.signal.aborted) return undefined;

@@ -1,4 +1,4 @@
-// Starts a cluster as one step: only one process at a time does, and a failed start is undone.
+// Starts a cluster under a lock, so that only one process starts it at a time, and cleans up after a failed start.
 
 import { accessSync, constants, existsSync, mkdirSync } from "node:fs";
 import { UsageError } from "../api/options/usage-error.ts";
@@ -45,7 +45,7 @@ function tryLockRunDir(dir: DataDir, cluster: ClusterFile): FileLock | undefined
 /** Throws UsageError if another process is starting the cluster, or has started it meanwhile. */
 function lockStart(dir: DataDir, cluster: ClusterFile): Disposable {
   const lock = tryLockRunDir(dir, cluster);
-  const runsElsewhere = (now: ClusterFile | undefined) => isRunning(now) && now.pid !== process.pid;
+  const runsElsewhere = (current: ClusterFile | undefined) => isRunning(current) && current.pid !== process.pid;
   if (lock && !runsElsewhere(dir.read())) return lock;
   lock?.[Symbol.dispose]();
   throw alreadyStarting(dir);

@@ -52,7 +52,7 @@ async function examineNodes(api: ApiTransport): Promise<{ nodes: NodeStatus[]; p
 
 function fileProblems({ dir, cluster, server, certificates }: StatusSources): Problem[] {
   const now = Date.now();
-  // A worker node's process renews all its certificates together, so one stands for them.
+  // A worker node's process renews all its certificates together, so it is enough to check the kubelet's serving certificate.
   const kubelets = nodeHomes(dir, cluster).map((home) => join(home.dir, "pki/kubelet-server.pem"));
   return [
     ...stateProblems(dir, { ...cluster, server }, true, now),
@@ -67,7 +67,7 @@ function fileProblems({ dir, cluster, server, certificates }: StatusSources): Pr
 export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
   const [machines, { nodes, problems }, ...rows] = await Promise.all([
     s.members(),
-    // With high availability, these are HTTPS requests, which fail for the very problems that have to be reported.
+    // With high availability, these are HTTPS requests, which fail if the control plane is unhealthy. Report that as a problem.
     examineNodes(s.api).catch((error: Error) => ({
       nodes: undefined,
       problems: [problem("ComponentUnhealthy", "kube-apiserver", `nodes and pods can't be listed: ${error.message}`)],

@@ -10,7 +10,7 @@ import { command, integer, text, UsageError, verbosity } from "./model/flags.ts"
 import { clientFlags } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";
 
-/** The values of a variable, in any case; undefined if it is not set. Throws a UsageError for one that is not allowed. */
+/** Parses a comma-separated environment variable, ignoring case. Undefined if unset. Throws a UsageError for an unknown value. */
 function choices<T extends string>(variable: string, allowed: readonly T[]): T[] | undefined {
   if (!process.env[variable]) return undefined;
   return process.env[variable].split(",").map((word) => {

@@ -81,7 +81,7 @@ export default command({
     if (kubeconfig !== undefined && !start) throw new UsageError("--kubeconfig can't be used with --start=false: pass it to 'kubun up'");
     if (kubeconfig !== undefined) await checkKubeconfig(kubeconfig);
     const { dir, name } = clusterToStart(choiceOf(target));
-    // The clone's process loads its code while this one copies.
+    // Spawn the clone's main process now, so that it loads its modules while this process copies the data.
     using preloaded = start && isLinux ? preloadDetached(dir, 0) : undefined;
     for (const line of await cloneInto(source, dir, { name, at })) process.stdout.write(`${line}\n`);
     // This is the re-executed process in the user namespace. Its parent starts the clone.

@@ -1,4 +1,4 @@
-// The command of a component that replaces one of Kubernetes'. It accepts all of upstream's flags, and warns about
+// Defines the command for a drop-in replacement of a Kubernetes component. It accepts all of upstream's flags, and warns about
 // those that it does not implement.
 
 import type { Features } from "../api/features/gates.ts";
@@ -18,7 +18,7 @@ export interface ComponentCommand<F extends FlagTable> extends Omit<Command<F>, 
   unused: UnusedFlags;
   /** The kind of configuration file that --config accepts. */
   config?: ConfigKind;
-  /** @param texts the values of the flags that it uses, for /flagz */
+  /** @param texts the values of the implemented flags, for /flagz */
   run(...args: [...Parameters<Command<F>["run"]>, texts: FlagValues]): Promise<number | void>;
 }
 

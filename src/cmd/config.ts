@@ -32,7 +32,7 @@ export async function specFileOf(cluster: ClusterFile, dataDir: string): Promise
 
 const json = (value: object): string => `${JSON.stringify(value, null, 2)}\n`;
 
-/** `encodeYaml` sorts keys, and the kind belongs on top. */
+/** Encodes each top-level key separately, because `encodeYaml` sorts keys, and apiVersion and kind should come first. */
 const yaml = (value: object): string =>
   Object.entries(value)
     .map(([key, section]) => encodeYaml({ [key]: section }))

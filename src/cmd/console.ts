@@ -44,7 +44,8 @@ async function factsOf(config: RestConfig, kubeconfig: string): Promise<ClusterF
 
 /** Returns whether there is a browser to open. */
 function openBrowser(local: LocalConsole): boolean {
-  // Other users can read a link on a command line, and only Linux shows which user a connection comes from.
+  // Other users can see the sign-in link in the browser's command line, so the link is restricted to one UID. Only on Linux can the
+  // server look up the UID of a local connection.
   if (!isLinux) return false;
   const sudoUid = sudoUser()?.uid;
   const [program, ...args] = browserCommand(process.env, (name) => which(name) !== undefined, sudoUid) ?? [];
@@ -88,7 +89,7 @@ export default command({
     process.stdout.write(`Serving the console of the cluster ${(await facts()).name} at ${config.server}.\n`);
     printLink();
     if (values.browser && openBrowser(local)) process.stdout.write("Opening your browser.\n");
-    // A background job that reads from its terminal is stopped, so the link is renewed only in the foreground.
+    // A background job that reads from its terminal is suspended (SIGTTIN), so offer new links on Enter only in the foreground.
     const isInteractive = process.stdin.isTTY && isForeground();
     if (isInteractive) createInterface({ input: process.stdin }).on("line", printLink);
     process.stdout.write(`Press ${isInteractive ? "Enter for a new link, or " : ""}Ctrl-C to stop.\n`);

@@ -1,5 +1,5 @@
-// `kubun cri`: the embedded container runtime by itself, where nodes run
-// containerd or CRI-O. Flags are named as containerd's.
+// `kubun cri`: runs the embedded container runtime standalone, as a replacement for
+// containerd or CRI-O. The flag names follow containerd's.
 
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";

@@ -14,7 +14,7 @@ import { stopService } from "./install/stop-service.ts";
 import { clusterFlags, locateCluster, whyMissing } from "./model/find-cluster.ts";
 import { bool, command, integer, UsageError } from "./model/flags.ts";
 
-/** Returns the rest of the sentence that begins with "stopped". */
+/** Deletes the cluster's data and kubeconfig entries. Returns the text to append to the "stopped" message. */
 async function purge(dir: DataDir): Promise<string> {
   for (const problem of await removeFromKubeconfigs(dir))
     process.stderr.write(`failed to remove the cluster from a kubeconfig: ${problem}\n`);

@@ -15,7 +15,7 @@ import { command, optionalText, UsageError } from "./model/flags.ts";
 
 const HEADER = "#!/bin/sh\n# Written by 'kubun envtest'.\n";
 
-/** The programs of the directory. They are scripts rather than links, because they carry the version and the mode. */
+/** Returns the executables for KUBEBUILDER_ASSETS. They are wrapper scripts, not symlinks, so that they can set the version and mode. */
 function scriptsOf(version: string, mode: string): Record<string, string> {
   const exec = (...args: string[]) => `exec ${[launcher(), ...args].map(shellWord).join(" ")} "$@"\n`;
   return {

@@ -14,7 +14,7 @@ import { exitWithReader } from "./model/reader.ts";
 import { output } from "./model/shared-flags.ts";
 import { localTime, timeFlag } from "./model/time.ts";
 
-/** Milliseconds for one call, and between the calls of --follow. */
+/** The request timeout and the polling interval of --follow, in milliseconds. */
 const TIMEOUT = 60_000;
 const FOLLOW_PERIOD = 1_000;
 
@@ -29,8 +29,8 @@ function recordingSince({ nodes }: ListFlowsResponse): string {
   return `Recording since ${localTime(started)}, until an hour after the last request for flows.`;
 }
 
-function suggest(answer: ListFlowsResponse, namespace: string, isJson: boolean): void {
-  const { policies, warnings } = suggestPolicies(answer.flows, namespace);
+function suggest(response: ListFlowsResponse, namespace: string, isJson: boolean): void {
+  const { policies, warnings } = suggestPolicies(response.flows, namespace);
   if (policies.length === 1)
     throw new Error(`no allowed flows were recorded in namespace ${namespace}; run its workloads, then repeat this command`);
   for (const warning of warnings) note(`Warning: ${warning}`);
@@ -43,14 +43,14 @@ async function* follow(fetchFlows: ListFlows, first: ListFlowsResponse, isJson: 
   const cursors: Record<string, bigint> = {};
   let reported = gapTexts(first.nodes);
   let widths: number[] = [];
-  for (let answer = first; ; answer = await fetchFlows(cursors)) {
-    const flows = answer.flows.toReversed();
+  for (let response = first; ; response = await fetchFlows(cursors)) {
+    const flows = response.flows.toReversed();
     const rows = [...(widths.length === 0 && flows.length > 0 ? [headings] : []), ...flows.map(rowOf)];
     for (const row of rows) widths = row.map((cell, i) => Math.max(widths[i] ?? 0, cell.length));
     const padded = (row: string[]) => row.map((cell, i) => cell.padEnd(widths[i]! + 3)).join("");
     for (const line of isJson ? flows.map(jsonOf) : rows.map(padded)) yield `${line.trimEnd()}\n`;
-    for (const { node, cursor, problem } of answer.nodes) if (!problem) cursors[node] = cursor;
-    const gaps = gapTexts(answer.nodes);
+    for (const { node, cursor, problem } of response.nodes) if (!problem) cursors[node] = cursor;
+    const gaps = gapTexts(response.nodes);
     for (const gap of gaps) if (!reported.includes(gap)) note(gap);
     reported = gaps;
     await sleep(FOLLOW_PERIOD);
@@ -100,17 +100,17 @@ export default command({
         const isDown = error instanceof RpcError && error.code === Code.Unavailable;
         throw isDown ? new Error(`cannot read flows at ${config.server}: ${error.message}`) : error;
       });
-    const answer = await fetchFlows();
-    for (const gap of gapTexts(answer.nodes)) note(gap);
-    if (answer.nodes.every((node) => node.problem)) throw new Error("no node of the cluster can record flows");
-    note(recordingSince(answer));
+    const response = await fetchFlows();
+    for (const gap of gapTexts(response.nodes)) note(gap);
+    if (response.nodes.every((node) => node.problem)) throw new Error("no node of the cluster can record flows");
+    note(recordingSince(response));
     const isJson = o.output === "json";
-    if (o.suggest) return suggest(answer, o.suggest, isJson);
+    if (o.suggest) return suggest(response, o.suggest, isJson);
     if (o.follow) {
       exitWithReader();
-      return void (await printAll(follow(fetchFlows, answer, isJson)));
+      return void (await printAll(follow(fetchFlows, response, isJson)));
     }
-    const flows = answer.flows.toReversed();
+    const flows = response.flows.toReversed();
     if (isJson) process.stdout.write(`[${flows.map(jsonOf).join(",\n")}]\n`);
     else if (flows.length > 0) process.stdout.write(`${columns([headings, ...flows.map(rowOf)])}\n`);
     else note("No flows found.");

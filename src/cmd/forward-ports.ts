@@ -1,4 +1,4 @@
-// `kubun forward-ports`: the machine's side of a rootless cluster's ports. `up` runs it.
+// `kubun forward-ports`: forwards host ports into a rootless cluster's network namespace. `up` runs it.
 import { Forwarder } from "../cluster/rootless/forwarder.ts";
 import { command, text, UsageError } from "./model/flags.ts";
 import { untilSignal } from "./run-component.ts";

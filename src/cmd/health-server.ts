@@ -66,8 +66,8 @@ export interface CertificateFlags {
 }
 
 /**
- * The files' certificate and key, or those of --cert-dir, or a fresh self-signed pair, as upstream's components make
- * it.
+ * Returns the serving certificate and key: from --tls-cert-file and --tls-private-key-file if set, or else from --cert-dir.
+ * Otherwise generates a self-signed pair, as upstream's components do.
  * @param name the common name of a generated certificate
  * @param pair the base name of the files in --cert-dir
  */

@@ -48,7 +48,7 @@ interface ServiceCommand {
 function parseServiceCommand(words: readonly string[]): ServiceCommand {
   for (const length of [2, 1]) {
     const service = services.find(({ name }) => name === shortName(words.slice(0, length).join(" ")));
-    // A settings file has only flags.
+    // Convert the positional URL of `join` to --server, because a settings file can hold only flags.
     if (service?.name === "join" && /^[^-]/.test(words[1] ?? "")) return { service, argv: ["--server", ...words.slice(1)] };
     if (service) return { service, argv: words.slice(length) };
   }
@@ -139,7 +139,7 @@ export default command({
   words: () => services.map(({ name }) => displayName(name)).filter((name) => !name.includes(" ")),
   async run({ root, init: initName, start }, words) {
     if (root === "" && process.getuid?.() !== 0) throw needsRoot("managing services needs root");
-    // Other users have to reach the program, and the owner the kubeconfig.
+    // A strict umask would prevent other users from running the program, and the cluster's owner from reading the kubeconfig.
     setDefaultUmask();
     const init = initName === "auto" ? runningInit() : inits[initName];
     const installedServices = installed(services, root, init.file);

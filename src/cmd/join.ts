@@ -1,4 +1,4 @@
-// `kubun join`: this machine as a worker node of a cluster on another.
+// `kubun join`: adds this machine to another machine's cluster, as a worker node or a control plane.
 
 import { join } from "node:path";
 import { parseServer } from "../cluster/join/discovery.ts";

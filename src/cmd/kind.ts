@@ -1,4 +1,4 @@
-// `kubun kind`: kind's command line, on clusters of kubun.
+// `kubun kind`: a kind-compatible CLI that manages kubun clusters.
 import { dispatch, subcommandWords } from "./kind/dispatch.ts";
 import { subcommands } from "./kind/table.ts";
 import { bool, command } from "./model/flags.ts";

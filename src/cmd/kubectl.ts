@@ -29,14 +29,17 @@ async function kubeconfigList({ dir, cluster }: Awaited<ReturnType<typeof findCl
   return `${selector}:${path}`;
 }
 
-/** Whether the arguments choose a cluster themselves, or need none. */
+/** Whether kubectl's arguments already select a cluster (--context, --kubeconfig), or name a command that needs no cluster. */
 function needsNoCluster(args: readonly string[]): boolean {
   const kubectlArgs = args.includes("--") ? args.slice(0, args.indexOf("--")) : args;
   const isLocal = ["help", "completion", "options", "kustomize", "plugin"].includes(args[0] ?? "help");
   return isLocal || kubectlArgs.some((arg) => /^(--(kubeconfig|context|client|help)(=|$)|-h$)/.test(arg));
 }
 
-/** `kubectl config` works on the user's files. Only for an unnamed cluster, which is not in them, does it edit the cluster's own. */
+/**
+ * Whether this is a `kubectl config` command that should use the user's kubeconfig. For an unnamed cluster, which is not in that file,
+ * or with KUBUN_CLUSTER set, every subcommand except `use-context` uses the cluster's own kubeconfig instead.
+ */
 async function isAboutUserConfig([verb, action = ""]: readonly string[]): Promise<boolean> {
   if (verb !== "config") return false;
   if (/^use(-context)?$/.test(action)) return true;
@@ -44,13 +47,13 @@ async function isAboutUserConfig([verb, action = ""]: readonly string[]): Promis
   return cluster === undefined || (cluster.name !== undefined && !process.env.KUBUN_CLUSTER);
 }
 
-/** The cluster that a call is about, and the environment that leads kubectl to it. */
+/** Selects the target cluster. Returns its Kubernetes version, and an environment whose KUBECONFIG points kubectl at it. */
 async function select(choice: ClusterChoice, args: readonly string[]): Promise<{ version: string; env: NodeJS.ProcessEnv }> {
   const isImplicit = (choice.name ?? choice["data-dir"]) === undefined;
   const editsContexts = isImplicit && (await isAboutUserConfig(args));
   const found = editsContexts || (isImplicit && needsNoCluster(args)) ? undefined : await findCluster(choice);
   const usesUserKubeconfig = editsContexts || (isImplicit && found && (await isCurrentCluster(found.dir, found.cluster)));
-  // Under sudo, kubectl alone would read root's file.
+  // Under sudo, kubectl would default to root's kubeconfig, so pass the invoking user's files explicitly.
   const selection = usesUserKubeconfig
     ? { KUBECONFIG: userKubeconfigs().join(":") || process.env.KUBECONFIG }
     : found && { KUBECONFIG: await kubeconfigList(found) };
@@ -77,7 +80,7 @@ export default command({
   async run(values, args) {
     const { version, env } = await select(values, args);
     const kubectl = await findKubectl(version, (line) => process.stderr.write(`${line}\n`));
-    // The terminal, signals and the exit code are then kubectl's own.
+    // Replace this process, so that kubectl directly controls the terminal, receives signals and sets the exit code.
     process.execve!(kubectl, ["kubectl", ...args], env);
   },
 });

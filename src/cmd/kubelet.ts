@@ -156,7 +156,7 @@ export default componentCommand({
       notReady: () => kubelet.notReady(),
     });
     try {
-      // This signals a shutdown on machines without logind. The kubelet exits once the pods have stopped.
+      // SIGUSR2 triggers graceful node shutdown on machines without logind. The kubelet exits once the pods have stopped.
       const shutdownDone = new Promise<void>((resolve) => {
         process.on("SIGUSR2", () => void kubelet.shutDown()?.then(resolve));
       });

@@ -22,7 +22,7 @@ import { shellWord } from "../platform/shell-word.ts";
 import { chosenCluster, clusterName } from "./model/find-cluster.ts";
 import { bool, command, optionalText, UsageError } from "./model/flags.ts";
 
-/** The default directory of `join`. Data is never deleted on a guess, so another one is only suggested. */
+/** Returns the default data directory of `join`. A node in another directory is only suggested in an error, since `leave` deletes data. */
 function defaultDir(): DataDir {
   const dir = new DataDir(join(stateDir(), "join"));
   const others = knownClusters().filter(({ cluster, path }) => isWorker(cluster) || existsSync(join(path, MEMBERSHIP_FILE)));
@@ -58,7 +58,7 @@ async function leaveAsControlPlane(dir: DataDir, cluster: ClusterFile, force: bo
   await (others ? leaveControlPlane(dir, cluster, others, stop) : stop());
   for (const problem of await removeFromKubeconfigs(dir))
     process.stderr.write(`failed to remove the cluster from a kubeconfig: ${problem}\n`);
-  // Record this before the keys are deleted, so that a killed `leave` can be repeated without them.
+  // Delete the membership file before the keys, so that rerunning an interrupted `leave` does not need the keys.
   if (roleOf(cluster) !== "first") rmSync(dir.file(MEMBERSHIP_FILE), { force: true });
   return others !== undefined;
 }

@@ -43,7 +43,7 @@ export default command({
     tail: integer("N", -1, "number of most recent lines to print; -1 prints all", [-1, Number.MAX_SAFE_INTEGER]),
     since: duration(0, "print only lines newer than this duration, such as 5s, 2m or 3h"),
   },
-  // Some rows of `status` have several words.
+  // A component name, as `kubun status` shows it, can have up to three words.
   maxArguments: 3,
   words: () => Object.keys(components),
   async run(o, words) {
@@ -54,7 +54,7 @@ export default command({
   },
 });
 
-/** Additional nodes and control planes have separate log files, whose names mark their lines. */
+/** Additional nodes and control planes have separate log files, so their lines are prefixed with the file name, as in "[node2]". */
 function format({ text }: LogRecord, file: string): string {
   const [source] = basename(file).split(".");
   return source === "kubun" ? `${text}\n` : `[${source}] ${text}\n`;

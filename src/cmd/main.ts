@@ -1,4 +1,4 @@
-// Runs one command from its words to its exit code.
+// The CLI entry point: parses the arguments, runs the command, and exits with its exit code.
 
 import { installPackages, packagesByCommand } from "../cluster/doctor/packages.ts";
 import { checkSystem } from "../cluster/model/needs-linux.ts";
@@ -23,7 +23,7 @@ import version from "./version.ts";
 
 const commandsInGroup = (group: readonly string[]) => commands.filter((c) => c.name.startsWith(`${group.join(" ")} `));
 
-/** The first words of a line, as far as they begin longer commands: ["hosts"], ["store", "snapshot"]. */
+/** Returns the leading arguments that name a group of subcommands: ["hosts"], ["store", "snapshot"]. */
 function groupOf([first = "", ...rest]: readonly string[]): string[] {
   const words = [aliases[first] ?? first, ...rest];
   return words.filter((_, i) => commandsInGroup(words.slice(0, i + 1)).length > 0);
@@ -69,7 +69,7 @@ async function run(words: readonly string[]): Promise<number> {
   recordTypedWords(words, row.name);
   const found = withConfigFlag(await row.load());
   let rest = words.slice(row.name.split(" ").length);
-  // "kubelet version" for "kubelet --version".
+  // Accept "kubelet version" as an alias of "kubelet --version".
   if (rest.length === 1 && rest[0] === "version" && !found.maxArguments) rest = ["--version"];
   if (rest.length === 1 && rest[0] === "--version" && !found.flags.version) return printVersions();
   const parsed = await withFile(found, parseFlags(found, rest));

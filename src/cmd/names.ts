@@ -1,5 +1,5 @@
-// Which command is meant: `kubun <command>`, or by the name that the program is
-// called as (kube-apiserver, kubelet, …).
+// Resolves the command to run, from the arguments (`kubun <command>`) or from the name that the program was
+// invoked as (kube-apiserver, kubelet, …).
 import { basename } from "node:path";
 import { componentNames } from "../cluster/model/component-names.ts";
 import { namesOf, type Row } from "./model/row.ts";
@@ -31,7 +31,7 @@ function longestMatch(words: readonly string[]): Row | undefined {
 export const commandOf = (words: readonly string[]): Row | undefined =>
   longestMatch(words) ?? longestMatch([aliases[words[0] ?? ""] ?? "", ...words.slice(1)]);
 
-/** "image --data-dir DIR list" is "image list --data-dir DIR". */
+/** Moves a subcommand in front of the flags: "image --data-dir DIR list" becomes "image list --data-dir DIR". */
 function subcommandFirst(words: string[]): string[] {
   if (commandOf(words) !== undefined) return words;
   let at = 1;
@@ -46,7 +46,7 @@ function expandShorthands([first, ...rest]: readonly string[]): string[] {
   return first === undefined ? [] : [first === "--version" ? "version" : first, ...rest];
 }
 
-/** The command that the program's own name stands for. */
+/** Returns the command implied by the name that the program was invoked as, such as "apiserver" for a kube-apiserver symlink. */
 function calledAs(): string | undefined {
   // bin/kubun passes the name that it was called by, which is lost when it executes Bun. Child processes must not inherit it.
   const names = [process.env.KUBUN_CALLED, process.argv0, process.argv[1]];

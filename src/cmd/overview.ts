@@ -8,7 +8,7 @@ const everydayNames = ["up", "down", "list", "status", "kubectl", "console", "lo
 
 const firstWord = ({ name }: Row): string => displayName(name).split(" ")[0]!;
 
-/** As many of the words as fit. */
+/** Joins the words with commas, and truncates the list with "..." if it exceeds `width`. */
 function shortened(words: readonly string[], width: number): string {
   const line = words.join(", ");
   return line.length <= width ? line : `${line.slice(0, line.lastIndexOf(", ", width - 5))}, ...`;

@@ -11,7 +11,7 @@ const INTERVAL = 250;
 /** Milliseconds within which a signal is a duplicate: npm forwards a Ctrl-C that the terminal sent to the whole group. */
 const DUPLICATE_SIGNAL_WINDOW = 1000;
 
-/** The npm script that a process runs for. The package manager itself lacks this value. */
+/** Returns the name of the npm script that started a process. The package manager's own process does not have this variable. */
 const scriptOf = (pid: number): string | undefined => variableOf(pid, "npm_lifecycle_event");
 
 /** The ancestors up to the package manager that runs this script. Empty without a package manager. */

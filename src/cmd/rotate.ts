@@ -8,7 +8,7 @@ import { runningControlPlane } from "./machines/common.ts";
 import { clusterFlags, findCluster } from "./model/find-cluster.ts";
 import { bool, command, UsageError } from "./model/flags.ts";
 
-/** Milliseconds for a restart that an interrupted rotation has ordered. */
+/** How long to wait for the control plane, in milliseconds. It may still be restarting because of an interrupted rotation. */
 const START_TIMEOUT = 60_000;
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);

@@ -1,4 +1,4 @@
-// `kubun run`: a command with a cluster of its own.
+// `kubun run`: runs a command against a temporary cluster.
 
 import { constants } from "node:os";
 import { resolve } from "node:path";
@@ -44,10 +44,10 @@ By default the cluster has one simulated node, and needs neither root nor Linux.
     const rawArgs = process.argv.slice(3);
     const underSudo = ["run", ...(values["as-user"] ? [] : ["--as-user"]), ...rawArgs];
     const artifacts = values["keep-on-failure"];
-    // `given` is not used, because it has a flag file's flags in place of --config.
+    // Look for --config in the raw arguments: after a flag file is merged, `given` lists the file's flags instead of "config".
     const hasTopology = values.from !== undefined || rawArgs.slice(0, -args.length - 1).some((word) => /^--config(=|$)/.test(word));
     const request = await withRequest({ values, given }, async (requested) => {
-      // A file from `kubun config` has the port of a cluster that may be running.
+      // Use a free port unless --port is given, because a file from `kubun config` has the port of a cluster that may be running.
       const all = withRunDefaults(given.has("port") ? requested : { ...requested, port: 0 }, hasTopology);
       // Validate the spec in this process, where an error can name the line of the file.
       if (values.from === undefined)

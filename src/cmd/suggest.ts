@@ -31,14 +31,14 @@ const equivalents: Readonly<Record<string, readonly string[]>> = {
   "kubectl get pods": ["get pods"],
 };
 
-/** The command line for the longest entry that `words` begin with. */
+/** Looks up the first two words, or else the first word, in `equivalents`, and returns the command line to suggest. */
 function equivalentOf(words: readonly string[]): string | undefined {
   const find = (typed: string | undefined) => Object.keys(equivalents).find((line) => equivalents[line]!.includes(typed ?? ""));
   return find(words.slice(0, 2).join(" ")) ?? find(words[0]);
 }
 
 /**
- * @param group the words that do begin commands, such as ["calicoctl", "ipam"]
+ * @param group the leading words that name a known command group, such as ["calicoctl", "ipam"]
  * @param rest the words after them, of which the first is unknown
  */
 export function unknownCommand(group: readonly string[], rest: readonly string[]): UsageError {

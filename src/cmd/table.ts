@@ -1,5 +1,5 @@
 // Every command of kubun, in the order in which help lists them. Each is loaded
-// when it is called, so that none pays for the others at start.
+// when it is called, so that startup does not import the other commands' modules.
 import type { Row } from "./model/row.ts";
 import { services } from "./services.ts";
 
@@ -8,7 +8,7 @@ const isUp = ({ name }: Row) => name === "up";
 
 interface Group {
   readonly title: string;
-  /** The title in the short help. A group without one is internal, and is not completed either. */
+  /** The title in the short help. A group without a label is internal, and is hidden from the short help and shell completion. */
   readonly label?: string;
   readonly rows: readonly Row[];
 }

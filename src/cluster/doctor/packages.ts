@@ -1,4 +1,4 @@
-// The system's programs that kubun runs, and how those that are missing are installed.
+// Lists the system packages that kubun depends on, and installs missing packages.
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
@@ -83,7 +83,7 @@ export const packagesByCommand: Readonly<Record<string, readonly SystemPackage[]
   "calico node": [nftables, iproute],
 };
 
-/** Arguments that succeed only with the options that kubun uses. BusyBox has programs of these names that lack them. */
+/** Test arguments that check whether a program supports the options that kubun uses. The BusyBox versions do not. */
 const capabilityProbes: Readonly<Record<string, readonly string[]>> = {
   ip: ["-json", "-batch", "/dev/null"],
   nsenter: ["--cgroup", "--preserve-credentials", "--version"],
@@ -151,7 +151,7 @@ export function installPackages(packages: readonly SystemPackage[]): void {
     failureOf(manager.name, manager.refresh);
     failure = install();
   }
-  // Two calls, because only the first works where systemd is installed and not running.
+  // Not `disable --now`: `disable` works, but `stop` fails, where systemd is installed and not running.
   for (const unit of newServices) for (const verb of ["disable", "stop"]) failureOf("systemctl", [verb, unit]);
   if (failure !== undefined) throw new Error(`'${installCommand(manager, missing)}' failed:\n${failure}`);
 }

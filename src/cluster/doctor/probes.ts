@@ -1,4 +1,4 @@
-// Tries what a node will do, without changing the machine. Each probe returns why it failed.
+// Probes the kernel features and programs that a node needs, without changing the machine. A failed probe returns the reason.
 
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -43,7 +43,7 @@ const MOUNT_OVERLAY = "mkdir a b w m && mount -t overlay overlay -o lowerdir=a,u
 
 export interface OverlayFailure {
   error: string;
-  /** Whether a file system that is mounted in the directory can hold an overlay. */
+  /** Whether the overlay mount succeeds on a separate file system (a tmpfs) mounted at the same directory. */
   worksOnOwnFs: boolean;
 }
 

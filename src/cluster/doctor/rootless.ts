@@ -10,7 +10,7 @@ import { applyRules, type Check, missing, ok, type Rule } from "./finding.ts";
 import { findPackageManager } from "./package-managers.ts";
 import { installCommand, missingOf, type SystemPackage } from "./packages.ts";
 
-/** Images have files of users up to nobody, 65534. */
+/** The minimum number of subordinate IDs. Files in images are owned by UIDs up to 65534 (nobody). */
 const MIN_IDS = 65_535;
 /** Overlays in user namespaces came with Linux 5.11. */
 const MIN_KERNEL = "5.11";
@@ -129,7 +129,7 @@ function probeUserNamespace(): string | undefined {
   return code === 0 ? undefined : stderr.trim();
 }
 
-/** @param packages those that the node itself needs */
+/** @param packages the packages that the node needs whether or not it is rootless */
 export function gatherRootlessFacts(packages: readonly SystemPackage[]): RootlessFacts {
   const [user, chosen] = [userName(), chosenParent()];
   const absent = missingOf([...packages, ...rootlessPackages]);

@@ -1,4 +1,4 @@
-// Reserves a port of the machine among its clusters without opening it, so that the URL
+// Reserves a host port against the machine's other clusters without listening on it, so that the URL
 // which `up` prints is still right when the first Ingress is created.
 import { isTaken, probe } from "../../gateway/model/host-ports.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";

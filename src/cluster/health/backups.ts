@@ -10,7 +10,7 @@ export const BACKUP_RECORD = "backup-status.json";
 export interface BackupRecord {
   /** Where the backups go. The other fields describe only this location. */
   to: string;
-  /** The time from which the schedule counts: the last attempt, or else when it was configured. */
+  /** The next backup is scheduled relative to this time: the last attempt, or else the time when the schedule was configured. */
   since: number;
   lastSuccess?: number | undefined;
   /** Why the last attempt failed. */

@@ -35,7 +35,7 @@ export function certificateFileProblems(path: string, now: number): Problem[] {
 
 function caProblems(dir: string, isRunning: boolean, now: number): Problem[] {
   const [cert, key] = [readText(join(dir, "ca.crt")), readText(join(dir, "ca.key"))];
-  // A start creates a missing CA. It writes the key first.
+  // A missing CA is created at startup. The key is written first, so a key without a certificate is not damage.
   if (cert === undefined && !isRunning) return [];
   const ca = pairIn(cert ?? "", key ?? "");
   if (!ca) return [problem("CADamaged", dir)];
@@ -55,7 +55,7 @@ function isKeyPair(privateKey: string, publicKeys: string): boolean {
 
 function serviceAccountKeyProblems(dir: string, isRunning: boolean): Problem[] {
   const [key, pub] = [readText(join(dir, "sa.key")), readText(join(dir, "sa.pub"))];
-  // A start creates both if one is missing.
+  // If either file is missing, a new key pair is generated at startup.
   if ((key === undefined || pub === undefined) && !isRunning) return [];
   return isKeyPair(key ?? "", pub ?? "") ? [] : [problem("ServiceAccountKeyDamaged", dir)];
 }

@@ -51,7 +51,7 @@ async function clientProblems(dir: DataDir, { kubeconfig: file, ...cluster }: Cl
   }
 }
 
-/** The cluster's own report, and whether a client can use it. Undefined if its process does not respond. */
+/** Fetches the cluster's status and checks that its kubeconfig works. Returns undefined if the main process does not respond. */
 export async function examineRunning(dir: DataDir, cluster: ClusterFile & RunState): Promise<HealthReport | undefined> {
   const status = await fetchStatus(cluster.runDir, TIMEOUT).catch(() => undefined);
   if (!status) return undefined;

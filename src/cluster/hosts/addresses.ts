@@ -24,8 +24,8 @@ export function hostNetwork(cidr: string, cidrV6?: string): HostNetwork {
 const hostRanges = ["100.64.0.0/10", "198.18.0.0/15"].map(parseNetwork);
 
 /**
- * Returns the stored network if it is still free, or else the first free /24 from the one derived from the ID. Throws
- * RangeError if all are taken.
+ * Returns the stored network if it is still free, or else the first free /24 in `hostRanges`. The search starts at an offset derived
+ * from the cluster ID. Throws RangeError if every /24 is taken.
  */
 export function chooseHostNetwork(clusterId: string, stored: string | undefined, taken: readonly Claim[]): string {
   const isFree = (net: Network) => !taken.some((t) => overlaps(t.cidr, net));
@@ -43,7 +43,7 @@ export function chooseHostNetwork(clusterId: string, stored: string | undefined,
   throw new RangeError("no network is left for the hosts of worker nodes: remove routes to 100.64.0.0/10 or 198.18.0.0/15");
 }
 
-/** The network of the nodes' hosts, which this machine must not use for anything else. */
+/** Returns the CIDR for the nodes' network namespaces. It must not overlap any other network on this machine. */
 export function hostCidrOf(cluster: ClusterFile): string {
   // The cluster ID makes this a unique local network (RFC 4193).
   if (isIPv6Only(cluster)) return formatNetwork(parseNetwork(`fd6b:${cluster.id.slice(0, 4)}:${cluster.id.slice(4)}::/64`));

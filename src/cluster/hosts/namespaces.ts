@@ -31,7 +31,7 @@ const macAddress = (clusterId: string, index: number) => ["02", index.toString(1
 const links = () => [...readFileSync("/proc/net/dev", "utf8").matchAll(/^ *([^\s:]+):/gm)].map(([, name]) => name!);
 const namespaceExists = (name: string) => existsSync(`/run/netns/${name}`);
 
-/** The interface of host `index` that leads to the others. */
+/** The interface of host `index` that connects it to the other hosts. */
 export const uplinkOf = (clusterId: string, index: number) => (index === 0 ? hostBridge(clusterId) : "eth0");
 
 const withPrefix = (address: string): string => `${address}/${familyOf(address) === "IPv4" ? 24 : 64}`;
@@ -41,7 +41,7 @@ const addressCommand = (address: string, link: string): string =>
 
 export interface NamespaceHost {
   index: number;
-  /** The network of its node's pods, where it has a node. */
+  /** The pod CIDR of the host's node. Undefined if the host runs no node. */
   podCidr?: string | undefined;
   podCidrV6?: string | undefined;
 }

@@ -8,17 +8,17 @@ import type { NodeImages } from "../../runtime/targets/target.ts";
 export interface ImageCalls extends Omit<NodeImages, "import" | typeof Symbol.asyncDispose> {
   /** Adds bytes, in base64, to the archive with this UUID. */
   append(upload: string, data: string): Promise<void>;
-  /** Imports that archive and deletes it. */
+  /** Imports the archive that was uploaded with `append`, then deletes the archive. */
   import(upload: string, names: readonly string[]): Promise<string[]>;
 }
 
 /** Milliseconds after which an abandoned upload is deleted. */
-const UPLOAD_AGE = 3_600_000;
+const MAX_UPLOAD_AGE = 3_600_000;
 
 async function removeAbandoned(dir: string): Promise<void> {
   for (const name of await namesIn(dir)) {
     const found = await stat(join(dir, name)).catch(() => undefined);
-    if (found && found.mtimeMs < Date.now() - UPLOAD_AGE) await rm(join(dir, name), { force: true });
+    if (found && found.mtimeMs < Date.now() - MAX_UPLOAD_AGE) await rm(join(dir, name), { force: true });
   }
 }
 

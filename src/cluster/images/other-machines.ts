@@ -7,7 +7,7 @@ import type { NodeImages } from "../../runtime/targets/target.ts";
 import { REAL_NODES } from "./real-nodes.ts";
 import { remoteImages } from "./remote.ts";
 
-/** Milliseconds that the API server, and then a node, has to answer at all. */
+/** The timeout in milliseconds for listing the nodes, and for checking that each node is reachable. */
 const PROBE_TIMEOUT = 10_000;
 /** Milliseconds that a call may take, such as the import of a large archive. */
 const CALL_TIMEOUT = 3_600_000;

@@ -16,7 +16,7 @@ export interface RegistryProgramSettings {
   port: number;
   /** The first node, whose imported images are served too. Absent with an external runtime, whose images may be unrelated. */
   node?: { dir: string; runtimeSocket: string } | undefined;
-  /** Where nodes of other machines connect, and paths of PEM files. */
+  /** The address at which nodes on other machines reach the registry. `caFile` and `certFile` are the PEM files for its TLS. */
   nodeIp: string;
   caFile: string;
   certFile: string;
@@ -36,12 +36,12 @@ function clusterImages({ node, port }: RegistryProgramSettings): ImageSource {
       if (!node) return [];
       await using images = await remoteTarget(node.runtimeSocket);
       const found = (await importedImages(images, node.dir)).flatMap((image) => inRegistry(image, port));
-      // localhost:PORT/app comes before app.
+      // The images localhost:PORT/app and app map to the same repository. Sort localhost:PORT/app first, so that it takes precedence.
       return found.sort((a, b) => Number(b.name.startsWith("localhost:")) - Number(a.name.startsWith("localhost:")));
     },
     async export(name, dir) {
       await using images = await remoteTarget(node!.runtimeSocket);
-      // The layers of an export that failed are garbage, so they are not remembered.
+      // Work on a copy of the layer cache, so that the layers of a failed export are not cached.
       const cache = new Map(exported);
       const image = await images.export(name, { dir, cache });
       for (const { file } of image.layers) {

@@ -10,7 +10,7 @@ import { readArchive } from "../../runtime/images/archive.ts";
 import type { NodeImages } from "../../runtime/targets/target.ts";
 import type { ImageCalls } from "./endpoint.ts";
 
-/** Bytes of an archive in one call, so that no call occupies the API server for long. */
+/** Archives are uploaded in chunks of this many bytes, so that no request occupies the API server for long. */
 const CHUNK = 1 << 19;
 
 export function remoteImages(api: HttpTransport, nodeName: string): NodeImages {

@@ -1,4 +1,4 @@
-// Gives the imported images to each node that becomes Ready: one that was added, joined, or down during an import.
+// Copies the imported images to each node that becomes Ready, because the node may be new or may have been down during an import.
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { Informer } from "../../client/informer.ts";
@@ -33,7 +33,7 @@ export class ImageSync implements Component {
     this.#firstNode = firstNode;
   }
 
-  /** Where nodes have been added to the cluster since this process started, resolves once they have the images. */
+  /** Starts watching nodes. If nodes were added to an existing cluster since this process started, also waits for the first sync. */
   async start(): Promise<void> {
     const onNodeChange = (node: core.Node, wasReady: boolean) => {
       if (node.metadata.name !== this.#firstNode && isReady(node) && !wasReady) this.#requestSync();
@@ -41,7 +41,7 @@ export class ImageSync implements Component {
     this.#nodes.on({ add: (node) => onNodeChange(node, false), update: (before, node) => onNodeChange(node, isReady(before)) });
     this.#nodes.start();
     await this.#nodes.synced;
-    // Timestamps have whole seconds.
+    // creationTimestamp is truncated to whole seconds.
     const isNew = ({ metadata }: core.Node) => Date.parse(metadata.creationTimestamp!) + 1000 > performance.timeOrigin;
     const all = this.#nodes.lister.list();
     if (all.some(isNew) && !all.every(isNew)) await this.#running;

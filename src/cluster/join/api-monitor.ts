@@ -1,5 +1,5 @@
-// Notices when a worker loses its API server, and when it returns. A connection with only watches sends nothing, so it
-// would outlast the server's power cut by minutes, and its informers would then wait out their back-offs.
+// Polls the API server from a worker node to detect outages and recovery. A connection that carries only watches sends nothing, so
+// a server that lost power would otherwise go unnoticed for minutes, and informers would reconnect only after their backoff expired.
 
 import { lookup } from "node:dns/promises";
 import { StatusError } from "../../api/status.ts";
@@ -16,14 +16,14 @@ const log = logger("kubun");
 
 /** Milliseconds between checks. */
 const intervals = { up: 5000, down: 1000 } as const;
-/** Milliseconds for an answer, and then for a new connection. */
+/** The timeout in milliseconds for the /version request, and for the TCP connection test that follows if the request times out. */
 const TIMEOUT = 4000;
 /**
  * Extra milliseconds for a server that accepts a new connection. It may be slow, or the old connection may be stuck, as
  * after an MTU change.
  */
 const STALL_TIMEOUT = 15_000;
-/** The number of checks after an outage that cut backoffs short. A watch may have to fail once more before it relists. */
+/** After an outage, this many successful checks each trigger all pending retries. A watch may fail once more before it relists. */
 const RECOVERY_CHECKS = 3;
 
 export class ApiMonitor {

@@ -1,4 +1,4 @@
-// Takes this control plane machine out of its cluster, through the others.
+// Removes this control plane machine from its cluster, using the API servers of the other control plane machines.
 
 import { existsSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
@@ -43,7 +43,7 @@ export async function membershipStatus(dir: DataDir, cluster: ClusterFile): Prom
 
 /**
  * @param stop stops this machine. etcd needs it until its member is removed, and it would register again if it ran afterwards
- * @throws UsageError, before anything has changed, if the rest would not be a working control plane
+ * @throws UsageError, before anything has changed, if the remaining machines would not form a working control plane
  */
 export async function leaveControlPlane(
   dir: DataDir,
@@ -66,7 +66,7 @@ export async function leaveControlPlane(
 }
 
 /**
- * Removes from the cluster what a stopped join has added.
+ * Rolls back an unfinished join: removes this machine's etcd learner and its Node from the cluster.
  * @returns false if its etcd member is or may be a voter, in which case the data directory must be kept
  */
 export async function abandonJoin(dir: DataDir, cluster: ClusterFile): Promise<boolean> {

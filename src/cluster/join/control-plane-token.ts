@@ -19,9 +19,9 @@ import { ENCRYPTION_FILE, type EtcdSettings } from "../model/spec.ts";
 import { SpecError } from "../model/spec-error.ts";
 import { pickSpec } from "../model/spec-values.ts";
 
-/** Milliseconds that the control plane has to get ready for peers, and between checks. */
+/** The timeout and polling interval, in milliseconds, for the control plane to become ready for peers. */
 const READY_TIMEOUT = 60_000;
-const POLL = 100;
+const POLL_INTERVAL = 100;
 
 /** Leaf certificates are not shared: each machine issues its own. */
 const sharedKeys = [
@@ -52,7 +52,8 @@ export function checkCanAddControlPlane({ controlPlanes = 1, etcd, podCidr }: Cl
 /** Makes the running control plane open etcd to peers and use leader election. Idempotent. */
 export async function prepareForPeers(dir: DataDir, cluster: ClusterFile, api: ApiTransport): Promise<void> {
   if (!readMembership(dir)) writeMembership(dir, newMembership());
-  if (await pollUntil(async () => (await readRecords(api)).has(nodeName(cluster, 0)), { interval: POLL, timeout: READY_TIMEOUT })) return;
+  if (await pollUntil(async () => (await readRecords(api)).has(nodeName(cluster, 0)), { interval: POLL_INTERVAL, timeout: READY_TIMEOUT }))
+    return;
   throw new Error(
     `the control plane did not get ready for more machines: see ${remedy("logs")}, and restart it if an earlier version of kubun runs it`,
   );

@@ -70,9 +70,9 @@ export interface Invitation {
 }
 
 /**
- * Changes nothing. Returns the cluster's files, and the part of this machine's record that comes with them.
+ * Validates the join and downloads the cluster's bundle, without changing anything. Returns the bundle and this machine's settings.
  *
- * @param previous this machine's record in an earlier generation
+ * @param previous this machine's cluster file, if the machine rejoins after the cluster was restored or recovered
  */
 async function prepare(dir: DataDir, { server, token, found }: Invitation, choices: WorkerChoices, previous?: ClusterFile) {
   if (token.key === undefined) throw new UsageError(WORKER_TOKEN);
@@ -134,7 +134,7 @@ export async function enrollControlPlane(dir: DataDir, invitation: Invitation, c
 }
 
 /**
- * Stops a control plane machine, and makes it one that is joining a newer generation of its cluster. It keeps its node,
+ * Stops a control plane machine, and prepares it to join a newer generation of its cluster. It keeps its node,
  * images and volumes, and its etcd data in {@link BEFORE_RECOVERY}. If it is interrupted, it can be run again.
  */
 export async function moveControlPlane(

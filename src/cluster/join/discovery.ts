@@ -67,14 +67,19 @@ async function fetchCa(server: string, token: JoinToken): Promise<{ ca: string; 
   return { ca: info.ca, now: Date.parse(response.headers.get("date") ?? "") || Date.now() };
 }
 
-async function groupsOf(transport: ApiTransport, server: string, { id, expires }: JoinToken, now: number): Promise<readonly string[]> {
+async function groupsOf(
+  transport: ApiTransport,
+  server: string,
+  { id, expires }: JoinToken,
+  serverTime: number,
+): Promise<readonly string[]> {
   const reviews = builtin("authentication.k8s.io/v1/SelfSubjectReview");
   const review = await transport.create<authentication.SelfSubjectReview>(reviews, {}).catch((error: Error) => {
     if (!(error instanceof StatusError))
       throw new UsageError(`${server} has no valid certificate of the CA that the token pins (${error.message}); the token was not sent`);
     if (error.code !== 401) throw error;
     // The server's time is in whole seconds.
-    const isExpired = expires !== undefined && expires <= now + 1000;
+    const isExpired = expires !== undefined && expires <= serverTime + 1000;
     throw new UsageError(
       `the token ${id} ${isExpired ? `expired at ${new Date(expires).toISOString()}` : "was revoked, or is mistyped"}: ${NEW_TOKEN}`,
     );
@@ -102,15 +107,15 @@ export async function fetchNodeSettings(api: ApiTransport): Promise<ClusterSetti
  * join.
  */
 export async function discover(server: string, token: JoinToken): Promise<Discovered> {
-  const { ca, now } = await fetchCa(server, token);
-  const skew = clockProblem(Date.now(), now);
+  const { ca, now: serverTime } = await fetchCa(server, token);
+  const skew = clockProblem(Date.now(), serverTime);
   if (skew) throw new UsageError(skew);
   const transport = new HttpTransport({ server, ca, tlsServerName: API_SERVER_NAME, token: bearerOf(token) }, { timeout: TIMEOUT });
-  const groups = await groupsOf(transport, server, token, now);
+  const groups = await groupsOf(transport, server, token, serverTime);
   return { ca, transport, groups, nodeName: boundNode(groups), settings: await fetchNodeSettings(transport) };
 }
 
-/** Returns the server's generation. Throws a UsageError unless it has this CA, and at least the generation that this machine is in. */
+/** Returns the server's generation. Throws a UsageError if the server has a different CA, or a generation below `ownGeneration`. */
 export async function checkServer(server: string, ca: string, ownGeneration: number): Promise<number> {
   const generation = await fetchGeneration(server, ca, TIMEOUT).catch((error: Error) => {
     throw new UsageError(`no API server of this node's cluster answers at ${server} (${error.message}); the node was not changed`);

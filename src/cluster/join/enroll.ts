@@ -1,4 +1,4 @@
-// The part of `kubun join` that needs the token: it ends with a data directory from which the node starts.
+// The part of `kubun join` that needs the token: it creates the data directory from which the node starts.
 
 import { mkdirSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";

@@ -1,5 +1,5 @@
-// The certificates of a node without the CA key. It gets the first by TLS bootstrap with a token, and uses that one to
-// request the others and all renewals.
+// Manages the certificates of a node that does not have the CA key. The node gets its kubelet client certificate by TLS bootstrap
+// with a token, and authenticates with that certificate to request the agent and serving certificates and all renewals.
 
 import { X509Certificate } from "node:crypto";
 import { rmSync } from "node:fs";
@@ -23,7 +23,7 @@ import type { ClusterConnection } from "./connection.ts";
 
 const log = logger("kubun");
 
-/** Milliseconds between checks. One long timer would miss a clock that is set, and a machine that sleeps. */
+/** Milliseconds between checks. A single long timer would not account for clock changes or system suspend. */
 const INTERVAL = 2000;
 /** Milliseconds that the control plane has to issue a certificate, which includes a leader election. */
 const ISSUE_TIMEOUT = 60_000;
@@ -154,7 +154,7 @@ export class NodeIdentity implements NodeCredentials, Component {
     this.#renewing = this.#keepRenewing();
   }
 
-  /** Replaces the client certificates with the token, as a node that was removed from the cluster has to. */
+  /** Uses the bootstrap token to request new client certificates. A node that was removed from the cluster needs this to rejoin. */
   async bootstrap(): Promise<void> {
     // The agent's certificate is about to be revoked. If this process is killed, the next start requests another.
     rmSync(this.agentCertificate.path, { force: true });

@@ -6,9 +6,9 @@ import type { DataDir } from "../model/data-dir.ts";
 import { orStored } from "../model/offline.ts";
 import { openSession, type WorkerFile } from "./worker-dir.ts";
 
-/** Milliseconds that the control plane has to delete the Node, and between checks. */
+/** The timeout and polling interval, in milliseconds, for the control plane to delete the Node. */
 const REMOVAL_TIMEOUT = 30_000;
-const POLL = 100;
+const POLL_INTERVAL = 100;
 
 /** Whether the API server answers this node. */
 export async function isConnected(dir: DataDir, cluster: WorkerFile): Promise<boolean> {
@@ -27,11 +27,11 @@ export async function deregister(dir: DataDir, cluster: WorkerFile): Promise<voi
   const nodesApi = resource(kubelet, nodes);
   await nodesApi.patch(nodeName, "merge", { metadata: { annotations: { [LEAVING]: "true" } } }).catch(ignoreMissing);
   const isDeleted = async () => !(await nodesApi.get(nodeName).catch(ignoreMissing));
-  if (await pollUntil(isDeleted, { interval: POLL, timeout: REMOVAL_TIMEOUT })) return;
+  if (await pollUntil(isDeleted, { interval: POLL_INTERVAL, timeout: REMOVAL_TIMEOUT })) return;
   throw new Error(`the control plane has not deleted node ${nodeName}: check 'kubun status' there`);
 }
 
-/** Deregisters a node that is removed even if this fails. Returns what the user still has to do. */
+/** Best-effort `deregister`. On failure, returns instructions for deleting the Node manually. */
 export async function tryDeregister(dir: DataDir): Promise<string[]> {
   const cluster = dir.read() as WorkerFile;
   try {

@@ -29,7 +29,7 @@ export function versionProblem(server: string, own: string = releaseOf(nearestVe
     : `${versions}: a node may be at most ${MAX_VERSION_SKEW} minor versions older, so install a newer kubun here`;
 }
 
-/** What a failed connection to an API server means. */
+/** Turns an error from connecting to an API server into a message with the likely cause. */
 export function connectionProblem(server: string, error: Error): string {
   const { hostname, port } = new URL(server);
   const { code = "" } = error as NodeJS.ErrnoException;

@@ -107,7 +107,7 @@ export class ApiTunnel implements Component {
   }
 }
 
-/** Resolves with true when the server has taken the connection, and with false when it ended idle. */
+/** Resolves with true when the API server sends a dial request on the connection, or with false if the connection closes unused. */
 function untilUsed(channel: NodeChannel, signal: AbortSignal): Promise<boolean> {
   const { promise, resolve } = Promise.withResolvers<boolean>();
   const end: TunnelEnd = new TunnelEnd(channel, {

@@ -131,7 +131,7 @@ async function statusOf(
   };
 }
 
-/** Waits until the node is Ready, and reports what a firewall or NAT keeps from working. The node runs pods all the same. */
+/** Waits until the node is Ready, and reports whether the pod network or the kubelet port is blocked. Neither is fatal. */
 async function checkNode(node: RunningNode, { agent, kubelet: api }: NodeIdentity, progress: Progress): Promise<void> {
   const untilReady = () => waitFor(api, nodes, node.name, isReady, { timeout: READY_TIMEOUT });
   const isRetriable = (error: unknown): boolean => !(error instanceof StatusError && error.code < 500);

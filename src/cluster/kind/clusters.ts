@@ -1,4 +1,4 @@
-// The clusters that `kubun kind` has created. Its commands see no others, so `kind delete clusters --all` spares them.
+// Finds the clusters that `kubun kind` created. Other kubun clusters are excluded, so `kind delete clusters --all` does not delete them.
 import { knownClusters } from "../catalog/catalog.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir } from "../model/data-dir.ts";

@@ -1,4 +1,4 @@
-// Scripts call kind without sudo, so these commands get the privileges for a node themselves.
+// Scripts call kind without sudo, so `kubun kind` invokes sudo itself when a cluster needs root.
 import { UsageError } from "../../api/options/usage-error.ts";
 import { readText } from "../../platform/files.ts";
 import { run } from "../../platform/process.ts";

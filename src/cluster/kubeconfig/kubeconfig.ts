@@ -119,7 +119,7 @@ export function recordKubeconfig<C extends Pick<ClusterFile, "kubeconfig" | "kub
   return { ...cluster, kubeconfigs: [...files] };
 }
 
-/** The administrator's credentials, of a cluster that has been started. Throws where this user may not read the keys. */
+/** Reads the admin credentials of a cluster that has been started at least once. Throws if this user may not read the keys. */
 export function adminAccess(dir: DataDir, cluster: ClusterFile & Pick<RunState, "server">): ClusterAccess {
   const read = (name: string) => readFileSync(dir.file("pki", name), "utf8");
   const credentials = { caPem: read("ca.crt"), copyId: copyIdOf(cluster), certPem: read("admin.crt"), keyPem: read("admin.key") };
@@ -143,7 +143,7 @@ export async function removeFromKubeconfigs(dir: DataDir): Promise<string[]> {
   return problems;
 }
 
-/** What is left of `kubeconfigText` without its entries. */
+/** The content of a kubeconfig that kubun created, after its cluster, user and context have been removed. */
 const EMPTY = `apiVersion: v1
 kind: Config
 clusters: []

@@ -26,7 +26,7 @@ function isPlain(path: string): boolean {
 export interface ChangeOptions {
   /** Chooses the owner of a new file, or a new owner for a plain one (see `isPlain`). */
   ownerOf?: (current: Owner, text: string) => Owner;
-  /** A plain file that is left with this text is deleted. */
+  /** If the new content equals this text, the file is deleted instead, provided that kubun created it (see `isPlain`). */
   empty?: string;
 }
 
@@ -82,7 +82,7 @@ async function lock(path: string): Promise<() => void> {
       closeSync(openSync(path, "wx", 0o600));
       return () => rmSync(path, { force: true });
     } catch (error) {
-      // A writable file may be mounted into a directory that is not.
+      // Continue without a lock: a writable file may be mounted into a read-only directory.
       if (codeOf(error) === "EACCES" || codeOf(error) === "EROFS") return () => {};
       if (codeOf(error) !== "EEXIST") throw error;
       if (Date.now() > deadline) rmSync(path, { force: true });

@@ -15,7 +15,7 @@ export interface CurrentContext {
   ca?: string | undefined;
 }
 
-/** In kubectl's order of precedence. Devices such as /dev/null are left out. */
+/** Returns the user's kubeconfig paths, in kubectl's order of precedence. Devices such as /dev/null are left out. */
 export function userKubeconfigs(paths = process.env.KUBECONFIG ?? ""): string[] {
   const listed = paths.split(":").filter((file) => file !== "");
   const files = listed.length > 0 ? listed.map((file) => resolve(file)) : [join(invokingHome(), ".kube/config")];

@@ -88,9 +88,9 @@ function allocatePort(
 }
 
 /**
- * The spec with free networks and a free port in place of defaults that are taken, and a line about each. Changes nothing.
+ * Returns the spec with any default CIDR or port that is in use replaced by a free value, plus notes for the user. Has no side effects.
  *
- * @throws UsageError if a requested or fixed one is taken
+ * @throws UsageError if a CIDR or port that was requested explicitly, or that cannot change, is in use
  */
 export function allocate(
   dir: DataDir,

@@ -54,7 +54,7 @@ export function checkPlatform(spec: ResolvedSpec, owner: Owner | undefined): voi
   if (hasNode && isIPv6Only(spec)) throw new UsageError("an IPv6-only cluster does not support rootless nodes: use IPv4 or dual stack");
 }
 
-/** An init system could not supervise processes that leave its cgroup for the cluster's. */
+/** Rejects isolated nodes for a system service: their processes leave the service's cgroup, so the init system cannot supervise them. */
 export function checkServiceSpec({ isolateNodes }: Pick<ClusterSpec, "isolateNodes">): void {
   if (isolateNodes) throw new SpecError("{nodes.isolated}: such a cluster cannot be a system service: start it with 'kubun up --detach'");
 }
@@ -119,7 +119,7 @@ function throwIfProblem(found: Problem | undefined, state = ""): void {
   if (found) throw new UsageError(`${found.message} (${found.code}): ${found.remedy}${state}`);
 }
 
-/** An etcd member that joins would wait forever for space to store what the leader sends. */
+/** Throws if the disk is full. A joining etcd member would otherwise wait forever for space to store the leader's data. */
 export const checkDiskSpace = (dir: DataDir): void => throwIfProblem(diskProblems(dir).find(isError));
 
 /** Checks the clock, the keys and etcd. Returns notes; throws a UsageError. */

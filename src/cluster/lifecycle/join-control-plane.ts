@@ -41,8 +41,8 @@ async function checkListed(dir: DataDir, stored: ClusterFile, server: string): P
 }
 
 /**
- * Acts on the URL and the token of a machine that has joined before. They repeat that join, as after a reboot,
- * or move it to a newer generation of its cluster. Throws a UsageError for any others.
+ * Handles `join` on a machine that has already joined. The URL and token may repeat the original join, as after a reboot, or point to
+ * a newer generation of the cluster (after a restore or recovery), which the machine then joins. Otherwise throws a UsageError.
  */
 async function handleRejoin({ dir, server, token, choices }: Join, stored: ClusterFile): Promise<void> {
   const ca = readFileSync(dir.file("pki/ca.crt"), "utf8");
@@ -50,7 +50,7 @@ async function handleRejoin({ dir, server, token, choices }: Join, stored: Clust
     throw new UsageError(`this machine is a control plane of a cluster with another CA: run ${remedy("leave")} first`);
   if (!server) return;
   const ownGeneration = stored.generation ?? 0;
-  // Earlier releases did not record the URL. A service repeats it at every boot, also while that machine is down.
+  // Earlier releases did not record the URL. A system service passes the original URL at every boot, even if that server is down.
   const { joinedBy = server, supersededBy } = readMembership(dir) ?? {};
   const generation = await (server === joinedBy
     ? fetchGeneration(server, ca).catch(() => undefined)

@@ -81,7 +81,7 @@ async function moveTo(server: string, dir: DataDir, stored: WorkerFile): Promise
   dir.write({ ...stored, server });
 }
 
-/** Checks the URL that the node joined by, which it may have stopped using. A service must also start while that URL is down. */
+/** Whether the server at the original join URL has a newer cluster generation. False if it is down, so that the node still starts. */
 const hasNewerGeneration = async (dir: DataDir, { server, worker }: WorkerFile): Promise<boolean> =>
   (await fetchGeneration(server, worker.ca).catch(() => 0)) > storedGeneration(dir.file(SERVERS_FILE));
 

@@ -8,11 +8,11 @@ export interface LaunchOptions {
   verbosity: number;
   /** An absolute path for the admin kubeconfig; by default that of the last start. */
   kubeconfig?: string | undefined;
-  /** By default the user who ran sudo, or else the cluster's current owner; root for none. */
+  /** The cluster's owner. Defaults to the user who ran sudo, or else the current owner. Passing root removes the owner. */
   owner?: Owner | undefined;
 }
 
-/** The command that does the same start in another process. */
+/** Builds the `kubun up` command line for this request, to be run in another process. */
 export function upCommand(dataDir: string, request: SpecValues, { detach, verbosity, kubeconfig, owner }: LaunchOptions): string[] {
   const flags = {
     "data-dir": dataDir,

@@ -79,21 +79,21 @@ export function appendToError(error: unknown, line: string): unknown {
   return error;
 }
 
-function describeState(dir: DataDir, before: ClusterFile, now: ClusterFile): string {
-  const [earlier, current] = [valuesOf(before), valuesOf(now)];
+function describeState(dir: DataDir, before: ClusterFile, after: ClusterFile): string {
+  const [earlier, current] = [valuesOf(before), valuesOf(after)];
   const changed = settingRows.flatMap(([key, { field }]) =>
     isSameValue(key, earlier[key], current[key]) ? [] : `${field} ${JSON.stringify(current[key])}`,
   );
   const settings = `its earlier settings${changed.length > 0 ? `, except ${changed.join(", ")}, which cannot be undone` : ""}`;
-  const subject = `The ${roleOf(now) === "worker" ? "node" : "cluster"} in ${dir.path}`;
-  if (now.pid !== process.pid && isRunning(now)) return `${subject} is running with ${settings}.`;
+  const subject = `The ${roleOf(after) === "worker" ? "node" : "cluster"} in ${dir.path}`;
+  if (after.pid !== process.pid && isRunning(after)) return `${subject} is running with ${settings}.`;
   return `${subject} is stopped, and keeps ${settings}. ${startRemedy()} starts it.`;
 }
 
 /**
  * Replaces the detached main process, if there is one. Resolves with the exit code.
  *
- * @throws an error that also says in which state the cluster is. One that was running has been started again
+ * @throws an error that also describes the cluster's state. A cluster that was running is first restarted with its saved spec
  */
 export async function launch(
   main: MainProcess,
@@ -116,7 +116,7 @@ export async function launch(
     } catch (rollbackError) {
       process.stderr.write(`kubun: failed to start with the earlier settings: ${(rollbackError as Error).message}\n`);
     }
-    const now = dir.read();
-    throw now ? appendToError(error, describeState(dir, stored, now)) : error;
+    const after = dir.read();
+    throw after ? appendToError(error, describeState(dir, stored, after)) : error;
   }
 }

@@ -38,7 +38,7 @@ function checkRootless(spec: ResolvedSpec, stored: ClusterFile | undefined): voi
   );
 }
 
-/** Chooses the CIDRs and the port outside the namespaces, where the machine's are visible. Returns the port. */
+/** Chooses the CIDRs and the port outside the namespaces, where the host's routes and listening ports are visible. Returns the port. */
 async function prepare(
   dir: DataDir,
   stored: ClusterFile | undefined,
@@ -52,7 +52,7 @@ async function prepare(
     .port;
 }
 
-/** What a start does to the whole machine, and so cannot do or undo in the namespaces. */
+/** Does the machine-wide setup that is not possible inside the cluster's namespaces: bridge netfilter and the shutdown hook. */
 async function prepareAsRoot(dir: DataDir): Promise<void> {
   ensureSysctl("net/bridge/bridge-nf-call-iptables");
   await stopAtShutdown(dir.read()!, dir.path);
@@ -79,21 +79,23 @@ export async function upInNamespaces(dir: DataDir, spec: ResolvedSpec, request: 
   const stored = dir.read();
   if (isRoot()) installPackages([...packagesByRuntime[spec.runtime === "containerd" ? "containerd" : "embedded"], ...isolationPackages]);
   else checkRootless(spec, stored);
-  const creates = !stored || !canUseNamespaces(stored);
+  const needsNewNamespaces = !stored || !canUseNamespaces(stored);
   using locks = new DisposableStack();
-  if (creates && stored) locks.use(lockCreation(dir));
-  const inside = creates ? { ...request, port: await prepare(dir, stored, spec, request, options.owner ?? sudoUser()) } : request;
+  if (needsNewNamespaces && stored) locks.use(lockCreation(dir));
+  const innerRequest = needsNewNamespaces
+    ? { ...request, port: await prepare(dir, stored, spec, request, options.owner ?? sudoUser()) }
+    : request;
   if (!stored) locks.use(lockCreation(dir));
   let code: number | undefined;
   try {
-    if (creates) await createNamespaces(dir).finally(() => locks.dispose());
+    if (needsNewNamespaces) await createNamespaces(dir).finally(() => locks.dispose());
     if (isRoot()) await prepareAsRoot(dir);
-    code = await runInNamespaces(dir.read()!, upCommand(dir.path, inside, options));
+    code = await runInNamespaces(dir.read()!, upCommand(dir.path, innerRequest, options));
     return code;
   } finally {
     const cluster = dir.read();
-    // A refused command leaves the namespaces to the `up` that created them.
-    if (cluster && cluster.pid === undefined && (creates || code !== USAGE_EXIT_CODE)) {
+    // After a usage error, keep the namespaces if a different `up` command created them.
+    if (cluster && cluster.pid === undefined && (needsNewNamespaces || code !== USAGE_EXIT_CODE)) {
       await removeNamespaces(dir, cluster);
       await abandon(dir, stored === undefined);
     }

@@ -30,7 +30,7 @@ export interface Reporter {
   ready(dir: DataDir, kubeconfig: string): Promise<void>;
 }
 
-/** The request with its paths as they are stored. */
+/** Converts the request's file paths to the form that cluster.json stores (see `storedPath`). */
 const withStoredPaths = (request: SpecValues, dir: DataDir): Promise<SpecValues> =>
   mapSpecPaths(request, (path, use) => (use === "node" ? path : storedPath(path, dir.path)));
 
@@ -51,7 +51,7 @@ async function useRunning(
 /**
  * Creates, starts or upgrades the cluster in `dir`. Resolves with the exit code once it is ready, or in the foreground once it has stopped.
  *
- * @param request has absolute paths
+ * @param request the requested settings, whose file paths must be absolute
  * @param spawned a process that the caller has preloaded for this directory
  */
 export async function up(

@@ -11,7 +11,7 @@ export interface LogQuery {
   since?: number | undefined;
   /** The number of most recent records. Default: all. */
   tail?: number | undefined;
-  /** New records follow until this signal aborts. */
+  /** If set, keeps streaming new records, like `tail -f`, until this signal aborts. */
   followUntil?: AbortSignal | undefined;
   /** Returns the output for a record of a file. */
   format(record: LogRecord, file: string): string;

@@ -1,6 +1,6 @@
-// Logs in klog's format as records, in the order of their times.
+// Parses klog-format logs into records, and merges records by timestamp.
 
-/** A line with its time, and the lines without one that follow it, such as a stack. */
+/** A timestamped log line, plus any continuation lines without a timestamp, such as a stack trace. */
 export interface LogRecord {
   /** Milliseconds since 1970. */
   readonly time: number;

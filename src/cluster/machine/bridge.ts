@@ -9,7 +9,7 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 
 /** A cluster's routing table ID, above the range that administrators use. */
 const tableOf = (clusterId: string) => String((Number.parseInt(clusterId, 16) | 0x1000_0000) >>> 0);
-/** After the main table and the default one, so that every other route wins. */
+/** The `ip rule` priority. The rule is evaluated after the main and default tables, so that every other route wins. */
 const RULE_PRIORITY = 33_000;
 
 /** Commands that delete the cluster's rules, of which earlier starts may have left some. */
@@ -24,7 +24,7 @@ type Cluster = Pick<ClusterFile, "id" | "serviceCidr" | "ipv6" | "network">;
 export interface BridgedNode {
   /** The node's IP. The first node has it on the bridge, so it survives a change of the machine's network. */
   address: string;
-  /** The bridge has the first address of each. */
+  /** The first address of each pod CIDR is assigned to the bridge. */
   podCidrs: readonly string[];
 }
 
@@ -32,7 +32,7 @@ export interface BridgedNode {
 const gatewayOf = (podCidr: string, network: Cluster["network"]): string =>
   network?.name === "none" ? addressIn(podCidr, 1) : `${addressIn(podCidr, 1)}/${podCidr.split("/")[1]}`;
 
-/** The bridge of the machine's pods. Services are reached through it where there is no default route. */
+/** Returns the desired pod bridge, with fallback routes that keep Service IPs routable on a machine without a default route. */
 export function bridgeWiring({ id, serviceCidr, ipv6, network }: Cluster, { address, podCidrs }: BridgedNode): Wiring {
   const [dev, table] = [bridgeName(id), tableOf(id)];
   // Without an explicit MAC address, a bridge's address changes with its ports.

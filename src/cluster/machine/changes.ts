@@ -32,7 +32,7 @@ export function originalValues(name: string): OriginalValues {
 /** Suffix of the marker file of a standalone component that has changed settings. */
 const MARKER_SUFFIX = ".needs";
 
-/** Keeps the changes for a standalone component, even after it exits, until `needed` is false. */
+/** Marks whether a standalone component needs the changed settings. While it is marked, even after it exits, they are not restored. */
 export function setNeeded(component: string, needed: boolean): void {
   const file = join(SHARED_DIR, `${component}${MARKER_SUFFIX}`);
   if (!needed) return rmSync(file, { force: true });

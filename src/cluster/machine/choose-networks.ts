@@ -92,7 +92,8 @@ function describeOverlap(cidr: Network, { cidr: other, by }: Claim): string {
 function freeNetwork({ defaultCidr, first, ranges }: CidrPool, claims: readonly Claim[]): string | undefined {
   const defaultNetwork = parseCidr(defaultCidr);
   if (!clashOf(defaultNetwork, claims)) return defaultCidr;
-  // A corporate network may use more of a range than this machine's routes show. Other clusters' claims are complete.
+  // Try a range last if it contains the conflicting network: a corporate network may use more of the range than this machine's routes
+  // show. This does not apply to other kubun clusters, whose CIDRs are known exactly.
   const foreign = claims.filter((c) => c.cluster === undefined && overlaps(c.cidr, defaultNetwork));
   const unusedRanges = ranges.filter(({ within }) => !foreign.some((c) => overlaps(c.cidr, within)));
   for (const { within, bits } of [...unusedRanges, ...ranges]) {

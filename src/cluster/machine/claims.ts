@@ -29,7 +29,7 @@ export interface Route {
   type?: string;
 }
 
-/** VPNs split the default route into routes wider than /8. */
+/** Routes wider than /8 are ignored, because VPNs use them in place of a default route (0.0.0.0/1 and 128.0.0.0/1). */
 const MIN_PREFIX_LENGTH = 8;
 
 const CLUSTER_LINK = /^k[bnfx]\d*-([0-9a-f]{8})$/;
@@ -51,7 +51,7 @@ export function claimsOfRoutes(routes: readonly Route[]): Claim[] {
 export const nameServers = (resolvConf: string): string[] =>
   [...resolvConf.matchAll(/^\s*nameserver\s+(\d+\.\d+\.\d+\.\d+)\s*$/gm)].map((m) => m[1]!);
 
-/** The address of a proxy, where its URL has one instead of a name. */
+/** Returns the IPv4 address in a proxy URL, or undefined if the URL uses a hostname. */
 const proxyAddress = (url: string | undefined): string | undefined =>
   /^(?:[a-z0-9]+:\/\/)?(?:[^@/]*@)?(\d+\.\d+\.\d+\.\d+)(?::|\/|$)/i.exec(url ?? "")?.[1];
 

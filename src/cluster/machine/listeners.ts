@@ -33,7 +33,7 @@ export const listeners = (): Listener[] =>
 export const holderOf = (port: number, all: readonly Listener[], everywhere: boolean): Listener | undefined =>
   all.find((l) => l.port === port && (everywhere || l.scope !== "other"));
 
-/** For systems without /proc. BSD lets a socket on 127.0.0.1 share its port with one on all addresses, so both are tried. */
+/** Tests a port by binding it, for systems without /proc. BSD lets 127.0.0.1 and 0.0.0.0 bind the same port, so both are tried. */
 export function canListen(port: number): boolean {
   try {
     // Deno reports the failure only when the API server starts.
@@ -44,7 +44,7 @@ export function canListen(port: number): boolean {
   }
 }
 
-/** "name, process 123"; undefined for a process that this user may not see. */
+/** Describes the process that owns a socket, as in "nginx, process 123". Undefined if this user may not inspect the process. */
 export function processOf({ inode }: Listener): string | undefined {
   for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
     try {

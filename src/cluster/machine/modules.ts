@@ -1,4 +1,4 @@
-// Kernel modules that nothing loads on demand.
+// Loads kernel modules that the kernel does not load automatically, such as br_netfilter.
 import { closeSync } from "node:fs";
 import { check, libc, ptr } from "../../platform/ffi.ts";
 import { runSync } from "../../platform/process.ts";

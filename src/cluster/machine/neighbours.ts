@@ -77,7 +77,7 @@ function lockedDir(): string | undefined {
   return SHARED_DIR;
 }
 
-/** Opens and locks the file. Its last holder deletes it, so the lock may turn out to be on a file that is gone. */
+/** Opens and locks the file. Retries if the previous lock holder deleted the file while this process was waiting for the lock. */
 function lock(dir: string): number {
   const file = join(dir, LOCK_FILE);
   for (;;) {

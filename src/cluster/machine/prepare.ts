@@ -25,7 +25,7 @@ export async function prepareForPods(dir: DataDir, cluster: ClusterFile, network
   mkdirSync(nodeHome(dir, cluster, 0).dir, { recursive: true, mode: 0o700 });
 }
 
-/** Lets the cluster's links through the machine's own firewall, and restores what other programs undo. */
+/** Allows the cluster's interfaces in the host firewall, and restores rules, routes and sysctls that other programs change. */
 export async function firewallReconciler(
   cluster: ClusterFile,
   links: readonly string[],

@@ -1,4 +1,4 @@
-// A file system for images and containers, where that of the data directory cannot hold an overlay: overlayfs itself
+// A separate file system for images and containers, used if the data directory's file system does not support overlays: overlayfs itself
 // (any container), NFS, eCryptfs, directories shared with a virtual machine. Volumes and the API's objects stay in the
 // data directory.
 import {
@@ -63,10 +63,10 @@ async function createImage(dir: DataDir): Promise<void> {
   }
 }
 
-/** Makes the cluster use such a file system from now on. */
+/** Makes the cluster use a separate image file system from now on. */
 export const enableRuntimeFs = (dir: DataDir): void => void mkdirSync(dir.file(RUNTIME_FS), { recursive: true, mode: 0o700 });
 
-/** Mounts the cluster's image file system, if it has one. If that ends up in memory, returns the reason. */
+/** Mounts the cluster's image file system, if it has one. If it falls back to a tmpfs, returns the reason. */
 export async function mountRuntimeFs(dir: DataDir): Promise<string | undefined> {
   const mountPoint = dir.file(RUNTIME_FS);
   if (!existsSync(mountPoint) || mountTable().some((m) => m.mountPoint === mountPoint)) return undefined;

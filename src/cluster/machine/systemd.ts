@@ -1,5 +1,5 @@
-// systemd owns processes by their cgroup. It ends those of a login session with the session, and at
-// shutdown it waits 90 seconds for containers, which belong to no unit. Both units here are transient.
+// Creates two transient systemd units. A scope keeps systemd from killing the cluster when the login session ends. A service stops
+// the pods at shutdown, when systemd would otherwise wait 90 seconds for containers, which belong to no unit.
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { readText, writeAtomic } from "../../platform/files.ts";
@@ -90,7 +90,7 @@ export async function stopAtShutdown(cluster: Cluster, dataDir: string): Promise
 
 /** Removes the unit of `stopAtShutdown` without running it. */
 export async function removeShutdownUnit(cluster: Cluster): Promise<void> {
-  // The unit's own `down` would wait for itself.
+  // Skip this in the `down` that the unit itself runs, where `systemctl stop` would deadlock.
   if (!canManageUnits() || process.env[IN_SHUTDOWN_UNIT] || !existsSync(shutdownScript(cluster))) return;
   writeAtomic(shutdownScript(cluster), "", 0o600);
   await run(["systemctl", "stop", shutdownUnit(cluster)], { timeout: TIMEOUT });

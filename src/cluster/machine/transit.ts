@@ -19,7 +19,7 @@ const guardedLinks = originalValues("transit.json");
 
 const forwardingSysctls = { ip: "net/ipv4/ip_forward", ip6: "net/ipv6/conf/all/forwarding" } as const;
 
-/** The links of any cluster. Calico names a pod's link "c" and the cluster's ID in hex. */
+/** Name prefixes of the interfaces that kubun clusters create. Calico names a pod's link "c" and the cluster's ID in hex. */
 const clusterLinks: readonly string[] = [
   "kb-",
   "kn-",
@@ -60,7 +60,7 @@ const transitBase = (links: readonly string[]): NftBase => ({
   ],
 });
 
-/** The tables for a cluster that starts: none for a family that the machine forwarded before kubun. */
+/** Returns the tables that drop transit traffic. Skips an IP family for which forwarding was already enabled before kubun started. */
 export function transitTables(hasIPv6: boolean): StaticTables {
   const used = hasIPv6 ? (["ip", "ip6"] as const) : (["ip"] as const);
   // Control planes without a node can run without nft.

@@ -41,8 +41,8 @@ export async function uplinkTo(destination: string): Promise<MachineUplink | und
 export const hostOf = (url: string): string => new URL(url).hostname.replace(/^\[|\]$/g, "");
 
 /**
- * The address by which other machines know this one: the source of the route to an API server, else that of the default
- * route. The address of `before` stays while the machine has it, unless another interface is in the server's subnet.
+ * Chooses the node IP: the source address of the route to the API server, or else the address of the default route's interface.
+ * The previous address (`before`) is kept while the machine still has it, unless another interface is in the server's subnet.
  */
 export async function chooseAddress(server: string | undefined, family: Family, before?: string): Promise<string | undefined> {
   const previousUplink = before === undefined ? undefined : await uplinkWith(before);
@@ -57,7 +57,7 @@ export async function chooseAddress(server: string | undefined, family: Family, 
   return routedUplink?.address ?? (before === undefined || defaultRouteLink(family) ? nodeAddress(family) : undefined);
 }
 
-/** As `uplinkWith`, for the node's own address. */
+/** Returns the interface that has the node's address. Throws if there is none. */
 export async function nodeUplink(address: string): Promise<MachineUplink> {
   const uplink = await uplinkWith(address);
   if (uplink) return uplink;

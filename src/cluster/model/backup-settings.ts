@@ -7,7 +7,7 @@ import { clusterSetting } from "./setting.ts";
 
 export const isS3 = (location: string): boolean => location.startsWith("s3://");
 
-/** Throws a UsageError, which never repeats the text, since that may have a password. */
+/** Throws a UsageError for an invalid location. The message omits the location, which may contain a password. */
 export function parseBackupLocation(location: string): string {
   if (/^\w+:\/\//.test(location) && !/^s3:\/\/[a-zA-Z0-9][\w.-]*(\/|$)/.test(location))
     throw new UsageError("a backup's location must be a path or s3://BUCKET/PREFIX, without credentials");
@@ -43,6 +43,6 @@ export const backupSettings = {
   backupTo: clusterSetting("backup.to", "restart", absolute(destination)),
   backupKeep: clusterSetting("backup.keep", "restart", integer("N", 14, "number of scheduled backups to keep", [1, 100_000])),
   backupVolumes: clusterSetting("backup.volumes", "restart", bool(false, "include the contents of volumes in scheduled backups")),
-  // This is not marked as a path, because those are copied into every backup and to other control planes.
+  // This credentials file is not marked as a path setting, because such files are copied into every backup and to other control planes.
   backupS3Config: clusterSetting("backup.s3Config", "restart", absolute(s3Config)),
 };

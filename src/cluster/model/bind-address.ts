@@ -24,7 +24,7 @@ export const bindAddress: Option<string | undefined> = {
 
 export const isWildcard = (host: string): boolean => host === "0.0.0.0" || host === "::";
 
-/** The one address besides the local ones that the user asked for, if any. */
+/** Returns the bind address if it is a specific IP. Undefined for "local", 127.0.0.1 and wildcard addresses. */
 export const boundAddress = ({ bindAddress = LOCAL }: Bound): string | undefined =>
   bindAddress === LOCAL || bindAddress === LOOPBACK || isWildcard(bindAddress) ? undefined : bindAddress;
 

@@ -20,9 +20,9 @@ export interface ClusterConfig extends ClusterSpec {
   formerCas?: string[];
   /** The user who can access a cluster that root runs. */
   owner?: Owner;
-  /** Set if an ordinary user runs its node. The fields are those of its namespaces, until `down`. */
+  /** Set if the cluster's node runs without root. The fields identify the cluster's Linux namespaces, until `down` removes them. */
   rootless?: ClusterNamespaces | undefined;
-  /** The same for a cluster that root runs with isolated nodes. */
+  /** The Linux namespaces of a cluster that root runs with isolated nodes. */
   namespaces?: ClusterNamespaces | undefined;
   /** Set on a machine that joined the cluster as a control plane. The rest is then a copy of the first machine's spec. */
   joinedControlPlane?: {
@@ -43,7 +43,7 @@ export interface ClusterNamespaces {
 
 export const namespacesOf = (cluster: ClusterConfig | undefined): ClusterNamespaces => cluster?.rootless ?? cluster?.namespaces ?? {};
 
-/** The root directory of the namespaces, for a process that has other mounts. */
+/** The path through which a process outside the cluster's mount namespace reaches that namespace's root directory. */
 export const rootOfNamespaces = (cluster: ClusterFile): string => `/proc/${namespacesOf(cluster).holder!.pid}/root`;
 
 export interface Worker {
@@ -55,7 +55,7 @@ export interface Worker {
   settings: ClusterSettings;
 }
 
-/** What the last start chose; stays after a crash, for `down` and `status`. */
+/** Runtime state that the last start recorded. It is kept after a crash, for `down` and `status`. */
 export interface RunState {
   pid: number;
   /** Clock ticks after boot (proc_pid_stat(5), field 22), used to detect PID reuse. */

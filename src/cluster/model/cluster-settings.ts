@@ -21,14 +21,14 @@ export interface ClusterSettings
   > {
   /** The ID of the data directory in which the cluster was created. */
   clusterId: string;
-  /** The node of that machine, which forwards to the network namespaces in `hostCidr`. */
+  /** The node on the machine that created the cluster. It forwards traffic to the network namespaces in `hostCidr`. */
   firstNode: string;
   hostCidr?: string | undefined;
   /** Whether nodes or control planes run in those network namespaces. */
   hasNamespaces?: boolean;
 }
 
-/** Why no other machine can be part of this cluster. The daemons of other networks need every node's address to be routable. */
+/** Why no other machine can be part of this cluster. Non-default pod networks need every node's address to be routable. */
 export const machinesProblem = ({ network, hasNamespaces }: ClusterSettings): string | undefined =>
   network && hasNamespaces
     ? `with --network ${network.name}, a cluster has either other machines or the network namespaces of --nodes and --control-planes; the default network can have both`

@@ -20,7 +20,7 @@ export const displayName = (command: string): string => command.replace(/^\S+/, 
 export const shortName = (command: string): string =>
   command.replace(/^\S+/, (word) => Object.keys(componentNames).find((short) => componentNames[short] === word) ?? word);
 
-/** Rows of `status` and `doctor` whose name scripts match in the JSON output, with what the text output calls them. */
+/** Maps row names in the JSON output of `status` and `doctor`, which scripts depend on, to their titles in the text output. */
 const rowTitles: Readonly<Record<string, string>> = {
   "further nodes": "worker nodes", // wording-ignore: a value of the JSON output
   "name servers": "DNS servers", // wording-ignore: a value of the JSON output

@@ -1,5 +1,4 @@
-// A data directory: what cluster it holds, who has it open, and where its
-// sockets are.
+// Creates, reads and purges a cluster's data directory, and chooses the run directory for the cluster's sockets.
 
 import { randomBytes } from "node:crypto";
 import {
@@ -100,7 +99,7 @@ export class DataDir {
     return rebasePaths(parsed, this.path);
   }
 
-  /** As `read`, but with the spec that its processes were started with, which is not saved until that start succeeds. */
+  /** Like `read`, but during startup returns the spec being started, which is saved to cluster.json only once startup succeeds. */
   readActive(): ClusterFile | undefined {
     const saved = this.read();
     if (saved?.pid === undefined) return saved;
@@ -121,7 +120,7 @@ export class DataDir {
     );
   }
 
-  /** Creates the directory and its record. Throws UsageError unless it is empty. A joining machine may have kept volumes there. */
+  /** Creates the directory and its record. Throws UsageError unless it is empty. For a join, leftover volumes are allowed. */
   create(config: Omit<ClusterFile, keyof ReturnType<typeof newIdentity>>): ClusterFile {
     if (Buffer.byteLength(this.path) > MAX_PATH)
       throw new UsageError(
@@ -175,8 +174,8 @@ export class DataDir {
   }
 
   /**
-   * Lets the owner into the directory and the run directory. kubectl locks a kubeconfig with a file beside
-   * it, so the owner can create files; the sticky bit keeps the owner from replacing those of root.
+   * Grants the cluster's owner access to the data and run directories. The owner needs write access to the data directory, because
+   * kubectl creates a lock file next to the kubeconfig. The sticky bit prevents the owner from replacing root's files.
    */
   shareWith({ owner, runDir }: ClusterFile): void {
     if (owner === undefined || !isRoot()) return;

@@ -35,7 +35,7 @@ export const isIPv6Only = ({ podCidr }: Pick<Ranges, "podCidr">): boolean => fam
 /** Whether the cluster is dual-stack or IPv6-only. */
 export const hasIPv6 = (cluster: Pick<Ranges, "podCidr" | "ipv6">): boolean => cluster.ipv6 !== undefined || isIPv6Only(cluster);
 
-/** The networks of all families, as the cluster's components take them. */
+/** Returns the pod or Service CIDRs as a list with one CIDR per IP family, the primary family first. */
 export const rangesOf = (cluster: Ranges, kind: keyof NetworksV6): string[] =>
   [cluster[kind], cluster.ipv6?.[kind]].filter((text) => text !== undefined);
 
@@ -67,7 +67,7 @@ export function nodeV6(podCidr: string, index: number): { podCidr: string; addre
   return { podCidr: subnet, address: addressIn(subnet, 1) };
 }
 
-/** The hosts' IPv6 network, which is the last subnet of the pod CIDR. Undefined if that has only one subnet. */
+/** The hosts' IPv6 network, which is the last subnet of the pod CIDR. Undefined if the pod CIDR is a single /64. */
 export function hostsV6({ podCidr }: NetworksV6 = {}): string | undefined {
   const all = podCidr === undefined ? undefined : parseNetwork(podCidr);
   return all && all.prefix < 64 ? formatNetwork(nthSubnet(all, 64, 2 ** (64 - all.prefix) - 1)) : undefined;

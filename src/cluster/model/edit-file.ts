@@ -6,7 +6,10 @@ import { copyXattrs } from "../../platform/linux/acl.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { isLinux } from "../../platform/system.ts";
 
-/** The file is a mount point, its directory is read-only, or this user cannot give a new file its owner or attributes. */
+/**
+ * Error codes that rule out an atomic replace: the file is a mount point, its directory is read-only, or this user cannot copy the
+ * file's owner or attributes to a new file.
+ */
 const cannotReplace = new Set(["EBUSY", "EACCES", "EROFS", "EPERM", "EINVAL", "ENOTSUP"]);
 
 /** Replaces the file atomically. Returns false if the new file cannot have the same metadata. */

@@ -13,7 +13,7 @@ export const FORMAT = 6;
 const inFormat1 =
   /^(name|(pod|service)Cidr|clusterDomain|network|flannelBackend|loadBalancers|featureGates|controlPlane.*|nodes|nodeName|simulatedNodes|runtime|containerRuntimeEndpoint|port|etcd.*|storageMediaType|backup.*|historySize)$/;
 
-/** A release that ignored these would rename the nodes, or let their pods write to the machine. */
+/** An older release would ignore `perNode` and `isolateNodes`, and so rename the nodes or let pods write to the host's file system. */
 export const hasPerNodeSettings = ({ isolateNodes, perNode = [] }: ClusterFile): boolean => isolateNodes || perNode.length > 0;
 
 /** The oldest format that suffices, so that going back to an earlier kubun stays possible where it is safe. */

@@ -1,4 +1,4 @@
-// The ports of the machine that a cluster's Ingresses last had. Backups and clones do not carry the file.
+// Records the host ports that a cluster last used for Ingress traffic. Backups and clones do not include this file.
 import { join } from "node:path";
 import { readableJson } from "./state-dir.ts";
 

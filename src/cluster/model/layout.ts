@@ -26,13 +26,13 @@ const layout: Readonly<Record<string, Entry>> = {
   "etcd(\\.recovering|\\.before-recovery|\\.restoring-\\w+)?": {},
   [PLANE_DIR]: {},
   pki: { backup: true },
-  // A restored etcd has other members.
+  // etcd's certificates are not backed up, because a restored cluster has different etcd members.
   "pki/etcd": {},
   "spec-files": { backup: true, clone: true },
   registry: { clone: true },
   "registry/(port|uploads)": {},
   "runtime-fs(\\.img)?": {},
-  // A clone shares a node's images through hard links.
+  // Node directories are not copied: a clone shares the images through hard links instead.
   [NODE_DIR]: {},
   [`${NODE_DIR}/volumes`]: { backup: true, clone: true },
   // The kubelet's records of who may use which image.
@@ -49,7 +49,7 @@ export const isClusterFile = (name: string): boolean => rows.some(({ parts }) =>
 export const isNodeDir = (name: string): boolean => exactly(NODE_DIR).test(name);
 export const isPlaneDir = (name: string): boolean => exactly(PLANE_DIR).test(name);
 
-/** Whether a backup or a clone has this path below the data directory, or something in it. */
+/** Whether a backup or a clone includes this path, or anything under it. The path is relative to the data directory. */
 export function isCarried(operation: keyof Entry, path: string): boolean {
   const names = path.split("/");
   const matchingRows = rows.filter(({ parts }) => parts.every((part, i) => i >= names.length || part.test(names[i]!)));

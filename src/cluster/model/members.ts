@@ -15,7 +15,7 @@ export const memberDirs = ({ path }: { path: string }): string[] =>
     .map((dir) => join(dir, "etcd"))
     .filter((member) => existsSync(member));
 
-/** Keeps the members from starting. Throws DirectoryLocked if one runs. */
+/** Locks the etcd members' directories, so that no member can start. Throws DirectoryLocked if a member is running. */
 export function lockMembers(dirs: readonly string[], lock: typeof lockDirectory = lockDirectory): Disposable {
   using locks = new DisposableStack();
   for (const member of dirs) locks.adopt(lock(member), (held) => held.release());

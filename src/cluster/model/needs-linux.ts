@@ -1,4 +1,4 @@
-// What the commands do on macOS, where only the control plane runs.
+// Rejects Linux-only commands on macOS, where only the control plane runs.
 
 import { UsageError } from "../../api/options/usage-error.ts";
 import { isLinux } from "../../platform/system.ts";
@@ -10,7 +10,7 @@ const linuxOnly =
 export const GET_LINUX =
   "Run kubun in a Linux virtual machine or a privileged container (docs/install.md#on-macos-and-windows), or simulate nodes with 'kubun up --control-plane-only --simulated-nodes 1'";
 
-/** Throws UsageError on another system. @param what such as "a node" */
+/** Throws UsageError unless the OS is Linux. @param what the feature that needs Linux, such as "a node" */
 export function checkLinux(what: string): void {
   if (!isLinux) throw new UsageError(`${what} needs Linux. ${GET_LINUX}`);
 }

@@ -46,7 +46,7 @@ export const firstNodeIp = (clusterPodCidr: string): string => addressIn(podCidr
 /** The first node's InternalIP. */
 export const firstNodeAddress = (cluster: ClusterFile): string => joinedAddress(cluster) ?? cluster.nodeIp ?? firstNodeIp(cluster.podCidr);
 
-/** The proxy's table in nftables, and the comment of the cluster's rules in others' tables. */
+/** The name of kube-proxy's nftables table. Also used as the comment that tags the cluster's rules in the host firewall's tables. */
 export const proxyTable = (clusterId: string) => `kubun-proxy-${clusterId}`;
 
 /** The comment of the firewall rules that let other machines in. */
@@ -82,7 +82,7 @@ export function nodeHome(dir: Directory, cluster: Pick<ClusterFile, "id" | "runD
 
 export const cniConfDirOf = (home: NodeHome): string => join(home.dir, "cni/net.d");
 
-/** The nodes that the data directory holds, also after a crash. */
+/** Lists the nodes by scanning the data directory, so that it also finds nodes that a crash left behind. */
 export function nodeHomes(dir: Directory, cluster: Pick<ClusterFile, "id" | "runDir">): NodeHome[] {
   if (!existsSync(dir.path)) return [];
   return readdirSync(dir.path)

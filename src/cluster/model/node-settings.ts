@@ -19,7 +19,7 @@ export interface NodeSettings extends Pick<ClusterFile, "kubeletArgs" | "proxyAr
   taints?: readonly core.Taint[];
 }
 
-/** @param hostCidr the network of its hosts in network namespaces, if it has any now */
+/** @param hostCidr the CIDR of the nodes and control plane replicas that run in network namespaces, if there are any */
 export function clusterSettings(cluster: ClusterFile, hostCidr: string | undefined, nodes: number): ClusterSettings {
   const { id, podCidr, serviceCidr, ipv6, clusterDomain, network, kubernetesVersion, featureGates, disable, kubeletArgs, proxyArgs } =
     cluster;

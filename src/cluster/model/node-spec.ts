@@ -17,7 +17,7 @@ export function checkLabelPair(key: string, value: string): void {
   if (problem) throw new Error(problem);
 }
 
-/** Throws for a KEY=VALUE that is no label, or that NodeRestriction keeps a kubelet from setting. */
+/** Throws for a KEY=VALUE that is not a valid label, or that NodeRestriction keeps a kubelet from setting. */
 export function checkNodeLabel(label: string): string {
   const [key, value] = splitPair(label);
   if (value === undefined) throw new Error("must be KEY=VALUE");
@@ -70,7 +70,7 @@ export const nodeFlags = {
   proxyArgs: clusterSetting("proxy.args", "restart", argumentsOf("proxy", "kube-proxy", "metrics-bind-address=0.0.0.0:10249")),
 };
 
-/** Which nodes a machine of `up` has. */
+/** Settings for the number and type of nodes and control plane replicas that `up` runs on this machine. */
 export const topologySettings = {
   controlPlaneOnly: machineSetting(
     "controlPlane.only",

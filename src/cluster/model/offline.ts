@@ -2,7 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { StatusError } from "../../api/status.ts";
 
-/** Milliseconds that a node which can start without the API server waits for it. */
+/** How long a node waits for the API server before it falls back to stored data, in milliseconds. */
 const OFFLINE_TIMEOUT = 5000;
 
 /** Returns the result of a request, or `stored` if there is one and the API server is unreachable. A rejected request still throws. */

@@ -63,12 +63,12 @@ export function chownToSudoUser(fd: number): void {
   try {
     if (user) fchownSync(fd, user.uid, user.gid);
   } catch (error) {
-    // FAT has no owners, and NFS may not trust root. The file is still worth having.
+    // Keep the file even if chown is not possible, as on FAT, or on NFS with root_squash.
     if (!["EPERM", "EINVAL", "ENOTSUP"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
   }
 }
 
-/** Gives a directory that root has filled to a user. Follows no symbolic link. */
+/** Recursively changes a directory's owner to the user, without following symbolic links. */
 export async function chownTree(dir: string, user: Owner | undefined): Promise<void> {
   if (user) await mustRun(["chown", "-hR", `${user.uid}:${user.gid}`, "--", dir]);
 }

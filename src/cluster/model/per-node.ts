@@ -1,4 +1,4 @@
-// The settings of single nodes, and what connects isolated nodes to the machine.
+// Per-node settings, and the mounts, files and port mappings of isolated nodes.
 
 import { isIP } from "node:net";
 import { isAbsolute, resolve } from "node:path";
@@ -7,7 +7,7 @@ import { bool } from "../../api/options/option.ts";
 import { checkLabelPair, nodeFlags } from "./node-spec.ts";
 import { machineSetting, type Setting } from "./setting.ts";
 
-/** Adds to the settings that all nodes have. */
+/** Settings for one node, applied on top of the settings that all nodes share. */
 export interface NodeOverrides {
   name?: string;
   /** May include labels that a kubelet cannot give itself. */
@@ -19,7 +19,7 @@ export interface NodeOverrides {
 }
 
 export interface NodeMount {
-  /** A node's name. All nodes where absent. */
+  /** A node's name. If unset, the mount applies to all nodes. */
   node?: string;
   hostPath: string;
   nodePath: string;
@@ -32,13 +32,13 @@ export interface NodeFile {
 }
 
 export interface PortMapping {
-  /** A node's name. The first node where absent. */
+  /** A node's name. Defaults to the first node. */
   node?: string;
-  /** Any port on the node's IP. */
+  /** The target port on the node's IP. It does not have to be a Service's NodePort. */
   nodePort: number;
-  /** A free port where 0 or absent. */
+  /** If 0 or unset, a free port is chosen. */
   hostPort?: number;
-  /** 127.0.0.1 where absent. */
+  /** Defaults to 127.0.0.1. */
   listenAddress?: string;
   protocol?: "TCP" | "UDP";
 }

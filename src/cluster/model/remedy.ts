@@ -55,7 +55,7 @@ export function selectorOf(subject: Subject): [flag: string, value: string] {
 
 function program(withSudo: boolean): string[] {
   if (isDeno) return selfCommand();
-  // sudo has a PATH of its own, and npm adds node_modules/.bin only while it runs a script.
+  // Print the full path unless "kubun" is sure to resolve: sudo has its own PATH, and node_modules/.bin is on PATH only in npm scripts.
   const found = withSudo && !sudoUser() ? undefined : which("kubun");
   return [found && !found.includes("/node_modules/") && realPath(found) === realPath(launcher()) ? "kubun" : launcher()];
 }
@@ -73,7 +73,7 @@ export function commandLine(args: readonly string[], withSudo: boolean): string 
 }
 
 function needsSudo(command: string, cluster: ClusterFile | undefined): boolean {
-  // A service has no SUDO_UID, but its owner reads its messages.
+  // A system service runs as root without SUDO_UID, but its messages are read by the cluster's owner, who needs sudo.
   const readerIsRoot = isMachineRoot() && !sudoUser() && !(cluster?.owner && which("sudo"));
   if (readerIsRoot) return false;
   if (!cluster) return isMachineRoot();
@@ -83,7 +83,7 @@ function needsSudo(command: string, cluster: ClusterFile | undefined): boolean {
 /**
  * A command for a message, in single quotes: `remedy("down --purge")` is `'sudo kubun down --purge --name dev'`.
  *
- * @param command its words, as a list if one can contain a space
+ * @param command the subcommand and its arguments. Pass an array if an argument can contain a space
  * @param subject by default the cluster of this process. A component that runs alone has none
  */
 export function remedy(command: string | readonly string[], subject: Subject | undefined = current): string {

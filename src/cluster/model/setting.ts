@@ -5,14 +5,14 @@ import type { Option } from "../../api/options/option.ts";
 export interface Setting<T> extends Option<T> {
   /** The field's path in a ClusterSpec file: "apiServer.tlsSANs". */
   readonly field: string;
-  /** "cluster" is the same on all control plane machines, and one that joins gets it. "machine" is each machine's own. */
+  /** A "cluster" setting is shared by all control plane machines, and is copied to a joining machine. A "machine" setting is local. */
   readonly scope: "cluster" | "machine";
   /**
-   * What a later start may do. A running cluster accepts only the value that it has.
-   * - "never": repeat the value from the cluster's creation.
-   * - "increase": raise it.
-   * - "explicit": set any value.
-   * - "restart": the same, and a ClusterSpec file without the field resets it.
+   * How a later start may change the value. While the cluster is running, only the current value is accepted.
+   * - "never": the value is fixed when the cluster is created.
+   * - "increase": the value can only be increased.
+   * - "explicit": any value can be set, and omitting the setting keeps the saved value.
+   * - "restart": any value can be set, and a ClusterSpec file that omits the field resets it to the default.
    */
   readonly change: "never" | "increase" | "explicit" | "restart";
   /** Two clusters cannot share the value, so a clone gets the default. */

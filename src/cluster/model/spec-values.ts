@@ -1,5 +1,5 @@
-// Converts between a ClusterSpec and the values of its rows. They differ only for the CIDRs, the
-// pod network, the runtime and etcd, whose rows are stored in groups.
+// Converts between a ClusterSpec and SpecValues, which has one value per row of `specSettings`. They differ only for the CIDRs, the
+// pod network, the runtime and etcd, where ClusterSpec groups several settings into one field.
 import { isDeepStrictEqual } from "node:util";
 import { withDefaults } from "../../api/options/settings.ts";
 import { isIPv6Only, rangesOf, readPair } from "./dual-stack.ts";
@@ -7,7 +7,7 @@ import type { Setting } from "./setting.ts";
 import type { ClusterSpec, SettingKey, SpecValues } from "./spec.ts";
 import { settingRows, specSettings } from "./spec.ts";
 
-/** The port that clients know. The first release recorded it only in the server's URL. */
+/** The API server port that clients connect to. The first release recorded it only in the server's URL. */
 export const portOf = (cluster: { port?: number; server?: string } | undefined): number | undefined =>
   cluster?.port ?? (cluster?.server ? Number(new URL(cluster.server).port) : undefined);
 
@@ -71,13 +71,13 @@ export function specFrom(values: SpecValues): ClusterSpec {
   });
 }
 
-/** The spec alone, without the rest of a cluster's record. Rows that `keeps` rejects get their defaults. */
+/** Extracts the spec from a cluster's record. Settings for which `keeps` returns false are reset to their defaults. */
 export function pickSpec(spec: ClusterSpec, keeps: (row: Setting<unknown>) => boolean = () => true): ClusterSpec {
   const values = Object.entries(valuesOf(spec)).filter(([key]) => keeps(specSettings[key as SettingKey]));
   return withoutUndefined({ ...specFrom(Object.fromEntries(values)), encryptionKey: spec.encryptionKey });
 }
 
-/** A cluster's record with another spec. */
+/** Returns a copy of the cluster's record with its spec replaced. */
 export function withSpec<C extends ClusterSpec, S extends ClusterSpec>(cluster: C, spec: S): C & S {
   const cleared = Object.fromEntries(Object.keys(pickSpec(cluster)).map((key) => [key, undefined]));
   return withoutUndefined({ ...cluster, ...cleared, ...spec });
@@ -94,7 +94,7 @@ export function isSameValue(key: SettingKey, ...values: [unknown, unknown]): boo
   return isDeepStrictEqual(a, b);
 }
 
-/** Encodes the values for another process. Plain JSON would drop the rows that are reset. */
+/** Encodes the values for another process. A JSON object would drop `undefined` values, which mean "reset to the default". */
 export const encodeValues = (values: SpecValues): string => JSON.stringify(Object.entries(values));
 
 export const decodeValues = (text: string): SpecValues =>

@@ -141,12 +141,12 @@ export const settingRows = Object.entries(specSettings) as readonly [SettingKey,
 export const fieldOf = (key: SettingKey): string => `{${specSettings[key].field}}`;
 
 /**
- * Values by row: what flags, a file or the library ask for. A start keeps the cluster's value
- * for a row that is absent, and resets one that is present and undefined.
+ * The settings requested by flags, a ClusterSpec file or the library. If a key is absent, the cluster keeps its saved value.
+ * If a key is present with the value `undefined`, the setting is reset to its default.
  */
 export type SpecValues = Partial<Settings<typeof specSettings>>;
 
-/** Rows that are stored together with others: see spec-values.ts. */
+/** Settings that ClusterSpec stores in combined fields, such as `etcd` and `network`: see spec-values.ts. */
 type Grouped =
   | "podCidr"
   | "serviceCidr"
@@ -176,7 +176,7 @@ export interface EtcdSettings {
   prefix: string;
 }
 
-/** Every row, as cluster.json stores it and as components read it. */
+/** All settings of a cluster, as cluster.json stores them and as components read them. */
 export interface ClusterSpec extends SpecSettings {
   /** This and `serviceCidr` are IPv6 in an IPv6-only cluster, and IPv4 in all others. */
   podCidr: string;
@@ -184,7 +184,7 @@ export interface ClusterSpec extends SpecSettings {
   /** Set in a dual-stack cluster. */
   ipv6?: NetworksV6;
   clusterDomain: string;
-  /** How pods of different nodes reach each other. A bridge where absent. */
+  /** How pods of different nodes reach each other. Defaults to the bridge network. */
   network?: NetworkChoice;
   runtime?: RuntimeKind;
   /** The first node's CRI socket. A start fills it in, unless the runtime is external. */
@@ -199,7 +199,7 @@ export interface ClusterSpec extends SpecSettings {
   encryptionKey?: string;
 }
 
-/** A spec that a start can use as it is. */
+/** A spec in which all settings that startup requires have been filled in. */
 export type ResolvedSpec = ClusterSpec &
   Required<Pick<ClusterSpec, "runtime" | "port" | "nodes" | "simulatedNodes" | "controlPlanes" | "nodeName">>;
 

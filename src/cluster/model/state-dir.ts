@@ -33,14 +33,14 @@ export function parseClusterName(text: string): string {
 
 export const namedDir = (name: string, state = stateDir()): string => join(state, StateSubdir.named, name);
 
-/** Where to look for a cluster. Holds no secret, so that every user can read root's. */
+/** The location of a cluster. It contains no secrets, so root's index entries can be world-readable. */
 export interface IndexEntry {
   id: string;
   path: string;
   runDir: string;
 }
 
-/** Rethrows what is not an error of the file system. The index is a convenience: no command fails because it can't be used. */
+/** Ignores file system errors, and rethrows any other error. The index is best-effort, so it must never make a command fail. */
 export function ignoreSystemError(error: unknown): void {
   if ((error as NodeJS.ErrnoException).code === undefined) throw error;
 }

@@ -3,7 +3,7 @@ import { homedir } from "node:os";
 import { isAbsolute, relative, resolve } from "node:path";
 import { realPath } from "../../platform/real-path.ts";
 
-/** @param path absolute; a link stays a link, because its target may be replaced */
+/** @param path an absolute path. A symbolic link is normally stored unresolved, because its target may be replaced */
 export function storedPath(path: string, dataDir: string): string {
   const inside = [path, realPath(path)]
     .map((each) => relative(dataDir, each))

@@ -6,14 +6,14 @@ import { invokingHome, type Owner } from "./user.ts";
 /** Returns the command prefix that switches to the user. */
 export const becomeUser = ({ uid, gid }: Owner): string[] => ["setpriv", `--reuid=${uid}`, `--regid=${gid}`, "--init-groups", "--"];
 
-/** The variables that sudo has set to root's. */
+/** Returns the invoking user's HOME, USER, LOGNAME and XDG_RUNTIME_DIR, which sudo replaces with root's values or removes. */
 export function loginVariables({ uid }: Owner): NodeJS.ProcessEnv {
   const runtimeDir = `/run/user/${uid}`;
   const login = process.env.SUDO_USER;
   return { HOME: invokingHome(), USER: login, LOGNAME: login, XDG_RUNTIME_DIR: existsSync(runtimeDir) ? runtimeDir : undefined };
 }
 
-/** sudo removes most variables and replaces PATH, but its own process still has them. */
+/** Reads the user's original environment from the ancestor sudo process. sudo filters only the environment of the command it runs. */
 function environmentOfSudo(): NodeJS.ProcessEnv {
   let pid = parentOf(process.pid);
   while (pid && !/^sudo\b/.test(procFile(pid, "comm") ?? "")) pid = parentOf(pid);

@@ -11,7 +11,7 @@ export const typedWords = (): readonly string[] => typed;
 /** How many of the words are the command's name. A flag that is inserted after them is never passed on to another program. */
 export const nameLength = (): number => commandName.split(" ").length;
 
-/** @param own the words of this process, which begin with the command `name` */
+/** @param own this process's command-line arguments, which begin with the command `name` */
 export function recordTypedWords(own: readonly string[], name: string): void {
   commandName = name;
   const inherited = process.env[VARIABLE];
@@ -19,5 +19,5 @@ export function recordTypedWords(own: readonly string[], name: string): void {
   typed = inherited ? (JSON.parse(inherited) as string[]) : own;
 }
 
-/** The environment for a step of the command `words`. */
+/** Returns the environment for a kubun subprocess, so that its messages show the user's original command line, `words`. */
 export const stepEnvironment = (words: readonly string[]): NodeJS.ProcessEnv => ({ ...process.env, [VARIABLE]: JSON.stringify(words) });

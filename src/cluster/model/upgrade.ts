@@ -13,7 +13,7 @@ export const needsVersionedFormat = (cluster: Versioned): boolean => versionOf(c
 
 /**
  * Throws a UsageError for a cluster that another release of kubun recorded with a version that this one lacks.
- * @param what holds the cluster, such as a directory
+ * @param what names the cluster in the error message, such as its data directory
  */
 export function checkSupported(cluster: Versioned, what: string): void {
   const version: string = versionOf(cluster);
@@ -40,6 +40,6 @@ export function checkUpgrade(from: KubernetesVersion, to: KubernetesVersion, pee
       throw refuse(`the API server at ${server} is still ${version}: restart kubun on that machine first`);
 }
 
-/** The version with which a control plane machine follows the upgrade of another; undefined if there is none to follow. */
+/** Returns the next minor version if another control plane machine already runs a newer version, and otherwise undefined. */
 export const versionToFollow = (own: KubernetesVersion, peers: PeerVersions): KubernetesVersion | undefined =>
   [...peers.values()].some((version) => minorOf(version) > minorOf(own)) ? next(own) : undefined;

@@ -38,7 +38,7 @@ export function certificateSpecs(nodeName: string, address: string): NodeCertifi
 
 /**
  * The credentials of a node on a control plane machine, which has the CA and needs no bootstrap.
- * @param obtain issues a certificate, or follows the files of the process that does
+ * @param obtain issues a certificate, or watches the certificate files that another process issues and renews
  */
 export function issuedCredentials(
   { nodeName, address, ca }: Record<"nodeName" | "address" | "ca", string>,

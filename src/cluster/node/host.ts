@@ -33,7 +33,7 @@ export interface Host extends NodeHome {
   /** The interface that leads to another machine's address. Absent in a network namespace, whose machine forwards for it. */
   uplinkTo?(address: string): Promise<MachineUplink | undefined>;
   readonly mtu: number;
-  /** Set where `address` is part of the pod CIDR, which then has to be known before there is an API server to assign one. */
+  /** Fixed pod CIDRs for the first node. Its `address` is in the pod CIDR, so the CIDR must be known before the API server starts. */
   readonly podCidrs?: readonly string[];
   /** Networks of other hosts whose traffic leaves through this one. */
   readonly hostNetworks: readonly string[];
@@ -76,7 +76,7 @@ export function firstHost(dir: DataDir, cluster: ClusterFile, hostNetworks: read
   };
 }
 
-/** A network namespace of `up --nodes`, which this process runs in. Its kernel settings end with it. */
+/** A network namespace of `up --nodes`, which this process runs in. Its sysctls are per-namespace, so they need no restoring. */
 export function namespaceHost(dir: DataDir, cluster: ClusterFile, index: number, address: string): Host {
   return {
     ...hostBase(dir, cluster, index),

@@ -1,5 +1,6 @@
 // Lets a node pull from a registry that is called localhost:PORT but listens elsewhere: on the machine whose network namespace the node
-// does not share, or on the cluster's first machine. Any runtime can then pull, and the port is taken only while it does.
+// does not share, or on the cluster's first machine. A TCP proxy listens on the node's localhost:PORT only during a pull,
+// which works with any container runtime.
 import { once } from "node:events";
 import net from "node:net";
 import tls from "node:tls";

@@ -1,5 +1,5 @@
-// Connects the node of a machine with those of the cluster's other machines: follows its uplink, and keeps
-// routes and firewall in step with theirs. It does nothing in a single-machine cluster.
+// Connects this machine's node to the nodes on other machines: tracks the uplink interface, and reconciles
+// routes and firewall rules for those nodes. It does nothing in a single-machine cluster.
 
 import { join } from "node:path";
 import { deepEqual } from "../../api/equal.ts";
@@ -30,16 +30,16 @@ import { podCidrsOf } from "./registration.ts";
 
 const log = logger("machine-network");
 
-/** Milliseconds between syncs without an event. Changes of legacy iptables cause none. */
+/** The resync period in milliseconds. Changes to legacy iptables rules produce no event, so only a resync detects them. */
 const PERIOD = 15_000;
 /**
- * Milliseconds of an outage before the Node reports it, and before it takes no new pods. If the probe's target machine
- * is down, that node is NotReady by then.
+ * How long a pod network outage must last, in milliseconds, before NetworkUnavailable becomes Unknown (`reported`) and then True
+ * (`certain`), which keeps new pods off the node. If the probed machine is down instead, its node is NotReady by then.
  */
 const outageDelays = { reported: 5000, certain: 45_000 } as const;
 /** Milliseconds that the first machine has to publish its address, and between checks for it. */
 const PUBLISH_TIMEOUT = 30_000;
-const POLL = 100;
+const POLL_INTERVAL = 100;
 
 export interface MachineLinksOptions {
   transport: ApiTransport;
@@ -110,14 +110,14 @@ export class MachineLinks implements Component {
     return { addresses: address && (addressV6 ? `${address},${addressV6}` : address), outage: this.#outage() };
   }
 
-  /** Resolves with the interface that leads to the other nodes. The first machine's changes when another joins. */
+  /** Resolves with the interface that leads to the other nodes. On the first machine, it changes when a second machine joins. */
   async followUplink(onChange: (uplink: Uplink) => void): Promise<Uplink> {
     await this.#initialSync.promise;
     this.#onUplink = onChange;
     return this.#uplink;
   }
 
-  /** Resolves once the pod network is seen to work, or with why it does not. */
+  /** Probes the pod network. Resolves with a description of the problem, or with undefined if none is found. */
   async check(): Promise<string | undefined> {
     const { transport, nodeName, cluster } = this.#options;
     const { signal } = this.#end;
@@ -126,11 +126,11 @@ export class MachineLinks implements Component {
       .get(cluster.firstNode)
       .catch(() => undefined);
     if (!first || !isReady(first) || cluster.firstNode === nodeName) return undefined;
-    // The first machine publishes its address only once it has seen another.
+    // The first machine publishes its address only once it has seen another machine's Node.
     const deadline = realClock.elapsed() + PUBLISH_TIMEOUT;
     while (!this.#peers.some(({ name }) => name === cluster.firstNode) && !signal.aborted) {
       if (realClock.elapsed() > deadline) return `node ${cluster.firstNode} has not connected to this machine: see 'kubun status' there`;
-      await wait(realClock, POLL, signal);
+      await wait(realClock, POLL_INTERVAL, signal);
     }
     this.#probe.start();
     return (await this.#probe.outcome()) && this.notReady();

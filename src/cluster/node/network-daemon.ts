@@ -15,7 +15,7 @@ export interface NetworkDaemonOptions {
   make(uplink: Uplink): Component;
   /** The host's own uplink. */
   uplink: Uplink;
-  /** Absent where the uplink never changes. */
+  /** Subscribes to uplink changes, and resolves with the current uplink. Undefined if the uplink never changes. */
   follow: ((onChange: (uplink: Uplink) => void) => Promise<Uplink>) | undefined;
   /** Called after each start of a daemon, which may have chosen another MTU. */
   started(): void;

@@ -9,7 +9,7 @@ import type { Peer } from "./peers.ts";
 
 /** Milliseconds between probes, by the state of the network. */
 const intervals = { working: 10_000, failing: 500, broken: 2000 } as const;
-/** Milliseconds of failures before they count: the other machine first has to learn of this one. */
+/** How long probes must fail before a problem is reported, in milliseconds. The peer needs time to discover this machine. */
 const GRACE = 20_000;
 
 export class NetworkProbe {

@@ -1,6 +1,6 @@
 // The root directory of an isolated node. It is mounted only in the cluster's namespaces, so that deleting the data
-// directory never meets a mount of the user's files. All its mounts are shared: each process that enters the
-// node gets a mount namespace of its own, and sees what earlier ones have mounted.
+// directory never descends into a bind mount of the user's files. All its mounts are shared: each process that enters the
+// node gets a mount namespace of its own, and sees the mounts that earlier processes made.
 import { createHash } from "node:crypto";
 import { existsSync, lstatSync, mkdirSync, statSync, symlinkSync } from "node:fs";
 import { join, relative } from "node:path";
@@ -121,7 +121,7 @@ export async function mountNodeRoot(dir: DataDir, cluster: ClusterFile, index: n
   for (const path of [home.dir, home.runtimeDir]) makePrivateDirectory(path);
   mkdirSync(home.runDir, { recursive: true, mode: 0o711 });
   mount("tmpfs", makeDirectory(base), "tmpfs", 0, "mode=700");
-  // A mount of the machine's / must not include the nodes.
+  // Unbindable, so that a recursive bind mount of the machine's / does not include the nodes' root directories.
   mount(null, base, null, MountFlag.UNBINDABLE);
 
   const tree = new MountTree(join(base, "root"));
@@ -129,7 +129,7 @@ export async function mountNodeRoot(dir: DataDir, cluster: ClusterFile, index: n
   mountBasics(tree, netnsOf(cluster, index));
   await mountSystem(tree, join(home.runtimeDir, "overlays"), dir.path);
   for (const [path, text] of Object.entries(identityOf(cluster, name, address))) tree.replaceFile(path, text);
-  // This comes before the user's mounts, so that it cannot write to them.
+  // Write the node files before the user's directories are mounted, so that no file on the host is overwritten.
   writeNodeFiles(tree, cluster, pathsOf(home));
   mountMachineFiles(tree, dir, cluster, home);
   tree.tmpfs(OLD_ROOT, 0o700);

@@ -45,14 +45,14 @@ export interface RunningNode {
   name: string;
   runtimeEndpoint: string;
   readonly components: Component[];
-  /** Resolves once the pod network is seen to lead to the other machines, or with why it does not. */
+  /** Probes pod network connectivity to the other machines. Resolves with the problem, or with undefined if none is found. */
   checkNetwork(): Promise<string | undefined>;
   /** Stops the node's components. Containers keep running. */
   stop(): Promise<void>;
 }
 
 /**
- * Starts a node's components side by side; resolves when each serves. If one fails, stops the others.
+ * Starts a node's components concurrently, and resolves when all are ready. If one fails, stops the others.
  * @param interrupt stops a node that still waits for the API server
  */
 export async function startNode(
@@ -165,7 +165,7 @@ async function startComponents(
   const kubelet: InstanceType<typeof Kubelet> = new Kubelet({
     transport: credentials.kubelet,
     nodeName,
-    // The pod bridge has an IPv6 address from the start. Other networks' links appear later, or have none.
+    // The pod bridge has an IPv6 address from the start. Other pod networks create their interfaces later, or assign no such address.
     nodeIP: podCidrV6 && isBuiltInNetwork && !network.daemon ? `${host.address},${addressIn(podCidrV6, 1)}` : host.address,
     podCIDR: podCidrs.join(),
     isPodCidrFree: isMovable ? () => isPodCidrFree(agent, podCidrs) : undefined,

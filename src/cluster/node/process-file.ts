@@ -18,6 +18,6 @@ export interface NodeProcessFile {
 
 export const nodeFile = (cluster: Pick<ClusterFile, "runDir">, index: number): string => join(cluster.runDir, `node${index + 1}.json`);
 
-/** The directory of the process's status socket. The first node's run directory has that of the main process. */
+/** The directory of the process's status socket. The first node uses a subdirectory, to avoid the main process's socket. */
 export const processDir = (dir: DataDir, cluster: ClusterFile, index: number): string =>
   index === 0 ? join(cluster.runDir, "n1") : nodeHome(dir, cluster, index).runDir;

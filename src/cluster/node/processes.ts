@@ -25,7 +25,7 @@ import { registerNode, storedPodCidrs } from "./registration.ts";
 export interface NodeProcessOptions {
   /** 0 is the first node, whose certificates the main process has to issue: see `certificateSpecs`. */
   indexes: readonly number[];
-  /** `cluster.hostCidr` is needed where there are other nodes than the first. */
+  /** `cluster.hostCidr` must be set if there is more than one node. */
   settings: NodeSettings;
   server: string;
   /** The API, with administrator credentials. */

@@ -39,18 +39,21 @@ export function createNode(api: ApiTransport, { name, labels, taints, podCidrs }
   return api.create<core.Node>(nodes, node);
 }
 
-/** @param reader may list all Nodes */
+/** @param reader a client with permission to list all Nodes */
 export const isPodCidrFree = async (reader: ApiTransport, podCidrs: readonly string[]): Promise<boolean> =>
   !(await resource(reader, nodes).list()).items.flatMap(podCidrsOf).some((cidr) => podCidrs.includes(cidr));
 
-/** Whether the node can move to another pod CIDR by itself. `up` routes to those of its own nodes, and other CNI plugins keep theirs. */
+/**
+ * Whether the node can switch to a new pod CIDR automatically. Only a joined machine with a built-in pod network can: `up` sets up
+ * static routes for the nodes that it starts, and a third-party CNI plugin would keep using the old CIDR.
+ */
 export const canChangePodCidr = (host: Host, { cluster }: NodeSettings): boolean =>
   host.index === 0 && !host.podCidrs && cluster.network?.name !== "none";
 
 /**
  * Creates the Node unless it exists, and returns its pod CIDRs. A Node that was deleted gets its previous ones again,
  * unless another Node has taken them.
- * @param reader may list all Nodes
+ * @param reader a client with permission to list all Nodes
  */
 export async function registerNode(api: ApiTransport, reader: ApiTransport, registration: Registration): Promise<readonly string[]> {
   const { name, podCidrs: previousCidrs } = registration;

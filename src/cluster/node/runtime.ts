@@ -29,7 +29,7 @@ export interface NodeRuntime {
   attachments?: AttachmentSource;
 }
 
-/** Where a runtime looks for CNI plugins: first for those that run in this process and those that pods have installed. */
+/** The CNI plugin search path. The directory for built-in and pod-installed plugins comes before the system's directories. */
 export const containerdPlugins = ({ runDir }: Pick<NodeHome, "runDir">) => {
   const dir = join(runDir, "cni");
   return { dir, cniBinDirs: [programsDir(dir), ...runtimeOptions.cniBinDirs.fallback] };
@@ -67,7 +67,7 @@ async function stopSandbox(endpoint: string, podSandboxId: string): Promise<void
 }
 
 /**
- * @param cniPrograms plugins that run in this process, if the runtime does
+ * @param cniPrograms built-in CNI plugins, which run in this process. Not used with an external runtime
  * @param ended is called for container exits that a runtime reports outside the CRI
  */
 export async function makeRuntime(

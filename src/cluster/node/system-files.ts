@@ -1,4 +1,4 @@
-// What an isolated node has in place of an image: the machine's operating system, copy-on-write, and kubun itself.
+// An isolated node has no node image. Its root file system is a copy-on-write view of the host's system directories, plus kubun's files.
 import { existsSync, lstatSync, readlinkSync, renameSync, statSync, symlinkSync } from "node:fs";
 import { dirname, isAbsolute, join } from "node:path";
 import { isWithin } from "../../kubelet/model/node-paths.ts";
@@ -18,7 +18,10 @@ const systemDirs: readonly string[] = [
   ...["/nix", "/run/current-system", "/var/lib/ca-certificates"],
 ];
 
-/** Without root, an overlay cannot copy up root's directories. These get a copy in advance, because DaemonSets install files there. */
+/**
+ * Subdirectories of /usr in which DaemonSets install files. They are created in the overlay's upper layer in advance, because a
+ * rootless overlay cannot copy up directories that root owns.
+ */
 const writableInUsr: readonly string[] = ["bin", "sbin", "lib", "libexec", "share", "src", "local/bin"];
 
 /** The files that differ between nodes. */
@@ -41,7 +44,7 @@ function mountCopyOnWrite(tree: MountTree, path: string, layersDir: string): voi
   }
 }
 
-/** Copies what the user may read of /etc, once. An overlay would not let a node without root change any of it. */
+/** Copies the readable files of /etc into the node, once. With an overlay, a rootless node could not modify these root-owned files. */
 async function copyEtc(tree: MountTree): Promise<void> {
   const [copy, partial] = [tree.entry("/etc"), tree.entry("/etc.partial")];
   if (lstatSync(copy, { throwIfNoEntry: false })) return;
@@ -53,8 +56,8 @@ async function copyEtc(tree: MountTree): Promise<void> {
 }
 
 /**
- * @param layersDir keeps the node's changes
- * @param dataDir may be in a system directory, and has the mounts of containers
+ * @param layersDir the directory for the overlays' upper layers
+ * @param dataDir mounts under this directory are skipped: they belong to containers, and it may be inside a system directory
  */
 export async function mountSystem(tree: MountTree, layersDir: string, dataDir: string): Promise<void> {
   for (const dir of systemDirs.filter((path) => existsSync(path))) {
@@ -81,7 +84,7 @@ export function programPaths(): string[] {
   return [packageRoot, ...new Set(dependencies.filter((path) => !isWithin(path, packageRoot)))];
 }
 
-/** The programs and CAs that the environment names outside of the system's directories. */
+/** Returns the programs (from PATH) and CA files (from SSL_CERT_FILE and similar) that a node needs and that are outside `systemDirs`. */
 export function environmentPaths(): string[] {
   const { SSL_CERT_FILE, SSL_CERT_DIR = "", NODE_EXTRA_CA_CERTS } = process.env;
   const programs = ["runc", "crun", "conmon", "containerd", "containerd-shim-runc-v2", "ctr", "nft", "ip", "conntrack"].map((name) =>

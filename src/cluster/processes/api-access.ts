@@ -11,7 +11,7 @@ export interface ApiAccess {
   keyFile: string;
 }
 
-/** @param certificate one that this process renews */
+/** @param certificate a client certificate whose files this process keeps renewed */
 export const apiAccess = (server: string, caFile: string, { path }: { path: string }): ApiAccess => ({
   server,
   caFile,
@@ -19,7 +19,7 @@ export const apiAccess = (server: string, caFile: string, { path }: { path: stri
   keyFile: path.replace(/\.crt$/, ".key"),
 });
 
-/** A client that follows the renewals of its certificate. */
+/** Creates an API client that reloads its certificate files when they are renewed. */
 export function transportOf({ server, caFile, certFile, keyFile }: ApiAccess, options = { omitsManagers: true }): HttpTransport {
   const read = (file: string) => readFileSync(file, "utf8");
   const certificate = new Renewal().followFiles(certFile, () => ({ cert: read(certFile), key: read(keyFile) }));

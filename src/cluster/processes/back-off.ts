@@ -1,7 +1,7 @@
 // The backoff for restarting a process that exited.
 import { backoffDelay } from "../../platform/time/backoff.ts";
 
-/** Milliseconds after which a process counts as working, so that its next restart is immediate. */
+/** The uptime in milliseconds after which a process's restart backoff is reset. */
 export const STABLE_AFTER = 30_000;
 /** Restarts in a row that are reported as a crash loop. */
 export const CRASH_LOOP = 3;

@@ -5,7 +5,7 @@ import { pollUntil } from "../../platform/time/wait.ts";
 
 const log = logger("kubun");
 
-/** Milliseconds that a process has to exit after SIGKILL. One that waits for a dead file system never does. */
+/** Milliseconds that a process has to exit after SIGKILL. A process that is blocked on a hung file system never exits. */
 const KILL_TIMEOUT = 30_000;
 
 /** Finds every process for whose arguments `match` returns a value. */
@@ -30,7 +30,7 @@ async function exited(list: readonly ProcessId[], timeout: number): Promise<void
 export async function terminateProcesses(list: readonly ProcessId[], grace: number): Promise<void> {
   for (const process of list) {
     signal(process, "SIGTERM");
-    // A stopped process handles no signal.
+    // A process suspended by SIGSTOP cannot handle SIGTERM until it is resumed.
     signal(process, "SIGCONT");
   }
   await exited(list, grace);

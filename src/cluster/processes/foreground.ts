@@ -24,7 +24,7 @@ function isExecutable(path: string): boolean {
   }
 }
 
-/** The path of a command, or the exit code for one that cannot be run, after saying why. */
+/** Returns the path of a command. If the command cannot be run, prints the reason and returns the shell's exit code (126 or 127). */
 export function findProgram(name: string, { PATH = "" }: NodeJS.ProcessEnv = process.env): string | number {
   const paths = name.includes("/") ? [resolve(name)] : PATH.split(":").map((dir) => resolve(dir, name));
   const found = paths.find(isExecutable);

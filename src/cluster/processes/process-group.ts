@@ -25,7 +25,7 @@ const GRACE_PERIOD = 10_000;
 const MAX_START_RETRIES = 5;
 /** Milliseconds to wait for remaining output after a process exits. */
 const DRAIN_TIMEOUT = 200;
-/** Milliseconds that a process has to answer before it is replaced. Replacing one that is only slow interrupts its clients. */
+/** Milliseconds to wait for an orphaned process to respond before replacing it. Generous, because a restart interrupts its clients. */
 const ADOPT_TIMEOUT = 10_000;
 /** Milliseconds between liveness checks of an adopted process. */
 const POLL_INTERVAL = 100;
@@ -40,7 +40,7 @@ export interface Settings {
   content: object;
 }
 
-/** The settings of the last process, if any. */
+/** Reads the settings with which a process was last started, if there are any. */
 export function readSettings<T>(file: string): T | undefined {
   return existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as T) : undefined;
 }

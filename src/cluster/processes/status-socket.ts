@@ -72,14 +72,14 @@ export function componentRows(components: readonly Component[], node: string): C
   });
 }
 
-/** Returns the components' rows in order. A component that supervises other processes contributes theirs. */
+/** Returns the components' rows in order. A component that supervises other processes contributes the rows of those processes. */
 export async function collectRows(components: readonly Component[], node: string): Promise<ComponentStatus[]> {
   await Promise.all(components.map((c) => c.refresh?.()));
   const own = componentRows(components, node);
   return (await Promise.all(components.map((c, i) => c.rows?.() ?? own[i]!))).flat();
 }
 
-/** How often, and how many milliseconds apart, back-offs are cut short. A watch may have to fail once more before it lists again. */
+/** `reconnect` triggers all pending retries `count` times, `interval` ms apart, because a watch may fail again before it relists. */
 const reconnects = { count: 20, interval: 100 };
 
 /** Resolves once the components are healthy, or after two seconds. */

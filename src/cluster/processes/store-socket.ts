@@ -9,7 +9,7 @@ import { readableNames } from "../model/state-dir.ts";
 
 export type StoreReader = Pick<StoreClient, "range">;
 
-/** Milliseconds for one page. */
+/** The timeout of one range request, in milliseconds. */
 const TIMEOUT = 60_000;
 
 const socketIn = (runDir: string): string => join(runDir, "store.sock");

@@ -65,7 +65,7 @@ export function isRestarting(cluster: ClusterFile): boolean {
 
 export interface SuperviseOptions extends Cluster {
   dir: DataDir;
-  /** Starts the process again and runs for as long as it does. Its working directory is /. */
+  /** The command that restarts the main process. It must stay in the foreground. Its working directory is /. */
   command: readonly string[];
 }
 
@@ -140,14 +140,14 @@ function markStopping({ runDir }: Cluster): void {
   if (existsSync(runDir)) writeFileSync(join(runDir, "ending"), "");
 }
 
-/** Stops the main process, unless it is this one, so that nothing restarts it. */
+/** Kills the supervisors to prevent a restart, then stops the main process unless it is the calling process. */
 export async function terminateMainProcess(dir: DataDir, cluster: Cluster): Promise<void> {
   markStopping(cluster);
   // Repeat, because the supervisor and the main process can each restart the other just before exiting.
   for (let again = true; again; ) {
     again = await killSupervisors(cluster);
-    const now = dir.read();
-    const main = isRunning(now) && now.pid !== process.pid ? identify(now.pid) : undefined;
+    const current = dir.read();
+    const main = isRunning(current) && current.pid !== process.pid ? identify(current.pid) : undefined;
     if (main) await terminateProcesses([main], GRACE);
     again ||= supervisorsOf(cluster).length > 0;
   }

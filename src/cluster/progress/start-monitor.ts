@@ -1,4 +1,4 @@
-// Follows a start, and reports the steps that take long with the last problem that was logged.
+// Monitors startup, and reports each slow step together with the last warning or error that was logged.
 import type { Clock } from "../../platform/time/clock.ts";
 import { remedy } from "../model/remedy.ts";
 import { Progress, type StepEvent } from "./progress.ts";
@@ -45,7 +45,7 @@ export class StartMonitor extends Progress {
     this.#problem = { text, at: this.#clock.elapsed() };
   }
 
-  /** Reports each slow step once for every reason. Call it about once a second. */
+  /** Reports each slow step, and reports it again whenever the last logged problem changes. Call it about once a second. */
   check(): void {
     const now = this.#clock.elapsed();
     for (const { event, since } of this.#steps.values()) {

@@ -1,4 +1,4 @@
-// Carries the datagrams of one UDP client over a stream, each after its length in two bytes.
+// Carries the datagrams of one UDP client over a stream. Each datagram has a two-byte length prefix.
 import { createSocket, type RemoteInfo, type Socket as UdpSocket } from "node:dgram";
 import { once } from "node:events";
 import { isIPv6, type Socket } from "node:net";
@@ -8,7 +8,7 @@ import type { Address } from "./port-protocol.ts";
 
 /** Milliseconds after which a silent client is forgotten, as in Docker's proxy. */
 const IDLE_TIMEOUT = 90_000;
-/** Each client takes descriptors in two processes. */
+/** The maximum number of clients per UDP port. Each client uses file descriptors in the forwarder and in the main process. */
 const MAX_CLIENTS = 512;
 /** Datagrams are dropped while a stream has this many bytes queued. */
 const MAX_QUEUED = 1 << 20;

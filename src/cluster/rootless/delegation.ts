@@ -47,8 +47,8 @@ export interface Launch {
 }
 
 /**
- * Runs a shell script, in a new scope if `scope` has its properties. The script is not passed as an argument, in which
- * systemd-run may expand variables.
+ * Runs a shell script, in a new systemd scope if `scope` (extra systemd-run arguments) is given. The script is passed in an
+ * environment variable, because systemd-run may expand variables in arguments.
  */
 function launchScript(script: string, scope?: readonly string[]): Launch {
   const shell = ["sh", "-ec", `eval "$${SCRIPT}"`];
@@ -67,8 +67,8 @@ export function launchFirst(clusterId: string, argv: readonly string[]): Launch 
 }
 
 /**
- * Runs a script in one of a cluster's cgroups. A user may move a process only within what is delegated,
- * so systemd first takes it out of the login session.
+ * Runs a script in one of a cluster's cgroups. A user may move a process only within the delegated cgroup subtree,
+ * so systemd-run first moves the process out of the login session's cgroup.
  */
 export function launchIn(group: string, child: string, script: string): Launch {
   const moves = cgroupDirs(join(group, child)).map((dir) => `echo 0 >${shellWord(join(dir, "cgroup.procs"))}`);

@@ -1,4 +1,4 @@
-// The machine's side of a rootless cluster's ports (port-protocol.ts).
+// The host side of port forwarding: listens on host ports, and relays connections into a rootless cluster. See port-protocol.ts.
 import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
@@ -36,7 +36,7 @@ export class Forwarder {
     this.#runDir = runDir;
   }
 
-  /** Opens the ports again that an earlier forwarder had. */
+  /** Reopens the ports that the previous forwarder process had open, then listens for requests. */
   async start(): Promise<void> {
     for (const request of readJson<ForwardRequest[]>(forwardsFile(this.#runDir)) ?? []) await this.#apply(request);
     rmSync(forwarderSocket(this.#runDir), { force: true });
@@ -56,7 +56,7 @@ export class Forwarder {
       this.#applyQueue = applied.catch(() => undefined);
       socket.resume().end(line(await applied));
     } catch {
-      // The client reports a request without a response.
+      // Closing the connection without a response makes the client report an error.
       socket.destroy();
     }
   }

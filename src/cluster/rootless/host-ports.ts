@@ -1,4 +1,4 @@
-// The cluster's side of a rootless cluster's ports (port-protocol.ts).
+// The in-cluster side of port forwarding: asks the forwarder to open host ports, and dials their targets. See port-protocol.ts.
 import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
@@ -58,7 +58,7 @@ export class HostPorts implements Component {
     return readLine<Refusals>(socket).finally(() => socket.destroy());
   }
 
-  /** Opens one port on addresses of the machine, leading to the same port of `to`. False if it is taken, or below 1024. */
+  /** Forwards `port` on each address in `hosts` to the same port at `to`. Returns false if the port is in use or needs root. */
   async publishPort(holder: string, port: number, to: string, hosts: readonly string[] = [this.address]): Promise<boolean> {
     const refusals = await this.publish(
       holder,

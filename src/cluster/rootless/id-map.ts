@@ -38,14 +38,14 @@ export function mapArguments(own: number, ranges: readonly IdRange[]): number[] 
   return map;
 }
 
-/** A process in a new user namespace that waits for `release` before it becomes its command. Root needs no such namespace. */
+/** A process in a new user namespace that waits for `release` before it execs its command. Root needs no such namespace. */
 export class MappedProcess {
   readonly #child: ChildProcessByStdio<Writable, Readable, Readable>;
   readonly #lines: AsyncIterator<string>;
   readonly #closed: Promise<number | null>;
   #errors = "";
 
-  /** @param launch must keep the process ID */
+  /** @param launch wraps the command line. The wrapper must exec the command, so that the PID stays the same */
   constructor(command: readonly string[], launch = (argv: string[]): Launch => ({ argv, env: {} })) {
     const { argv, env } = launch([
       ...(isMachineRoot() ? [] : ["unshare", "--user"]),
@@ -73,7 +73,7 @@ export class MappedProcess {
     return this.#child.pid!;
   }
 
-  /** Waits until the process prints a line, first when the namespace exists. Throws with its errors if it exits instead. */
+  /** Waits until the process prints a line. The first line means that the namespace exists. Throws with its stderr if it exits. */
   async nextLine(): Promise<void> {
     if (!(await this.#lines.next()).done) return;
     await this.#closed;
@@ -110,7 +110,7 @@ export async function openUserNamespace(): Promise<{ enter: string[] } & Disposa
   return { enter: ["nsenter", `--target=${holder.pid}`, "--preserve-credentials", "--user"], [Symbol.dispose]: () => holder.detach() };
 }
 
-/** Deletes directories with files of the user's subordinate IDs, which the user alone may not. */
+/** Deletes directories as root of a user namespace. The user cannot otherwise delete files that are owned by subordinate IDs. */
 export async function removeAsMappedRoot(paths: readonly string[]): Promise<void> {
   if (paths.length === 0) return;
   using namespace = await openUserNamespace();

@@ -1,5 +1,5 @@
-// The namespaces in which an ordinary user is root of a machine. The whole cluster runs in them, unchanged.
-// A cluster that root runs with isolated nodes has the same, except for the user namespace.
+// Creates the Linux namespaces of a rootless cluster, in which an ordinary user is root. The whole cluster runs in them, unchanged.
+// A cluster that root runs with isolated nodes gets the same namespaces, except for the user namespace.
 // There is no PID namespace, and paths are the same, so commands outside find its processes and sockets.
 import { spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, realpathSync } from "node:fs";
@@ -104,13 +104,13 @@ export function hasNamespaces(cluster: ClusterFile): boolean {
   );
 }
 
-/** False also if a command was killed while it created or removed the namespaces. */
+/** Whether the namespaces exist and are fully set up. False if a command was killed while creating or removing them. */
 export const canUseNamespaces = (cluster: ClusterFile): boolean =>
   hasNamespaces(cluster) && (isRunning(cluster) || existsSync(rootOfNamespaces(cluster) + realPath(forwarderSocket(cluster.runDir))));
 
 const namespaceFields = (namespaces: ClusterNamespaces): Partial<ClusterFile> => (isRoot() ? { namespaces } : { rootless: namespaces });
 
-/** Starts the two programs that connect the namespaces to the machine. Each is started again if it exits. */
+/** Starts the network helper and the port forwarder, which connect the namespaces to the machine. Each is started again if it exits. */
 async function connect(dir: DataDir, { runDir }: ClusterFile, cgroup: string, pid: number): Promise<void> {
   const helper = findUplinkHelper()!;
   const restartLoop = (argv: readonly string[]) => `while kill -0 ${pid}; do ${argv.map(shellWord).join(" ")} || true; sleep 1; done &`;
@@ -164,7 +164,7 @@ export async function createNamespaces(dir: DataDir): Promise<void> {
   }
 }
 
-/** Runs a command as root of the namespaces, in this directory. They have to exist. */
+/** Wraps a command so that it runs as root in the cluster's namespaces, in `cwd`. The namespaces must exist. */
 function inNamespaces(cluster: ClusterFile, command: readonly string[], cwd = "/"): Launch {
   const { holder, cgroup } = namespacesOf(cluster);
   const enter = [

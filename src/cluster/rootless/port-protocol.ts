@@ -1,4 +1,4 @@
-// How ports of the machine lead into the network namespace of a cluster that is rootless or has isolated nodes.
+// The protocol for forwarding host ports into the network namespace of a cluster that is rootless or has isolated nodes.
 // No process can have sockets in both, so each connection passes through a Unix socket:
 //
 //   client → forwarder, on the machine → dialer, in the cluster's main process → target
@@ -10,11 +10,11 @@ import { join } from "node:path";
 export interface Address {
   host: string;
   port: number;
-  /** TCP where absent. */
+  /** Defaults to TCP. */
   protocol?: "UDP" | undefined;
 }
 
-/** A port of the machine, and where it leads. Port 0 asks for a free one. */
+/** Forwards a host port (`from`) to an address in the cluster (`to`). Host port 0 selects a free port. */
 export interface Forward {
   from: Address;
   to: Address;
@@ -42,10 +42,10 @@ export const MAPPINGS = "mappings";
 /** The forwarder's open ports, as a list of ForwardRequests. */
 export const forwardsFile = (runDir: string): string => join(runDir, "forwards.json");
 
-/** Takes a LoopbackRequest, or a ForwardRequest to which it responds with Refusals. */
+/** The forwarder's socket. It accepts a LoopbackRequest, or a ForwardRequest to which it responds with Refusals. */
 export const forwarderSocket = (runDir: string): string => join(runDir, "forward.sock");
 
-/** Takes an Address, and from then on the bytes for it. */
+/** The dialer's socket. A client sends the target Address as one JSON line, and the rest of the stream is relayed to that target. */
 export const dialerSocket = (runDir: string): string => join(runDir, "dial.sock");
 
 export const line = (message: unknown): string => `${JSON.stringify(message)}\n`;

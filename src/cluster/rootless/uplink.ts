@@ -10,7 +10,7 @@ export const UPLINK_DNS = `${PREFIX}.3`;
 const LINK = "tap0";
 const MTU = "65520";
 
-/** The command for the namespaces of a process. Neither lets pods reach the machine's loopback. */
+/** Each helper's arguments for attaching to the namespaces of process `pid`. Neither helper lets pods reach the machine's loopback. */
 const helpers: Readonly<Record<string, (pid: string) => string[]>> = {
   // This helper is preferred, because it also works while the machine is offline.
   slirp4netns: (pid) => ["--configure", `--mtu=${MTU}`, `--cidr=${PREFIX}.0/24`, "--disable-host-loopback", pid, LINK],
@@ -29,6 +29,6 @@ export const uplinkCommand = (helper: string, pid: number): string[] => [helper,
 /** Whether the text of /proc/PID/net/route has the helper's default route. */
 export const hasDefaultRoute = (routes: string): boolean => routes.includes(`\n${LINK}\t00000000\t`);
 
-/** The machine's resolv.conf for the namespace, from which a resolver on the machine's loopback is out of reach. */
+/** Rewrites the host's resolv.conf to use the helper's DNS forwarder, because the namespace cannot reach a resolver on host loopback. */
 export const resolvConfOf = (machine: string): string =>
   [`nameserver ${UPLINK_DNS}`, ...machine.split("\n").filter((line) => /^(search|domain|options)\s/.test(line)), ""].join("\n");

@@ -26,7 +26,7 @@ import { KeyExchange, parseMessage, REPORT_ANNOTATION, reportKey, signMessage, v
 import { externalCredentials, publishCas, resetLegacyTokens, revokeJoinTokens } from "./objects.ts";
 import { nextStep, type Stage } from "./plan.ts";
 
-/** Milliseconds: between two checks, for a machine's first report, and for its restart. */
+/** In milliseconds: the polling interval, the timeout for a machine's first report, and the timeout for a machine's restart. */
 const INTERVAL = 300;
 const ANSWER_TIMEOUT = 30_000;
 const RESTART_TIMEOUT = 300_000;
@@ -42,7 +42,7 @@ const actions: Record<Stage, string> = {
 type Machine = Report & { isControlPlane: boolean };
 
 export interface RotationOptions {
-  /** The names of etcd's members. One that is still joining has no record. */
+  /** The names of etcd's members. They are needed because a member that is still joining has no machine record in the API yet. */
   members: readonly string[];
   /** Milliseconds that running pods get to read their new tokens. */
   gracePeriod: number;
@@ -131,7 +131,7 @@ export class Rotation {
     return { [ROTATION_KEY]: JSON.stringify({ id: this.#id, orders } satisfies RotationRequest) };
   }
 
-  /** Waits for a report of every machine, and from a new process of those in `restarting`. */
+  /** Waits for a report from every machine. For a machine in `restarting`, the report must come from the restarted process. */
   async #awaitReports(restarting: readonly Machine[], timeout: number): Promise<Machine[]> {
     let unresponsive: string[] = [];
     const collect = async (): Promise<Machine[] | false> => {

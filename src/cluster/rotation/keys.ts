@@ -27,7 +27,7 @@ export interface ClusterKeys extends Record<(typeof files)[number][0], KeyPair> 
 }
 
 export function generateKeys(current: Pki): ClusterKeys {
-  // Some TLS libraries try only the first CA that has an issuer's name.
+  // Each new CA gets a unique name, because some TLS libraries try only the first trusted CA whose subject matches the issuer.
   const suffix = randomBytes(4).toString("hex");
   const [spec, caKeys, account] = [caSpec(`kubernetes-${suffix}`), newKeys(), newKeys()];
   const chain = certificatesIn(issue(spec, current.ca, caKeys).cert + current.crossSigned());
@@ -46,7 +46,7 @@ function rememberCas(dir: DataDir, trusted: string): void {
   dir.write({ ...cluster, formerCas: [...new Set([...(cluster.formerCas ?? []), ...caHashesOf(trusted)])] });
 }
 
-/** A stage changes one file of each pair, so the machine can start after any write. Idempotent. */
+/** Each stage changes either the trust bundle or the signing key, never both, so a crash after any write is safe. Idempotent. */
 export function writeControlPlaneKeys(dir: DataDir, stage: Stage, keys: ClusterKeys): void {
   if (stage === "trust") rememberCas(dir, readText(dir.file("pki/ca.crt"))!);
   if (stage === "switch") writeDurable(dir.file("pki", CROSS_SIGNED_FILE), keys.crossSigned);

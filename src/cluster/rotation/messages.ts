@@ -28,12 +28,12 @@ export interface Report extends KeyState {
   nodes: string[];
   /** The public key of the machine's process. */
   publicKey: string;
-  /** Why the machine cannot go on. */
+  /** Why the machine cannot continue the rotation. */
   failure?: string | undefined;
 }
 
 export interface Order {
-  /** The `publicKey` of a report. The process restarts after an order, so none can be replayed. */
+  /** The `publicKey` from the target machine's report. The key changes when the process restarts after an order, which prevents replay. */
   recipient: string;
   stage: Stage;
   /** PEM of the new CA certificate. */

@@ -1,4 +1,4 @@
-// A machine's part in a rotation: it reports the keys that it runs with, writes those of an order, and restarts.
+// A machine's part in a rotation: it reports the keys that it runs with, writes the new keys that the coordinator sends, and restarts.
 
 import type * as core from "../../api/gen/core/v1.ts";
 import { ROTATION_KEY, settingsConfigMap } from "../../api/rules/node-join.ts";
@@ -20,9 +20,9 @@ import { KeyExchange, parseMessage, REPORT_ANNOTATION, reportKey, signMessage, v
 
 const log = logger("kubun");
 
-/** Milliseconds between two checks of the request, while there is one. */
+/** The polling interval while a rotation request exists, in milliseconds. */
 const INTERVAL = 200;
-/** The control planes have just restarted, and may be electing a leader. */
+/** Certificate renewal is retried, because the control planes have just restarted, and may be electing a leader. */
 const renewalRetries = { interval: 5000, timeout: 120_000 };
 
 interface Role {
@@ -60,7 +60,7 @@ export function workerRole(dir: DataDir, identity: WorkerIdentity): Role {
     name,
     api: identity.agent,
     trusted,
-    // After an interrupted renewal, the oldest certificate decides.
+    // After an interrupted renewal, the certificates have different issuers. Report the oldest issuer.
     issuer: issuerIn(trusted, ...certificates.map(({ current }) => current.cert)) ?? trusted,
     publish: (report) =>
       identity.kubelet.patch({ ...nodes, name }, "merge", { metadata: { annotations: { [REPORT_ANNOTATION]: JSON.stringify(report) } } }),

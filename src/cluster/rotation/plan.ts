@@ -10,7 +10,7 @@ export type Stage = (typeof stages)[number];
 /** How many workers restart at the same time. */
 const WORKER_BATCH = 10;
 
-/** What a machine's processes run with, as hashes of the cluster's CAs. Its other keys change together with those. */
+/** The cluster CAs that a machine's running processes use, as hashes. All other keys are rotated in step with the cluster CA. */
 export interface KeyState {
   trusted: readonly string[];
   /** The CA that issued the machine's own certificates. */

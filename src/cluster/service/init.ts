@@ -34,7 +34,7 @@ function call(program: string, ...args: string[]): string {
   return stdout;
 }
 
-/** kubun's last error in a log, without the line about the cluster's state, which a rollback changes. */
+/** Extracts kubun's last error from a log. Omits the line about the cluster's state, which would be stale after a rollback. */
 function exitMessage(unit: string, log: string, logCommand: string): string {
   const lines = log.trimEnd().split("\n").slice(-LOG_LINES);
   const error = lines
@@ -44,7 +44,7 @@ function exitMessage(unit: string, log: string, logCommand: string): string {
 }
 
 const LOG_LINES = 12;
-/** Milliseconds in which a component with bad settings exits. */
+/** How long to wait after a start, in milliseconds, to detect a component that exits because of invalid settings. */
 const EARLY_EXIT = 1000;
 /** Milliseconds. A unit that is still starting after the timeout is left to continue. */
 const POLL_INTERVAL = 200;

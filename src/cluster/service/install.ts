@@ -29,7 +29,7 @@ export interface Unit extends Service {
 }
 
 export interface Installation {
-  /** "" for this machine. */
+  /** The root directory to install into (--root), or "" for the running system. */
   root: string;
   init: Init;
   units: readonly Unit[];
@@ -97,7 +97,7 @@ function writeUnit(root: string, init: Init, service: Service, undo: Undo): void
   mkdirSync(directory, { recursive: true, mode: 0o700 });
 }
 
-/** Resolves once a cluster serves, or waits for other machines. OpenRC has no readiness notification. */
+/** Restarts a unit, and polls until its cluster has started or is waiting for etcd quorum. OpenRC has no readiness notification. */
 async function restart(init: Init, { name, dir }: Unit): Promise<void> {
   const unit = unitOf(name);
   await init.restart(unit);

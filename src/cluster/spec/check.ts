@@ -1,4 +1,4 @@
-// Checks the arguments of all components before anything starts, by building what they describe.
+// Checks the arguments of all components before anything starts, by building each component's configuration from them.
 
 import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { dirname } from "node:path";

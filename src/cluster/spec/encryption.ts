@@ -1,4 +1,4 @@
-// --secrets-encryption. No key is ever deleted: after a rotation, or with encryption off, it still reads the history.
+// Implements --secrets-encryption. Old keys are kept after a rotation, or with encryption off, to decrypt the object history.
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
@@ -9,7 +9,7 @@ import type { DataDir } from "../model/data-dir.ts";
 import { type ClusterSpec, ENCRYPTION_ARGUMENT, ENCRYPTION_FILE, ownEncryptionConfig } from "../model/spec.ts";
 import { SpecError } from "../model/spec-error.ts";
 
-/** Exists while Secrets may still be stored the way they were before the last change. */
+/** A marker file that exists from when encryption is turned on or off until all Secrets have been rewritten. */
 const REWRITE_MARKER = "pki/encryption.pending";
 
 export interface EncryptionKey {
@@ -26,7 +26,7 @@ function readConfiguration(dir: DataDir): { keys: EncryptionKey[]; encrypts: boo
   return { keys: providers.flatMap(({ secretbox }) => secretbox?.keys ?? []), encrypts: providers[0]?.secretbox !== undefined };
 }
 
-/** The first key of the first provider writes; all of them read. */
+/** Writes the EncryptionConfiguration. The API server encrypts with the first provider's first key, and decrypts with any key. */
 function writeConfiguration(dir: DataDir, keys: readonly EncryptionKey[], encrypts: boolean): void {
   const providers = [{ secretbox: { keys } }, { identity: {} }];
   const resources = [{ resources: ["secrets"], providers: encrypts ? providers : providers.toReversed() }];
@@ -85,7 +85,7 @@ export function prepareEncryption({ secretsEncryption = false, encryptionKey }: 
   return key.name;
 }
 
-/** Like `prepareEncryption`, for a store that is about to be written, so that nothing has to be rewritten. */
+/** Like `prepareEncryption`, for a store that is still empty, so no Secrets need to be rewritten afterwards. */
 export function encryptFromTheStart(spec: ClusterSpec, dir: DataDir): string | undefined {
   const key = prepareEncryption(spec, dir);
   rmSync(dir.file(REWRITE_MARKER), { force: true });
@@ -95,7 +95,7 @@ export function encryptFromTheStart(spec: ClusterSpec, dir: DataDir): string | u
 /** How many Secrets are rewritten at the same time. */
 const BATCH = 64;
 
-/** After encryption was switched on or off, stores every Secret the new way. */
+/** After encryption was switched on or off, rewrites every Secret, so that it is stored encrypted or in plain text accordingly. */
 export async function rewriteSecrets(api: ApiTransport, dir: DataDir): Promise<void> {
   if (!existsSync(dir.file(REWRITE_MARKER))) return;
   await updateSecrets(api);

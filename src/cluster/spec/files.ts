@@ -15,7 +15,7 @@ const components: Readonly<Record<string, () => Promise<ComponentFlags>>> = {
   proxyArgs: async () => (await import("../components/proxy.ts")).proxyFlags,
 };
 
-/** The settings with each path replaced. A row's own path counts as an "output": it is not copied. */
+/** Applies `replace` to every path in the spec. A setting marked `isPath` is treated as an "output", so its files are not copied. */
 export async function mapSpecPaths<S extends SpecSettings>(spec: S, replace: (path: string, use: PathUse) => string): Promise<S> {
   const entries = Object.entries(spec).map(async ([key, value]: [string, unknown]) => {
     if (specSettings[key as SettingKey]?.isPath && value) return [key, replace(value as string, "output")];
@@ -35,7 +35,7 @@ async function inputsOf(spec: ClusterSpec): Promise<string[]> {
   return inputs;
 }
 
-/** A line for each input that is missing, and whose copy is used. */
+/** Returns a warning for each input file that is missing, and whose saved copy will be used instead. */
 export async function missingInputs(spec: ClusterSpec, dataDir: string): Promise<string[]> {
   return (await inputsOf(spec))
     .map((path) => [resolve(dataDir, path), join(dataDir, copyOf(path))] as const)
@@ -43,7 +43,7 @@ export async function missingInputs(spec: ClusterSpec, dataDir: string): Promise
     .map(([original, copy]) => `${original} is missing; using the copy from an earlier start, ${copy}`);
 }
 
-/** Brings the copies up to date, and deletes those that the spec no longer names. */
+/** Copies the spec's input files into the data directory, and deletes copies of files that the spec no longer references. */
 export async function copyInputs(spec: ClusterSpec, dataDir: string): Promise<void> {
   const inputs = await inputsOf(spec);
   const dir = join(dataDir, COPIES);

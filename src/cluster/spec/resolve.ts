@@ -112,7 +112,7 @@ export function resolveSpec(stored: ClusterSpec | undefined, request: SpecValues
   return Object.freeze(spec);
 }
 
-/** A list replaces the one that the cluster has. Returns a warning for each list that loses items, as a SpecError's template. */
+/** A requested list replaces the saved list. Returns a warning for each list that loses items, as a SpecError's template. */
 export function droppedItems(stored: ClusterSpec, request: SpecValues): string[] {
   const namesOf = (list: unknown) =>
     Array.isArray(list) ? list.map((item) => (typeof item === "object" ? Object.values(item).join(":") : itemName(item))) : [];

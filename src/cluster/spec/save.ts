@@ -14,7 +14,7 @@ import { versionOf } from "../model/upgrade.ts";
 import { copyInputs } from "./files.ts";
 
 /**
- * Records this process before it starts a component, and the spec for its child processes and for `down`.
+ * Before any component starts, records this process's PID in cluster.json, and writes the pending spec for child processes and `down`.
  * @param state is kept whether the start succeeds or not
  */
 export function beginRun<C extends ClusterFile>(dir: DataDir, cluster: C, state: Partial<ClusterFile>): C {
@@ -29,14 +29,14 @@ async function save(dir: DataDir, cluster: ClusterFile): Promise<void> {
   dir.write(cluster);
 }
 
-/** Once an API server has written objects with another version or encryption, the earlier settings may no longer read them. */
+/** Saves a changed Kubernetes version or encryption config early, because the old settings may not read objects written from now on. */
 export async function saveStorageSettings(dir: DataDir, saved: ClusterSpec, spec: ClusterSpec): Promise<void> {
   if (versionOf(saved) === versionOf(spec) && ownEncryptionConfig(saved) === ownEncryptionConfig(spec)) return;
   const { kubernetesVersion, featureGates, apiServerArgs } = spec;
   await save(dir, { ...dir.read()!, kubernetesVersion, featureGates, apiServerArgs });
 }
 
-/** Makes the spec of a successful start the cluster's own. */
+/** Saves the spec to cluster.json after a successful start, and deletes the pending spec. */
 export async function saveSpec(dir: DataDir, cluster: ClusterFile, state: Partial<ClusterFile>): Promise<void> {
   await save(dir, { ...withSpec(dir.read()!, pickSpec(cluster)), ...state });
   rmSync(startFileOf(cluster.runDir), { force: true });

@@ -1,4 +1,4 @@
-// The rules between the settings of a spec. It does no I/O.
+// Cross-field validation of a spec. It does no I/O.
 
 import { familyOf } from "../../api/rules/ip.ts";
 import { checkPair } from "../model/cidr.ts";

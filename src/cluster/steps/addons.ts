@@ -25,7 +25,7 @@ export function addonContext(start: Start, { nodeIp }: Machine, plane: ControlPl
   return { ...start, plane, api, nodeIp, hostPorts, runtimeSocket: socket, adopt, keep, setup: setupSteps(progress, adopt) };
 }
 
-/** Starts the enabled add-ons of a phase side by side. After the nodes, removes what disabled ones left in the API. */
+/** Starts the enabled add-ons of a phase concurrently. The "afterNodes" phase also deletes the API objects of disabled add-ons. */
 export async function startAddons(phase: "withControlPlane" | "afterNodes", context: PlaneContext): Promise<void> {
   const starts = Object.entries(addons).map(([name, { [phase]: start, uninstall }]) => {
     if (isEnabled(context.cluster, name)) return start?.(context);

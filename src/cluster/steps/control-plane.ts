@@ -19,7 +19,7 @@ export async function startPlane(start: Start, { nodeIp, hosts, firewall }: Mach
   const hasReplicas = cluster.controlPlanes > 1;
   // Replicas run in separate network namespaces, so the firewall must be open before they can reach each other.
   if (hasReplicas) await firewall;
-  // The first address is the one that pods are given, and never changes.
+  // The first entry of `ips` is the API server address that is advertised to pods. It never changes.
   const family = familyOf(cluster.podCidr);
   const ips = () => [nodeIp, cluster.nodeIp, boundAddress(cluster), nodeAddress(family), hosts?.gateway].filter((ip) => ip !== undefined);
   const linkAddresses = [nodeIp, hosts?.gateway].filter((ip) => ip !== undefined);

@@ -29,7 +29,7 @@ export class SetupStep implements Component {
   readonly #stopped = new AbortController();
   #problem: string | undefined;
 
-  /** @param work is idempotent, and does not use `progress`: a retry can outlive its reader */
+  /** @param work must be idempotent, and must not use `progress`: retries can continue after the command that shows progress exits */
   constructor(name: string, work: () => Promise<unknown>, progress: Progress, clock: Clock = realClock) {
     this.name = name;
     this.#work = work;

@@ -1,4 +1,4 @@
-// What the steps of one start share, and what is recorded before the first and after the last.
+// The context that all startup steps share, and the functions that persist state before the first step and after the last step.
 
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
@@ -25,7 +25,7 @@ export interface StartPlan {
   /** The file that gets the admin kubeconfig. */
   kubeconfig: string;
   verbosity: number;
-  /** The cluster's earlier API port, if the spec has another only because that one is in use. */
+  /** The cluster's previous API server port. Set only if a new port was chosen because the previous port is in use. */
   takenPort?: number | undefined;
 }
 

@@ -11,7 +11,7 @@ const IMAGE = "localhost/kubun";
 export interface Instance {
   readonly name: string;
   readonly template: SystemPod;
-  /** At least one. */
+  /** The statuses of the components that the pod represents. Never empty. */
   readonly rows: readonly ComponentStatus[];
 }
 

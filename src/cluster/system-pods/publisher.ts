@@ -1,4 +1,4 @@
-// Keeps the mirror pods of one process's components in the API. The main process has one, and so has each node.
+// Keeps the mirror pods of one process's components in the API. The main process and each node process run their own publisher.
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { isComponentPod } from "../../api/rules/pods.ts";
@@ -35,7 +35,7 @@ export interface PublisherOptions {
 const deletePod = (api: ApiTransport, { metadata: { name, uid } }: core.Pod): Promise<unknown> =>
   api.delete({ ...systemPods, name: name! }, { gracePeriodSeconds: 0, preconditions: { uid } });
 
-/** A healthy component logs next to nothing, and an empty log would look like a broken one. */
+/** Logs the health check result, so that `kubectl logs` is not empty for a healthy component, which otherwise logs almost nothing. */
 function logHealth({ name: pod, rows }: Instance): void {
   const { name, healthy, message, version } = rows.find((row) => !row.healthy) ?? rows[0]!;
   if (healthy) logger(name).info("Health check passed", { pod, version });

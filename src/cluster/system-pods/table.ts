@@ -8,7 +8,7 @@ export interface SystemPod {
   readonly prefix: string;
   readonly container: string;
   readonly labels: Readonly<Record<string, string>>;
-  /** The rows of `kubun status` that it stands for. It exists if any of them does, and is ready if all are healthy. */
+  /** The rows of `kubun status` that the pod represents. The pod exists if any of these rows exists, and is Ready if all are healthy. */
   readonly components: readonly string[];
 }
 

@@ -16,7 +16,7 @@ const STOP_INTERVAL = 200;
 
 const warn = (error: unknown): void => void process.stderr.write(`kubun: ${error instanceof Error ? error.message : String(error)}\n`);
 
-/** Reads the input to its end. `order` is undefined if there was none. */
+/** Reads the messages of `kubun run` from stdin. `order` resolves with the cluster request, or undefined if stdin closes first. */
 function readInput(): { order: Promise<ClusterRequest | undefined>; outcome: Promise<Outcome> } {
   const [order, outcome] = [Promise.withResolvers<ClusterRequest | undefined>(), Promise.withResolvers<Outcome>()];
   let command: ProcessId | undefined;

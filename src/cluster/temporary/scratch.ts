@@ -1,4 +1,4 @@
-// The temporary directories of `kubun run`. A keeper locks its own, so one without a lock was left by a keeper that was killed.
+// The temporary directories of `kubun run`. Each keeper process locks its directory, so an unlocked directory has been abandoned.
 import { existsSync, lstatSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -34,7 +34,7 @@ export class Scratch {
       .map((name) => join(tmpdir(), name));
     return paths.flatMap((path) => {
       const stats = lstatSync(path, { throwIfNoEntry: false });
-      // A new directory is not locked yet, but it has no cluster either.
+      // Skip directories without cluster.json: another keeper may have just created the directory and not locked it yet.
       if (!stats?.isDirectory() || stats.uid !== process.getuid?.() || !existsSync(join(path, "cluster/cluster.json"))) return [];
       const lock = tryLockDirectory(path);
       return lock ? [new Scratch(path, lock)] : [];

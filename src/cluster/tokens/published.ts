@@ -16,7 +16,7 @@ import { type Problem, problem } from "../model/problems.ts";
 /** The format of the published settings. Raise it when nodes of the previous version could not use them. */
 const FORMAT = 2;
 
-/** The oldest format that suffices. Versions that read only 1 would ignore `wireguard`. */
+/** The oldest format that suffices. kubun releases that support only format 1 would ignore `wireguard`. */
 const formatOf = ({ wireguard }: ClusterSettings): number => (wireguard ? 2 : 1);
 
 /** kubeadm's cluster-info: a public kubeconfig with the CA certificate and no credentials. */
@@ -43,7 +43,7 @@ const namesIn = (certificate: string): string =>
     .map((name) => name.replace(/^(DNS|IP Address):/, ""))
     .join();
 
-/** Publishes the names in the API server's certificate, which nodes may not use. An address that the machine has lost becomes free. */
+/** Republishes the SANs of the API server's certificate, which nodes may not use. This releases the machine's former addresses. */
 export async function publishApiNames(api: ApiTransport, apiCertificate: string): Promise<void> {
   const data = { [API_NAMES_KEY]: namesIn(apiCertificate) };
   await resource(api, configMaps, settingsConfigMap.namespace).patch(settingsConfigMap.name, "merge", { data }).catch(ignoreMissing);
@@ -95,15 +95,15 @@ export async function publishClusterInfo(api: ApiTransport, server: string, ca: 
   await apply(api, configMaps, clusterInfo, { data: { kubeconfig } });
 }
 
-/** The server and the CA certificate in that ConfigMap; undefined if it has none in kubun's format. */
+/** Extracts the server URL and CA certificate from the cluster-info ConfigMap. Returns undefined if it is not in kubun's format. */
 export function readClusterInfo(configMap: unknown): { server: string; ca: string } | undefined {
   try {
     const { kubeconfig } = (configMap as { data: { kubeconfig: string } }).data;
     const { cluster } = (JSON.parse(kubeconfig) as { clusters: [{ cluster: Record<string, string> }] }).clusters[0];
-    // Only the first certificate: a token pins no other.
+    // Keep only the first certificate of a bundle, because the hash in a join token verifies only that certificate.
     return { server: cluster.server!, ca: new X509Certificate(atob(cluster["certificate-authority-data"]!)).toString() };
   } catch {
-    // Whatever answers at a mistyped address may send anything.
+    // If the user mistyped the server address, the response can have any shape.
     return undefined;
   }
 }

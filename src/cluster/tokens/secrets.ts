@@ -67,7 +67,7 @@ export async function createToken(
   return tokenFromSecret(created);
 }
 
-/** Lists the tokens that users created or, with `isLocal`, those of `up`. */
+/** Lists the join tokens that users created or, with `isLocal`, the tokens that `up --nodes` created for its own nodes. */
 export async function listTokens(api: ApiTransport, isLocal = false): Promise<StoredToken[]> {
   const { items } = await systemSecrets(api).list({
     fieldSelector: `type=${BOOTSTRAP_TOKEN}`,

@@ -11,7 +11,7 @@ export interface JoinToken {
   caHash: string;
   /** Milliseconds since the epoch; only for messages, since the API server does not say why it refuses a token. */
   expires?: number | undefined;
-  /** Hex digits that are never sent to the cluster. */
+  /** In a control plane token, the hex key that decrypts the bundle of cluster keys. It is never sent to the cluster. */
   key?: string | undefined;
 }
 
@@ -21,7 +21,7 @@ const TOKEN_PATTERN = /^([a-z0-9]{6})\.([a-z0-9]{16})\.([0-9a-f]{64})\.([a-z0-9]
 export const formatToken = ({ id, secret, caHash, expires = 0, key }: JoinToken): string =>
   [id, secret, caHash, Math.floor(expires / 1000).toString(36), ...(key ? [key] : [])].join(".");
 
-/** Throws a UsageError, which does not repeat the secret. */
+/** Throws a UsageError for a malformed token. The message omits the token, which is secret. */
 export function parseToken(text: string): JoinToken {
   const [, id = "", secret = "", caHash, expiry = "", key] = TOKEN_PATTERN.exec(text.trim()) ?? [];
   if (!caHash) throw new UsageError("--token is not a complete join token: copy the whole line that 'kubun token create' prints");

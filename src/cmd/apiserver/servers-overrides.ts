@@ -1,4 +1,4 @@
-// --etcd-servers-overrides: single resources in stores of their own.
+// --etcd-servers-overrides: stores individual resources, such as events, in separate etcd clusters.
 import type { StoreClient } from "../../client/etcd.ts";
 import { checkEndpoints } from "../../client/external-etcd.ts";
 import type { Flag } from "../model/flags.ts";

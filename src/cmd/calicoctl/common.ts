@@ -86,7 +86,7 @@ export async function replaceResource(api: ApiTransport, { kind, object }: Calic
   await api.update(target, { ...object, metadata: next }, strict);
 }
 
-/** "Successfully applied 2 'IPPool' resource(s)" */
+/** Formats calicoctl's result message, such as "Successfully applied 2 'IPPool' resource(s)" */
 export function success(done: string, kinds: readonly CalicoKind[]): string {
   const all = new Set(kinds.map(({ of }) => of.kind));
   return `Successfully ${done} ${kinds.length}${all.size === 1 ? ` '${[...all][0]}'` : ""} resource(s)\n`;

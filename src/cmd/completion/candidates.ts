@@ -22,7 +22,7 @@ export async function candidates(commands: readonly Row[], words: readonly strin
     .filter((row) => namesOf(row).some((name) => name.split(" ").every((word, i) => word === before[i])))
     .reduce<Row | undefined>((longest, row) => (longest && longest.name.length > row.name.length ? longest : row), undefined);
   const length = found?.name.split(" ").length ?? 0;
-  // "store" is both a command and the prefix of others.
+  // A command can also have subcommands, as with "store" and "store snapshot save".
   const next = nextWords(accepted, before);
   if (!found || (next.length > 0 && before.length > length)) return { list: next };
   const own = await commandCandidates(commands, withConfigFlag(await found.load()), before.slice(length), typed);
@@ -48,7 +48,7 @@ async function commandCandidates(commands: readonly Row[], c: AnyCommand, before
   if (c.forwardsArguments && parsed?.args.length) {
     const args = [...parsed.args, typed];
     if (c.complete) return ignoringErrors(() => c.complete!(parsed.values, args));
-    // The arguments of `install` are a command of kubun, and those of `run` another program's.
+    // The arguments of `install` are a kubun command, so complete them recursively. `run` takes another program, so offer files.
     return c.words ? candidates(commands, args) : { list: [], paths: "files" };
   }
   const assigned = /^(--[\w-]+=)/.exec(typed)?.[1];

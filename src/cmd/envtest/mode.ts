@@ -1,4 +1,4 @@
-// How envtest's kube-apiserver is configured: by the environment, because a suite chooses the flags.
+// Settings of envtest's kube-apiserver. They are environment variables, because the test suite controls the command-line flags.
 import { choice, type Flag, integer, UsageError } from "../model/flags.ts";
 
 export const envtestMode = choice(

@@ -40,7 +40,7 @@ async function startAll(
   await Promise.all([createClasses(spec, api), group.start(simulationOf(spec, { transport: api, clock, simulatedNodes: nodes }))]);
 }
 
-/** `component` starts and stops the server with all that runs beside it. Throws UsageError for an environment that is not valid. */
+/** `component` starts and stops the API server and the mode's other components. Throws UsageError for invalid KUBUN_ENVTEST* values. */
 export function envtestServer(options: ApiServerOptions): { server: ApiServer; component: Component } {
   const settings = envtestSettings();
   const { store, clock, testing } = testParts(options.store, { hasRealNodes: false });

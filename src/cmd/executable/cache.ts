@@ -34,11 +34,11 @@ import { compile } from "./compile.ts";
 const sourceDirectories: readonly string[] = ["src", "wasm"];
 const manifests: readonly string[] = ["package.json", "package-lock.json"];
 
-/** Milliseconds for which sources that failed to compile are not tried again, as that would delay every command. */
+/** How long to wait before recompiling sources that failed to compile, in milliseconds. Retrying every time would delay every command. */
 const RETRY_AFTER = 10 * 60_000;
-/** Milliseconds by which the time of a file can lag behind the clock. */
+/** Milliseconds by which a file's mtime can lag behind the system clock. */
 const CLOCK_TICK = 10;
-/** Milliseconds. The lock's holder may have been suspended with Ctrl-Z. */
+/** In milliseconds: the lock's polling interval, the delay before a notice, and the timeout, in case the holder is suspended (Ctrl-Z). */
 const LOCK_POLL = 20;
 const LOCK_NOTICE = 2000;
 const LOCK_TIMEOUT = 180_000;
@@ -118,7 +118,7 @@ export class ExecutableCache {
     }
   }
 
-  /** Deletes the compiler's temporary files. One that fails or is killed leaves over 100 MB in its working directory. */
+  /** Deletes the compiler's temporary files. A compilation that fails or is killed leaves over 100 MB in its working directory. */
   #removeLeftovers(): void {
     const temporary = readdirSync(this.#root).filter((name) => /^\.[0-9a-f-]+\.bun-build$/.test(name));
     for (const file of [`${this.file}.next`, ...temporary.map((name) => join(this.#root, name))]) rmSync(file, { force: true });

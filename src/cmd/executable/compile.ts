@@ -6,14 +6,14 @@ import { isExecutable, sourceFile } from "../../platform/program.ts";
 import { threadFiles } from "../../platform/threads.ts";
 import { removeSignature } from "./mach-o.ts";
 
-/** The program, and the files that threads start from. */
+/** The entry points: the main program and the worker threads. */
 const entries: readonly string[] = ["main.ts", ...threadFiles].map((file) => join("src", file));
 
 /** The bytecode is split into chunks, so that a command loads only its own. */
 const bytecodeFlags: readonly string[] = ["--minify-syntax", "--minify-whitespace", "--bytecode", "--format=esm", "--splitting"];
 /** See `noAutoloadFlags` of src/platform/program.ts. */
 const noAutoloadFlags: readonly string[] = ["--no-compile-autoload-dotenv", "--no-compile-autoload-bunfig"];
-/** For the imports of a user's scheduler plugin. */
+/** Lets the executable resolve the imports of a user's scheduler plugin through package.json and tsconfig.json. */
 const resolverFlags: readonly string[] = ["--compile-autoload-package-json", "--compile-autoload-tsconfig"];
 /**
  * Leaves out cbor-x's native add-on. src/platform/cbor-environment.ts disables it, and its loader would put the path of
@@ -24,7 +24,7 @@ const WITHOUT_ADDON = "--external=cbor-extract";
 export interface CompileOptions {
   /** The package's directory; by default this one. */
   root?: string;
-  /** By default the Bun that this process runs on. */
+  /** The cross-compilation target. Defaults to the Bun executable that runs this process. */
   target?: {
     /** Such as "linux-arm64-musl". */
     platform: string;
@@ -42,7 +42,7 @@ export async function compile(file: string, { root = sourceFile(".."), target }:
   const { code, stdout, stderr } = await run([process.execPath, "build", ...entries, ...flags], { cwd: root, env });
   if (code !== 0) throw new Error(`failed to compile the executable: ${(stdout + stderr).trim().slice(-1000) || `exit code ${code}`}`);
   if ((target?.platform ?? `${process.platform}-${process.arch}`) !== "darwin-x64") return;
-  // Bun signs the result only for arm64. Here it leaves its own signature, which no longer matches, and x86-64 needs none.
+  // Bun signs the result only for arm64. On x86-64, Bun's original signature remains and is now invalid. None is required, so remove it.
   const bytes = readFileSync(file);
   removeSignature(bytes);
   writeFileSync(file, bytes);

@@ -8,7 +8,7 @@ import { columns } from "../../platform/text-table.ts";
 import { localTime } from "../model/time.ts";
 
 const MAX_FIELDS = 3;
-/** SGR parameters. */
+/** ANSI color codes (SGR parameters) for each kind of diff line. */
 const colors = { heading: 1, "-": 31, "+": 32, " ": 0 } as const;
 
 const typeOf = ({ type }: Change): string => Change_Type[type].toLowerCase();

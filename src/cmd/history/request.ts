@@ -1,11 +1,11 @@
-// What `history` and `history forget` share: their argument, and the server's errors.
+// Argument parsing and error translation shared by `history` and `history forget`.
 import { Code, RpcError } from "../../client/services.ts";
 import { UsageError } from "../model/flags.ts";
 
-/** Milliseconds for one call. */
+/** The request timeout in milliseconds. */
 export const TIMEOUT = 60_000;
 
-/** Reads KIND, KIND/NAME or KIND NAME. What is not given is empty. */
+/** Reads KIND, KIND/NAME or KIND NAME. A missing kind or name is returned as "". */
 export function objectOf(args: readonly string[]): { resource: string; name: string } {
   const [resource = "", name = "", ...more] = args.flatMap((word) => word.split("/"));
   if (more.length > 0 || args.some((word) => /^\/|\/$|^$/.test(word)))

@@ -20,7 +20,7 @@ export function hostsOf(list: string, hosts: readonly ClusterHost[]): ClusterHos
 export const hostNames = async (choice: ClusterChoice): Promise<string[]> =>
   openHosts(await findCluster(choice)).hosts.map(({ name }) => name);
 
-/** For a cluster with namespaces of its own, runs the whole command in them instead, and exits. */
+/** Returns the cluster and its hosts. For a rootless or isolated cluster, reruns this command in the cluster's namespaces and exits. */
 export async function findHosts(choice: ClusterChoice): Promise<ReturnType<typeof openHosts>> {
   const found = await findCluster(choice);
   const { dir, cluster } = found;
@@ -28,7 +28,7 @@ export async function findHosts(choice: ClusterChoice): Promise<ReturnType<typeo
   if ((cluster.isolateNodes || cluster.rootless) && !isInClusterNamespaces()) {
     checkMayChange(cluster);
     if (!hasNamespaces(cluster)) throw new UsageError(`${clusterTitle(dir)} is not running; start it with ${startRemedy(dir)}`);
-    // Ctrl-C is left to that command.
+    // Ignore Ctrl-C here, so that the child process handles it.
     process.on("SIGINT", () => {});
     process.exit(await runInNamespaces(cluster, selfCommand(...process.argv.slice(2))));
   }

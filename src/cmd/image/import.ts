@@ -11,7 +11,7 @@ import { openTarget } from "./targets.ts";
 
 const stdinNames = ["-", "/dev/stdin"];
 
-/** @param names replace those in the archive, if there are any */
+/** @param names if not empty, these replace the image names in the archive */
 export async function importArchive(archive: string, names: readonly string[], { open, imported }: Destination): Promise<void> {
   const isStdin = stdinNames.includes(archive);
   if (isStdin && isatty(0)) throw new UsageError("standard input is a terminal: pipe an archive into it, or name a file");

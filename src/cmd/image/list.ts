@@ -35,7 +35,7 @@ export default command({
     // With a single node, the column that lists each image's nodes is omitted.
     const table = targets.size > 1 ? sorted : sorted.map((row) => row.slice(0, 3));
     process.stdout.write(`${columns(table)}\n`);
-    // The runtime of an older version has no such call.
+    // A runtime started by an older kubun release does not implement `transfers`.
     const transfers = await nodes.transfers().catch(() => []);
     for (const [name, imageTransfers] of Map.groupBy(transfers, (transfer) => transfer.name))
       process.stderr.write(`in progress: ${name} ${describeTransfers(imageTransfers)}\n`);

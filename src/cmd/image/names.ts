@@ -11,7 +11,7 @@ export function checkedName(name: string, what: string): string {
   }
 }
 
-/** A name that an image can be given. */
+/** Validates a name for tagging an image. Throws a UsageError if the name is invalid or contains a digest. */
 export function checkedTag(name: string, what: string): string {
   if (!checkedName(name, what).includes("@")) return name;
   throw new UsageError(`invalid value ${JSON.stringify(name)} for ${what}: a digest comes from an image's content; use a tag`);

@@ -51,7 +51,7 @@ export async function withProgress<T>(
 export const withTransfers = <T>(what: string, nodes: ImageTarget, work: Promise<T>): Promise<T> =>
   withProgress(what, () => nodes.transfers().then(describeTransfers, () => ""), work);
 
-/** Writes a stream to a file, from which every node can then read it. Returns its bytes. */
+/** Writes a stream to a file, from which every node can then read it. Returns the number of bytes written. */
 export async function spool(what: string, source: AsyncIterable<Uint8Array>, file: string): Promise<number> {
   const output = createWriteStream(file, { mode: 0o600 });
   await withProgress(what, () => formatMebibytes(output.bytesWritten, 1), pipeline(source, output));

@@ -80,7 +80,7 @@ export async function openTarget(choice: ClusterChoice): Promise<OpenNodes> {
   };
 }
 
-/** One or more of this machine's nodes as one. */
+/** Opens the named nodes of this machine, combined into a single image target. */
 export async function openNamedNodes(dir: DataDir, cluster: ClusterFile, names: readonly string[]): Promise<Nodes> {
   await using stack = new AsyncDisposableStack();
   const nodes: ImageTarget[] = [];

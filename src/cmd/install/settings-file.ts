@@ -40,7 +40,7 @@ export async function installedDataDir(root: string, command = "up"): Promise<st
   return at(root, settings?.["data-dir"] ?? workingDirOf(command));
 }
 
-/** The file's text with these flags in it, and `defaults` where there was no file. */
+/** Merges `flags` into the settings file's text (`before`). `defaults` are added only if the file does not exist yet. */
 export async function settingsText(
   command: string,
   before: string | undefined,

@@ -33,7 +33,7 @@ async function readConfig(file: string): Promise<KindConfig> {
   return (await import("../../cluster/kind/config/parse.ts")).parseKindConfig(text);
 }
 
-/** Replaces the settings that a message of `up` names with their fields in kind's file. */
+/** Rewrites a message from `up` to use kind's field names, such as networking.podSubnet instead of --pod-cidr. */
 function withPlaces(message: string, places: Translation["places"]): string {
   const byName = new Map(
     places.entries().flatMap(([key, place]) => [`--${flagOf(key)}`, specSettings[key].field].map((name) => [name, place])),

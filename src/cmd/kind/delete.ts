@@ -8,7 +8,7 @@ import { bool, UsageError } from "../model/flags.ts";
 import { clusterName, kubeconfigFlag, nameFlag, subcommand } from "./flags.ts";
 import { log } from "./log.ts";
 
-/** Go's %q of a list. */
+/** Formats a list as Go's %q does: ["a" "b"]. */
 const quoted = (names: readonly string[]): string => `[${names.map((name) => `"${name}"`).join(" ")}]`;
 
 export async function deleteIfExists(name: string, kubeconfig: string | undefined): Promise<void> {

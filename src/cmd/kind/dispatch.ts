@@ -8,7 +8,7 @@ const TAKES_VALUE = /^(-[nv]|--(name|verbosity|kubeconfig|config|image|wait|node
 
 const rowsAfter = (words: readonly string[]) => subcommands.filter(({ name }) => words.every((word, i) => name.split(" ")[i] === word));
 
-/** The words that can follow these in a command's name. */
+/** Returns the subcommand words that can follow `words`, such as "cluster" and "clusters" after "delete". */
 export const subcommandWords = (words: readonly string[]): string[] => [
   ...new Set(rowsAfter(words).flatMap(({ name }) => name.split(" ")[words.length] ?? [])),
 ];

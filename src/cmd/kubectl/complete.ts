@@ -16,7 +16,7 @@ export async function kubectlCandidates(kubectl: string, args: readonly string[]
   if (directive & Directive.error) return { list: [] };
   if (directive & Directive.directories) return { list: [], paths: "folders" };
   if (directive & Directive.fileExtensions || (lines.length === 0 && !(directive & Directive.noFiles))) return { list: [], paths: "files" };
-  // Cobra leaves out the flag of "--namespace=def".
+  // For "--namespace=def", Cobra returns only the value ("default"), so add the "--namespace=" prefix back.
   const flag = /^--[\w-]+=/.exec(args.at(-1) ?? "")?.[0] ?? "";
   return { list: lines.map((line) => line.split("\t")).map(([text, help = ""]) => ({ text: flag + text, help })) };
 }

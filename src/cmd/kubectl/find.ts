@@ -9,9 +9,9 @@ import { outsideFetch } from "../../platform/outside-fetch.ts";
 import { run } from "../../platform/process.ts";
 
 const RELEASES = "https://dl.k8s.io/release";
-/** Milliseconds that a download may make no progress, and that a kubectl may take to print its version. */
+/** The idle timeout of a download, and the timeout of `kubectl version`, in milliseconds. */
 const TIMEOUT = 20_000;
-/** Set while a candidate is asked for its version, since it may be a script that runs `kubun kubectl`. */
+/** An environment variable that prevents infinite recursion when a probed kubectl on PATH is a script that runs `kubun kubectl`. */
 const PROBING = "KUBUN_PROBING_KUBECTL";
 
 export function cacheDir(home: string = homedir()): string {

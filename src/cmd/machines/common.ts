@@ -6,7 +6,7 @@ import { clusterTitle } from "../../cluster/model/title.ts";
 import { type ClusterStatus, fetchStatus } from "../../cluster/processes/status-socket.ts";
 import { type ClusterChoice, findCluster } from "../model/find-cluster.ts";
 
-/** Milliseconds for the status, which waits for machines that do not respond. */
+/** The timeout of the status request, in milliseconds. It is long because the main process waits for unresponsive machines. */
 const STATUS_TIMEOUT = 15_000;
 
 /** The control plane that runs on this machine. Throws UsageError if there is none. */

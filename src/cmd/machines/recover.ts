@@ -36,7 +36,7 @@ export default command({
     }
     const lost = Object.keys(storedPeers(dir));
     await terminateMainProcess(dir, cluster);
-    // A node process stays in the cluster generation in which it started.
+    // Recovery starts a new cluster generation, and a node process must restart to switch generations.
     await terminateGroup(dir, "node");
     await recoverStore(dir);
     process.stdout.write(`This machine is now the only etcd member; its former data is in ${dir.file(BEFORE_RECOVERY)}.

@@ -38,7 +38,7 @@ export async function apiConfig(kubeconfig: string, choice: ClusterChoice): Prom
   });
 }
 
-/** For commands that follow kubectl unless a flag names a cluster. */
+/** Flags of commands that use kubectl's current context unless a flag names a cluster. */
 export const apiFlags = {
   ...clusterFlags,
   name: { ...clusterFlags.name, help: "name, ID or context of a cluster on this machine, instead of --kubeconfig" },

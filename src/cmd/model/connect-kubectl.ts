@@ -17,7 +17,7 @@ function warnIfPublic(file: string): void {
 /**
  * Adds a named cluster to the user's kubeconfig, and returns the lines that say how kubectl finds the cluster.
  *
- * @param kubeconfig the file that `up` wrote. One outside the data directory was the user's choice, so no other is changed.
+ * @param kubeconfig the file that `up` wrote. If the user chose this path with --kubeconfig, the default kubeconfig is not changed.
  */
 export async function connectKubectl(dir: DataDir, kubeconfig: string): Promise<string> {
   const cluster = dir.read() as ClusterFile & RunState;

@@ -85,13 +85,13 @@ function resolveChoice({ name, "data-dir": path }: ClusterChoice): Located {
   return { ...located, name: known ? known.name : name };
 }
 
-/** Records the cluster as the one that printed commands name. */
+/** Records the selected cluster, so that commands suggested in messages include its --name or --data-dir. */
 function recordAsSubject(located: Located, isImplicit: boolean): Located {
   setSubject({ path: located.dir.path, name: located.orphan?.id ?? (storedCluster(located.dir) ? undefined : located.name), isImplicit });
   return located;
 }
 
-/** The cluster that the user chose, or ./.kubun: never a guess. */
+/** Returns the cluster selected by a flag or KUBUN_CLUSTER, or else ./.kubun. Unlike `locateCluster`, it never infers a cluster. */
 export function chosenCluster(choice: ClusterChoice): Located {
   const effective = withEnvironment(choice);
   return recordAsSubject(resolveChoice(effective), effective !== choice);
@@ -101,8 +101,8 @@ export function chosenCluster(choice: ClusterChoice): Located {
  * Finds the cluster by the flags, KUBUN_CLUSTER, ./.kubun, kubectl's current context, the installed cluster, or the only one running.
  *
  * @param stops the command stops the cluster, so fewer clusters are inferred (see `inferToStop`)
- * @param deletes the command deletes the cluster, so "kubun-dev" does not stand for "dev": a script may use it as a name
- * @throws UsageError if that leaves several
+ * @param deletes the command deletes the cluster, so context names are not resolved: a script that passes "kubun-dev" must not delete "dev"
+ * @throws UsageError if several clusters match
  */
 export async function locateCluster(choice: ClusterChoice, { stops = false, deletes = false } = {}): Promise<Located> {
   const { name, "data-dir": path } = withEnvironment(choice);

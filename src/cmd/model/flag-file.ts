@@ -12,8 +12,8 @@ const configFlag = optionalText("FILE", 'YAML file with one flag per line, such 
 export const withConfigFlag = (c: AnyCommand): AnyCommand =>
   c.flags.config || c.forwardsConfig ? c : { ...c, flags: { ...c.flags, config: configFlag } };
 
-/** YAML 1.1 has more words for booleans than the command line. */
-const spellBoolean = (text: string): string => text.replace(/(?<=^|=)(y|yes|on)$/i, "true").replace(/(?<=^|=)(n|no|off)$/i, "false");
+/** Converts YAML 1.1 booleans (y, yes, on, n, no, off) to "true" or "false", which the flag parsers accept. */
+const normalizeBoolean = (text: string): string => text.replace(/(?<=^|=)(y|yes|on)$/i, "true").replace(/(?<=^|=)(n|no|off)$/i, "false");
 
 export interface FlagSource {
   readonly values: Record<string, unknown>;
@@ -32,8 +32,8 @@ export function overlay(flags: FlagTable, line: FlagSource, file: FlagSource): {
 }
 
 /**
- * The flags of the command line, and those of the file that its --config names.
- * A file that has a kind, such as a KubeletConfiguration, is the command's own to read.
+ * Merges the flags from the --config file into the parsed command line.
+ * A file that has a kind, such as a KubeletConfiguration, is not a flag file, and is left for the command to parse.
  *
  * @throws UsageError that names the line of the file
  */
@@ -98,9 +98,9 @@ export async function readFlags(c: AnyCommand, path: string, text: string): Prom
   return result;
 }
 
-/** @param value of a file whose scalars are strings */
+/** Parses a flag's value from a YAML file. Every scalar in `value` must still be a string. */
 export function parseValue(name: string, flag: Flag<unknown>, value: unknown): unknown {
-  const all = takesBooleans(name, flag) ? toFlagTexts(value).map(spellBoolean) : toFlagTexts(value);
+  const all = takesBooleans(name, flag) ? toFlagTexts(value).map(normalizeBoolean) : toFlagTexts(value);
   const [first, ...more] = (flag.merge ? all : [all.join(",")]).map((text) => flag.parse(text));
   return more.reduce((before, next) => flag.merge!(before, next), first ?? flag.fallback);
 }

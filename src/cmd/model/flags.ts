@@ -31,7 +31,7 @@ export interface Candidate {
   readonly help: string;
 }
 
-/** What a shell proposes for a word. */
+/** The shell completion candidates for the word that is being typed. */
 export interface Candidates {
   readonly list: readonly Candidate[];
   /** Whether the shell should also complete files or directories. Installed completion scripts match these values. */
@@ -64,8 +64,8 @@ export interface Command<F extends FlagTable> {
   /** Flags of other tools, with the flag to suggest for each: { "--agents": "--nodes" }. They are not accepted. */
   readonly suggestions?: Readonly<Record<string, string>>;
   /**
-   * Returns the flags that `kubun install` is about to save, as a service in another directory needs them.
-   * A flag without texts is removed from the saved ones.
+   * Adjusts the flags before `kubun install` saves them. For example, paths become absolute, since the service runs in another directory.
+   * A flag with an empty list of values is removed from the settings file.
    */
   forService?(texts: FlagTexts): Promise<FlagTexts>;
   run(values: FlagValues<F>, args: string[], given: ReadonlySet<keyof F>): Promise<number | void>;
@@ -122,7 +122,7 @@ export function parseFlags(
       help = true;
       continue;
     }
-    // "-v2", "-ojson": one letter with its value.
+    // A short flag can have its value attached, as in "-v2" or "-ojson".
     const letter = long || c.flags[written] ? undefined : shorts.get(written[0] ?? "");
     const attached = letter !== undefined && written.length > 1 && !c.flags[letter]!.boolean;
     const name = attached ? letter : c.flags[written] ? written : long ? undefined : shorts.get(written);

@@ -3,7 +3,7 @@ import { displayName } from "../../cluster/model/component-names.ts";
 import type { AnyCommand, Flag } from "./flags.ts";
 import { namesOf, type Row } from "./row.ts";
 
-/** A longer flag has its text on the next line, so that it does not push all others to the right. */
+/** The maximum width of the flag column. The description of a longer flag starts on the next line. */
 const MAX_FLAG_WIDTH = 32;
 /** A command with more flags than this lists the common ones in a separate section. */
 const MAX_UNSORTED_FLAGS = 12;
@@ -29,7 +29,7 @@ function wrapAfter(left: string, text: string, width: number): string[] {
   return fill(text.split(" "), width - left.length).map((line, i) => (i === 0 ? left : " ".repeat(left.length)) + line);
 }
 
-/** Wraps each line. One that looks like a row of a table continues in its second column. */
+/** Wraps each line. If a line looks like a table row, its continuation lines are indented to the second column. */
 export const paragraph = (text: string, width: number): string =>
   text
     .split("\n")
@@ -40,7 +40,7 @@ export const paragraph = (text: string, width: number): string =>
     .map((line) => `${line}\n`)
     .join("");
 
-/** Breaks a command line before a flag, so that a shell still reads it as one. */
+/** Wraps a long command line before a flag, with backslash continuations, so that it can be pasted into a shell. */
 const shellLines = (call: string, width: number): string[] =>
   fill(call.split(/ (?=-)/), width - 4).map((line, i, all) => `${i > 0 ? "  " : ""}${line}${i < all.length - 1 ? " \\" : ""}`);
 

@@ -1,6 +1,6 @@
 import type { AnyCommand } from "./flags.ts";
 
-/** What is known of a command without loading it. */
+/** An entry of the command table: the metadata that is available without importing the command's module. */
 export interface Row {
   readonly name: string;
   readonly summary: string;

@@ -1,4 +1,4 @@
-// `kubun store repair`: keeps what is readable of a damaged store.
+// `kubun store repair`: salvages the readable data from a damaged etcd data directory.
 
 import { statSync } from "node:fs";
 import { dirname } from "node:path";

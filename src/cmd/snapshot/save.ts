@@ -43,7 +43,7 @@ export default command({
   },
 });
 
-/** Writes a snapshot's chunks. The last 32 bytes, however they are split, are the hash of all earlier ones. */
+/** Writes a snapshot and verifies its checksum. The last 32 bytes, which may span chunks, are the SHA-256 of the preceding bytes. */
 async function write(path: string, pieces: AsyncIterable<Uint8Array>): Promise<void> {
   const target = realPath(path);
   if (statSync(target, { throwIfNoEntry: false })?.isFile() === false) throw new UsageError(`${path} is not a regular file`);

@@ -7,7 +7,7 @@ import type { ClusterStatus, ComponentStatus, MemberStatus, NodeStatus } from ".
 import { columns } from "../../platform/text-table.ts";
 import { consoleLine } from "../model/console-line.ts";
 
-/** More problems of one code, or instances of one component, are counted instead of listed. */
+/** Above this number, problems with the same code, or instances of the same component, are collapsed into one entry with a count. */
 const MAX_UNGROUPED = 3;
 const MAX_NODE_ROWS = 5;
 
@@ -17,7 +17,7 @@ const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a +
 export function renderProblems(problems: readonly Problem[]): string {
   const sorted = problems.toSorted((a, b) => Number(isError(b)) - Number(isError(a)));
   const render = ({ severity, code, message, remedy }: Problem) => `${severity} ${code}: ${message}\n  → ${remedy}\n`;
-  // Components fail for unrelated reasons, so only the same component on other nodes is alike.
+  // Components fail for unrelated reasons, so group ComponentUnhealthy problems by component name, and other problems by code.
   const kindOf = ({ code, message }: Problem) => (code === "ComponentUnhealthy" ? message.split(/ on | is /)[0] : code);
   return [...Map.groupBy(sorted, kindOf).values()]
     .map((alike) =>
@@ -28,7 +28,7 @@ export function renderProblems(problems: readonly Problem[]): string {
     .join("");
 }
 
-/** MiB of each process, on the first of its rows. Processes share most of Bun's pages, so this is PSS where the kernel reports it. */
+/** Maps each process's first row to its memory in MiB. Uses PSS instead of RSS if available, since processes share most of Bun's pages. */
 function memoryByRow(components: readonly ComponentStatus[]): Map<ComponentStatus, number> {
   const processes = Map.groupBy(
     components.filter(({ pid }) => pid > 0),

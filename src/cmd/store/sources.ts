@@ -107,6 +107,6 @@ function textOf(key: string, value: unknown): string | undefined {
   if (value === null || value === undefined || value === "") return undefined;
   if (Array.isArray(value)) return value.join(",");
   if (typeof value === "object") return JSON.stringify(value);
-  // Go reads a duration from a number of nanoseconds; text is taken as well.
+  // As in etcd, a numeric duration is in nanoseconds. A string such as "5s" is also accepted.
   return typeof value === "number" && table[key]?.placeholder === "DURATION" ? `${value}ns` : String(value);
 }

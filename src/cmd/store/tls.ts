@@ -1,4 +1,4 @@
-// The TLS flags for clients ("") and for peers ("peer-").
+// Reads etcd's TLS flags. The flag `prefix` is "" for client connections (--cert-file) and "peer-" for peers (--peer-cert-file).
 
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

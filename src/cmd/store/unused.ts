@@ -9,13 +9,13 @@ import {
 } from "../../cluster/components/model/unused-flags.ts";
 
 const NO_BBOLT = "data is kept in memory and in the WAL, not in bbolt";
-const RELEASED = "files that a newer snapshot covers are removed immediately";
+const NO_FILE_RETENTION = "files that a newer snapshot covers are removed immediately";
 const NO_DISCOVERY = "discovery is not supported; list the members with --initial-cluster";
 const NO_V2 = "there is no v2 API";
 const NO_TRACING = "requests are not traced";
-const SLICES = "compaction runs in small batches between requests";
-const LEASES = "lease TTLs restart under a new leader";
-const OWN_FORMAT = "logs are in klog's format";
+const BATCHED_COMPACTION = "compaction runs in small batches between requests";
+const NO_LEASE_CHECKPOINTS = "lease TTLs restart under a new leader";
+const KLOG_FORMAT_ONLY = "logs are in klog's format";
 
 const tracing = ["", "experimental-"].flatMap((prefix) => [
   [`${prefix}enable-distributed-tracing`, ignoredBoolean(NO_TRACING, "false")] as const,
@@ -26,8 +26,8 @@ const tracing = ["", "experimental-"].flatMap((prefix) => [
 
 export const unused: UnusedFlags = {
   "initial-election-tick-advance": ignoredBoolean("a single member becomes leader immediately", "true"),
-  "max-snapshots": ignoredFlag(RELEASED),
-  "max-wals": ignoredFlag(RELEASED),
+  "max-snapshots": ignoredFlag(NO_FILE_RETENTION),
+  "max-wals": ignoredFlag(NO_FILE_RETENTION),
   "backend-batch-interval": ignoredFlag(NO_BBOLT),
   "backend-batch-limit": ignoredFlag(NO_BBOLT),
   "backend-bbolt-freelist-type": ignoredFlag(NO_BBOLT),
@@ -54,8 +54,8 @@ export const unused: UnusedFlags = {
   "client-cert-allowed-hostname": rejectedFlag("client certificates are verified only against --trusted-ca-file"),
   "host-whitelist": rejectedFlag("the Host header is not checked; listen on addresses that browsers cannot reach", "*"),
   "enable-pprof": ignoredBoolean("there is no Go runtime to profile", "false"),
-  logger: ignoredFlag(OWN_FORMAT),
-  "log-format": ignoredFlag(OWN_FORMAT),
+  logger: ignoredFlag(KLOG_FORMAT_ONLY),
+  "log-format": ignoredFlag(KLOG_FORMAT_ONLY),
   "log-package-levels": ignoredFlag("--log-level applies to the whole process", ""),
   "enable-log-rotation": ignoredBoolean("files are appended to; rotate them with copytruncate", "false"),
   "log-rotation-config-json": ignoredFlag("files are appended to; rotate them with copytruncate"),
@@ -69,12 +69,12 @@ export const unused: UnusedFlags = {
   "compact-hash-check-time": ignoredFlag("--corrupt-check-time compares all of the data"),
   "experimental-compact-hash-check-enabled": ignoredBoolean("--corrupt-check-time compares all of the data", "false"),
   "experimental-compact-hash-check-time": ignoredFlag("--corrupt-check-time compares all of the data"),
-  "experimental-enable-lease-checkpoint": restricts(ignoredBoolean(LEASES, "false")),
-  "experimental-enable-lease-checkpoint-persist": restricts(ignoredBoolean(LEASES, "false")),
-  "compaction-batch-limit": ignoredFlag(SLICES),
-  "compaction-sleep-interval": ignoredFlag(SLICES),
-  "experimental-compaction-batch-limit": ignoredFlag(SLICES),
-  "experimental-compaction-sleep-interval": ignoredFlag(SLICES),
+  "experimental-enable-lease-checkpoint": restricts(ignoredBoolean(NO_LEASE_CHECKPOINTS, "false")),
+  "experimental-enable-lease-checkpoint-persist": restricts(ignoredBoolean(NO_LEASE_CHECKPOINTS, "false")),
+  "compaction-batch-limit": ignoredFlag(BATCHED_COMPACTION),
+  "compaction-sleep-interval": ignoredFlag(BATCHED_COMPACTION),
+  "experimental-compaction-batch-limit": ignoredFlag(BATCHED_COMPACTION),
+  "experimental-compaction-sleep-interval": ignoredFlag(BATCHED_COMPACTION),
   "warning-unary-request-duration": ignoredFlag("slow requests are not logged individually"),
   "experimental-warning-unary-request-duration": ignoredFlag("slow requests are not logged individually"),
   "downgrade-check-time": ignoredFlag("downgrades are not automatic"),

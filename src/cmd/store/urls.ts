@@ -34,7 +34,7 @@ export function parseUrls(flag: string, urls: readonly string[]): ListenUrl[] {
 export function parseListenUrls(flag: string, urls: readonly string[]): ListenUrl[] {
   return parseUrls(flag, urls).map((u) => {
     if ("unix" in u.address) return u;
-    // Go listens on the name's first address.
+    // Like etcd, bind "localhost" to 127.0.0.1 only: Go listens on just the first address that a hostname resolves to.
     if (u.address.host === "localhost") return { ...u, address: { ...u.address, host: "127.0.0.1" } };
     if (!/^[\d.]+$|:/.test(u.address.host)) throw bad(flag, u.url, `expected IP in URL for binding (${u.url})`);
     return u;

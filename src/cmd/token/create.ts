@@ -27,10 +27,10 @@ import { clusterFlags } from "../model/find-cluster.ts";
 import { bool, command, optionalText, text, UsageError } from "../model/flags.ts";
 import { openAdmin } from "./api.ts";
 
-/** Milliseconds that the API server has to begin listening on the address, and between checks. */
+/** The timeout and polling interval, in milliseconds, for the API server to start listening on the advertised address. */
 const LISTEN_TIMEOUT = 10_000;
-const POLL = 50;
-/** Milliseconds, as for kubeadm's uploaded certificates. */
+const POLL_INTERVAL = 50;
+/** The default TTL of a control plane token, in milliseconds: two hours, like kubeadm's uploaded certificates. */
 const CONTROL_PLANE_TTL = 7_200_000;
 
 const note = (line: string): void => void process.stderr.write(`${line}\n`);
@@ -59,7 +59,7 @@ const isReachable = (config: RestConfig, server: string): Promise<boolean> =>
   );
 
 async function waitUntilReachable(config: RestConfig, server: string): Promise<void> {
-  if (await pollUntil(() => isReachable(config, server), { interval: POLL, timeout: LISTEN_TIMEOUT })) return;
+  if (await pollUntil(() => isReachable(config, server), { interval: POLL_INTERVAL, timeout: LISTEN_TIMEOUT })) return;
   throw new Error(`the API server does not answer at ${server}: see ${remedy("logs")}, or start the cluster with --bind-address 0.0.0.0`);
 }
 

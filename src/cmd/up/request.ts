@@ -33,7 +33,7 @@ export function withEnvironmentVersion(request: SpecValues): SpecValues {
   return kubernetesVersion ? { ...request, kubernetesVersion } : request;
 }
 
-/** Runs `work` with the flags over the fields of --config. An error that begins with one of the file's fields names its line. */
+/** Runs `work` with the settings from --config, overridden by flags. An error about a field of the file is given its line number. */
 export async function withRequest<T>(line: FlagSource, work: (request: SpecValues) => Promise<T>, cwd = "."): Promise<T> {
   const { config, request } = line.values as { config?: string; request?: string };
   const flags = request ? decodeValues(request) : await requestOf(line, cwd);

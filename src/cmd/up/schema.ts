@@ -7,7 +7,7 @@ import type { Flag } from "../model/flags.ts";
 export const API_VERSION = "kubun.dev/v1alpha1";
 export const KIND = "ClusterSpec";
 
-/** An object with each value at its dotted path. `section` wraps the members of each level. */
+/** Builds a nested object from dotted paths: ["a.b", 1] becomes { a: { b: 1 } }. `section` wraps the members of each level. */
 export function nested(
   entries: readonly (readonly [string, unknown])[],
   section: (members: object) => object = (members) => members,

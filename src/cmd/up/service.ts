@@ -31,7 +31,7 @@ export async function withAbsoluteArguments(texts: FlagTexts): Promise<FlagTexts
 
 export async function flagsForService(texts: FlagTexts): Promise<FlagTexts> {
   const [config] = texts.get("config") ?? [];
-  // Flags that an earlier installation saved, and its defaults, would otherwise take precedence over the file.
+  // Clear the saved or default flag of each field that the ClusterSpec file sets, because flags take precedence over the file.
   const inFile = config ? [...(await readSpecFile(config)).places.keys()] : [];
   return new Map([...inFile.map((key) => [flagOf(key), []] as const), ...(await withAbsoluteArguments(texts))]);
 }

@@ -17,9 +17,9 @@ import { allFlags, flagOf } from "./flags.ts";
 import { API_VERSION, KIND, schemaOf } from "./schema.ts";
 
 export interface SpecFile {
-  /** The file's values, with absolute paths and the defaults of the rows that it resets. */
+  /** The file's values, with absolute paths. An omitted setting that resets to its default is present as `undefined`. */
   readonly values: SpecValues;
-  /** The position of each row in the file, such as "cluster.yaml:7: nodes.count". */
+  /** The position of each setting in the file, such as "cluster.yaml:7: nodes.count". */
   readonly places: ReadonlyMap<SettingKey, string>;
 }
 
@@ -29,7 +29,7 @@ const fields: readonly Field[] = settingRows.map(([key, row]) => ({ ...row, key,
 
 const isNull = (value: unknown): boolean => value === null || value === "" || value === "null" || value === "~";
 
-/** A file's values twice: each scalar as it was written, for flags to parse, and typed, for components' configurations. */
+/** A file parsed in two ways: `written` keeps scalars as strings for the flag parsers, and `typed` has YAML types for JSON settings. */
 class Source {
   readonly #path: string;
   readonly #document: Document;
@@ -48,7 +48,7 @@ class Source {
     this.typed = this.#withFileInErrors(() => parseDocument(text));
   }
 
-  /** The line is that of the key, or of the nearest parent where the key comes from an alias. */
+  /** Returns "FILE:LINE: FIELD". If the field comes from a YAML alias, LINE is the line of its nearest parent key. */
   placeOf(field: string): string {
     let [node, offset]: [unknown, number] = [this.#document.contents, 0];
     for (const name of field.split(".")) {
@@ -103,7 +103,7 @@ function* walk(source: Source, section: Record<string, unknown>, prefix: string)
   }
 }
 
-/** FLAG: VALUE, where a list repeats the flag and a mapping is its KEY=VALUE pairs. */
+/** Converts a YAML mapping to FLAG=VALUE arguments. A list repeats the flag, and a nested mapping becomes FLAG=KEY=VALUE,KEY=VALUE. */
 const argumentsIn = (mapping: Record<string, unknown>): string[] =>
   Object.entries(mapping).flatMap(([name, value]) =>
     [value].flat().map((item) => `${name}=${isObject(item) ? Object.entries(item).map((pair) => pair.join("=")) : item}`),

@@ -7,7 +7,7 @@
  * @param sudoUid the user who ran sudo, whose browser it is: a browser must not run as root
  */
 export function browserCommand(env: NodeJS.ProcessEnv, isInstalled: (program: string) => boolean, sudoUid?: number): string[] | undefined {
-  // $BROWSER lists programs as $PATH lists directories.
+  // $BROWSER is a colon-separated list of programs.
   const candidates = [...(env.BROWSER?.split(":") ?? []), ...(env.DISPLAY || env.WAYLAND_DISPLAY ? ["xdg-open"] : [])];
   const program = candidates.find((name) => name !== "" && isInstalled(name));
   if (!program) return undefined;

@@ -29,7 +29,7 @@ async function listen(server: Server, { port, localPort }: ForwardRequest): Prom
   return (server.address() as AddressInfo).port;
 }
 
-/** The API server explains a refusal in a Status. */
+/** Rethrows a rejected connection upgrade with the message from the API server's Status response. */
 function withStatusMessage(error: unknown): never {
   if (!(error instanceof UpgradeRefused && error.contentType.includes("json"))) throw error;
   throw new Error((JSON.parse(new TextDecoder().decode(error.body)) as { message?: string }).message, { cause: error });

@@ -34,13 +34,13 @@ export interface LocalConsole extends AsyncDisposable {
 }
 
 export interface LocalOptions {
-  /** By default a free one. */
+  /** The port to listen on. Defaults to a free port. */
   port?: number;
   facts?: FactSource;
   clock?: Clock;
 }
 
-/** Whatever the API returns, such as a pod's page, is data to the browser and never a document of this origin. */
+/** Prevents API responses, such as HTML proxied from a pod, from running scripts in the console's origin. */
 const sandboxHeaders = { "content-security-policy": "sandbox", "x-content-type-options": "nosniff", "cache-control": "no-store" };
 const forwardedResponseHeaders = ["content-type", "content-encoding", "retry-after", "warning"];
 
@@ -139,14 +139,14 @@ export async function startLocalConsole(
   server.on("upgrade", (request, socket, head) => {
     upgraded.add(socket);
     socket.on("error", () => socket.destroy()).on("close", () => upgraded.delete(socket));
-    // A browser does not show a page why its WebSocket failed.
+    // No error response is sent, because browsers do not expose the response of a failed WebSocket handshake to the page.
     upgrade(request, socket, head).catch(() => socket.destroy());
   });
   await once(server.listen(port, "127.0.0.1"), "listening");
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   return {
     origin,
-    // A fragment is sent to no server, and the page removes it.
+    // The code is in the URL fragment, which browsers never send to a server. The page removes it from the address bar.
     signInUrl: (uid) => `${origin}/console/#code=${sessions.issueCode(uid)}`,
     async [Symbol.asyncDispose]() {
       const closed = new Promise((resolve) => server.close(resolve));

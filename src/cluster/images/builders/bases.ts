@@ -21,7 +21,7 @@ import { type Engine, type EngineImage, enginePrograms, engines, inspectImage } 
 export interface BaseSources {
   /** Opens the cluster's nodes. Undefined if the build needs no cluster, and there is none. */
   cluster(): Promise<Nodes | undefined>;
-  /** Shows how far a pull has come. */
+  /** Shows the progress of an image pull. */
   watch<T>(name: string, nodes: Nodes, pull: Promise<T>): Promise<T>;
   scratch: string;
 }

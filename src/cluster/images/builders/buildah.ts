@@ -84,7 +84,7 @@ export class Buildah implements Builder {
 
   async testBuild(dockerfile: string, scratch: string): Promise<string | undefined> {
     const dir = dirname(writeDockerfile(dockerfile, scratch));
-    // With a fixed time, a repeated attempt adds nothing to the cache.
+    // With --timestamp=0, a repeated test build adds nothing to the cache.
     const { code, stderr } = await this.#program.result(
       "build",
       "--layers",
@@ -99,7 +99,7 @@ export class Buildah implements Builder {
 
   async provide({ name, platform, local }: BaseImage, { flags, scratch }: Pick<BuildRequest, "flags" | "scratch">): Promise<string> {
     if (local !== undefined) return await this.#copy(local, scratch);
-    // Buildah would search other registries than Docker for a short name.
+    // Buildah would search different registries than Docker does for a short name, so pass the fully qualified name.
     const full = normalise(name);
     // Docker and the nodes speak plain HTTP to a registry on this machine.
     const insecure = isLoopback(parseReference(name).domain) ? ["--tls-verify=false"] : [];

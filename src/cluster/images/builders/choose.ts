@@ -1,4 +1,4 @@
-// Chooses the builder by what it can do, before the build starts.
+// Chooses a builder that supports the Dockerfile's features and the build flags, before the build starts.
 import { UsageError } from "../../../api/options/usage-error.ts";
 import { which } from "../../../platform/runtime/which.ts";
 import { type Dockerfile, hasOtherSyntax, type Instruction } from "../../../runtime/build/dockerfile.ts";
@@ -50,7 +50,7 @@ async function supports(builder: Builder, { sample, rejection }: Feature, scratc
   const attempt = (lines: string) => builder.testBuild(`FROM scratch\n${lines}\n`, scratch);
   const error = await attempt(sample);
   if (error === undefined) return true;
-  // A builder that fails on a plain copy too has another problem, which the build will show.
+  // If a plain COPY fails too, the failure is unrelated to the feature. Assume support, and let the real build report the error.
   return rejection ? !rejection.test(error) : (await attempt("COPY Dockerfile /")) !== undefined;
 }
 

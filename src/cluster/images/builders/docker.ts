@@ -30,11 +30,11 @@ import {
 } from "./builder.ts";
 import { invocationsOf, type Program } from "./program.ts";
 
-/** Docker tries each line of an ignore file on each file, so past this many a copy of the context is quicker. */
+/** Docker matches every ignore pattern against every file. Above this many patterns, a filtered copy of the context is faster. */
 const MAX_IGNORE_LINES = 1000;
 /** The first version whose client needs buildx to use BuildKit. */
 const NEEDS_BUILDX = 23;
-/** Flags that need buildx. Docker 20 rejects the first two, and ignores the others. */
+/** Flags that need buildx. Docker 20 rejects --build-context and --cache-to, and ignores --shm-size and --ulimit. */
 const buildxFlags = ["build-context", "cache-to", "shm-size", "ulimit"];
 
 const layoutsDir = (): string => join(buildCacheDir(), "layouts");
@@ -145,7 +145,7 @@ export class Docker implements Builder {
     // Docker identifies a context by the name of its directory, to transfer only what has changed.
     const dir = ignore === undefined ? stageContext(context, join(inputsDir(scratch), "context", basename(context.dir))) : context.dir;
     await this.#shareInputs(scratch);
-    // The default driver cannot write an archive, so the image passes through the daemon, under a name that is not the user's.
+    // The default driver cannot write an archive, so the image passes through the daemon, under a temporary tag.
     const tag = `kubun-build:${randomUUID()}`;
     const args = [...(this.#driver === undefined ? [] : ["--load"]), "--tag", tag, "--file", file];
     if (!(await this.#program.show(...this.#buildCommand, ...args, ...flagArguments([...this.#layouts, ...flags]), dir)))

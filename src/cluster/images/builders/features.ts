@@ -1,5 +1,5 @@
-// The parts of the Dockerfile language that not every builder has. A builder is asked to build a sample of each, because versions say
-// little: distributions remove features, and BuildKit in Debian's Docker calls itself v0.0.0.
+// Dockerfile features that not every builder supports. Support is detected by building a sample, because version numbers are
+// unreliable: distributions remove features, and BuildKit in Debian's Docker calls itself v0.0.0.
 import type { Instruction } from "../../../runtime/build/dockerfile.ts";
 
 export interface Feature {
@@ -7,7 +7,7 @@ export interface Feature {
   name: string;
   /** Lines that follow `FROM scratch`. The only file in their context is "Dockerfile". */
   sample: string;
-  /** Matches the error of a builder that lacks the feature. Without it, any error means that. */
+  /** Matches the error of a builder that lacks the feature. If unset, any error counts, provided that a plain COPY builds. */
   rejection?: RegExp;
   /** The first version of Buildah that supports the feature, if one is known. */
   buildah?: string;

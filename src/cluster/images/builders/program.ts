@@ -68,8 +68,8 @@ export class Program {
 }
 
 /**
- * The ways to run an installed program, the preferred one first. Under sudo that is as the calling user, whose Docker context,
- * rootless daemon, images and credentials it then has.
+ * Returns the ways to run an installed program, in order of preference. Under sudo, running as the invoking user is preferred to
+ * running as root, so that the program uses that user's Docker context, rootless daemon, images and credentials.
  */
 export function invocationsOf(name: string, env: NodeJS.ProcessEnv = {}): Program[] {
   if (which(name) === undefined) return [];

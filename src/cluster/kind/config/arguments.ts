@@ -9,14 +9,14 @@ import { checkApis, checkGates } from "./features.ts";
 import { setProxyMode } from "./networking.ts";
 import type { Change } from "./patched-document.ts";
 
-/** Matches "COMPONENT FLAG=VALUE" for what the cluster does anyway. */
+/** Arguments that are dropped silently, because kubun already behaves that way. Matched against "COMPONENT FLAG=VALUE". */
 const implied: readonly RegExp[] = [
   /^(apiserver|controller-manager|scheduler) bind-address=(0\.0\.0\.0|::)$/,
   /^apiserver service-account-(signing-)?key-file=\/etc\/kubernetes\/pki\/sa\.(key|pub)$/,
   /^\S+ (client-ca|root-ca|cluster-signing-(cert|key))-file=\/etc\/kubernetes\/pki\/ca\.(crt|key)$/,
 ];
 
-/** Flags that the cluster decides, and that make no difference to clients and workloads. */
+/** Flags that are ignored with a warning: kubun sets them itself, and they make no difference to clients and workloads. */
 const ignored: readonly [flag: RegExp, why: string][] = [
   [/^v$/, "all components log with the verbosity of the command's -v"],
   [/^leader-elect-/, "leader election has upstream's defaults"],
@@ -28,10 +28,10 @@ const defaultPorts: Readonly<Record<string, number>> = {
   "healthz-bind-address": 10256,
 };
 
-/** The arguments of a change in `extraArgs`. */
+/** Converts a patched `extraArgs` entry to "flag=value" arguments. */
 export const argumentsOf = ({ path, value }: Change): string[] => [value].flat().map((item) => `${path.at(-1)}=${item}`);
 
-/** The arguments of a change in a KubeletConfiguration or KubeProxyConfiguration. */
+/** Converts a patched KubeletConfiguration or KubeProxyConfiguration field to "flag=value" arguments. */
 export const argumentsOfField = (component: ComponentFlags, { path, value }: Change): Promise<string[]> =>
   expandConfig(component, [], { [path[0]!]: value }, () => {
     throw new Error("kubun has no such setting");

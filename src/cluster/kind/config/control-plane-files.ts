@@ -17,7 +17,7 @@ export interface ControlPlaneFiles {
   logDir: string | undefined;
 }
 
-/** Follows the innermost mount that contains the path. */
+/** Maps a path to its source, using the innermost mount that contains the path. Returns undefined if no mount does. */
 function sourceOf(path: string, mounts: readonly (readonly [source: string, target: string])[]): string | undefined {
   const [innermost] = mounts
     .map(([source, target]) => ({ source, rest: relative(resolve("/", target), resolve("/", path)) }))

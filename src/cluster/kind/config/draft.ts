@@ -4,7 +4,7 @@ import { at, type Warn } from "./field-error.ts";
 
 type ItemOf<List> = List extends readonly (infer Item)[] ? Item : never;
 
-/** The settings that a kind configuration has been translated to so far. Each value passes through its row's parser. */
+/** The settings that a kind configuration has been translated to so far. Each value is validated by its parser in `specSettings`. */
 export class Draft {
   readonly values: { -readonly [K in SettingKey]?: SpecValues[K] };
   /** The fields of kind's file that each setting comes from. */
@@ -16,7 +16,7 @@ export class Draft {
     this.values = { ...defaults };
   }
 
-  /** @param value as on the command line, or as in JSON */
+  /** @param value a string in command-line syntax, or any other JSON value */
   set(key: SettingKey, value: unknown, place: string): void {
     Object.assign(this.values, { [key]: this.#parse(key, value, place) });
     this.sources.set(key, [place]);

@@ -1,4 +1,5 @@
-// Translates `featureGates` and `runtimeConfig`. `up` only warns of a feature that kubun lacks, but a test that asks for one needs it.
+// Translates `featureGates` and `runtimeConfig`. Enabling a feature that kubun lacks is an error here, although `up` only warns,
+// because a test suite whose kind configuration enables a feature depends on that feature.
 import { gatesOf } from "../../../api/features/gates.ts";
 import type { GivenGates } from "../../../api/features/option.ts";
 import { unimplemented } from "../../../api/features/table.ts";

@@ -6,12 +6,12 @@ export type Warn = (place: string, message: string) => void;
 /** A setting of kind's file that is invalid, or that kubun has no equivalent of. */
 export class FieldError extends UsageError {
   constructor(place: string, problem: string) {
-    // The parser of a list names the field of the one item that it was given.
+    // `Draft.add` parses each item as a one-element list, so errors start with "[0].field". Replace "[0]" with the item's real path.
     super(problem.startsWith("[0].") ? place + problem.slice(3) : `${place}: ${problem}`);
   }
 }
 
-/** Runs `work`, and attributes what it throws or rejects with to a place. */
+/** Runs `work`, and converts any error or rejection to a FieldError for the field path `place`. */
 export function at<T>(place: string, work: () => T): T {
   const rethrow = (error: unknown): never => {
     throw error instanceof FieldError ? error : new FieldError(place, (error as Error).message);

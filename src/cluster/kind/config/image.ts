@@ -10,7 +10,7 @@ export interface NodeImage {
 
 export interface ImageVersion {
   version: KubernetesVersion;
-  /** The version that the file's patches were written for, which kubun may lack. */
+  /** The version in the image tag, which the kubeadm patches were written for. kubun may not support this version. */
   tagged: string;
 }
 

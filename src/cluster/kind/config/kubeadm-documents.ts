@@ -5,7 +5,7 @@ import { proxyConfig } from "../../components/upstream/proxy.ts";
 import { argumentList } from "./kubeadm-patches.ts";
 import { type Json, PatchedDocument } from "./patched-document.ts";
 
-/** @param version of Kubernetes */
+/** Returns the kubeadm API version that kind uses for a Kubernetes version. */
 export function kubeadmApiVersion(version: string): string {
   const minor = minorOf(version);
   return `kubeadm.k8s.io/${minor < 23 ? "v1beta2" : minor < 36 ? "v1beta3" : "v1beta4"}`;

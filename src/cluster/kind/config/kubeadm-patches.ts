@@ -10,7 +10,7 @@ import type { KubeadmPatches } from "./types.ts";
 export interface Patch {
   place: string;
   kind: unknown;
-  /** A patch without one applies to every version. */
+  /** A patch without an apiVersion applies to every version. */
   apiVersion: unknown;
   apply(document: Json): Json;
 }

@@ -136,7 +136,7 @@ export interface KubeadmContext extends Pick<ControlPlaneFiles, "cwd" | "logDir"
   tagged: string;
 }
 
-/** @param nodes the first one runs `kubeadm init`. Their registrations are changed in place */
+/** @param nodes in kind, the first node runs `kubeadm init`. The nodes' registrations are modified in place */
 export async function translateKubeadm(
   config: KindConfig,
   nodes: ReadonlyMap<NamedNode, Registration>,
@@ -154,7 +154,7 @@ export async function translateKubeadm(
       return translateChanges(document, rules);
     };
     await translate(documents.nodeConfiguration(apiVersion, index === 0), nodeRules(registration, draft));
-    // A node that joins downloads the other documents from the cluster.
+    // A node that joins downloads the cluster, kubelet and kube-proxy configurations, so only the first node's patches affect them.
     if (index > 0) continue;
     const cluster = documents.clusterConfiguration(apiVersion);
     await translate(cluster, clusterRules(cluster, { ...directories, mounts: node.extraMounts ?? [] }, draft));

@@ -35,7 +35,7 @@ export function namedNodes({ nodes }: KindConfig, cluster: string): NamedNode[] 
   return named.toSorted((a, b) => Number(a.role === "worker") - Number(b.role === "worker"));
 }
 
-/** Adds kubeadm's labels and taint. kind removes those that would keep a single node from running workloads. */
+/** Adds kubeadm's control plane labels and taint. As in kind, a single node gets no such taint and no load balancer exclusion label. */
 export function withRole({ kubeletTaints, ...node }: Registration, role: NamedNode["role"], isOnlyNode: boolean): NodeOverrides {
   if (role === "worker") return { ...node, taints: kubeletTaints ?? node.taints };
   const taints = [...(node.taints ?? [`${ROLE}:NoSchedule`]), ...(kubeletTaints ?? [])];

@@ -18,7 +18,7 @@ export function argumentsByName(list: readonly Json[]): Json {
   return Object.fromEntries(groups.entries().map(([name, all]) => [name, all.length > 1 ? all.map(({ value }) => value) : all[0]!.value]));
 }
 
-/** Yields the scalars and lists of a document, by their paths in JSON. */
+/** Yields the scalars and lists of a document, keyed by their JSON-encoded paths. */
 function* leaves(value: unknown, depth: number, path: readonly string[] = []): Generator<[string, unknown]> {
   const fields = isArgumentList(path.at(-1)) && Array.isArray(value) ? argumentsByName(value) : value;
   if (isObject(fields) && path.length < depth)
@@ -26,7 +26,7 @@ function* leaves(value: unknown, depth: number, path: readonly string[] = []): G
   else if (value !== null) yield [JSON.stringify(path), value];
 }
 
-/** A configuration that kind generates. It records which patch last changed each field, so that only those are translated. */
+/** A configuration that kind generates. It records which patch last changed each field, so that only patched fields are translated. */
 export class PatchedDocument {
   readonly #changes = new Map<string, Change>();
   readonly #depth: number;

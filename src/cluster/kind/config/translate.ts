@@ -13,23 +13,23 @@ export interface TranslateOptions {
   name: string;
   /** Replaces the image of every node. */
   image?: string | undefined;
-  /** Runs where no image is given, and in place of a version that kubun lacks. */
+  /** The Kubernetes version to run if no image is given, or if kubun does not support the image's version. */
   substitute?: KubernetesVersion | undefined;
   /** The base of relative paths. */
   cwd: string;
-  /** Gets an audit log that kind would write inside its node. Without it, such a log is refused. */
+  /** The directory for audit logs that kind would write inside its node container. If unset, such a log path is an error. */
   logDir?: string;
 }
 
 export interface Translation {
   values: SpecValues;
-  /** The fields that each setting comes from, for errors of the start. */
+  /** Maps each setting to the fields of kind's file that it comes from, so that startup errors can name those fields. */
   places: ReadonlyMap<SettingKey, string>;
   warnings: readonly string[];
 }
 
-/** Users of kind install their own Ingress controller and metrics-server, and their tests expect no others. */
-const likeKind: SpecValues = {
+/** Defaults that match kind. The built-in Ingress controller and metrics API are disabled, because users of kind install their own. */
+const kindDefaults: SpecValues = {
   isolateNodes: true,
   systemPods: true,
   port: 0,
@@ -54,7 +54,7 @@ function translateNodes(config: KindConfig, nodes: ReadonlyMap<NamedNode, Regist
 
 /** @throws FieldError for a setting that is invalid or has no equivalent */
 export async function translate(config: KindConfig, { name, image, substitute, cwd, logDir }: TranslateOptions): Promise<Translation> {
-  const draft = new Draft(likeKind);
+  const draft = new Draft(kindDefaults);
   const named = namedNodes(config, name);
   const ownImages = named.flatMap((node) => (node.image ? { image: node.image, place: `${node.place}.image` } : []));
   const { version, tagged } = versionOfImages(image ? [{ image, place: "--image" }] : ownImages, substitute, draft.warn);

@@ -54,6 +54,6 @@ export interface KindConfig extends KubeadmPatches {
 export interface NamedNode extends KindNode {
   name: string;
   role: "control-plane" | "worker";
-  /** "nodes[2]" */
+  /** The node's field path in kind's file, such as "nodes[2]". */
   place: string;
 }

@@ -61,7 +61,7 @@ function setFlagAction(id: string, flag: Flag, value: boolean, texts: { verb: st
 
 const isFinishedPod = (object: KubeObject): boolean => isFinished(object as core.Pod);
 
-/** The keys are those of k9s. */
+/** The keyboard shortcuts follow k9s. */
 export const deleteKeys = ["Control+d", "Delete"];
 
 const actions: readonly Action[] = [

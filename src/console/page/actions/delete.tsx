@@ -18,7 +18,7 @@ const deletionEffects: Readonly<Record<string, string>> = {
   persistentvolumeclaims: "If its volume’s reclaim policy is Delete, the data is deleted too.",
 };
 
-/** The UID protects an object that has replaced this one. Without a policy, a Job's pods would be orphaned. */
+/** The UID precondition protects a recreated object of the same name. Without propagationPolicy, a Job's pods would be orphaned. */
 const remove = (kind: Kind, { namespace, name, uid }: Target): Promise<unknown> =>
   sendJson("DELETE", pathOf(kind, namespace, name), {
     apiVersion: "v1",

@@ -15,7 +15,7 @@ import { Confirm } from "./dialog.tsx";
 const EVICTION_RETRY = 5000;
 const DELETION_POLL = 1000;
 
-/** A PodDisruptionBudget answers 429. The others mean that an API server is down or was replaced. */
+/** 429 means that a PodDisruptionBudget blocks the eviction. The other codes mean that an API server is down or was replaced. */
 const retriedCodes: readonly number[] = [429, 0, 502, 503, 504];
 
 const nameOf = ({ metadata }: KubeObject): string => `${metadata.namespace}/${metadata.name}`;
@@ -45,7 +45,7 @@ async function evict(
       ({ metadata }) => metadata.uid === uid,
       (error: ApiError) => (error.code === 404 ? false : retriedCodes.includes(error.code) || Promise.reject(error)),
     );
-  // A StatefulSet's next pod has the same name, and may be on another node.
+  // The UID precondition avoids evicting a StatefulSet's replacement pod, which has the same name and may be on another node.
   const eviction = { apiVersion: "policy/v1", kind: "Eviction", metadata: { namespace, name }, deleteOptions: { preconditions: { uid } } };
   for (;;) {
     const rejection = await sendJson("POST", `${path}/eviction`, eviction, { signal }).then(
