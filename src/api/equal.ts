@@ -33,7 +33,7 @@ export function deepEqual(a: unknown, b: unknown): boolean {
  */
 const freezesArrays = process.env.NODE_ENV === "test";
 
-/** Freezes a JSON value and all it holds; stops at what is frozen already. Returns it. */
+/** Recursively freezes a JSON value and returns it. Skips subtrees that are already frozen. */
 export function deepFreeze<T>(value: T): T {
   if (typeof value !== "object" || value === null || Object.isFrozen(value)) return value;
   if (Array.isArray(value)) {
@@ -103,7 +103,7 @@ export function setKey(target: Record<string, unknown>, key: string, value: unkn
   else target[key] = value;
 }
 
-/** The indexes of the values that an earlier one equals. */
+/** Returns the indexes of duplicates, excluding each value's first occurrence: ["a", "b", "a"] gives {2}. */
 export function repeatedIndexes(values: readonly (string | number)[]): ReadonlySet<number> {
   const [seen, repeated] = [new Set<string | number>(), new Set<number>()];
   for (const [i, value] of values.entries())

@@ -1,13 +1,13 @@
 // JSONPath for kubectl and CRD printer columns (k8s.io/client-go/util/jsonpath): a single action, without range, end or literal text.
 //
-// Libraries follow RFC 9535, whose filters, unions and escapes differ.
+// Existing JSONPath libraries follow RFC 9535, whose filters, unions and escapes differ from client-go's.
 import { isObject } from "./equal.ts";
 
 type Json = unknown;
 /** Maps values to their matches. Throws a PathError on a type mismatch. */
 type Step = (values: readonly Json[]) => Json[];
 
-/** A path that can't be read, or that a value doesn't fit. */
+/** A JSONPath syntax error, or an evaluation error such as indexing a value that is not an array. */
 export class PathError extends Error {
   override name = "PathError";
 }
@@ -35,7 +35,7 @@ const field =
     values.flatMap((v) => (isObject(v) && Object.hasOwn(v, name) ? [v[name]] : []));
 
 const members = (value: Json): Json[] => {
-  // Go's strings are bytes.
+  // As in client-go, a wildcard on a string selects its bytes.
   if (typeof value === "string") return [...Buffer.from(value)];
   if (Array.isArray(value)) return value;
   return isObject(value) ? Object.values(value) : [];
@@ -165,7 +165,7 @@ class Parser {
   }
 }
 
-/** "1", "-1", "1:3", "::2": an index is a slice of one. */
+/** Parses an array index or slice, such as "1", "-1", "1:3" or "::2". An index is treated as a one-element slice. */
 function slice(text: string): Step {
   const parts = /^(-?\d*)(:-?\d*)?(:-?\d*)?$/.exec(text);
   if (!parts) throw new PathError(`invalid array index ${text}`);

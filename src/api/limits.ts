@@ -1,5 +1,5 @@
-// Limits on what a request may expand to, and the measures that they use.
-// docs/differences.md#size-limits lists them for users.
+// Size limits for requests and decoded objects, and the functions that measure the size of a JSON value.
+// docs/differences.md#size-limits lists the limits for users.
 
 /** Bytes of a request body (upstream's MaxRequestBodyBytes). */
 export const MAX_BODY_BYTES = 3 * 1024 * 1024;
@@ -10,13 +10,16 @@ export const MAX_EXPANSION_BYTES = 3 * 1024 * 1024;
 /** Bytes of an object as JSON after decoding, patching and defaulting. */
 export const MAX_OBJECT_BYTES = 8 * 1024 * 1024;
 
-/** The maximum number of fields and nested objects, which cost far more than their bytes. Few more would fit into etcd. */
+/**
+ * The maximum number of fields and nested objects. Processing a field costs far more than its size in bytes suggests.
+ * An object with many more fields would exceed etcd's size limit anyway.
+ */
 export const MAX_OBJECT_FIELDS = 200_000;
 
-/** Levels up to which a response is indented. Indentation grows with depth times size. */
+/** The maximum nesting depth for pretty-printing a response. The added whitespace is proportional to depth times size. */
 export const MAX_INDENTED_DEPTH = 64;
 
-/** Unknown or duplicate fields that are reported (as in sigs.k8s.io/json). */
+/** The maximum number of unknown or duplicate fields to report (as in sigs.k8s.io/json). */
 export const MAX_STRICT_ERRORS = 100;
 
 /** The length of a JSON value's compact text, without escapes. The count stops soon after it exceeds `limit`. */
@@ -41,7 +44,7 @@ export function jsonSize(value: unknown, limit: number): number {
   return size;
 }
 
-/** The number of fields, and of objects and lists in lists, at all levels of a JSON value. */
+/** Recursively counts the fields of a JSON value. A list element also counts as a field if it is an object or a list. */
 export function fieldCount(value: unknown): number {
   const pending = [value];
   let count = 0;

@@ -2,7 +2,7 @@
 
 export type Scalar = "string" | "numeric" | "boolean" | "any scalar";
 
-/** A leaf: scalars, and what is owned and replaced as a whole. */
+/** A scalar, or an atomic list, map or struct. A leaf is owned and replaced as a whole. */
 export interface LeafType {
   readonly kind: "leaf";
   readonly scalar?: Scalar;
@@ -11,7 +11,7 @@ export interface LeafType {
   /** The element type of an atomic list. */
   readonly element?: MergeType;
 }
-/** Any JSON: objects merge member by member, the rest is a leaf. */
+/** JSON without a schema. Objects are merged field by field, and lists and scalars are atomic. */
 export interface UntypedType {
   readonly kind: "untyped";
   readonly element: UntypedType | LeafType;
@@ -24,7 +24,7 @@ export interface MapType {
   readonly kind: "map";
   readonly element: MergeType;
 }
-/** A list of scalars, each its own key. */
+/** A list with listType=set: unique scalars that are identified by their value. */
 export interface SetType {
   readonly kind: "set";
   readonly element?: MergeType;

@@ -37,7 +37,7 @@ function parseText(text: string): Parsed {
   const m = PATTERN.exec(text);
   if (!m || text === "") throw new RangeError(WRONG_FORMAT);
   const [, sign, int = "", frac = "", suffix = ""] = m as unknown as [string, string, string, string | undefined, string];
-  // Upstream takes a lone sign or dot for zero, but never a bare suffix.
+  // Upstream parses a lone sign or dot as zero, but rejects a suffix without a number.
   if (int === "" && frac === "" && !text.includes(".") && suffix !== "") throw new RangeError(WRONG_FORMAT);
   let format: QuantityFormat;
   let exponent: number;
@@ -126,7 +126,7 @@ const divideAwayFromZero = (nano: bigint, unit: bigint): bigint => {
 /** Whole units, rounded away from zero, as upstream's Value(): bytes of memory, cores of CPU. */
 export const valueOfQuantity = (q: Quantity): number => Number(divideAwayFromZero(q.nano, NANO));
 export const toValue = memo((text) => valueOfQuantity(parseText(text)));
-/** Thousandths, rounded away from zero, of any size. */
+/** Returns the quantity in thousandths, rounded away from zero. The result is a bigint, so large values stay exact. */
 export const thousandths = (q: Quantity): bigint => divideAwayFromZero(q.nano, 1_000_000n);
 /** Thousandths, rounded away from zero, as upstream's MilliValue(): millicores. */
 export const milliOfQuantity = (q: Quantity): number => Number(thousandths(q));
@@ -163,6 +163,6 @@ export const fromValue = (value: number | bigint, format: QuantityFormat = "Deci
 export const fromMilli = (milli: number | bigint, format: QuantityFormat = "DecimalSI"): string =>
   formatQuantity({ nano: BigInt(milli) * 1_000_000n, format });
 
-/** A canonical quantity without fractions of a thousandth, rounded away from zero. */
+/** Rounds a canonical quantity away from zero to a multiple of 1m: "1500u" becomes "2m". */
 export const roundedUpToMilli = (text: string): string =>
   /[nu]$|e-/.test(text) ? fromMilli(thousandths(parseQuantity(text)), parseQuantity(text).format) : text;

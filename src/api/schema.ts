@@ -29,7 +29,7 @@ export interface StringType {
   readonly values: readonly string[];
   /** No other values are allowed. */
   readonly closed?: boolean;
-  /** The Kubernetes version that added a value, by that value. */
+  /** Maps a value to the Kubernetes version that added it. */
   readonly since?: Readonly<Record<string, string>>;
 }
 
@@ -41,11 +41,11 @@ export interface FieldSchema extends Lifetime {
   readonly number: number;
   /** The scalar type, unless `message` is set. For a map, the type of its values. */
   readonly type?: ScalarName;
-  /** The field's (element's, value's) message. */
+  /** The field's message type. For a list or map, the message type of its elements or values. */
   readonly message?: MessageSchema;
   readonly list?: boolean;
   readonly map?: boolean;
-  /** Go has a pointer: absent and zero differ. */
+  /** The Go field is a pointer, so an absent value is distinct from the zero value. */
   readonly pointer?: boolean;
   /** The message's fields are inlined in the parent's JSON object. */
   readonly inline?: boolean;
@@ -68,7 +68,7 @@ export interface FieldSchema extends Lifetime {
 
 /** Custom behavior that replaces the field list. A CRD uses it to prune, preserve and default by its own schema. */
 export interface CustomShape {
-  /** As decodeJson. */
+  /** Decodes parsed JSON. decodeJson() delegates to this method. */
   decode(value: unknown, options: DecodeOptions): Decoded;
   /** How objects merge in an apply. */
   readonly merge: StructType;
@@ -167,7 +167,7 @@ export function messageSchema(name: string): MessageSchema {
 
 const views = new Map<KubernetesVersion, WeakMap<MessageSchema, MessageSchema>>();
 
-/** A message as one Kubernetes version has it: without the fields and values that came later or are gone. */
+/** Returns a message's schema for one Kubernetes version, without the fields and enum values that do not exist in that version. */
 export function schemaIn(version: KubernetesVersion, schema: MessageSchema): MessageSchema {
   if (schema.own || schema.json !== "OBJECT") return schema;
   if (!views.has(version)) views.set(version, new WeakMap());
@@ -213,5 +213,5 @@ function stringTypeOf(name: string): StringType {
   return type;
 }
 
-/** The table as text, for hashing what is derived from it. */
+/** The JSON text of the generated schema table. It is an input to the OpenAPI documents' hashes. */
 export const schemaText = (): string => schemaJson as unknown as string;

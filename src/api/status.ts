@@ -108,7 +108,7 @@ const reasons: Readonly<Record<number, string>> = { 400: "BadRequest", 403: "For
 export const errorFromText = (code: number, text: string): StatusError =>
   failure(code, reasons[code] ?? "InternalError", text.trim().replace(/^(rpc error: code = \w+ desc = )+/, "") || `HTTP ${code}`);
 
-/** A reason that one field is refused (k8s.io/apimachinery/pkg/util/validation/field). */
+/** A validation error for one field (k8s.io/apimachinery/pkg/util/validation/field). */
 export interface FieldError {
   reason:
     | "FieldValueRequired"
@@ -139,7 +139,7 @@ export function aggregated(errors: readonly string[]): string {
 export const MAX_CAUSES = 200;
 export const MAX_CAUSE_LENGTH = 8192;
 
-/** 422 with a cause for each field, in upstream's words. */
+/** Builds a 422 Invalid error with one cause per field error, and upstream's message format. */
 export function invalid(kind: { group?: string; kind: string }, name: string, all: readonly FieldError[]): StatusError {
   const errors = all
     .slice(0, MAX_CAUSES)

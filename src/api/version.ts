@@ -19,10 +19,10 @@ export const LATEST_VERSION: KubernetesVersion = "1.37";
 /** 36 for "1.36" and for "v1.36.2+build". */
 export const minorOf = (version: string): number => Number.parseInt(version.slice(version.indexOf(".") + 1), 10);
 
-/** The Kubernetes versions that have a kind, a field or a value. An absent end is open. */
+/** The Kubernetes versions that have a kind, a field or a value. If `since` or `until` is omitted, the range is unbounded on that side. */
 export interface Lifetime {
   readonly since?: string | undefined;
-  /** The first version without it. */
+  /** The version that removed the kind, field or value. */
   readonly until?: string | undefined;
 }
 
@@ -32,7 +32,7 @@ export const existsIn = (version: KubernetesVersion, { since, until }: Lifetime)
 /** "v1.36.8" for "1.36". */
 export const releaseOf = (version: KubernetesVersion): string => `v${version}.${patches[version]}`;
 
-/** The supported version that is nearest to any other, such as "v1.40.1". */
+/** Returns the supported version that is closest to an arbitrary Kubernetes version, such as "v1.40.1". */
 export const nearestVersion = (version: string): KubernetesVersion =>
   kubernetesVersions.findLast((known) => minorOf(known) <= minorOf(version)) ?? kubernetesVersions[0]!;
 

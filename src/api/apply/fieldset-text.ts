@@ -1,5 +1,5 @@
 // Serializes the field set of a newly added value. Most new values have the same fields as earlier ones, so the text
-// serves as the key of a shared set.
+// is used as a cache key, and equal field sets share one parsed object.
 
 import { deepEqual, isObject } from "../equal.ts";
 import { memo } from "../memo.ts";
@@ -9,12 +9,12 @@ import { jsonOf, keyOf } from "./types.ts";
 type Json = Record<string, unknown>;
 
 const MEMBER = '".":{}';
-/** A field name as a JSON key of a set, including the colon. */
+/** Formats a field name as a FieldsV1 key, including the colon: `spec` becomes `"f:spec":`. */
 export const quoted = memo((field) => `${JSON.stringify(`f:${field}`)}:`);
 
 const leaf: MergeType = { kind: "leaf" };
 
-/** The field set below a value, with braces; "" if the value adds nothing to `empty`. */
+/** Returns the FieldsV1 JSON of the fields that `value` sets, or "" if it sets none beyond those of the zero value `empty`. */
 export function fieldSetText(type: MergeType, empty: unknown, value: unknown): string {
   if (value === undefined || value === empty) return "";
   const parts = membersText(type, empty, value);
@@ -23,7 +23,7 @@ export function fieldSetText(type: MergeType, empty: unknown, value: unknown): s
   return parts === "" ? "" : `{${parts}}`;
 }
 
-/** The members of the set below a value; undefined where nothing can be below it. */
+/** Returns the FieldsV1 JSON of a value's children, without the outer braces, or undefined for a leaf or an empty container. */
 function membersText(type: MergeType, empty: unknown, value: unknown): string | undefined {
   switch (type.kind) {
     case "leaf":

@@ -1,4 +1,4 @@
-// The paths that an object sets.
+// Computes an object's field set: the paths of all fields that are present in the object.
 
 import { isObject } from "../equal.ts";
 import type { ListType, MergeType, SetType } from "../merge-type.ts";
@@ -64,7 +64,7 @@ export function fieldSetOf(type: MergeType, object: unknown): FieldSet {
   return walker.set;
 }
 
-/** Adds each struct field on the way to a member as a member itself (upstream's EnsureNamedFieldsAreMembers). */
+/** Adds the parent struct fields of each path: .spec.replicas also adds .spec (upstream's EnsureNamedFieldsAreMembers). */
 export function withNamedFields(type: MergeType | undefined, set: FieldSet): FieldSet {
   const out: Record<string, FieldSet> = {};
   let hasChildren = false;

@@ -17,7 +17,7 @@ const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
 
 const annotationsOf = (metadata: unknown): Json => (metadata as { annotations?: Json } | undefined)?.annotations ?? {};
 
-/** The fields that kubectl applied client-side and that have not changed since. It may take them over without force. */
+/** The fields that kubectl applied client-side and that have not changed since. kubectl can take ownership of them without force. */
 export function lastAppliedPaths(type: MergeType, live: Json, apiVersion: string): FieldSet {
   const text = annotationsOf(live.metadata)[LAST_APPLIED];
   if (typeof text !== "string") return emptySet;

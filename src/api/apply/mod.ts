@@ -53,7 +53,7 @@ export interface ManagerOptions extends Version {
 }
 
 export interface ApplyOptions extends ManagerOptions {
-  /** Take fields that others manage. */
+  /** Takes ownership of conflicting fields from other managers instead of failing. */
   force?: boolean;
 }
 
@@ -99,7 +99,7 @@ export function emptyObject(schema: MessageSchema): Json {
 
 const metadataOf = (object: Json | undefined) => object?.metadata as { managedFields?: ManagedFieldsEntry[] | null } | undefined;
 
-/** Entries of the request if they are usable, else those of the live object. */
+/** Decodes the request's managedFields. Falls back to the live object's if they are empty or invalid, and for subresources. */
 function managersOf(
   live: Json | undefined,
   next: Json,
@@ -129,7 +129,7 @@ const versionOf = ({ apiVersion }: Manager, options: ManagerOptions): Version =>
 
 const versioned = (object: Json, options: ManagerOptions): Versioned => new Versioned(object, options, options.otherVersions);
 
-/** Fits each manager's paths to the current schema of its version. As upstream, fails if the live object does not fit that. */
+/** Updates each manager's field set to the current schema of its version. As upstream, throws if the live object violates the schema. */
 function reconcile(managers: Managers, live: Versioned | undefined, options: ManagerOptions): void {
   if (!options.schema.own) return;
   for (const [id, manager] of managers) {
@@ -170,7 +170,7 @@ function changesByVersion(live: Versioned | undefined, next: Json, requestChange
 }
 
 /** Removes the changed paths from all managers but `except`, and drops managers that have no paths left. */
-function takeFrom(managers: Managers, changesFor: ChangesFor, except?: string): void {
+function removeChangedPaths(managers: Managers, changesFor: ChangesFor, except?: string): void {
   for (const [id, m] of managers) {
     if (id === except) continue;
     const set = difference(m.set, changesFor(m).all);
@@ -196,7 +196,7 @@ export function updateManagedFields(live: object | undefined, next: object, opti
     update(managers, live && versioned(live as Json, options), next as Json, options);
   } catch (error) {
     if (!(error instanceof ConversionError)) throw error;
-    // Only an apply fails because of its managers.
+    // Unlike an apply, an update must not fail on a field management error, so keep the existing managedFields.
     return metadataOf(live as Json | undefined)?.managedFields ?? undefined;
   }
   const result = encodeManagers(managers);
@@ -204,7 +204,7 @@ export function updateManagedFields(live: object | undefined, next: object, opti
   return result.length > 0 ? withSharedFields(result) : undefined;
 }
 
-/** The first entry of a new object; undefined where it sets nothing. */
+/** Returns the managedFields of a newly created object, or undefined if the object sets no field that a manager can own. */
 function createdBy(
   next: Json,
   { schema, manager, apiVersion, time, subresource }: ManagerOptions,
@@ -230,7 +230,7 @@ function update(managers: Managers, live: Versioned | undefined, next: Json, opt
   reconcile(managers, live, options);
   const changes = changesIn(options, compare(mergeTypeOf(schema), live?.value ?? emptyObject(schema), next, resetFields));
   const written = changes.written;
-  takeFrom(managers, changesByVersion(live, next, changes, options));
+  removeChangedPaths(managers, changesByVersion(live, next, changes, options));
   if (isEmpty(written)) return;
   const updater: Manager = {
     manager: options.manager,
@@ -250,7 +250,8 @@ function update(managers: Managers, live: Versioned | undefined, next: Json, opt
  * Server-side apply of a configuration.
  * @param live the stored object; absent when the apply creates it
  * @param config the parsed configuration as the client sent it
- * @throws StatusError 409 when others manage what would change and force is not set, 500 when the object cannot be converted to their versions
+ * @throws StatusError 409 if the apply would change a field that another manager owns and `force` is not set; 500 if the object cannot
+ * be converted to another manager's API version
  */
 export function apply(live: object | undefined, config: object, options: ApplyOptions): Applied {
   try {
@@ -290,7 +291,7 @@ function applyConfiguration(live: object | undefined, patch: Json, options: Appl
   const comparison = compare(type, base, object);
   const changesFor = changesByVersion(current, object, changesIn(options, comparison), options);
   if (!options.force) refuseConflicts(type, base, managers, id, changesFor, options);
-  takeFrom(managers, changesFor, id);
+  removeChangedPaths(managers, changesFor, id);
   // The comparison does not see a list whose elements have only changed their order.
   const isSame = isEmpty(comparison.added) && isEmpty(comparison.modified) && isEmpty(comparison.removed) && deepEqual(base, object);
   if (isEmpty(set)) managers.delete(id);

@@ -50,7 +50,7 @@ function hasChildren(node: FieldSet): boolean {
   return false;
 }
 
-/** The node with these children; undefined when it is neither a member nor has any. */
+/** Builds a FieldsV1 node. Returns undefined if the node's own path is not in the set and the node has no children. */
 function node(member: boolean, children: Record<string, FieldSet>): FieldSet | undefined {
   if (isEmpty(children)) return member ? leaf : undefined;
   return member ? { ".": leaf, ...children } : children;
@@ -66,7 +66,7 @@ export function insert(set: FieldSet, path: readonly string[], below?: FieldSet)
   for (let i = 0; i <= last; i++) {
     const element = path[i]!;
     const next = at[element] as Record<string, FieldSet> | undefined;
-    // Members without children are all `leaf`: isEmpty() would enumerate a growing parent for each of its children.
+    // Childless nodes all share the `leaf` object, so compare by identity. isEmpty() would enumerate the parent's keys on every insert.
     if (i === last) {
       if (next === undefined) at[element] = below ?? leaf;
       else if (next !== leaf) next["."] = leaf;
@@ -171,7 +171,7 @@ export function lookUp(set: FieldSet, element: string): { member: boolean; below
   return { member: isMember(found), below: hasChildren(found) ? found : undefined };
 }
 
-/** Calls back with every path in upstream's order: at each level first the paths that end there. */
+/** Calls back with every path in upstream's order: at each level, the direct members come before the nested paths. */
 export function forEachPath(set: FieldSet, each: (path: string[]) => void, prefix: string[] = []): void {
   const elements = Object.keys(set)
     .filter((key) => key !== ".")

@@ -1,4 +1,4 @@
-// A manager's paths are those of the API version that it wrote, so objects are converted to that version first.
+// A manager's field paths refer to the API version that the manager used, so objects are converted to that version before comparison.
 import type { MessageSchema } from "../schema.ts";
 import { mergeTypeOf } from "./types.ts";
 import { TypedError, validateTyped } from "./validate.ts";

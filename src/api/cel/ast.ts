@@ -11,7 +11,7 @@ interface Node {
 
 export type Literal = Node & { readonly kind: "literal"; readonly value: Value };
 export type Ident = Node & { readonly kind: "ident"; readonly name: string };
-/** `test`: has(operand.field). */
+/** A field selection, operand.field. If `test` is true, the node is the presence test has(operand.field). */
 export type Select = Node & { readonly kind: "select"; readonly operand: Expr; readonly field: string; readonly test: boolean };
 export type Call = Node & { readonly kind: "call"; readonly name: string; readonly target?: Expr; readonly args: readonly Expr[] };
 export interface Element {
@@ -32,7 +32,7 @@ export type Struct = Node & { readonly kind: "struct"; readonly type: string; re
 export type Loop = Node & {
   readonly kind: "loop";
   readonly range: Expr;
-  /** The element of a list or the key of a map. With `second`, the index or key. */
+  /** The loop variable, which holds a list's element or a map's key. In a two-variable loop, it holds the list index or map key. */
   readonly variable: string;
   /** The second variable, which holds a list's element or a map's value. */
   readonly second?: string;
@@ -47,7 +47,7 @@ export type Bind = Node & { readonly kind: "bind"; readonly name: string; readon
 
 export type Expr = Literal | Ident | Select | Call | ListLiteral | MapLiteral | Struct | Loop | Bind;
 
-/** "a.b.c" for plain selections of an identifier, which may be one name. */
+/** Returns "a.b.c" for a chain of field selections on an identifier. Such a chain may be the qualified name of a variable or type. */
 export function qualifiedName(e: Expr): string | undefined {
   if (e.kind === "ident") return e.name;
   if (e.kind !== "select" || e.test) return undefined;

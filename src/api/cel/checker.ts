@@ -90,7 +90,7 @@ class Checker {
     return this.#issue(at, `undeclared reference to '${name}' (in container '')`);
   }
 
-  #parameter(): Type {
+  #newTypeVariable(): Type {
     return param(`_var${this.#nextTypeVariable++}`);
   }
 
@@ -128,7 +128,7 @@ class Checker {
     return result;
   }
 
-  /** A variable, or a type as a value. */
+  /** Returns the type of an identifier, which names either a variable or a type that is used as a value, such as `int`. */
   #resolveName(e: Expr, sourceName: string): Type | undefined {
     if (!sourceName.startsWith(".")) {
       for (let scope = this.#scope; scope; scope = scope.outer) {
@@ -208,7 +208,7 @@ class Checker {
   }
 
   #ternary(e: Call, args: readonly Type[]): Type {
-    const branch = this.#parameter();
+    const branch = this.#newTypeVariable();
     if (this.#bindings.accept(args, [boolType, branch, branch])) return this.#bindings.resolve(branch);
     return this.#noOverload(e.at, e.name, args, false);
   }
@@ -234,7 +234,7 @@ class Checker {
       if (overload.member !== member) continue;
       const typeVariables = new Map<string, Type>();
       const instantiate = (t: Type): Type => {
-        if (t.kind === "param") return typeVariables.get(t.name) ?? typeVariables.set(t.name, this.#parameter()).get(t.name)!;
+        if (t.kind === "param") return typeVariables.get(t.name) ?? typeVariables.set(t.name, this.#newTypeVariable()).get(t.name)!;
         return t.params.length === 0 ? t : { ...t, params: t.params.map(instantiate) };
       };
       if (!this.#bindings.accept(args, overload.args.map(instantiate))) continue;
@@ -263,7 +263,7 @@ class Checker {
       else if (this.#bindings.accept([joined], [t])) joined = moreGeneral(joined, t);
       else joined = this.#isInFormatCall ? dynType : this.#mismatch(e.at, joined, t);
     }
-    return joined ?? this.#parameter();
+    return joined ?? this.#newTypeVariable();
   }
 
   #struct(e: Struct): Type {

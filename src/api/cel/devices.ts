@@ -1,4 +1,4 @@
-// Selectors of devices: expressions over the variable `device`
+// DRA device selectors: CEL expressions over the variable `device`
 // (k8s.io/dynamic-resource-allocation/cel).
 import type * as resource from "../gen/resource/v1.ts";
 import { toQuantity, toSemver } from "./library/kubernetes.ts";
@@ -12,7 +12,7 @@ const MAX_VALUE_LENGTH = 64;
 const MAX_ENTRIES = 32;
 
 const text = (max: number): types.Type => ({ ...types.stringType, maxElements: max });
-/** The type of a map by domain, then by name. */
+/** The type of a two-level map that is keyed by domain and then by name, as in device.attributes["example.com"].model. */
 const byDomain = (value: types.Type) =>
   types.map(text(MAX_DOMAIN_LENGTH), types.map(text(MAX_NAME_LENGTH), value, MAX_ENTRIES), MAX_ENTRIES);
 
@@ -73,7 +73,7 @@ function byDomainOf<T>(driver: string, properties: Readonly<Record<string, T>>, 
   return all;
 }
 
-/** A device as selectors see it. */
+/** Converts a device to the value of the CEL variable `device`. */
 export function deviceValue(
   driver: string,
   { attributes = {}, capacity = {}, allowMultipleAllocations = false }: resource.Device,

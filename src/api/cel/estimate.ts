@@ -1,5 +1,5 @@
-// Estimates an expression's worst-case cost from the schema of its input, exactly as cel-go does. The estimate decides
-// whether a CRD may have the rule.
+// Estimates an expression's worst-case cost from the schema of its input, exactly as cel-go does. CRD validation rejects
+// a rule whose estimate exceeds the cost limit.
 import type { Call, Expr, Loop } from "./ast.ts";
 import type { Checked } from "./checker.ts";
 import {
@@ -72,12 +72,12 @@ class Estimator {
         return this.#call(e);
       case "list": {
         const sum = this.#sum(e.elements.map(({ value }) => value));
-        this.#entries.set(e.id, { kind: "list", key: exactly(1), value: this.#span(e.elements.map(({ value }) => value)) });
+        this.#entries.set(e.id, { kind: "list", key: exactly(1), value: this.#sizeRangeOf(e.elements.map(({ value }) => value)) });
         return add(sum, exactly(LIST_COST));
       }
       case "map": {
         const sum = this.#sum(e.entries.flatMap(({ key, value }) => [key, value]));
-        const span = (part: "key" | "value") => this.#span(e.entries.map((entry) => entry[part]));
+        const span = (part: "key" | "value") => this.#sizeRangeOf(e.entries.map((entry) => entry[part]));
         this.#entries.set(e.id, { kind: "map", key: span("key"), value: span("value") });
         return add(sum, exactly(MAP_COST));
       }
@@ -88,7 +88,7 @@ class Estimator {
       case "bind": {
         const cost = add(this.cost(e.value), exactly(LIST_COST));
         const known = { schema: this.#schemas.get(e.value.id), size: this.#size(e.value), entries: this.#entriesOf(e.value) };
-        const body = this.#with({ [e.name]: known }, () => this.cost(e.body));
+        const body = this.#withLocals({ [e.name]: known }, () => this.cost(e.body));
         this.#recordSizes(e, this.#size(e.body), this.#entriesOf(e.body));
         return add(cost, body);
       }
@@ -104,7 +104,7 @@ class Estimator {
     return this.#locals.get(name)?.at(-1);
   }
 
-  #with<T>(names: Readonly<Record<string, SizeInfo>>, inside: () => T): T {
+  #withLocals<T>(names: Readonly<Record<string, SizeInfo>>, inside: () => T): T {
     for (const [name, known] of Object.entries(names)) this.#locals.set(name, [...(this.#locals.get(name) ?? []), known]);
     const result = inside();
     for (const name of Object.keys(names)) this.#locals.get(name)!.pop();
@@ -121,7 +121,7 @@ class Estimator {
   }
 
   /** The union of the parts' size ranges. */
-  #span(parts: readonly Expr[]): Range {
+  #sizeRangeOf(parts: readonly Expr[]): Range {
     return parts.length === 0 ? none : parts.reduce((span, part) => union(span, this.#size(part) ?? unknown), emptyRange);
   }
 
@@ -232,8 +232,8 @@ class Estimator {
     const values: SizeInfo = { schema: schema ? schema.params[isMap ? 1 : 0] : sizeless, size: entries?.value };
     const variables = e.second === undefined ? { [e.variable]: isMap ? keys : values } : { [e.variable]: keys, [e.second]: values };
     const accumulated: SizeInfo = { size: this.#size(e.init), entries: this.#entriesOf(e.init) };
-    return this.#with({ [e.result]: accumulated }, () => {
-      const iteration = this.#with(variables, () => add(this.cost(e.condition), this.cost(e.step)));
+    return this.#withLocals({ [e.result]: accumulated }, () => {
+      const iteration = this.#withLocals(variables, () => add(this.cost(e.condition), this.cost(e.step)));
       const resultCost = this.cost(e.last);
       const iterations = this.#size(e.range) ?? unknown;
       if (e.init.kind === "literal") this.#recordSizes(e, this.#size(e.init));

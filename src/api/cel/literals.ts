@@ -1,4 +1,4 @@
-// The checks of literals that only new expressions have to pass.
+// Compile-time validation of literals. It applies to new expressions only, not to expressions that are already stored.
 import type { Expr, Issue } from "./ast.ts";
 import type { Checked } from "./checker.ts";
 import { tokenize } from "./lexer.ts";
@@ -27,7 +27,7 @@ export function invalidLiteralIssue(e: Expr): Issue | undefined {
   }
 }
 
-/** An argument of `format`, with the elements of its list and map literals. */
+/** Returns an argument of format() and, if it is a list or map literal, all of its nested elements, keys and values. */
 function withElements(e: Expr): Expr[] {
   if (e.kind === "list") return [e, ...e.elements.flatMap(({ value }) => withElements(value))];
   return e.kind === "map" ? [e, ...e.entries.flatMap(({ key, value }) => [key, value].flatMap(withElements))] : [e];
@@ -55,7 +55,7 @@ export function formatCallIssue(e: Expr, checked: Checked): Issue | undefined {
   return { at, message: `too many arguments supplied to string.format (expected ${used}, got ${elements.length})` };
 }
 
-/** The checker lets a dynamic value stand beside a typed one in a list or map literal. Upstream then rejects that. */
+/** Reports a list or map literal that mixes dyn and statically typed elements. The type checker allows the mix, but upstream rejects it. */
 export function mixedTypeIssue(e: Expr, checked: Checked): Issue[] {
   const columns =
     e.kind === "list" ? [e.elements] : e.kind === "map" ? [e.entries.map(({ key }) => ({ value: key, optional: false })), e.entries] : [];

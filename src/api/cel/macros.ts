@@ -1,4 +1,4 @@
-// Creates syntax nodes and expands macros. As in cel-go, all(), exists() and map() become comprehensions, so their costs match.
+// Creates syntax nodes and expands macros. As in cel-go, all(), exists() and map() become comprehensions, so their costs match cel-go's.
 import { ACCUMULATOR, type Element, type Entry, type Expr, type Field } from "./ast.ts";
 import { SyntaxIssue } from "./lexer.ts";
 import type { Value } from "./model/values.ts";

@@ -76,11 +76,11 @@ export interface Environment {
    * expression, an invalid literal fails only when it is evaluated.
    */
   readonly isNew?: boolean;
-  /** Limits the functions to those that new expressions can call in this version. Stored expressions have all. */
+  /** Limits the functions to those that new expressions can call in this version. Stored expressions can call every function. */
   readonly gates?: FeatureGates | undefined;
 }
 
-/** Types that expressions compare with: type(x) == string. */
+/** The type names that expressions can use as values, as in type(x) == string. */
 const builtinTypes: Readonly<Record<string, Type>> = Object.fromEntries(
   [
     boolType,
@@ -123,27 +123,27 @@ export function compileExpression(source: string, environment: Environment): Com
   if (invalidLiterals.length > 0) return failed(source, invalidLiterals);
   const { checked } = result;
   const uses = new Set<string>();
-  collect(parsed.expr, checked, uses);
+  collectUsedVariables(parsed.expr, checked, uses);
   const { program, constantErrors } = compile(checked);
   if (environment.isNew && constantErrors[0]) return { error: `program instantiation failed: ${constantErrors[0].message}` };
   return { program, type: checked.typeOf(parsed.expr), maxCost: estimateCost(checked).max, uses };
 }
 
-function collect(e: Expr, checked: Checked, uses: Set<string>): void {
+function collectUsedVariables(e: Expr, checked: Checked, uses: Set<string>): void {
   const name = e.kind === "ident" || e.kind === "select" ? checked.nameOf(e) : undefined;
   if (name !== undefined) uses.add(name);
-  for (const part of partsOf(e)) collect(part, checked, uses);
+  for (const part of childrenOf(e)) collectUsedVariables(part, checked, uses);
 }
 
 /** @param isFormatted whether the expression is inside a call of `format`, whose arguments can have any types */
 function literalIssues(e: Expr, checked: Checked, isFormatted = false): Issue[] {
   const own = invalidLiteralIssue(e) ?? formatCallIssue(e, checked) ?? (isFormatted ? [] : mixedTypeIssue(e, checked));
-  return partsOf(e)
+  return childrenOf(e)
     .flatMap((part) => literalIssues(part, checked, isFormatted || (e.kind === "call" && e.name === "format")))
     .concat(own);
 }
 
-function partsOf(e: Expr): readonly Expr[] {
+function childrenOf(e: Expr): readonly Expr[] {
   switch (e.kind) {
     case "literal":
     case "ident":

@@ -51,18 +51,18 @@ interface Frame {
 
 type Run = (frame: Frame) => Value;
 
-/** A part of an expression, ready to run. */
+/** A compiled subexpression. */
 interface Node {
   readonly run: Run;
   /** The value of a constant node, which costs nothing. */
   readonly constant?: Value;
-  /** For an attribute path: `run` at one cost unit less, because the enclosing index or branch is charged for it. */
+  /** Set for an attribute path such as a.b[0]. Evaluates like `run`, but skips the base cost of 1, which a nested path does not incur. */
   readonly path?: Run;
 }
 
 export type Program = (variables: Variables, meter?: Meter) => Value;
 
-/** `constantErrors` are those of conversions and regular expressions that fail whatever the variables are. */
+/** Compiles an expression. `constantErrors` lists invalid constant conversions and regular expressions, such as int("x"). */
 export function compile(checked: Checked): { program: Program; constantErrors: readonly CelError[] } {
   const compiler = new Compiler(checked);
   const { run } = compiler.node(checked.expr);
@@ -86,7 +86,7 @@ const takesPattern = new Set(["matches", "find", "findAll"]);
 class Compiler {
   readonly constantErrors: CelError[] = [];
   readonly #checked: Checked;
-  /** Names of the locals, by their place in a frame. */
+  /** The names of the local variables, indexed by their slot in `Frame.locals`. */
   readonly #locals: string[] = [];
 
   constructor(checked: Checked) {
@@ -293,7 +293,7 @@ class Compiler {
       // Accumulators are mutated, so each evaluation needs a new one.
       const initial = init.kind === "literal" ? init.value : init.kind === "list" ? new List([]) : new Entries();
       locals[result] = initial;
-      // all() and exists() go on after an error: a later element may decide.
+      // all() and exists() continue after an error, because the error is ignored if a later element determines the result.
       let failed: CelError | undefined;
       for (let i = 0; i < items.length; i++) {
         const item = items[i]!;

@@ -57,10 +57,10 @@ const resource: Readonly<Record<string, Schema>> = {
   metadata: { type: "object", properties: { name: stringSchema, generateName: stringSchema } },
 };
 
-/** Adds the fields that expressions can always read on a resource: its type and its name. */
+/** Adds the fields that expressions can always read on a resource: apiVersion, kind, metadata.name and metadata.generateName. */
 export function asResource(schema: Schema): Schema {
   const { kind, apiVersion, metadata } = schema.properties ?? {};
-  // A schema that declares all of these keeps the rest of its metadata too.
+  // A schema that already declares all four fields is left unchanged, so its other metadata fields stay accessible.
   const isDeclared = [kind, apiVersion, metadata?.properties?.name, metadata?.properties?.generateName].every((s) => s?.type === "string");
   return isDeclared ? schema : { ...schema, properties: { ...schema.properties, ...resource } };
 }
@@ -116,7 +116,7 @@ export function typeOfSchema(given: Schema, isResource = given["x-kubernetes-emb
 
 function mapType({ maxProperties }: Schema, values: Schema): Type | undefined {
   const value = typeOfSchema(values);
-  // A pair has a key, quotes, a colon and a comma besides the value.
+  // Each JSON map entry is counted as its value plus 6 bytes for the key, its quotes, a colon and a comma.
   return (
     value &&
     sized(map(sized(stringType, 2), value), 2, maxProperties ?? Math.floor((MAX_REQUEST_BYTES - 2) / (value.minSerializedSize! + 6)))
@@ -147,7 +147,7 @@ function identityOf(schema: Schema): Identity | undefined {
 
 const identityText = (v: Value): string => (typeof v === "bigint" || typeof v === "number" ? `n${v}` : `${typeof v}${String(v)}`);
 
-/** The type that Go has for a value of JSON. */
+/** Returns the name of the Go type that a JSON value decodes to, for error messages. */
 function goType(json: unknown): string {
   if (typeof json === "bigint") return "int64";
   if (typeof json === "number") return Number.isInteger(json) ? "int64" : "float64";
@@ -207,7 +207,7 @@ const durationUnits: readonly (readonly [name: RegExp, factor: number, unit: str
   [/^w/i, 168, "h"],
 ];
 
-/** OpenAPI's format also has days, weeks and units in words: "2d", "5 minutes". */
+/** Rewrites an OpenAPI duration in Go's units. OpenAPI also allows days, weeks and spelled-out units: "2d", "5 minutes". */
 const inGoUnits = (text: string): string =>
   text.replace(/([+-]?)([\d.]+)\s*([a-zµμ]+)\s*/giy, (term, sign: string, amount: string, name: string) => {
     const [, factor, unit] = durationUnits.find(([pattern]) => pattern.test(name)) ?? [];
@@ -229,7 +229,7 @@ function fromText(text: string, format?: string): Value {
   return new Uint8Array(bytes);
 }
 
-/** A value of JSON that no schema describes. */
+/** Converts a JSON value that has no schema to a CEL value. */
 export function fromPlain(json: unknown): Value {
   if (json === null || json === undefined) return null;
   if (typeof json === "number") return Number.isInteger(json) ? BigInt(json) : json;
@@ -243,7 +243,7 @@ class ObjectValue implements MapValue {
   readonly isMap = true;
   readonly #json: Readonly<Record<string, unknown>>;
   readonly #schema: Schema;
-  readonly #seen = new Map<string, Value | undefined>();
+  readonly #convertedFields = new Map<string, Value | undefined>();
 
   constructor(json: Readonly<Record<string, unknown>>, schema: Schema) {
     this.#json = json;
@@ -262,8 +262,8 @@ class ObjectValue implements MapValue {
 
   get(key: Value): Value | undefined {
     if (typeof key !== "string") return undefined;
-    if (!this.#seen.has(key)) this.#seen.set(key, this.#read(key));
-    return this.#seen.get(key);
+    if (!this.#convertedFields.has(key)) this.#convertedFields.set(key, this.#read(key));
+    return this.#convertedFields.get(key);
   }
 
   /** Compares the preserved unknown fields. */

@@ -13,7 +13,7 @@ export class CborError extends Error {
 
 const selfDescribed = Uint8Array.of(0xd9, 0xd9, 0xf7);
 const SELF_DESCRIBED_TAG = 55799;
-/** Byte strings that stand for text in base64, base64url or base16 (RFC 8949, 3.4.5.2). */
+/** The CBOR tags that mark a byte string for conversion to base64url, base64 or base16 text in JSON (RFC 8949, 3.4.5.2). */
 const encodingsByTag: Record<number, BufferEncoding> = { 21: "base64url", 22: "base64", 23: "hex" };
 
 const decoder = new Decoder({ mapsAsObjects: false, useRecords: false, int64AsNumber: true, tagUint8Array: false } as never);
@@ -24,7 +24,7 @@ const text = (bytes: Uint8Array, encoding: BufferEncoding = "utf8") =>
 
 /**
  * The remaining output budget, which starts at the input's size. The decoder resolves shared and packed values, with which a few bytes
- * can stand for gigabytes.
+ * can expand to gigabytes.
  */
 interface Budget {
   bytes: number;
@@ -77,7 +77,7 @@ export function decodeCborSequence(bytes: Uint8Array): unknown[] {
   );
 }
 
-/** A JSON value as one self-described item. */
+/** Encodes a JSON value as one CBOR item, prefixed with the self-described CBOR tag. */
 export function encodeCbor(value: unknown): Uint8Array<ArrayBuffer> {
   const body = encoder.encode(value);
   const out = new Uint8Array(selfDescribed.length + body.length);

@@ -6,7 +6,7 @@ import { setKey } from "../equal.ts";
 type Reviver = (this: unknown, key: string, value: unknown, context: { readonly source: string }) => unknown;
 const json = JSON as unknown as { rawJSON(text: string): unknown; parse(text: string, reviver: Reviver): unknown };
 
-/** False on Node.js 20, where only clients run: its JSON has no access to the text of a number. */
+/** Whether JSON.rawJSON and a reviver's source text are available. Node.js 20 lacks both, but only client code runs on Node.js. */
 export const hasExactJson = "rawJSON" in JSON;
 
 if (hasExactJson)
@@ -27,23 +27,23 @@ const [MIN_INT64, MAX_INT64] = [-(2n ** 63n), 2n ** 63n - 1n];
 /** Whether a text may contain an integer beyond 2^53. */
 export const hasLongNumber = (text: string): boolean => LONG.test(text);
 
-const fits = (integer: bigint) => integer >= MIN_INT64 && integer <= MAX_INT64;
+const fitsInt64 = (integer: bigint) => integer >= MIN_INT64 && integer <= MAX_INT64;
 
 /** Converts a parser's BigInts to numbers, except for int64 values that a double would round. */
 export function narrowBigInts(value: unknown): unknown {
-  if (typeof value === "bigint") return fits(value) && !Number.isSafeInteger(Number(value)) ? value : Number(value);
+  if (typeof value === "bigint") return fitsInt64(value) && !Number.isSafeInteger(Number(value)) ? value : Number(value);
   if (Array.isArray(value)) return value.map(narrowBigInts);
   if (typeof value !== "object" || value === null) return value;
   for (const [key, member] of Object.entries(value)) setKey(value as Record<string, unknown>, key, narrowBigInts(member));
   return value;
 }
 
-/** As JSON.parse, for text that is valid. */
+/** Like JSON.parse, but returns int64 values beyond 2^53 as BigInts instead of rounding them. */
 export function parseExact(text: string): unknown {
   if (!hasLongNumber(text)) return JSON.parse(text);
   return json.parse(text, (_, value, { source }) => {
     if (typeof value !== "number" || Number.isSafeInteger(value) || !INTEGER.test(source)) return value;
     const integer = BigInt(source);
-    return fits(integer) ? integer : value;
+    return fitsInt64(integer) ? integer : value;
   });
 }

@@ -37,7 +37,7 @@ interface FieldPlan {
   zero: unknown;
   /** A zero scalar, or an empty list or map, counts as absent. */
   dropZero: boolean;
-  /** What null stands for as an element of a list or map. */
+  /** The value that a null list element or map value decodes to. */
   nullElement: unknown;
   message?: MessageSchema;
   /** Built lazily, because messages can be recursive. */
@@ -54,7 +54,7 @@ interface MessagePlan {
 
 class Decoder {
   unknown: string[] = [];
-  /** Field names, list indices, and map keys (after a NUL), down to here. */
+  /** The path to the value being decoded: field names, list indices and map keys. Map keys are prefixed with a NUL character. */
   stack: (string | number)[] = [];
   struct = "";
 
@@ -110,7 +110,7 @@ const bytes: Decode = (d, v, f) => {
   throw new DecodeError(`illegal base64 data at input byte ${bad ? bad.index : Math.floor(v.length / 4) * 4}`);
 };
 
-/** Runs a parser whose RangeError carries upstream's text. */
+/** Runs a parser and rethrows its RangeError, which has upstream's error message, as a DecodeError. */
 function withDecodeErrors<T>(parse: () => T): T {
   try {
     return parse();
@@ -159,7 +159,7 @@ const stringList: Decode = (d, v, f) => {
 
 const schemaProps = messageSchema("k8s.io.apiextensions_apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps");
 
-/** Upstream decodes these unions with a decoder of their own, which does not report unknown fields. */
+/** Decodes the schema in a union such as JSONSchemaPropsOrBool. Like upstream's custom unmarshalers, it reports no unknown fields. */
 function jsonSchema(d: Decoder, v: unknown): Json {
   const reported = d.unknown.length;
   const schema = decodeMessage(d, v, planOf(schemaProps), "v1.JSONSchemaProps");

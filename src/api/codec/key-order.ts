@@ -36,7 +36,7 @@ const isComposite = (value: unknown): value is Json => typeof value === "object"
 
 /** Copies only the parts that are out of order. */
 class Sorter {
-  /** JavaScript keeps keys such as "10" in an order of its own. */
+  /** Whether a map key starts with a digit. JavaScript puts integer keys such as "10" first, regardless of insertion order. */
   hasDigitKey = false;
   #depth = 0;
 
@@ -71,7 +71,7 @@ class Sorter {
       if (key < last) isSorted = false;
       if (key >= "0" && key < ":") this.hasDigitKey = true;
       last = key;
-      // The JSON text of field sets is shared between objects.
+      // Field sets are left unsorted, because they and their cached JSON text are shared between objects.
       const member = key === "fieldsV1" ? map[key] : this.value(map[key], schema);
       if (member === map[key]) continue;
       if (result === map) result = { ...map };
@@ -86,7 +86,7 @@ class Sorter {
       const given = struct[key];
       if (given === undefined) continue;
       const fieldInfo = layout.get(key);
-      // A field of a later version has no known position.
+      // The schema gives no position for a field from a later Kubernetes version, so keep the existing order.
       if (!fieldInfo) return result;
       if (fieldInfo.rank < last) isSorted = false;
       last = fieldInfo.rank;
@@ -106,7 +106,7 @@ function inOrder(object: Json, keys: Iterable<string>): Json {
   return ordered;
 }
 
-/** Upstream holds a custom resource as maps, its metadata too. */
+/** Returns undefined for a custom resource. Upstream represents one as nested maps, so all keys are sorted, even in metadata. */
 const structOf = (schema: MessageSchema): MessageSchema | undefined => (schema.own ? undefined : schema);
 
 export const withGoKeyOrder = <T extends object>(schema: MessageSchema, object: T): T => new Sorter().value(object, structOf(schema)) as T;

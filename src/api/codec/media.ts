@@ -70,7 +70,7 @@ export function parseAccept(header: string): MediaType[] {
     .map((c) => c.media);
 }
 
-/** Clients send the same few headers with all of their requests. */
+/** Caches parsed Accept headers, because clients send the same few headers with all of their requests. */
 const parsed = new Map<string, readonly MediaType[]>();
 const MAX_CACHED_HEADERS = 100;
 
@@ -120,7 +120,7 @@ export const metaTransforms: readonly Transform[] = ["v1", "v1beta1"].flatMap((v
 const matches = (pattern: string, type: string) =>
   pattern === "*/*" || pattern === type || (pattern.endsWith("/*") && type.startsWith(pattern.slice(0, -1)));
 
-/** Other names that clients use. */
+/** Maps alternative media types that clients send to the canonical media type. */
 const aliases: Record<string, string> = { "application/cbor-seq": "application/cbor", "text/yaml": "application/yaml" };
 
 /** Chooses the response's representation; undefined if none is acceptable (406). */

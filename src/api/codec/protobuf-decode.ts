@@ -35,7 +35,7 @@ const scalarReads: Record<ScalarName, (r: Reader) => unknown> = {
   float: (r) => r.double(),
 };
 
-/** The scalar fields of a small message by number. */
+/** Reads a message such as Time. `at` holds its varints by field number and `text` its string field. `seen` is false if it is empty. */
 function readScalars(r: Reader): { seen: boolean; at: number[]; text: string } {
   const out = { seen: false, at: [0, 0, 0, 0], text: "" };
   while (!r.done) {
@@ -53,7 +53,7 @@ const readJson = (r: Reader): unknown => {
   return text === "" ? null : valueOfJson(text);
 };
 
-/** The elements of a message's repeated or optional nested fields, by number. */
+/** Calls `each` with the number and wire type of every field of a message. The callback must read or skip the field's value. */
 function forEachField(r: Reader, each: (number: number, r: Reader, wire: number) => void): void {
   while (!r.done) {
     const tag = r.varint();
@@ -134,7 +134,7 @@ const formReads: Record<string, (r: Reader) => unknown> = {
   },
 };
 
-/** By the field's number; numbers are dense in Kubernetes' messages. */
+/** Indexed by protobuf field number. An array works well because Kubernetes' field numbers have few gaps. */
 type MessagePlan = (ReadPlan | undefined)[];
 
 const readPlans = new WeakMap<MessageSchema, MessagePlan>();
@@ -241,12 +241,12 @@ export function decodeProtobuf(
   return { kind, apiVersion, ...decodeMessage(schema, raw, shares) };
 }
 
-/** An embedded object, of a built-in kind. */
+/** Decodes an object that is embedded in a RawExtension. The object must be of a built-in kind. */
 function decodeProtobufAs(bytes: Uint8Array): Json {
   return decodeProtobuf(bytes, builtinSchema);
 }
 
-/** The message of a built-in kind. */
+/** Returns the protobuf message schema of a built-in kind, or undefined for any other kind. */
 export function builtinSchema(type: { apiVersion: string; kind: string }): MessageSchema | undefined {
   const row = kindRows.get(rowName({ ...parseApiVersion(type.apiVersion), kind: type.kind }));
   return row && messageSchema(row.message);

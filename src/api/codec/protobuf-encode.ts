@@ -11,7 +11,7 @@ type Json = Record<string, unknown>;
 /** The prefix of every encoded object. */
 export const magic: Uint8Array = new Uint8Array([0x6b, 0x38, 0x73, 0x00]);
 
-/** Writes one value, its length included where it has one. */
+/** Writes one value, including the length prefix if the value is length-delimited. */
 type Write = (w: BackWriter, value: never) => void;
 
 interface FieldPlan {
@@ -253,7 +253,7 @@ export function wrapMessage(type: { apiVersion: string; kind: string }, raw: Uin
   return wrapped(w, type, () => w.raw(raw));
 }
 
-/** An object in the format; kind and apiVersion are the object's own. */
+/** Encodes an object and wraps it in the runtime.Unknown envelope, which takes its kind and apiVersion from the object. */
 export function encodeProtobuf(schema: MessageSchema, object: { apiVersion?: string; kind?: string }): Uint8Array<ArrayBuffer> {
   const { apiVersion = "", kind = "" } = object;
   const w = new BackWriter();
@@ -289,7 +289,7 @@ export function encodeList(type: { apiVersion: string; kind: string }, metadata:
   return [encodeSmall((w) => writeType(w, type), magic), payloadHeader(length), ...list, encodeSmall(writeEncoding)];
 }
 
-/** One event of a watch stream: four bytes of length, and a WatchEvent without an envelope around an object with one. */
+/** Encodes a watch frame: a 4-byte length and a WatchEvent. The WatchEvent has no envelope, but `object` must already be wrapped in one. */
 export function encodeWatchEvent(type: string, object: Uint8Array): Uint8Array<ArrayBuffer> {
   const w = new BackWriter(object.length + 64);
   w.nested(2, () => {

@@ -13,7 +13,7 @@ const boolean = ([text]: Values): boolean => text !== "0" && text.toLowerCase() 
 /** Go's strconv.ParseBool, with false for an error. An empty value counts as absent. */
 const strictBoolean = ([text]: Values): boolean | undefined => (text === "" ? undefined : /^(1|t|T|true|True|TRUE)$/.test(text));
 
-/** These are counts and durations, so one beyond 2^53 means the same as the largest exact number. */
+/** Parses an int64 and clamps it to the safe integer range. Clamping is harmless because the parameters are counts and durations. */
 function int64([text]: Values): number {
   const fail = (why: string): Error => badRequest(`strconv.ParseInt: parsing ${JSON.stringify(text)}: ${why}`);
   if (!/^[+-]?\d+$/.test(text)) throw fail("invalid syntax");

@@ -27,7 +27,10 @@ class Plain {
   }
 }
 
-/** An unshared field set holds its own texts. In `texts`, every garbage collection would visit one entry per pod. */
+/**
+ * A field set that is unique to one object. It caches its serialized forms in a private field, because the `texts` WeakMap would
+ * otherwise have one entry per pod for every garbage collection to visit.
+ */
 class UnsharedFields extends Plain {
   readonly #texts: Texts;
 
@@ -63,7 +66,7 @@ const isFields = (text: string) => text.startsWith('{"f:') || text.startsWith('{
 /** The field set of a pod's status contains its IP addresses, so it cannot be shared. */
 const isUnique = (text: string) => text.includes('"k:{\\"ip\\":');
 
-/** The value of a JSON text. The fields of managers are shared, and frozen. */
+/** Parses JSON text. FieldsV1 values are interned and frozen, so callers must not modify them. */
 export function valueOfJson(text: string): unknown {
   const known = values.get(text);
   if (known) return known;
@@ -71,7 +74,7 @@ export function valueOfJson(text: string): unknown {
   return isFields(text) ? intern(text, value as object) : value;
 }
 
-/** Go writes the members of fields in this order, and clients compare the bytes. */
+/** Sorts a field set's keys recursively, as Go does. The order matters because clients compare the encoded bytes. */
 const sorted = (value: object): object =>
   Object.fromEntries(
     Object.entries(value)
@@ -82,7 +85,7 @@ const sorted = (value: object): object =>
 function intern(text: string, value: object): object {
   if (text.length > MAX_SHARED_LENGTH) return value;
   if (isUnique(text)) return withSharedParts(text, value as Fields);
-  // Entries that are still in use will be added again.
+  // Clear the cache when it is full. Field sets that are still in use will be interned again.
   if (values.size >= MAX_ENTRIES || totalLength > MAX_TOTAL_LENGTH) {
     values.clear();
     totalLength = 0;
@@ -110,10 +113,10 @@ export function textOfJson(value: unknown): string {
   return known.go;
 }
 
-/** With more members, little is shared, and JSON.stringify is faster. */
+/** Above this number of keys, a field set has few cached subtrees, and JSON.stringify is faster than joining the subtrees' texts. */
 const MAX_JOINED_MEMBERS = 256;
 
-/** The text of fields as JSON.stringify writes it. */
+/** Serializes a field set like JSON.stringify, but reuses the cached text of interned subtrees. */
 export function fieldsJson(fields: object): string {
   const known = textsOf(fields)?.json;
   if (known !== undefined) return known;

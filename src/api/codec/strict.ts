@@ -1,6 +1,6 @@
 // Reading JSON text as Go's decoder does: the same errors, and duplicate
 // members reported by path. Well-formed text without duplicates is read by
-// JSON.parse; only the rest is walked by hand.
+// JSON.parse; a slower scanner runs only to locate a syntax error or duplicate keys.
 import { MAX_STRICT_ERRORS } from "../limits.ts";
 
 /** Invalid JSON, with the message of Go's encoding/json. */
@@ -72,7 +72,7 @@ function countColons(text: string): number {
 /** Go's nesting limit. */
 export const MAX_DEPTH = 10_000;
 
-/** Counts members. Throws a RangeError if the value is too deep, because later code has less stack left. */
+/** Counts members. Throws a RangeError if the value is too deep, because recursive code could later overflow the stack on it. */
 function countMembers(value: unknown, depth = 1): number {
   if (typeof value !== "object" || value === null) return 0;
   if (depth > MAX_DEPTH) throw new RangeError("too deep");

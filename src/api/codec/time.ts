@@ -82,7 +82,7 @@ export function parseInstant(text: string): Instant {
 /** "2006-01-02T15:04:05Z" */
 export const formatTime = (seconds: number): string => timestamp(seconds * 1000);
 
-/** "2006-01-02T15:04:05.000000Z"; finer parts are cut off. */
+/** "2006-01-02T15:04:05.000000Z"; nanoseconds are truncated to microseconds. */
 export const formatMicroTime = (i: Instant): string =>
   `${new Date(i.seconds * 1000).toISOString().slice(0, -5)}.${String(Math.trunc(i.nanos / 1000)).padStart(6, "0")}Z`;
 
@@ -121,7 +121,7 @@ export function parseExactDuration(text: string): bigint {
   return nanos;
 }
 
-/** As `parseExactDuration`, but rounded beyond 104 days. */
+/** Like `parseExactDuration`, but returns a number, which loses precision above 2^53 nanoseconds (104 days). */
 export const parseDuration = (text: string): number => Number(parseExactDuration(text));
 
 /** Formats nanoseconds as a Go duration: "1h30m0s", "1.5s", "100ms". */

@@ -15,7 +15,7 @@ const MAX_SPARE_BYTES = 1 << 20;
 /** Up to this length, a copy loop is faster than a native call. */
 const SHORT_STRING_LENGTH = 64;
 
-/** Writes backwards into a buffer that grows at its front. Its last call is finish(). */
+/** Writes backwards into a buffer that grows at its front. The writer must not be used after finish(). */
 export class BackWriter {
   #buffer: Buffer;
   #at: number;
@@ -31,7 +31,7 @@ export class BackWriter {
     return this.#buffer.length - this.#at;
   }
 
-  /** A copy of what was written, after `prefix`. */
+  /** Returns a new array that holds `prefix` followed by the written bytes. */
   finish(prefix?: Uint8Array): Uint8Array<ArrayBuffer> {
     const before = prefix?.length ?? 0;
     const out = new Uint8Array(before + this.length);
@@ -74,7 +74,7 @@ export class BackWriter {
     this.#buffer[at] = value;
   }
 
-  /** Two's complement in 64 bits, as int32 and int64 are. */
+  /** Writes an int32 or int64 as a varint. Negative values use 64-bit two's complement, which takes 10 bytes. */
   int(value: number): void {
     if (value >= 0) {
       this.varint(value);
@@ -91,7 +91,7 @@ export class BackWriter {
     this.#buffer.writeDoubleLE(value, at);
   }
 
-  /** Bytes without their length. */
+  /** Writes bytes without a length prefix. */
   raw(value: Uint8Array): void {
     const at = this.#reserve(value.length);
     this.#buffer.set(value, at);
@@ -133,7 +133,7 @@ export class BackWriter {
     this.varint(number * 8 + wire);
   }
 
-  /** Writes a field of bytes whose content `write` writes. */
+  /** Writes a length-delimited field. The `write` callback produces the field's content. */
   nested(number: number, write: () => void): void {
     const before = this.length;
     write();
@@ -159,7 +159,7 @@ const MAX_INTERNED_BYTES = 64;
 const SLOTS = 8192;
 const shared: (string | undefined)[] = new Array(SLOTS).fill(undefined);
 
-/** Objects of one kind repeat most of their strings, which account for a third of their memory. */
+/** Interns a string. Objects of one kind repeat most of their strings, which account for a third of their memory. */
 function sharedString(text: string, hash: number): string {
   const slot = hash & (SLOTS - 1);
   const known = shared[slot];
@@ -170,7 +170,7 @@ function sharedString(text: string, hash: number): string {
 
 /** Reads the fields of one message. Throws a WireError if the input is truncated or has an unexpected wire type. */
 export class Reader {
-  /** All bytes, also those outside this message. */
+  /** The whole input buffer. This reader's message may be only a part of it. */
   readonly source: Uint8Array;
   #asBuffer: Buffer | undefined;
   #at: number;
@@ -281,7 +281,7 @@ export class Reader {
     return this.#buffer.readDoubleLE(this.#take(8));
   }
 
-  /** Passes over a length-delimited value. Returns its offset in `source`; it ends at `position`. */
+  /** Skips a length-delimited value and returns its start offset in `source`. Afterwards, `position` is its end offset. */
   delimited(): number {
     this.#expect(Wire.Bytes);
     return this.#take(this.#varint());
@@ -298,7 +298,7 @@ export class Reader {
     return sharedString(text, size * 523 + first * 31 + middle * 131 + last * 1031);
   }
 
-  /** A view, which keeps all of `source` in memory. */
+  /** Reads a bytes field without copying. The result is a view, which keeps all of `source` in memory. */
   bytes(): Uint8Array {
     return this.source.subarray(this.delimited(), this.#at);
   }
@@ -332,7 +332,7 @@ export class Reader {
     else for (const packed = this.nested(); !packed.done; ) to.push(packed.fixed64());
   }
 
-  /** Passes over a value of an unknown field. */
+  /** Skips the value of an unknown field. */
   skip(wire = this.#wire): void {
     if (wire === Wire.Varint) this.#varint();
     else if (wire === Wire.Fixed64) this.#take(8);
@@ -345,7 +345,7 @@ export class Reader {
 /** Created once, because leaving a fast path is no error, and a stack trace would cost more than the slow path. */
 const fastPathExit = new WireError("an uncommon message");
 
-/** Ends the `read` of {@link readCommon}. */
+/** Aborts the `read` callback of {@link readCommon}, so that the caller falls back to the general decoder. */
 export function leaveFastPath(): never {
   throw fastPathExit;
 }

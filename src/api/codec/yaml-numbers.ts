@@ -1,5 +1,5 @@
-// Which plain scalars are numbers, as go-yaml decides it. The patterns of YAML 1.1 also match
-// words without a digit where one belongs, such as "." and "e2", and lack the octal form 0o644.
+// Makes the YAML parser recognize the same unquoted scalars as numbers that go-yaml does. The default YAML 1.1 patterns
+// wrongly match strings such as "." and "e2", and do not match the octal form 0o644.
 import type { ScalarTag, Tags } from "yaml";
 
 const NUMBER_START = /[-+]?(?:0x_*[\da-fA-F]|0b_*[01]|0(?![xb])|[1-9]|\.\d|\.[iInN])/;
@@ -14,7 +14,7 @@ const octal: ScalarTag = {
   },
 };
 
-/** The tags of YAML 1.1 with Go's numbers. */
+/** Returns the YAML 1.1 tags with their int and float patterns adjusted to match go-yaml. */
 export function withGoNumbers(tags: Tags): Tags {
   const narrowed = tags.map((tag) =>
     typeof tag !== "string" && /:(int|float)$/.test(tag.tag) && "test" in tag && tag.test

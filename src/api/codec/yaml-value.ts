@@ -4,7 +4,7 @@ import { isAlias, isMap, isPair, isScalar, isSeq, type Node, type Pair, Scalar }
 import { isObject, setKey } from "../equal.ts";
 import { MAX_EXPANSION_BYTES, MAX_STRICT_ERRORS } from "../limits.ts";
 
-/** Levels of nesting. The parser is recursive, and its stack holds a few times as many. */
+/** The maximum nesting depth. The parser is recursive, and overflows the stack at a few times this depth. */
 export const MAX_YAML_DEPTH = 1000;
 
 /** A document that has no JSON value, or exceeds a limit. */
@@ -106,7 +106,7 @@ export class YamlConverter {
   }
 }
 
-/** Keys that are already set win, and so does the earlier of several maps. */
+/** Applies a YAML merge key (<<). Keys already in `map` take precedence, and earlier source maps take precedence over later ones. */
 function merge(map: Record<string, unknown>, sources: unknown): void {
   for (const source of Array.isArray(sources) ? sources : [sources]) {
     if (!isObject(source)) throw new YamlValueError("map merge requires map or sequence of maps as the value");

@@ -114,7 +114,7 @@ function fromJson(text: string, isExact: boolean): DecodedYaml | undefined {
 }
 
 /**
- * The first document of a text, or of its bytes: UTF-8, or UTF-16 with its mark. Throws a YamlError.
+ * Decodes the first YAML document. Bytes must be UTF-8, or UTF-16 with a byte order mark. Throws a YamlError.
  * @param isExact keeps whole numbers that a double would round, as BigInts
  * @param maxTokens bounds the memory of the parser, which takes about 200 bytes a token
  */
@@ -150,7 +150,7 @@ export function decodeYaml(source: string | Uint8Array, isExact = false, maxToke
 export function encodeYaml(value: unknown): string {
   const document = new Document(value, { version: "1.1", sortMapEntries: true, aliasDuplicateObjects: false, customTags: plainTags });
   document.directives!.yaml.explicit = false;
-  // Only a bare << would merge, and most parsers read a bare timestamp as a date.
+  // Quote "<<" and timestamps. Unquoted, << is a merge key, and most parsers read a timestamp as a date.
   visit(document, {
     Scalar: (_, node) => {
       if (node.value === "<<" || /^\d{4}-\d\d?-\d\d?($|[Tt ]\d)/.test(String(node.value))) node.type = Scalar.QUOTE_DOUBLE;

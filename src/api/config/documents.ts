@@ -5,7 +5,7 @@ import { decodeYaml, YamlError } from "../codec/yaml.ts";
 import { noBreakSpaceHint } from "./no-break-space.ts";
 
 export interface ParseOptions {
-  /** The last of a repeated key wins, instead of being an error. */
+  /** Accepts duplicate keys and uses the last value. By default, a duplicate key is an error. */
   readonly allowDuplicates?: boolean;
   /** Integers that a double would round become BigInts. */
   readonly isExact?: boolean;
@@ -30,7 +30,7 @@ function withFilePosition(error: unknown, before: string, document: string): unk
 
 /** The values of all documents that are not empty. @throws YamlError with the line */
 export function parseDocuments(source: string, options: ParseOptions = {}): unknown[] {
-  // Concatenated files have byte order marks within. A %YAML directive would switch to the booleans of another version.
+  // Strip byte order marks, which concatenated files have in the middle, and %YAML directives, which would change how `no` is parsed.
   const text = source.replace(/\r\n?/g, "\n").replace(/^(\ufeff|%YAML .*)/gm, "");
   const parts = text.split(BOUNDARY);
   return parts.flatMap((part, i) => {

@@ -1,4 +1,4 @@
-// The types of the fields of a configuration file. Without this check, the string "false" would count as true.
+// Checks the field types of a configuration file. Without this check, the string "false" would count as true.
 import { parseDuration } from "../codec/time.ts";
 import { isObject } from "../equal.ts";
 
@@ -65,23 +65,23 @@ export function* mismatches(value: unknown, shape: Shape, path = ""): Generator<
     }
 }
 
-/** Lets the defaults of destructuring apply to a field that was left empty. */
+/** Removes null fields, so that destructuring defaults apply to a field that was left empty in the YAML. */
 function withoutNulls(value: unknown, shape: Shape | undefined): unknown {
   if (shape === undefined || typeof shape === "string") return value;
   if (isList(shape)) return (value as unknown[]).map((item) => withoutNulls(item, shape[0]));
   const fields = Object.entries(value as object).flatMap(([name, inner]) => {
     const field = fieldOf(shape, name);
     if (inner !== null && inner !== undefined) return [[name, withoutNulls(inner, field)]];
-    // An object without fields counts by its presence: `identity:` is `identity: {}`.
+    // For an object type that has no fields, only the key's presence matters, so `identity:` is read as `identity: {}`.
     return isObject(field) && Object.keys(field).length === 0 ? [[name, {}]] : [];
   });
   return Object.fromEntries(fields);
 }
 
 /**
- * A parsed value as the type that its shape describes, without null fields.
+ * Validates a parsed value against a shape, and returns the value without its null fields.
  * @param unknownFields what to do about fields that the shape lacks; a function is called with a message for each
- * @throws Error that names every field with another type
+ * @throws Error that names every field with the wrong type
  */
 export function conform<T>(value: unknown, shape: Shape, unknownFields: "reject" | "ignore" | ((message: string) => void)): T {
   const problems: string[] = [];

@@ -37,7 +37,7 @@ export function defaultPodResources(spec: core.PodSpec, gates: Pick<FeatureGates
   );
   fill(podLevel, "requests", quantities(podLevel.limits));
   if (!hasDefaultingFix) return;
-  // A resource that every container limits is limited for the pod too, to no less than its request.
+  // If every container has a limit for a resource, the pod-level limit defaults to their total, or to the pod's request if that is higher.
   const containers = allContainers(spec);
   for (const [name, sum] of limits) {
     const request = podLevel.requests?.[name];

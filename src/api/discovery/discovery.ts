@@ -44,7 +44,7 @@ export function subresourceOf(info: Kind, name: string): { verbs: readonly strin
   return { verbs: s.verbs, kind: info.bodies[name] ?? s.kind ?? { group: info.group, version: info.version, kind: info.kind } };
 }
 
-/** Groups in the order that clients prefer kinds of the same name; groups not listed come after, by name. */
+/** The order of groups in discovery. If two groups have a kind of the same name, clients use the first. Unlisted groups come last. */
 const groupOrder = [
   "",
   "apiregistration.k8s.io",
@@ -246,6 +246,6 @@ function aggregate(info: Kind) {
   };
 }
 
-/** `kubectl get ippools` shows the first group that has them, which should be the one that Calico documents. */
+/** Calico's alias group gets a lower priority: `kubectl get ippools` uses the first matching group, which should be the documented one. */
 const isCalicoAliasGroup = ({ group, definition }: Kind): boolean =>
   group === V1_GROUP && definition?.metadata.annotations?.[STORED_IN] !== undefined;

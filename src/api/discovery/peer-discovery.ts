@@ -14,7 +14,7 @@ interface VersionDiscovery {
 
 export const groupNameOf = (group: GroupDiscovery): string => group.metadata?.name ?? "";
 
-/** `own` in its order, each item merged with its counterpart, and then what only `others` has. */
+/** Merges two lists by key. The items of `own` keep their order, and items that exist only in `others` are appended. */
 function union<T>(own: readonly T[] = [], others: readonly T[] = [], keyOf: (item: T) => string, merge = (a: T, _: T): T => a): T[] {
   const items = new Map(own.map((item) => [keyOf(item), item]));
   for (const other of others) {
@@ -36,6 +36,6 @@ function mergeGroup(own: GroupDiscovery, other: GroupDiscovery): GroupDiscovery 
   return { ...own, versions };
 }
 
-/** Where both have a resource, this server's description wins. */
+/** Merges a peer's discovery into this API server's. If both serve a resource, this server's entry is used. */
 export const mergeDiscovery = (own: readonly GroupDiscovery[], others: readonly GroupDiscovery[]): GroupDiscovery[] =>
   union(own, others, groupNameOf, mergeGroup);

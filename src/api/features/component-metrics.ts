@@ -26,8 +26,8 @@ export const componentMetrics = (gates: FeatureGates): string =>
   gates.metrics() + buildInfoMetric(gates.version) + processMetrics() + runtimeMetrics();
 
 /**
- * Gives native buckets to the histograms of a component's parts, and returns those. Undefined if the gate is off. Call
- * it before their first observation.
+ * Enables Prometheus native buckets on all histograms of `parts`, and returns the histograms. Returns undefined if the
+ * NativeHistograms gate is off. Call this function before any histogram records a value.
  */
 export function nativeHistograms(
   gates: FeatureGates,

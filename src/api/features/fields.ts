@@ -26,8 +26,8 @@ export const keptFields: Readonly<Record<string, string>> = {
 };
 
 /**
- * When the parent is dropped with the field: always for a reference, which would otherwise name another object, or if
- * it is left empty.
+ * Fields whose parent struct is dropped with them. "always" is for an object reference, which would point to a different object
+ * without the field. "empty" drops the parent only if it has no other fields.
  */
 const parents: Readonly<Record<string, "always" | "empty">> = {
   "TypedObjectReference.namespace": "always",
@@ -39,10 +39,10 @@ const onlyIn: Readonly<Record<string, string>> = {
   "TypedObjectReference.namespace": "k8s.io.api.core.v1.PersistentVolumeClaim",
 };
 
-/** "ContainerStatus.stopSignal" */
+/** Returns a field's name with its message's name as a prefix, such as "ContainerStatus.stopSignal". */
 export const fieldName = (message: MessageSchema, field: FieldSchema): string => `${message.name.split(".").at(-1)}.${field.json}`;
 
-/** The fields of a message to visit: disabled ones, and those that contain some. */
+/** The fields of a message to visit: `off` lists its disabled fields, and `into` the fields that have nested disabled fields. */
 interface Plan {
   /** Custom logic for messages in which a disabled feature spans several fields. */
   readonly whole?: (object: Json, old: Json | undefined) => void;
@@ -127,7 +127,7 @@ function planner(select: Select): (schema: MessageSchema, gates: FeatureGates) =
 const planOf = planner(selectDisabled);
 const warningPlanOf = planner(selectUnimplemented);
 
-/** The messages in a field: one, a list's or a map's. */
+/** Returns the messages that a field holds: a single message, a list's elements or a map's values. */
 function messagesIn({ list, map }: FieldSchema, value: unknown): Json[] {
   if (typeof value !== "object" || value === null) return [];
   return (list ? (value as Json[]) : map ? Object.values(value as Json) : [value]) as Json[];
@@ -148,7 +148,7 @@ function drop(object: Json, { whole, off, into }: Plan, before: () => FieldsInUs
   whole?.(object, before().whole);
   for (const { field, parent } of off) {
     if (object[field.json] === undefined || before().fields.has(field)) continue;
-    // An empty namespace is the object's own, so the reference does not use the feature. A stored reference is never dropped.
+    // An empty namespace means the object's own namespace, so the reference does not use the feature. A stored reference is never dropped.
     if (parent === "always" && (object[field.json] === "" || old)) continue;
     delete object[field.json];
     dropsParent ||= parent === "always" || (parent === "empty" && Object.keys(object).length === 0);

@@ -21,7 +21,7 @@ const groups: ReadonlyMap<string, Stage> = new Map([
   ["AllBeta", "BETA"],
 ]);
 
-/** Several errors as Go's aggregates print them. */
+/** Combines errors in the format of apimachinery's Aggregate: "[first, second]". */
 const aggregateError = (errors: readonly string[]) => new Error(errors.length === 1 ? errors[0] : `[${errors.join(", ")}]`);
 
 /** Validates each gate in isolation. */
@@ -115,7 +115,7 @@ export class FeatureGates {
   }
 }
 
-/** Throws as the constructor does. */
+/** Creates the FeatureGates for a component's settings. Throws for an unknown gate or a forbidden value. */
 export const gatesOf = ({ featureGates, kubernetesVersion }: Features): FeatureGates => new FeatureGates(featureGates, kubernetesVersion);
 
 export const defaultGates = new FeatureGates();

@@ -15,19 +15,19 @@ function dropImageVolumes(spec: coreV1.PodSpec): void {
   for (const container of allContainers(spec)) if (container.volumeMounts) container.volumeMounts = without(container.volumeMounts);
 }
 
-/** Sidecars predate this feature. */
-const restartsByRule = (spec: coreV1.PodSpec, container: Container) =>
+/** Whether a container's restartPolicy requires the ContainerRestartRules gate. A sidecar's `Always` is allowed without the gate. */
+const needsRestartRulesGate = (spec: coreV1.PodSpec, container: Container) =>
   container.restartPolicy !== undefined &&
   !(container.restartPolicy === "Always" && spec.initContainers?.includes(container as coreV1.Container));
 
 const usesRestartRules = (spec: coreV1.PodSpec) =>
-  allContainers(spec).some((container) => restartsByRule(spec, container) || !!container.restartPolicyRules?.length);
+  allContainers(spec).some((container) => needsRestartRulesGate(spec, container) || !!container.restartPolicyRules?.length);
 
 const isUnmasked = (container: Container) => (container.securityContext?.procMount ?? "Default") !== "Default";
 
 const dropsPodNetwork = (gates: FeatureGates): boolean => gates.has("PodNetworkGated") && !gates.allEnabled("NetworkIsolatedPods");
 
-/** Whether one of these features is off. */
+/** Whether any feature that `dropFromPodSpec` handles is disabled. */
 export const hasDisabledPodFeatures = (gates: FeatureGates): boolean =>
   !gates.allEnabled("ImageVolume") ||
   !gates.allEnabled("ContainerRestartRules") ||
@@ -37,7 +37,7 @@ export const hasDisabledPodFeatures = (gates: FeatureGates): boolean =>
 export function dropFromPodSpec(spec: coreV1.PodSpec, old: coreV1.PodSpec | undefined, gates: FeatureGates): void {
   if (!gates.allEnabled("ImageVolume") && !old?.volumes?.some((volume) => volume.image)) dropImageVolumes(spec);
   if (!gates.allEnabled("ContainerRestartRules") && !(old && usesRestartRules(old)))
-    for (const container of allContainers(spec)) if (restartsByRule(spec, container)) delete container.restartPolicy;
+    for (const container of allContainers(spec)) if (needsRestartRulesGate(spec, container)) delete container.restartPolicy;
   if (spec.podNetwork === "Default" && old?.podNetwork === undefined && dropsPodNetwork(gates)) delete spec.podNetwork;
   if (!gates.enabled("ProcMountType") && !(old && allContainers(old).some(isUnmasked)))
     for (const container of allContainers(spec)) if (isUnmasked(container)) container.securityContext!.procMount = "Default";

@@ -1,6 +1,6 @@
 // Every feature gate of the supported Kubernetes versions, as kube-apiserver,
 // kube-controller-manager, kube-scheduler, kubelet and kube-proxy share them.
-// A row is the gate's history, from its stage in the oldest supported version on.
+// Each row lists a gate's stages in order, starting with its stage in the oldest supported version.
 import { type KubernetesVersion, minorOf } from "../version.ts";
 
 /** The stages as the metric kubernetes_feature_enabled names them. "" is general availability. */
@@ -380,7 +380,7 @@ export type Feature = keyof typeof table;
 
 const componentBase = ["ComponentFlagz", "ComponentStatusz", "NativeHistograms"] as const;
 
-/** The gates that each component reads. The API server also reads the gates of fields on every write. */
+/** The gates that each component reads. The API server also reads the gates that guard API fields, on every write. */
 export const gatesByComponent = {
   apiserver: [
     ...componentBase,

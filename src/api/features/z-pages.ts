@@ -6,7 +6,7 @@ import { notAcceptable } from "../status.ts";
 import { releaseOf } from "../version.ts";
 import { type FeatureGates, type Features, gatesOf } from "./gates.ts";
 
-/** A component, as these pages show it. */
+/** The information about a component that /statusz and /flagz show. */
 export interface ComponentInfo {
   readonly name: string;
   readonly gates: FeatureGates;
@@ -15,7 +15,7 @@ export interface ComponentInfo {
   flags(): FlagValues;
 }
 
-/** @param settings their `flags` are the command line's; without those, the settings are shown as flags */
+/** @param settings /flagz shows `settings.flags`, the command-line flags. If absent, flag values are derived from the settings. */
 export const describe = (
   name: string,
   table: Options,
@@ -78,7 +78,8 @@ function flagz(component: ComponentInfo): Content {
 }
 
 /**
- * Text by default. A structured form has to be named in full: `application/json;v=v1beta1;g=config.k8s.io;as=Statusz`.
+ * Renders /statusz or /flagz, as plain text by default. For JSON or YAML, the Accept header must give the version, group and kind:
+ * `application/json;v=v1beta1;g=config.k8s.io;as=Statusz`.
  * @param path one of {@link zPaths}
  */
 export async function zPage(component: ComponentInfo, path: string, accept: string | null | undefined): Promise<Page> {

@@ -9,7 +9,7 @@ import { type Kind, makeKind, type Rules } from "./model/kind.ts";
 
 const cache = new Map<string, Kind>();
 
-/** Builds a kind on first use. Most kinds are lists and options. */
+/** Builds a Kind on first use and caches it. Most rows are list and options kinds, which need not be built at startup. */
 function lookUpKind(name: string): Kind | undefined {
   const cached = cache.get(name);
   const row = cached ? undefined : kindRows.get(name);

@@ -1,5 +1,5 @@
-// Where upstream's OpenAPI annotations (+required, +optional, +enum) do not follow from proto/.
-// They only document a field: its encoding and validation do not depend on them.
+// Upstream's OpenAPI markers (+required, +optional, +enum) that cannot be derived from proto/.
+// The markers affect only the OpenAPI documents, not encoding or validation.
 import type { FieldSchema } from "../schema.ts";
 import { existsIn, type KubernetesVersion, type Lifetime } from "../version.ts";
 
@@ -149,9 +149,9 @@ export function isRequired(message: string, field: FieldSchema, version: Kuberne
   return lifetime ? existsIn(version, lifetime) : field.required === true;
 }
 
-/** The sorted values of a field, if it takes no others. */
+/** Returns the sorted allowed values of an enum field, or undefined if the field is not a closed enum. */
 export const enumOf = (message: string, field: FieldSchema): readonly string[] | undefined =>
   field.values?.closed ? field.values.values.toSorted() : enums[keyOf(message, field)];
 
-/** The tables as text, for the documents' hashes. */
+/** Serializes the `required` and `enums` tables, so that the OpenAPI documents' hashes change when the tables do. */
 export const annotationsText = (): string => JSON.stringify([required, enums]);

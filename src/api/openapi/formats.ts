@@ -17,7 +17,7 @@ const patchSchema: Json = { type: "object", description: "A patch of the request
 
 const itemsOf = (paths: readonly Path[], item: (path: Path) => Json): Json => Object.fromEntries(paths.map((p) => [p.path, item(p)]));
 
-/** The members of an object, each after a comma. */
+/** Serializes an object's members for concatenation, without braces and with a leading comma: `,"a":1,"b":2`. */
 const members = (object: Json): Uint8Array => Buffer.from(Object.keys(object).length > 0 ? `,${JSON.stringify(object).slice(1, -1)}` : "");
 
 function withoutFirstComma(parts: readonly Uint8Array[]): Uint8Array[] {
@@ -25,8 +25,8 @@ function withoutFirstComma(parts: readonly Uint8Array[]): Uint8Array[] {
   return first ? [first.subarray(1), ...rest] : [];
 }
 
-/** Marks where the paths and the definitions go. */
-const GAP = "\0";
+/** A placeholder in the serialized document that is replaced by the encoded paths or definitions. */
+const PLACEHOLDER = "\0";
 
 function json(dialect: Dialect, item: (path: Path) => Json, frame: typeof v2Document): Format {
   return {
@@ -34,7 +34,7 @@ function json(dialect: Dialect, item: (path: Path) => Json, frame: typeof v2Docu
     paths: (paths) => members(itemsOf(paths, item)),
     definition: (name, schema) => members({ [name]: schema }),
     document(version, paths, definitions) {
-      const [head, middle, tail] = JSON.stringify(frame(version, GAP, GAP)).split(JSON.stringify(GAP));
+      const [head, middle, tail] = JSON.stringify(frame(version, PLACEHOLDER, PLACEHOLDER)).split(JSON.stringify(PLACEHOLDER));
       return [
         Buffer.from(`${head}{`),
         ...withoutFirstComma(paths),

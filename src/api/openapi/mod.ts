@@ -1,5 +1,5 @@
 // The OpenAPI documents of the apiserver, built when first asked for. A document is a list of encoded parts, one for each kind's paths
-// and one for each schema. Parts outlive documents, so a changed CRD rebuilds only its own parts. The build yields to other requests
+// and one for each schema. Parts are cached separately, so a changed CRD rebuilds only its own parts. The build yields to other requests
 // between parts.
 
 import { hash } from "node:crypto";
@@ -22,7 +22,7 @@ export interface Document {
   readonly hash: string;
 }
 
-/** Milliseconds of work after which other requests get a turn. */
+/** The bounds of a time slice in milliseconds. After each slice, the build yields to the event loop. */
 const [MIN_SLICE, MAX_SLICE] = [10, 50];
 
 /** "api/v1" or "apis/apps/v1": the key of a group version in /openapi/v3. */
@@ -67,7 +67,7 @@ class Builder {
     const schemas = [...reachableMessages(paths.flatMap((p) => p.schemas.map((schema) => schemaIn(version, schema))))].sort((a, b) =>
       a.name < b.name ? -1 : 1,
     );
-    // A document has each name once, even if a custom kind takes that of a built-in schema.
+    // Deduplicate by definition name, because a custom kind can have the same name as a built-in schema.
     const schemasByName = new Map(schemas.map((schema) => [definitionName(schema.name), schema]));
     const definitions = await cachedMap(schemasByName.values(), this.#definitions, (s) =>
       format.definition(definitionName(s.name), define(s)),
@@ -106,7 +106,7 @@ export class OpenApi {
     );
   }
 
-  /** Hashes a document's inputs, so that the index does not have to build it. */
+  /** Hashes a document's inputs, so that the /openapi/v3 index can list the hash without building the document. */
   async #hash(kinds: readonly Kind[], format = ""): Promise<string> {
     builtinHash ??= sha(schemaText() + docsText() + annotationsText());
     return sha([builtinHash, this.#version, format, ...(await this.#kindHashes(kinds))].join());

@@ -1,5 +1,5 @@
 // An OpenAPI v2 document in the protobuf form of proto/openapi/v2.proto, which
-// client-go insists on.
+// client-go requires.
 import { BackWriter, Wire } from "../codec/wire.ts";
 import type { Json } from "./schemas.ts";
 
@@ -50,7 +50,7 @@ const struct =
   (w, v) =>
     message(w, () => fields(w, v as Json, table, extensions));
 
-/** A message whose one field holds the value. */
+/** Returns a writer that wraps the value in a message with the single field `number`. */
 const wrap =
   (number: number, write: Write): Write =>
   (w, v) =>

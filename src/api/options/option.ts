@@ -6,7 +6,7 @@ import { formatDuration, parseDuration } from "../codec/time.ts";
 
 export interface Option<T> {
   readonly help: string;
-  /** The flag's name, if it does not follow from the setting's. */
+  /** The flag's name, if it is not the setting's name in kebab case. */
   readonly flag?: string;
   /** Shown in the help text: DIR, N, CIDR. Absent for booleans. */
   readonly placeholder?: string;
@@ -36,7 +36,7 @@ export interface Option<T> {
 const parseText = (placeholder: string) => (s: string) =>
   /^(FILE|DIR)$/.test(placeholder) && /^~(\/|$)/.test(s) ? join(homedir(), s.slice(1)) : s;
 
-/** Quotes a string as pflag does. pflag has a separate type for addresses. */
+/** Quotes a string default in the help text, as pflag does. `text` skips this for IP addresses, which pflag does not quote. */
 const quoted = (s: string) => (s === "" ? "" : JSON.stringify(s));
 
 export const text = (placeholder: string, fallback: string, help: string): Option<string> => ({
@@ -127,8 +127,8 @@ export const takesBooleans = (name: string, flag: Option<unknown>): boolean =>
   flag.boolean === true || name === "feature-gates" || name === "runtime-config";
 
 /**
- * Marks a restriction that earlier releases ignored, so a cluster may have stored any value for it.
- * `status` reports an invalid value as a problem, and the cluster still starts.
+ * Marks an option that earlier releases ignored, so a cluster's saved configuration may have an invalid value for it.
+ * `kubun status` reports an invalid value as a problem, and the cluster still starts.
  */
 export const lenient = <T>(option: Option<T>): Option<T> => ({
   ...option,

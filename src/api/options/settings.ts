@@ -1,8 +1,8 @@
-// Settings as tables of options: the type of each, its default, its flag and its
-// help follow from the one row that declares it.
+// A component declares its settings as a table of options. Each setting's type, default, flag and
+// help text are derived from its row in the table.
 import type { Option } from "./option.ts";
 
-/** Options by the name of the setting, "maxPods". */
+/** Options keyed by setting name, such as "maxPods". */
 export type Options = Readonly<Record<string, Option<unknown>>>;
 
 export type Settings<O extends Options> = { readonly [K in keyof O]: O[K] extends Option<infer T> ? T : never };
@@ -12,11 +12,11 @@ export const dashed = (name: string): string => name.replace(/([a-z0-9])([A-Z])/
 
 const flagOf = (name: string, option: Option<unknown>) => option.flag ?? dashed(name);
 
-/** The same options by the names of their flags. */
+/** Returns the options keyed by flag name ("max-pods") instead of setting name ("maxPods"). */
 export const flagsOf = (options: Options): Record<string, Option<unknown>> =>
   Object.fromEntries(Object.entries(options).map(([name, option]) => [flagOf(name, option), option]));
 
-/** The flags whose names differ from their settings'. Configuration files use the settings' names. */
+/** Maps setting names to flag names, for options with an explicit flag name. Configuration files use the settings' names. */
 export const flagsByField = (options: Options): Record<string, string> =>
   Object.fromEntries(Object.entries(options).flatMap(([name, { flag }]) => (flag ? [[name, flag]] : [])));
 
@@ -30,10 +30,10 @@ export function withDefaults<O extends Options>(options: O, given: Partial<Setti
   return Object.fromEntries(Object.entries(options).map(([name, { fallback }]) => [name, values[name] ?? fallback])) as Settings<O>;
 }
 
-/** Values as text, by the names of their flags. */
+/** Maps flag names to their formatted values. */
 export type FlagValues = Readonly<Record<string, string>>;
 
-/** @param settings by the keys of `options`; absent ones have their defaults */
+/** Formats settings as flag values. `settings` has the same keys as `options`, and an omitted setting gets its default. */
 export function flagValues(options: Options, settings: object): FlagValues {
   const values = Object.entries(withDefaults(options, settings));
   return Object.fromEntries(values.map(([name, value]) => [flagOf(name, options[name]!), textOf(options[name]!, value)]));

@@ -9,7 +9,7 @@ const SUITE = /^TLS_(?:(ECDHE)_)?(RSA|ECDSA)_WITH_(?:AES_(128|256)_(GCM|CBC)_(SH
 /** Suites that cannot be configured: those of TLS 1.3 are always on, as in Go, and weak ones are always off. */
 const FIXED_SUITE = /^TLS_(AES|CHACHA20)_|_WITH_(RC4_128|3DES_EDE_CBC)_SHA$|^TLS_RSA_WITH_AES_128_CBC_SHA256$/;
 
-/** TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 is ECDHE-RSA-AES128-GCM-SHA256. Throws for an unknown suite. */
+/** Converts IANA cipher suite names to OpenSSL's, such as ECDHE-RSA-AES128-GCM-SHA256. Throws for an unknown suite. */
 export function openSslNames(suites: readonly string[]): string[] {
   return suites
     .filter((name) => !FIXED_SUITE.test(name))
@@ -21,7 +21,7 @@ export function openSslNames(suites: readonly string[]): string[] {
     });
 }
 
-/** By IANA number, in order of preference. */
+/** The supported key exchange groups, keyed by IANA number, in order of preference. */
 const curves: ReadonlyMap<string, string> = new Map([
   ["4588", "X25519MLKEM768"],
   ["29", "X25519"],
@@ -35,8 +35,8 @@ function checkCurves(ids: readonly string[]): void {
   if (ids.length > 0 && !ids.some((id) => ["23", "24", "29"].includes(id))) throw new Error("kubun's own clients need 23, 24 or 29");
 }
 
-/** Only Bun's TLS library can be restricted. */
-const restricting = <T>(option: Option<T>, check?: (value: T) => unknown): Option<T> =>
+/** Wraps an option that restricts TLS. Restrictions work only on Bun, so on other runtimes the option rejects a restrictive value. */
+const tlsRestriction = <T>(option: Option<T>, check?: (value: T) => unknown): Option<T> =>
   lenient({
     ...option,
     parse(text) {
@@ -48,18 +48,18 @@ const restricting = <T>(option: Option<T>, check?: (value: T) => unknown): Optio
   });
 
 export const tlsOptions = {
-  tlsCipherSuites: restricting(
+  tlsCipherSuites: tlsRestriction(
     list("NAMES", [], "cipher suites to allow in TLS 1.2, by their IANA names (default: BoringSSL's)"),
     openSslNames,
   ),
-  tlsMinVersion: restricting(
+  tlsMinVersion: tlsRestriction(
     choice(
       ["VersionTLS10", "VersionTLS11", "VersionTLS12", "VersionTLS13"],
       "VersionTLS12",
       "minimum TLS version; versions before 1.2 are never served",
     ),
   ),
-  tlsCurvePreferences: restricting(
+  tlsCurvePreferences: tlsRestriction(
     list("IDS", [], "key exchange groups to allow, by their IANA numbers (default: BoringSSL's)"),
     checkCurves,
   ),

@@ -1,4 +1,4 @@
-/** A flag, value or argument that is wrong; ends the command with exit code 2. */
+/** An invalid flag, value or argument. The command exits with code 2. */
 export class UsageError extends Error {
   override name = "UsageError";
 }

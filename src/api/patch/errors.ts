@@ -2,7 +2,7 @@ import { isObject } from "../equal.ts";
 
 type PatchProblem = "malformed" | "unprocessable" | "internal" | "too-large";
 
-/** A patch that can't be read, or does not fit the object it is applied to. */
+/** A patch that cannot be parsed, or cannot be applied to the target object. */
 export class PatchError extends Error {
   override name = "PatchError";
   /**

@@ -38,7 +38,7 @@ const pointer = (path: string): string[] =>
 type Container = Record<string, unknown> | unknown[];
 const missing = Symbol();
 
-/** The container that holds the last token of a path; undefined where the path breaks off. */
+/** Returns the parent object or array of a JSON pointer's target, or undefined if the parent does not exist. */
 function parentOf(root: unknown, tokens: string[]): Container | undefined {
   let node: unknown = root;
   for (const token of tokens.slice(0, -1)) {
@@ -57,7 +57,7 @@ function child(node: unknown, token: string): unknown {
   return isObject(node) && Object.hasOwn(node, token) ? node[token] : missing;
 }
 
-/** A list index; negative ones count from the end, as the library lets them. */
+/** Parses a list index. A negative index counts from the end, as in upstream's JSON patch library. */
 function index(token: string, length: number, insert: boolean): number | undefined {
   if (token === "-" && insert) return length;
   if (!/^-?\d+$/.test(token)) return undefined;
@@ -178,7 +178,7 @@ export function applyJsonPatch(original: unknown, patch: unknown): unknown {
     if (!run) throw failed(`Unexpected kind: ${o.op}`);
     run(root, o);
   }
-  // Only a patch can nest an object deeper than a parser accepts.
+  // The parsers limit the depth of the object and the patch, but combining the two can exceed the limit.
   if (isDeeperThan(root.value, MAX_DEPTH)) throw failed(`exceeded max depth of ${MAX_DEPTH}`);
   return root.value;
 }
@@ -186,7 +186,7 @@ export function applyJsonPatch(original: unknown, patch: unknown): unknown {
 /** The values that a patch adds, each at its path, in the shape of a merge patch. List indexes become keys. */
 export function addedBy(patch: unknown): unknown {
   const root: Record<string, unknown> = {};
-  // The operations' own values must not be changed.
+  // Tracks the objects created here. Only these may be mutated, because all other values belong to the patch.
   const created = new Set<unknown>();
   for (const operation of Array.isArray(patch) ? patch : []) {
     if (typeof operation?.path !== "string" || !["add", "replace", "remove"].includes(operation.op)) continue;

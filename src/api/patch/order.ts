@@ -3,7 +3,7 @@
 import { isObject } from "../equal.ts";
 import { goText } from "./errors.ts";
 
-/** What identifies a list element, as the key of a Map: its merge key's value, or the element itself. */
+/** Returns a Map key that identifies a list element: the value of its merge key, or the element itself if the list has no merge key. */
 export function identity(element: unknown, key: string): unknown {
   const id = key !== "" && isObject(element) ? element[key] : element;
   return typeof id === "object" && id !== null ? `\0${goText(id)}` : id;

@@ -11,7 +11,7 @@ export interface Printer<T = never> {
   columns: readonly Column[];
   /** @param listed all objects of the table, if it shows a list */
   cells(object: T, listed?: readonly T[]): Cell[];
-  /** Marks a row as done, for clients that hide those. */
+  /** Returns the table row's conditions. Clients can use the Completed condition to hide finished objects. */
   conditions?(object: T): metaV1.TableRowCondition[] | undefined;
   /** Overrides for later Kubernetes versions, oldest first. */
   readonly later?: readonly (readonly [since: KubernetesVersion, printer: Partial<Printer<T>>])[];
@@ -69,7 +69,7 @@ export const since = (time: string | undefined): string => (time ? humanDuration
 export const age = (o: { metadata: metaV1.ObjectMeta }): string => since(o.metadata.creationTimestamp);
 export const name = (o: { metadata: metaV1.ObjectMeta }): string => o.metadata.name ?? "";
 
-/** Values with commas between, "<none>" without any. */
+/** Joins the non-empty values with commas, or returns "<none>" if there are none. */
 export const joined = (values: readonly (string | undefined)[] | undefined): string => values?.filter(Boolean).join(",") || "<none>";
 
 export const count = (o: object | undefined): number => (o ? Object.keys(o).length : 0);

@@ -1,4 +1,4 @@
-// A pod's row, whose STATUS sums up what its containers do.
+// The table for `kubectl get pods`. The STATUS column summarizes the states of the pod's containers.
 import type * as core from "../gen/core/v1.ts";
 import { condition, isReady } from "../rules/conditions.ts";
 import { isTerminal, sidecarsOf } from "../rules/pods.ts";

@@ -1,11 +1,11 @@
-// AppArmor profiles as annotations named them before 1.30.
+// The legacy pod annotations that set AppArmor profiles before 1.30 added the appArmorProfile field.
 import type * as core from "../gen/core/v1.ts";
 
-/** The annotation's prefix, which a container's name follows. */
+/** The annotation key is this prefix followed by the container's name. */
 export const APP_ARMOR_ANNOTATION = "container.apparmor.security.beta.kubernetes.io/";
 export const APP_ARMOR_DEPRECATION = 'deprecated since v1.30; use the "appArmorProfile" field instead';
 
-/** The profile that such an annotation stands for. */
+/** Converts a legacy annotation value, such as "runtime/default", to an AppArmorProfile. Returns undefined for an unknown value. */
 export function profileOf(annotation: string): core.AppArmorProfile | undefined {
   if (annotation === "unconfined") return { type: "Unconfined" };
   if (annotation === "runtime/default") return { type: "RuntimeDefault" };

@@ -6,11 +6,11 @@ export const V3_GROUP = "projectcalico.org";
 export const V1_GROUP = "crd.projectcalico.org";
 export const CRD_V1 = `${V1_GROUP}/v1`;
 
-/** Annotation of a v3 CRD that has the API server serve its objects in the v1 group too. */
+/** If a projectcalico.org/v3 CRD has this annotation, the API server also serves its objects as crd.projectcalico.org/v1. */
 export const ALSO_SERVED = "kubun.dev/also-served-as";
-/** Annotation that the API server keeps on a CRD whose objects it shares with the other group: the group that stores them. */
+/** The API server sets this annotation on a CRD whose objects are shared by both Calico groups. The value is the storage group. */
 export const STORED_IN = "kubun.dev/stored-in";
-/** Description of a schema field that the API server accepts with a warning. */
+/** Marks an unsupported field when used as its description in a CRD schema. The API server accepts such a field with a warning. */
 export const IGNORED_FIELD = "Has no effect in kubun.";
 
 /** Holds the labels and annotations of an object that upstream's clients wrote to the v1 group. */
@@ -42,7 +42,7 @@ export function objectIn<T extends KubeObject>(group: string, object: T): T {
   return { ...next, spec: { ...spec, deleted: isV1 ? String(spec.deleted) : String(spec.deleted) === "true" } };
 }
 
-/** Moves the labels and annotations that upstream's clients pack into one annotation to where selectors find them. */
+/** Calico's clients pack labels and annotations into one JSON annotation. Moves them into the metadata, so that label selectors work. */
 export function unpackMetadata(metadata: KubeObject["metadata"]): KubeObject["metadata"] {
   const packed = metadata.annotations?.[METADATA];
   if (packed === undefined) return metadata;

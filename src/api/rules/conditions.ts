@@ -13,10 +13,10 @@ interface Conditioned<C extends Condition> {
 export const condition = <C extends Condition>(object: Conditioned<C>, type: string): C | undefined =>
   object.status?.conditions?.find((c) => c.type === type);
 
-/** Whether a pod or a node says that it is ready. */
+/** Whether the Ready condition of a pod or node is True. */
 export const isReady = <C extends Condition>(object: Conditioned<C>): boolean => condition(object, "Ready")?.status === "True";
 
-/** Replaces the condition of that type in its place, or appends it. An unchanged status keeps its time (upstream's UpdatePodCondition). */
+/** Replaces or appends a pod condition. Keeps lastTransitionTime if the status is unchanged (upstream's UpdatePodCondition). */
 export function withPodCondition(conditions: readonly PodCondition[] = [], next: PodCondition): PodCondition[] {
   const at = conditions.findIndex(({ type }) => type === next.type);
   if (at < 0) return [...conditions, next];

@@ -2,13 +2,13 @@
 // (InPlacePodVerticalScalingSchedulerPreemption).
 import type * as coreV1 from "../gen/core/v1.ts";
 
-/** The scheduler sets this condition when a deferred resize fits in its view. The kubelet removes it. */
+/** The scheduler sets this condition when it finds that a deferred resize fits on the node. The kubelet removes it. */
 export const evaluatedCondition = { type: "SchedulerEvaluationCompleted", status: "True", reason: "DeferredPodResize" } as const;
 
 export const isResizeDeferred = ({ status }: coreV1.Pod): boolean =>
   status?.conditions?.find((c) => c.type === "PodResizePending")?.reason === "Deferred";
 
-/** The scheduler's condition, for whichever generation it was set. */
+/** Returns the pod's SchedulerEvaluationCompleted condition, regardless of its observedGeneration. */
 export const evaluationOf = ({ status }: coreV1.Pod): coreV1.PodCondition | undefined =>
   status?.conditions?.find(
     (c) => c.type === evaluatedCondition.type && c.status === evaluatedCondition.status && c.reason === evaluatedCondition.reason,

@@ -9,14 +9,14 @@ export function tolerates(
   return operator === "Exists" || value === (taint.value ?? "");
 }
 
-/** Taints that keep a request with these tolerations from a device. */
+/** Returns a device's NoSchedule and NoExecute taints that the request does not tolerate. Any such taint prevents allocation. */
 export const untoleratedTaints = (
   tolerations: readonly resource.DeviceToleration[] = [],
   taints: readonly resource.DeviceTaint[] = [],
 ): resource.DeviceTaint[] =>
   taints.filter((t) => (t.effect === "NoSchedule" || t.effect === "NoExecute") && !tolerations.some((one) => tolerates(one, t)));
 
-/** A rule without a selector selects no device; one with an empty selector, all. */
+/** Whether a DeviceTaintRule selects a device. A missing selector matches no device, and an empty selector matches all devices. */
 export function ruleSelects(
   { spec: { deviceSelector: selector } }: resource.DeviceTaintRule,
   at: { driver: string; pool: string; device: string },

@@ -4,7 +4,7 @@ import type * as policy from "../gen/policy/v1.ts";
 import { timestamp } from "./time.ts";
 
 export const DISRUPTION_ALLOWED = "DisruptionAllowed";
-/** The reason where the controller could not count the pods. */
+/** The condition's reason when the disruption controller could not count the pods. */
 export const SYNC_FAILED = "SyncFailed";
 
 type ConditionState = Pick<meta.Condition, "status" | "reason" | "message">;

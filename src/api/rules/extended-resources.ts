@@ -3,14 +3,14 @@ import type * as core from "../gen/core/v1.ts";
 import type * as resource from "../gen/resource/v1.ts";
 import { isNative } from "./resources.ts";
 
-/** Every DeviceClass provides the resource of this prefix and its name. */
+/** Every DeviceClass implicitly provides an extended resource whose name is this prefix followed by the class name. */
 export const DEVICE_CLASS_PREFIX = "deviceclass.resource.kubernetes.io/";
 /** Annotation of the ResourceClaim that the scheduler creates for a pod's extended resources. */
 export const EXTENDED_CLAIM = "resource.kubernetes.io/extended-resource-claim";
 
 export const mayComeFromDevices = (name: string): boolean => !isNative(name) || name.startsWith(DEVICE_CLASS_PREFIX);
 
-/** The name of the DeviceClass that provides a resource. Of several the newest wins, then the first by name. */
+/** The name of the DeviceClass that provides a resource. If several classes do, the newest is used, with ties broken by name. */
 export function classProviding(name: string, classes: readonly resource.DeviceClass[]): string | undefined {
   const providing = classes.filter(
     ({ metadata, spec }) => spec?.extendedResourceName === name || DEVICE_CLASS_PREFIX + metadata.name === name,

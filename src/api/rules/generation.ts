@@ -4,7 +4,7 @@
 /** The header that an API server adds to every response, unless its generation is 0. */
 export const GENERATION_HEADER = "kubun-generation";
 
-/** A response that one API server passes on from another has the header twice. */
+/** Reads a response's cluster generation. A response proxied from another API server has the header twice; the first value is used. */
 export const generationOf = ({ headers }: Response): number => Number.parseInt(headers.get(GENERATION_HEADER) ?? "", 10) || 0;
 
 /**

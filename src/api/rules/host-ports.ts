@@ -1,4 +1,4 @@
-// Ports that pods take on their node (the NodePorts plugin of k8s.io/kubernetes/pkg/scheduler).
+// The host ports that pods use, and conflicts between them (the NodePorts plugin of k8s.io/kubernetes/pkg/scheduler).
 import type * as coreV1 from "../gen/core/v1.ts";
 import { longRunningContainers } from "./pods.ts";
 

@@ -30,7 +30,7 @@ const digestLengths: Readonly<Record<string, number>> = { sha256: 64, sha384: 96
 const MAX_PATH_LENGTH = 255;
 const FORMAT = "invalid reference format";
 
-/** What is wrong with a digest that looks like one, in the words of opencontainers/go-digest. */
+/** Checks the algorithm, length and case of a digest that matches DIGEST. Returns opencontainers/go-digest's error message, if any. */
 function digestError(digest: string): string | undefined {
   const [algorithm = "", digits = ""] = digest.split(":");
   if (!Object.hasOwn(digestLengths, algorithm)) return "unsupported digest algorithm";
@@ -63,7 +63,7 @@ export function parseReference(text: string): Reference {
   return { domain, path, tag: tag ?? (digest === undefined ? "latest" : undefined), digest };
 }
 
-/** A name without tag or digest means :latest; it is not normalised otherwise. */
+/** Appends ":latest" to an image name that has no tag or digest. Does not add a default registry. */
 export const withDefaultTag = (name: string): string => (name.lastIndexOf(":") <= name.lastIndexOf("/") ? `${name}:latest` : name);
 
 /** "docker.io/library/busybox". */
@@ -73,7 +73,7 @@ export const repository = (r: Reference): string => `${r.domain}/${r.path}`;
 export const formatReference = (r: Reference): string =>
   `${repository(r)}${r.tag === undefined ? "" : `:${r.tag}`}${r.digest === undefined ? "" : `@${r.digest}`}`;
 
-/** Normalises, and leaves image IDs ("sha256:…", bare hex of 64) alone. */
+/** Returns the fully qualified form of a reference. An image ID (64 hex digits, with an optional "sha256:") is returned as "sha256:…". */
 export function normalise(text: string): string {
   if (/^(sha256:)?[0-9a-f]{64}$/.test(text)) return text.startsWith("sha256:") ? text : `sha256:${text}`;
   return formatReference(parseReference(text));

@@ -81,7 +81,7 @@ export function formatAddress({ family, value }: Address): string {
   return `${groups.slice(0, longest.at).join(":")}::${groups.slice(longest.at + longest.length).join(":")}`;
 }
 
-/** The network of a prefix length that an address lies in. */
+/** Returns the CIDR with the given prefix length that contains the address. */
 export function networkOf({ family, value }: Address, prefix: number): Network {
   const host = BigInt(widthOf(family) - prefix);
   return { family, base: (value >> host) << host, prefix };

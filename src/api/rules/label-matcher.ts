@@ -46,7 +46,7 @@ export function requiredLabels(selector: metaV1.LabelSelector | undefined): Labe
   });
 }
 
-/** Equality on every label of `wanted`, as a Service's or ReplicationController's selector; an empty one matches nothing. */
+/** Whether `labels` has every label in `wanted`, a Service's or ReplicationController's selector. An empty selector matches nothing. */
 export function matchesLabels(wanted: Record<string, string> | undefined, labels: Labels): boolean {
   let hasLabels = false;
   for (const key in wanted) {

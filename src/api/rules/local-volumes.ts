@@ -7,10 +7,10 @@ import { storageClassOf, volumeAnnotations } from "./volumes.ts";
 export const LOCAL_PROVISIONER = "kubun.dev/local";
 
 /**
- * The directory of a local PersistentVolume on its node. The path in a volume can't be changed, and is out of date once
- * the cluster's data directory has been moved or restored elsewhere: it may even be another cluster's.
+ * The directory of a local PersistentVolume on its node. A PV's spec.local.path is immutable, so it is stale once
+ * the cluster's data directory has been moved or restored elsewhere. The stale path may even point to another cluster's data.
  *
- * @param root the directory that has this node's volumes now, if it is a node of `kubun up`
+ * @param root the node's current volumes directory, if the node was started by `kubun up`
  */
 export function localPathOf({ metadata, spec }: core.PersistentVolume, root: string | undefined): string | undefined {
   const path = spec.local?.path;

@@ -1,5 +1,5 @@
-// Totals over nodes. Each kubelet reports the capacity and usage of its whole machine, so
-// nodes that share one, as those of `kubun up --nodes` do, must be counted once.
+// Sums CPU and memory across nodes. Each kubelet reports the capacity and usage of its whole machine, so
+// a machine that runs several nodes, as with `kubun up --nodes`, must be counted only once.
 import type * as core from "../gen/core/v1.ts";
 import { toNumber } from "../quantity.ts";
 

@@ -7,10 +7,10 @@ export type MemoryVolume = core.Volume & { emptyDir: core.EmptyDirVolumeSource }
 export const memoryVolumesOf = ({ volumes = [] }: core.PodSpec): MemoryVolume[] =>
   volumes.filter((v): v is MemoryVolume => v.emptyDir?.medium === "Memory");
 
-/** 0 stands for no limit. */
+/** Returns an emptyDir's sizeLimit in bytes, or 0 if it has no limit. */
 export const sizeLimitBytes = ({ sizeLimit }: core.EmptyDirVolumeSource): number => toBytes(sizeLimit ?? "0");
 
-/** Whether a memory-backed volume of both specs has another limit in each. */
+/** Whether the sizeLimit of any memory-backed emptyDir volume differs between `old` and `spec`. */
 export function resizesMemoryVolume(old: core.PodSpec, spec: core.PodSpec): boolean {
   const before = memoryVolumesOf(old);
   return memoryVolumesOf(spec).some(({ name, emptyDir }) =>

@@ -26,7 +26,7 @@ export function matchesRequired(spec: coreV1.PodSpec, node: coreV1.Node): boolea
   return matchesAffinity(spec.affinity?.nodeAffinity, node);
 }
 
-/** One of the required terms matches, if there are any. */
+/** Whether the node matches at least one required node affinity term. True if there is no required node affinity. */
 export const matchesAffinity = (affinity: coreV1.NodeAffinity | undefined, node: coreV1.Node): boolean =>
   affinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms.some((term) => matchesTerm(term, node)) ?? true;
 
@@ -40,8 +40,8 @@ export function preferredTermsScore(affinity: coreV1.NodeAffinity | undefined, n
 }
 
 /**
- * The names of the only nodes that the pod may run on, if each of its terms gives some by `matchFields`, as the pods of
- * DaemonSets do. Empty when its terms contradict themselves.
+ * If every required node affinity term selects nodes by metadata.name, as for DaemonSet pods, returns the allowed node names.
+ * Otherwise returns undefined. The set is empty if every term has contradictory requirements.
  */
 export function namedNodes(spec: coreV1.PodSpec): ReadonlySet<string> | undefined {
   const terms = spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? [];

@@ -33,16 +33,16 @@ export const settingsConfigMap = { namespace: "kube-system", name: "kubun-cluste
 export const SETTINGS_KEY = "settings";
 /** In the same ConfigMap: the names and addresses of the API server's certificate, separated by commas. */
 export const API_NAMES_KEY = "apiServerNames";
-/** In the same ConfigMap: the request of `kubun rotate`, and the time at which an unfinished one began to change keys. */
+/** Keys in `settingsConfigMap`: the rotation that `kubun rotate` requested, and when an unfinished rotation began changing keys. */
 export const ROTATION_KEY = "rotation";
 export const ROTATION_BEGUN_KEY = "rotationBegun";
 
 /** The ConfigMap whose keys are the nodes that have left. They can't register again without a token. */
 export const departedConfigMap = { namespace: "kube-system", name: "kubun-departed-nodes" } as const;
-/** A key of the same ConfigMap, for a node that has joined again. Its value is the time before which its certificates are revoked. */
+/** The key in `departedConfigMap` for a node that has rejoined. The value is a time: the node's older certificates are revoked. */
 export const revokedBeforeKey = (nodeName: string): string => `revoked-before_${nodeName}`;
 
-/** A label of the Nodes that have MACHINE_ADDRESS. */
+/** A label that is set on Nodes with the MACHINE_ADDRESS annotation. */
 export const MACHINE_LABEL = "kubun.dev/machine";
 /**
  * A Node annotation with the IPv4 address at which other machines reach the node's machine, optionally followed by a comma and an IPv6
@@ -54,5 +54,5 @@ export const POD_NETWORK_BROKEN = "PodNetworkBroken";
 /** Set on a Node that asks to be removed from the cluster. */
 export const LEAVING = "kubun.dev/leaving";
 
-/** On a CertificateSigningRequest of a kubun node. Requests without it are left to an administrator. */
+/** Labels a CertificateSigningRequest from a kubun node. CSRs without this label are left for an administrator to approve. */
 export const NODE_REQUEST_LABEL = "kubun.dev/node-request";

@@ -2,10 +2,10 @@
 import { createHash } from "node:crypto";
 import { hostname } from "node:os";
 
-/** A node's name is also the value of its label kubernetes.io/hostname. Linux allows host names of 64 characters. */
+/** A node's name must be valid as its kubernetes.io/hostname label. Label values allow 63 characters, but Linux host names allow 64. */
 export const MAX_NODE_NAME = 63;
 
-/** The name itself if it fits, else its beginning and a hash that keeps different names apart. */
+/** Truncates a name that is longer than `max`, and appends a hash of the full name to keep the result unique. */
 export function shortened(name: string, max: number = MAX_NODE_NAME): string {
   if (name.length <= max) return name;
   const hash = createHash("sha256").update(name).digest("hex").slice(0, 8);

@@ -1,4 +1,4 @@
-// The objects that a pod references, which are all that its kubelet needs (k8s.io/kubernetes/pkg/api/v1/pod and
+// Finds the Secrets, ConfigMaps and claims that a kubelet needs to run a pod (k8s.io/kubernetes/pkg/api/v1/pod and
 // pkg/api/v1/persistentvolume).
 import type * as core from "../gen/core/v1.ts";
 import { allContainers } from "./pods.ts";
@@ -43,7 +43,7 @@ export function configMapsOf({ spec }: Pick<core.Pod, "spec">): Set<string> {
   ]);
 }
 
-/** The name of a volume's PVC. That of a generic ephemeral volume combines the pod's and the volume's names. */
+/** The name of a volume's PVC. A generic ephemeral volume's PVC is named "<pod>-<volume>". */
 export const claimOf = ({ metadata }: Pick<core.Pod, "metadata">, volume: core.Volume): string | undefined =>
   volume.persistentVolumeClaim?.claimName ?? (volume.ephemeral ? `${metadata.name}-${volume.name}` : undefined);
 

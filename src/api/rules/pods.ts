@@ -4,7 +4,7 @@ import type * as coreV1 from "../gen/core/v1.ts";
 import { timestamp } from "./time.ts";
 import { COMPONENT_MIRROR, MIRROR_ANNOTATION } from "./well-known.ts";
 
-/** The containers that a pod starts with, in that order. The spec need not be valid. */
+/** Returns the init containers followed by the regular containers. Safe to call on a spec that has not been validated. */
 export const initAndRegularContainers = (spec: coreV1.PodSpec): coreV1.Container[] => [
   ...(spec.initContainers ?? []),
   ...(spec.containers ?? []),

@@ -6,7 +6,7 @@ const qosResources = ["cpu", "memory"] as const;
 
 const isPositive = (quantity: string | undefined): quantity is string => quantity !== undefined && compareQuantity(quantity, 0) > 0;
 
-/** Pod-level resources decide the class if they are set, even to an empty value. Otherwise the containers' do. */
+/** Computes the QoS class from the pod-level resources if they are set, even if empty, and otherwise from the containers' resources. */
 export function qosClass(spec: Partial<Pick<coreV1.PodSpec, "containers" | "initContainers" | "resources">>): coreV1.PodQOSClass {
   let hasResources = false;
   let guaranteed = true;
@@ -30,5 +30,5 @@ export function assignedQosClass(
   return qosClass(isEmpty && gates.enabled("PodLevelResourcesFixKubeletQOSClass") ? { ...spec, resources: undefined } : spec);
 }
 
-/** The class that the API server assigned. A static pod has none until its kubelet reports one. */
+/** Returns status.qosClass, or computes the QoS class if the field is not set yet, as in a new static pod. */
 export const podQos = ({ spec, status }: Pick<coreV1.Pod, "spec" | "status">): coreV1.PodQOSClass => status?.qosClass ?? qosClass(spec);

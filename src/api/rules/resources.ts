@@ -130,7 +130,7 @@ export function usageDuringResize(
   return { requests: requestsOfPod(requests, resized), limits: limitsOfPod(aggregate(spec, max("limits")), resized) };
 }
 
-/** The requests that count against the node. They can differ from the spec only after the spec has changed. */
+/** The requests that count against the node. They can differ from the spec's requests only after an in-place resize. */
 export const effectiveRequests = (pod: coreV1.Pod, missing?: Readonly<Record<string, string>>): Amounts =>
   (pod.metadata.generation ?? 0) === 1 || !pod.status?.containerStatuses
     ? podRequests(pod.spec, missing)

@@ -20,7 +20,7 @@ export interface Requirement {
 
 export type Labels = Readonly<Record<string, string>> | undefined;
 
-/** Terms of a selector in text form. A list or watch evaluates each for every object. */
+/** The maximum number of terms in a selector string. It is limited because a list or watch evaluates every term for every object. */
 const MAX_TERMS = 1000;
 
 function checkTerms(count: number): void {
@@ -217,7 +217,7 @@ export function parseLabelSelector(text: string): LabelSelector {
   return new LabelSelector(requirements.sort((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0)));
 }
 
-/** The selector of equality with each of these labels; everything when there are none. */
+/** Builds a selector that requires key=value for each label. An empty set of labels matches everything. */
 export function selectorFromSet(labels: Labels): LabelSelector {
   const keys = Object.keys(labels ?? {}).sort();
   if (keys.length === 0) return everything;
@@ -227,7 +227,7 @@ export function selectorFromSet(labels: Labels): LabelSelector {
 /** The operators of matchExpressions. */
 export const expressionOperators: Readonly<Record<string, Operator>> = { In: "in", NotIn: "notin", Exists: "exists", DoesNotExist: "!" };
 
-/** The selector that a LabelSelector object means: absent selects nothing, an empty one everything. Throws a SelectorError. */
+/** Compiles a metav1.LabelSelector. A missing selector matches nothing, and an empty one matches everything. Throws a SelectorError. */
 export function labelSelectorAsSelector(selector: metaV1.LabelSelector | null | undefined): LabelSelector {
   if (selector === undefined || selector === null) return nothing;
   const list: Requirement[] = [];

@@ -2,7 +2,7 @@
 import type * as core from "../gen/core/v1.ts";
 import { FAKE_NODE_ANNOTATION } from "./well-known.ts";
 
-/** The first byte of the addresses of simulated nodes. The range is reserved, so no host has one. */
+/** The first octet of simulated nodes' IP addresses. 250.0.0.0/8 is reserved, so the addresses cannot conflict with a real host's. */
 export const SIMULATED_NODE_NETWORK = 250;
 
 export const isSimulatedAddress = (address: string): boolean => address.startsWith(`${SIMULATED_NODE_NETWORK}.`);
@@ -12,7 +12,7 @@ export const hasFakeAnnotation = (node: core.Node): boolean => node.metadata.ann
 export const internalIpOf = (node: core.Node | undefined): string | undefined =>
   node?.status?.addresses?.find(({ type }) => type === "InternalIP")?.address;
 
-/** Whether nothing serves the node's kubelet API. KWOK serves that of its nodes at their address. */
+/** Whether the node has no kubelet API. False for a KWOK node with an InternalIP, because KWOK serves the kubelet API at that address. */
 export function lacksKubelet(node: core.Node): boolean {
   const address = internalIpOf(node);
   return address === undefined ? hasFakeAnnotation(node) : isSimulatedAddress(address);

@@ -2,7 +2,7 @@
 
 let last = { second: Number.NaN, text: "" };
 
-/** RFC 3339 in whole seconds, as metav1.Time is written. Milliseconds since the epoch. */
+/** Formats milliseconds since the epoch as a metav1.Time: RFC 3339 in whole seconds. */
 export function timestamp(ms: number): string {
   const second = Math.floor(ms / 1000);
   if (second !== last.second) last = { second, text: `${new Date(second * 1000).toISOString().slice(0, -5)}Z` };

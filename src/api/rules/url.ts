@@ -1,10 +1,10 @@
-// URLs as Go's net/url reads them. JavaScript's URL accepts other texts, and normalizes their parts.
+// Parses URLs as Go's net/url does. JavaScript's URL class is unsuitable, because it accepts different inputs and normalizes them.
 import { parseAddress } from "./ip.ts";
 
 /** Absent parts are empty. Only the host is unescaped. */
 export interface UrlParts {
   readonly scheme: string;
-  /** Undefined without an "@". */
+  /** The userinfo before the "@", or undefined if the URL has none. */
   readonly user: string | undefined;
   /** The host, including the port. */
   readonly host: string;
@@ -14,7 +14,7 @@ export interface UrlParts {
 }
 
 const BAD_ESCAPE = /%(?![\da-f]{2}).{0,2}/is;
-/** A host may escape only "%" and what is not ASCII. */
+/** Matches an invalid character or escape in a host. Only "%" and non-ASCII bytes may be percent-encoded. */
 const BAD_IN_HOST = /%(?!25|[89a-f][\da-f]).{0,2}|[ #\\^`{|}]/is;
 
 function cut(text: string, separator: string): [before: string, after: string] {

@@ -24,7 +24,7 @@ export const volumeAnnotations = {
   betaClass: "volume.beta.kubernetes.io/storage-class",
 } as const;
 
-/** The class of a claim or volume; "" for none. */
+/** Returns the StorageClass name of a PVC or PV, or "" if it has none. */
 export const storageClassOf = ({ metadata, spec }: Claim | Volume): string =>
   metadata.annotations?.[volumeAnnotations.betaClass] ?? spec.storageClassName ?? "";
 
@@ -64,7 +64,7 @@ const sameAttributes = (volume: Volume, claim: Claim) =>
 const hasModes = (volume: Volume, claim: Claim) =>
   (claim.spec.accessModes ?? []).every((mode) => volume.spec.accessModes?.includes(mode) ?? false);
 
-/** Why a claim can't have the volume that it names; undefined if it can. */
+/** Returns the reason why a PVC cannot bind to the PV in its spec.volumeName, or undefined if it can. */
 export function mismatch(volume: Volume, claim: Claim): string | undefined {
   if (volume.metadata.deletionTimestamp) return `the volume is marked for deletion ${JSON.stringify(volume.metadata.name)}`;
   if (toValue(capacity(volume)) < toValue(requested(claim))) return "requested PV is too small";
@@ -94,7 +94,7 @@ export function findVolume(claim: Claim, volumes: Iterable<Volume>, { node, take
     if (volume.spec.claimRef && !reserved) continue;
     if (compareQuantity(capacity(volume), requested(claim)) < 0 || !sameMode(volume, claim) || !sameAttributes(volume, claim)) continue;
     const reachable = !node || volumeMatchesNode(volume, node);
-    // Choosing another volume would leave this one reserved forever.
+    // A pre-bound PV is the only candidate: binding the PVC to another PV would leave the pre-bound PV reserved forever.
     if (reserved) return reachable ? volume : undefined;
     if (reservedOnly || !reachable) continue;
     if (storageClassOf(volume) !== storageClassOf(claim) || !matches(volume.metadata.labels) || !hasModes(volume, claim)) continue;

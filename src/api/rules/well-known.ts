@@ -8,7 +8,7 @@ export const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
 
 /** Marks the mirror pod of a static pod. */
 export const MIRROR_ANNOTATION = "kubernetes.io/config.mirror";
-/** That annotation's value, in place of a manifest's hash, on a pod that stands for one of kubun's own processes. */
+/** The value of MIRROR_ANNOTATION on a mirror pod that represents a kubun process. Other mirror pods have their manifest's hash. */
 export const COMPONENT_MIRROR = "kubun";
 
 /** The keys of the taints that reflect a node's state. */
@@ -22,7 +22,7 @@ export const nodeTaints = {
   network: "node.kubernetes.io/network-unavailable",
 } as const;
 
-/** Priorities of the classes that every cluster has (k8s.io/kubernetes/pkg/apis/scheduling). */
+/** The values of the built-in PriorityClasses (k8s.io/kubernetes/pkg/apis/scheduling). */
 export const SYSTEM_CLUSTER_CRITICAL = 2_000_000_000;
 export const SYSTEM_NODE_CRITICAL = 2_000_001_000;
 

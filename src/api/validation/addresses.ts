@@ -15,7 +15,7 @@ export function isRange(text: string): boolean {
   }
 }
 
-/** Whether these are one IPv4 and one IPv6 address, or CIDR. */
+/** Whether a list of IP addresses or CIDRs has exactly one IPv4 entry and one IPv6 entry. */
 export function isDualStack(texts: readonly string[]): boolean {
   const [first, second] = texts.map((text) => parseAddress(text.split("/")[0]!));
   return texts.length === 2 && !!first && !!second && unmapped(first).family !== unmapped(second).family;

@@ -138,7 +138,7 @@ export function validateAutoscalerSpec(
   if (max === 0 && isReworded) errors.required("spec.maxReplicas", "must be set and greater than 0");
   else if (max < 1) errors.invalid("spec.maxReplicas", max, isReworded ? "must be greater than or equal to 1" : "must be greater than 0");
   if (min !== undefined && max < min) errors.invalid("spec.maxReplicas", max, "must be greater than or equal to `minReplicas`");
-  // An unchanged reference is exempt, so that the rest can still be updated.
+  // An unchanged scaleTargetRef need not have an API group, so that an existing HPA without one can still be updated.
   const before = old?.spec.scaleTargetRef;
   const isUnchanged = before !== undefined && before.apiVersion === scaleTargetRef?.apiVersion && before.kind === scaleTargetRef?.kind;
   // ReplicationController is the only scalable kind of the core group.

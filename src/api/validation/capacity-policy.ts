@@ -9,7 +9,7 @@ const MILLI = 1_000_000n;
 const WHOLE = 1_000_000_000n;
 
 const nano = (text: string): bigint => parseQuantity(text).nano;
-/** Rounded up to a multiple of the unit, in that unit. */
+/** Divides a quantity by `unit`, which is given in billionths, and rounds up. */
 const inUnits = (text: string, unit: bigint): bigint => (nano(text) + unit - 1n) / unit;
 
 function validateValues(list: readonly string[], defaultValue: string, capacity: string, field: string, errors: Errors): void {

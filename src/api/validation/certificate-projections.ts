@@ -4,7 +4,7 @@ import { type Errors, internal } from "./errors.ts";
 import { validateLabelSelector } from "./meta.ts";
 import { expirationRange, trustBundleName, validateSignerName, validateUserAnnotations } from "./signers.ts";
 
-/** Validates a path in the volume and claims it. */
+/** Validates a file path in the projected volume, and records it so that duplicate paths are detected. */
 type AddPath = (path: string, field: string) => void;
 
 export function validateTrustBundleProjection(

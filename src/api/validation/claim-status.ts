@@ -18,7 +18,7 @@ import { validateNodeSelector } from "./node-selector.ts";
 
 const MAX_CONSUMERS = 256;
 const MAX_RESULTS = 32;
-/** Counts the configurations of the classes and of the claim together. */
+/** The limit on an allocation's config entries, from the DeviceClasses and the ResourceClaim combined. */
 const MAX_CONFIGURATIONS = 64;
 const MAX_CONDITIONS = 8;
 
@@ -131,7 +131,7 @@ export function validateResourceClaimStatus(claim: resource.ResourceClaim, old: 
   }
   if (!status.allocation) return;
   if (!before.allocation) return validateAllocation(status.allocation, claim, errors);
-  // Earlier releases stored it without defaults.
+  // Earlier releases stored allocations without defaults, so apply the defaults before comparing.
   const stored = copy(before.allocation);
   allocationDefaults(stored);
   if (!deepEqual(stored, status.allocation)) {

@@ -50,7 +50,7 @@ export function validatePersistentVolumeClaimSpec(
   for (const key of ["storageClassName", "volumeAttributesClassName"] as const)
     if (spec[key]) errors.names(`${field}.${key}`, spec[key], dns1123Subdomain(spec[key]));
   const { dataSource, dataSourceRef } = spec;
-  // Older versions of upstream stored any group.
+  // Older Kubernetes versions did not validate apiGroup, so skip the check if the stored PVC already has an apiGroup.
   const checksGroup = typeof (old?.dataSource?.apiGroup ?? old?.dataSourceRef?.apiGroup) !== "string";
   if (dataSource) validateDataSource(dataSource, `${field}.dataSource`, errors, checksGroup);
   if (dataSourceRef) validateDataSource(dataSourceRef, `${field}.dataSourceRef`, errors, checksGroup);

@@ -36,7 +36,7 @@ const descriptors: Record<string, string> = {
 
 /**
  * Reads five fields, a descriptor such as "@hourly", or "@every 90m".
- * @param zone Where its clock is; the process's time zone when absent. A "TZ=" before the schedule wins.
+ * @param zone the schedule's time zone; defaults to the process's. A "TZ=" or "CRON_TZ=" prefix in the schedule overrides it.
  * @throws RangeError with upstream's text.
  */
 export function parseSchedule(text: string, zone?: Zone): Schedule {
@@ -79,7 +79,7 @@ function every(spec: string): Schedule {
 
 interface Field {
   values: ReadonlySet<number>;
-  /** The field is a wildcard. If one of the two day fields is, only the other applies. */
+  /** The field is a wildcard. If day-of-month or day-of-week is a wildcard, only the other day field restricts the schedule. */
   star: boolean;
 }
 
@@ -94,7 +94,7 @@ function field(text: string, limits: Bounds): Field {
   return { values, star };
 }
 
-/** A number or name, a range of them, or everything ("*" and "?"), with a step or without. */
+/** Parses a value ("5", "mon"), a range ("1-5") or a wildcard ("*", "?"), each with an optional step ("/15"). */
 function range(expression: string, { min, max, names }: Bounds): { start: number; end: number; step: number; star: boolean } {
   const [span = "", steps, ...tooManySlashes] = expression.split("/");
   const [low = "", high, ...tooManyHyphens] = span.split("-");
@@ -168,24 +168,24 @@ class FieldSchedule implements Schedule {
       let c = clock(t);
       if (c.getUTCFullYear() > lastYear) return undefined;
       while (!month.values.has(c.getUTCMonth() + 1)) {
-        reset(() => this.#at(c.getUTCFullYear(), c.getUTCMonth(), 1));
+        reset(() => this.#toInstant(c.getUTCFullYear(), c.getUTCMonth(), 1));
         c = clock(t);
-        t = this.#at(c.getUTCFullYear(), c.getUTCMonth() + 1, c.getUTCDate(), timeOf(c));
+        t = this.#toInstant(c.getUTCFullYear(), c.getUTCMonth() + 1, c.getUTCDate(), timeOf(c));
         c = clock(t);
         if (c.getUTCMonth() === 0) continue search;
       }
-      while (!this.#onDay(c)) {
-        reset(() => this.#at(c.getUTCFullYear(), c.getUTCMonth(), c.getUTCDate()));
+      while (!this.#matchesDay(c)) {
+        reset(() => this.#toInstant(c.getUTCFullYear(), c.getUTCMonth(), c.getUTCDate()));
         c = clock(t);
-        t = this.#at(c.getUTCFullYear(), c.getUTCMonth(), c.getUTCDate() + 1, timeOf(c));
-        // Where midnight does not exist, the day begins an hour off.
+        t = this.#toInstant(c.getUTCFullYear(), c.getUTCMonth(), c.getUTCDate() + 1, timeOf(c));
+        // If a daylight saving change skips midnight, the result is 23:00 or 01:00. Correct it as robfig/cron does.
         const h = clock(t).getUTCHours();
         if (h !== 0) t += (h > 12 ? 24 - h : -h) * HOUR;
         c = clock(t);
         if (c.getUTCDate() === 1) continue search;
       }
       while (!hour.values.has(c.getUTCHours())) {
-        reset(() => this.#at(c.getUTCFullYear(), c.getUTCMonth(), c.getUTCDate(), c.getUTCHours() * HOUR));
+        reset(() => this.#toInstant(c.getUTCFullYear(), c.getUTCMonth(), c.getUTCDate(), c.getUTCHours() * HOUR));
         t += HOUR;
         c = clock(t);
         if (c.getUTCHours() === 0) continue search;
@@ -203,7 +203,7 @@ class FieldSchedule implements Schedule {
     }
   }
 
-  #onDay(c: Date): boolean {
+  #matchesDay(c: Date): boolean {
     const { day, weekday } = this.#fields;
     const byDate = day.values.has(c.getUTCDate());
     const byWeekday = weekday.values.has(c.getUTCDay());
@@ -211,7 +211,7 @@ class FieldSchedule implements Schedule {
   }
 
   /** Converts local time to an instant. Ambiguous and skipped times resolve as in Go's time.Date. */
-  #at(year: number, month: number, day: number, time = 0): number {
+  #toInstant(year: number, month: number, day: number, time = 0): number {
     const localTime = Date.UTC(year, month, day) + time;
     return localTime - this.#zone.offset(localTime - this.#zone.offset(localTime));
   }

@@ -4,7 +4,7 @@ import type { FeatureGates } from "../features/gates.ts";
 import type { FieldError } from "../status.ts";
 import { IMMUTABLE } from "./errors.ts";
 
-/** The message of an error that the rule covers; undefined for other errors of the field. */
+/** Returns the declarative validation message that replaces an error's message, or undefined if the rule does not apply to the error. */
 type Rule = (error: FieldError) => string | undefined;
 
 const required: Rule = ({ reason }) => (reason === "FieldValueRequired" ? "Required value" : undefined);
@@ -14,8 +14,8 @@ const minimum: Rule = ({ message }) => (/must be greater than or equal to \d+$/.
 const role = { "rules[].verbs": [required] };
 const binding = { "roleRef.name": [required], "subjects[].name": [required] };
 
-/** By kind and field. "[]" stands for any index. */
-const covered: Readonly<Record<string, Readonly<Record<string, readonly Rule[]>>>> = {
+/** The rules that upstream validates declaratively, keyed by kind and field path. "[]" matches any list index. */
+const declarativeRules: Readonly<Record<string, Readonly<Record<string, readonly Rule[]>>>> = {
   ClusterRole: role,
   ClusterRoleBinding: binding,
   CronJob: { "spec.schedule": [required] },
@@ -38,9 +38,9 @@ const covered: Readonly<Record<string, Readonly<Record<string, readonly Rule[]>>
   VolumeAttachment: { spec: [immutable], "spec.attacher": [required] },
 };
 
-/** The errors of a built-in kind as the cluster's version reports them. */
+/** Rewords and reorders a built-in kind's errors to match declarative validation, if the cluster's version and gates enable it. */
 export function declarative(kind: string, errors: readonly FieldError[], gates: FeatureGates): readonly FieldError[] {
-  const fields = covered[kind];
+  const fields = declarativeRules[kind];
   if (!fields || !gates.has("DeclarativeValidation") || !gates.enabled("DeclarativeValidationBeta")) return errors;
   const handwritten: FieldError[] = [];
   const declared: FieldError[] = [];

@@ -28,13 +28,13 @@ const semver = new RegExp(
 /** A number of 19 or more digits in a valid version, before its build metadata. */
 const LONG_NUMBER = /^(?:[^+]*\.|[\d.]+-)?\d{19,}(?:$|[.+])|^\d+\.\d+\.\d{19,}/;
 
-/** The path of a map's entry. A key that is longer than a valid one loses its middle. */
+/** Returns the field path of a map entry. A key longer than `max` is shortened by replacing its middle with "...". */
 function entryPath(field: string, key: string, max = MAX_DOMAIN_LENGTH + 1 + MAX_NAME_LENGTH): string {
   const kept = (max - 3) / 2;
   return `${field}[${key.length > max ? `${key.slice(0, Math.ceil(kept))}...${key.slice(-Math.floor(kept))}` : key}]`;
 }
 
-/** Where an invalid key of a map is reported. */
+/** Returns the error path for an invalid map key: the map's path from 1.36 on, and the entry's path in earlier versions. */
 const keyPath = (field: string, key: string, errors: Errors, max?: number): string =>
   errors.gates.has("DeviceKeyErrorPath") ? field : entryPath(field, key, max);
 

@@ -4,7 +4,7 @@ import type { MessageSchema } from "../schema.ts";
 
 type Json = Record<string, unknown>;
 
-/** Matches the paths of these fields by suffix. A path has no list indexes or map keys. */
+/** Matches the paths of fields for which validation distinguishes empty from absent. The paths have no list indexes or map keys. */
 const significant = new RegExp(
   `^\\.(parameters|data|binaryData)$|\\.(${[
     "ephemeralContainers.(ports|resizePolicy|restartPolicyRules|resources.(claims|limits|requests))",
@@ -16,13 +16,13 @@ const significant = new RegExp(
   ].join("|")})$`,
 );
 
-/** Selects an empty field of the request by its path, and by what decoding has left of it. */
+/** Decides whether to restore a field that was sent empty. `decoded` is null if decoding turned it into null, and otherwise undefined. */
 type Selector = (path: string, decoded: null | undefined) => boolean;
 
 const isSignificant: Selector = (path, decoded) => decoded === undefined && significant.test(path);
 const isSignificantOnWindows: Selector = (path, decoded) => isSignificant(path, decoded) || path.endsWith(".supplementalGroups");
 
-/** Defaulting has already filled this field in. If any other field has a value, it comes from the stored object. */
+/** The only field that is restored even if it has a value, which defaulting set. Any other field's value is from the stored object. */
 const DEFAULTED = "policies";
 
 const isComposite = (value: unknown): value is Json => typeof value === "object" && value !== null;
@@ -33,8 +33,8 @@ const originals = new WeakMap<object, object>();
 /** Undoes `withEmptyFields`, for a comparison with the stored object. */
 export const withoutEmptyFields = <T extends object>(object: T): T => (originals.get(object) as T | undefined) ?? object;
 
-/** The members of an object or list, each changed by `restore`. Copies only if one changes. */
-function mapped(value: Json, keys: readonly string[], restore: (key: string) => unknown): Json {
+/** Replaces the given members of an object or list with the results of `restore`. Returns a copy only if a member changes. */
+function mapMembers(value: Json, keys: readonly string[], restore: (key: string) => unknown): Json {
   let result = value;
   for (const key of keys) {
     const member = restore(key);
@@ -47,14 +47,14 @@ function mapped(value: Json, keys: readonly string[], restore: (key: string) => 
 }
 
 /**
- * The object with the significant empty fields of the request's body. Neither is changed.
+ * Returns `object` with the empty lists and maps from the request body restored, where they matter to validation. Mutates no argument.
  * @param sent a whole object, or a patch of the same shape
  * @param selects the fields to restore
  */
 export function withEmptyFields<T>(schema: MessageSchema, object: T, sent: unknown, selects = isSignificant, path = ""): T {
   if (!isComposite(object) || !isComposite(sent)) return object;
   if (selects === isSignificant && (object.os as Json | undefined)?.name === "windows") selects = isSignificantOnWindows;
-  return mapped(object, Object.keys(sent), (name) => {
+  return mapMembers(object, Object.keys(sent), (name) => {
     const [field, value, given] = [schema.byJsonName.get(name), object[name], sent[name]];
     if (!field || !isComposite(given)) return value;
     const at = `${path}.${name}`;
@@ -64,20 +64,21 @@ export function withEmptyFields<T>(schema: MessageSchema, object: T, sent: unkno
     const inner = field.message?.json.startsWith("SCHEMA_OR") ? schema : field.message;
     if (inner?.json !== "OBJECT" || !isComposite(value)) return value;
     if (!isCollection) return withEmptyFields(inner, value, given, selects, at);
-    // Patches and admission move the elements of a list.
+    // Match list elements by name where possible, because patches and admission plugins can change their indexes.
     const idOf = (key: string, element: unknown): unknown => (field.list && (element as Json | null)?.name) || key;
     const byId = new Map(Object.entries(given).map(([key, element]) => [idOf(key, element), element]));
     const sentFor = (key: string): unknown => byId.get(idOf(key, value[key])) ?? byId.get(key);
-    return mapped(value, Object.keys(value), (key) => withEmptyFields(inner, value[key], sentFor(key), selects, at));
+    return mapMembers(value, Object.keys(value), (key) => withEmptyFields(inner, value[key], sentFor(key), selects, at));
   }) as T;
 }
 
 /**
- * The object with the empty lists and maps of the request's body that decoding has turned into null. The manager that created the object owns those fields.
- * @param zero the zero value of the type, which has null for each of them
+ * Restores the request body's empty lists and maps that decoding turned into null, so that the field manager that creates the
+ * object owns those fields.
+ * @param zero the zero value of the type, in which each such list or map is null
  */
 export function withEmptyForNull<T>(zero: unknown, object: T, sent: unknown): T {
   if (zero === null && object === null && isComposite(sent)) return sent as T;
   if (!isComposite(zero) || !isComposite(object) || !isComposite(sent)) return object;
-  return mapped(object, Object.keys(zero), (name) => withEmptyForNull(zero[name], object[name], sent[name])) as T;
+  return mapMembers(object, Object.keys(zero), (name) => withEmptyForNull(zero[name], object[name], sent[name])) as T;
 }

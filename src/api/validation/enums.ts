@@ -9,12 +9,12 @@ interface EnumField {
   map: boolean;
   /** An empty value differs from an absent one. */
   pointer: boolean;
-  /** The allowed values, or where to look further down. */
+  /** An enum field has its allowed values in `values`. A message field has its nested enum fields in `below`. */
   values?: StringType;
   below?: readonly EnumField[];
 }
 
-/** Fields that their kinds validate, because upstream uses another path or message. */
+/** Enum fields that are left to the kind's own validator, because upstream's error has a non-standard path or message. */
 const validatedByKind = new Set([
   "DeploymentStrategy.type",
   "DaemonSetUpdateStrategy.type",
@@ -96,24 +96,24 @@ function enumFields(schema: MessageSchema): readonly EnumField[] {
 
 type Json = Record<string, unknown>;
 
-/** A value that its type does not list, or not in every Kubernetes version. */
+/** A possibly invalid enum value: it is either unknown, or valid only in some Kubernetes versions. */
 interface Unlisted {
   path: string;
   readonly value: unknown;
   readonly type: StringType;
 }
 
-/** Paths are built while unwinding, because they are rarely needed. */
+/** Prepends a path segment to the entries from index `from` on. Paths are built as the recursion returns, so valid values need none. */
 function prefix(found: Unlisted[], from: number, step: string): void {
   for (let i = from; i < found.length; i++) found[i]!.path = step + found[i]!.path;
 }
 
-function inValue({ values, below }: EnumField, value: unknown, found: Unlisted[], old?: unknown): void {
-  if (below) inMessage(below, value, found, old);
+function checkValue({ values, below }: EnumField, value: unknown, found: Unlisted[], old?: unknown): void {
+  if (below) checkMessage(below, value, found, old);
   else if (!values!.values.includes(value as string) || values!.since?.[value as string]) found.push({ path: "", value, type: values! });
 }
 
-function inMessage(fields: readonly EnumField[], object: unknown, found: Unlisted[], old: unknown): void {
+function checkMessage(fields: readonly EnumField[], object: unknown, found: Unlisted[], old: unknown): void {
   if (object === null || typeof object !== "object") return;
   for (const field of fields) {
     const value = (object as Json)[field.json];
@@ -126,21 +126,21 @@ function inMessage(fields: readonly EnumField[], object: unknown, found: Unliste
       const items = (keys ? Object.values(value) : value) as unknown[];
       for (let i = 0; i < items.length; i++) {
         const from = found.length;
-        inValue(field, items[i], found);
+        checkValue(field, items[i], found);
         if (found.length > from) prefix(found, from, `[${keys?.[i] ?? i}]`);
       }
-    } else inValue(field, value, found, before);
+    } else checkValue(field, value, found, before);
     if (found.length > first) prefix(found, first, `.${field.json}`);
   }
 }
 
 /**
- * Adds NotSupported for each value that its type does not list. Empty values count as not given, unless the field can be without one.
+ * Adds a NotSupported error for each invalid enum value. An empty string counts as unset, unless the field is a pointer in Go.
  * @param old the stored object; members that it shares with `object` are unchanged
  */
 export function validateEnums(schema: MessageSchema, object: object, errors: Errors, old?: object): void {
   const found: Unlisted[] = [];
-  inMessage(enumFields(schema), object, found, old);
+  checkMessage(enumFields(schema), object, found, old);
   for (const { path, value, type } of found) {
     const ordered = orders[type.name.split(".").at(-1)!];
     const supported = ordered ?? valuesIn(errors.gates.version, type);

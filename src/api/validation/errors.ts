@@ -11,10 +11,13 @@ function formatValue(value: unknown): string {
 export const internal = <T extends object>(value: T | undefined, fields: readonly (keyof T & string)[]): object =>
   Object.fromEntries(fields.map((f) => [f[0]!.toUpperCase() + f.slice(1), value?.[f] ?? null]));
 
-/** The limit on the total length of a check's errors. Each can quote a large value, so they grow faster than the object. */
+/** The maximum total length of one validation's errors. Each error can quote a large value, so the total can exceed the object's size. */
 const MAX_TOTAL_LENGTH = 2 * 1024 * 1024;
 
-/** Ends a check that has found too many errors. Dropping further ones would let an update hide its own behind those of the stored object. */
+/**
+ * Aborts a validation that has found too many errors. Silently truncating the list would be unsafe: an update ignores errors that
+ * the stored object already has, so an invalid update could be accepted if its new errors were cut off.
+ */
 export class TooManyErrors extends StatusError {
   readonly errors: readonly FieldError[];
   constructor(errors: readonly FieldError[]) {
@@ -81,7 +84,7 @@ export class Errors {
     this.#add("FieldValueTooMany", field, `Too many: ${actual}: must have at most ${max} ${max === 1 ? "item" : "items"}`);
   }
 
-  /** Leaves a field, and what is below it, out of the checks that follow from the schema. */
+  /** Excludes a field and its children from schema-based validation, such as the enum checks. */
   skip(field: string): void {
     this.skipped.add(field);
   }

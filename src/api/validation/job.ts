@@ -10,7 +10,7 @@ import { validatePodTemplate } from "./pod.ts";
 
 type Spec = batch.JobSpec;
 
-/** With more completions and per-index backoff, parallelism and maxFailedIndexes have a lower limit. */
+/** Above this many completions, a Job with backoffLimitPerIndex has parallelism and maxFailedIndexes capped at HIGH_COMPLETIONS_LIMIT. */
 const COMPLETIONS_SOFT_LIMIT = 100_000;
 
 const HIGH_COMPLETIONS_LIMIT = 10_000;
@@ -110,7 +110,7 @@ function validateSuccessPolicy(policy: batch.SuccessPolicy, completions: number,
   }
 }
 
-/** How many indexes "1,3-5,7" names. Throws a RangeError with upstream's text. */
+/** Counts the indexes in an interval list: "1,3-5,7" has 5. Throws a RangeError with upstream's text. */
 export function countIndexes(text: string, completions: number): number {
   let last = -1;
   let total = 0;

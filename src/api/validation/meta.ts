@@ -22,13 +22,13 @@ export function validateAnnotations(map: Record<string, string> | undefined, fie
   if (size > ANNOTATION_BYTES) errors.tooLong(field, ANNOTATION_BYTES);
 }
 
-/** "v1" or "GROUP/v1". */
+/** Whether an apiVersion has the form "VERSION" or "GROUP/VERSION". */
 const hasVersion = (apiVersion = ""): boolean => /^([^/]*\/)?[^/]+$/.test(apiVersion);
 
 function validateOwnerReferences(refs: readonly metaV1.OwnerReference[] | undefined, errors: Errors): void {
   const controllers = (refs ?? []).filter((r) => r.controller);
   const at = "metadata.ownerReferences";
-  // Before 1.37, upstream names the list and not the element.
+  // Before 1.37, upstream's error path is metadata.ownerReferences, without the element's index.
   const isIndexed = errors.gates.has("OwnerReferenceErrorIndex");
   (refs ?? []).forEach((r, i) => {
     const field = isIndexed ? `${at}[${i}]` : at;

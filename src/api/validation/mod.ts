@@ -30,7 +30,7 @@ function validateImmutable(kind: ValidatedKind, object: KubeObject, old: KubeObj
   }
 }
 
-/** Whether a field is one of the parts, or below one. */
+/** Whether a field path equals one of the paths in `parts`, or is nested under one of them. */
 const isWithin = (field: string, parts: ReadonlySet<string>): boolean =>
   field.matchAll(/[.[]|$/g).some(({ index }) => parts.has(field.slice(0, index)));
 

@@ -1,4 +1,4 @@
-// Annotations that have a meaning on pods and pod templates (pkg/apis/core/validation, ValidatePodSpecificAnnotations).
+// Validates the well-known annotations of pods and pod templates (pkg/apis/core/validation, ValidatePodSpecificAnnotations).
 import type * as core from "../gen/core/v1.ts";
 import { APP_ARMOR_ANNOTATION } from "../rules/apparmor.ts";
 import { MIRROR_ANNOTATION } from "../rules/well-known.ts";
@@ -12,7 +12,7 @@ const POD_SECCOMP = "seccomp.security.alpha.kubernetes.io/pod";
 const CONTAINER_SECCOMP = "container.seccomp.security.alpha.kubernetes.io/";
 const LOCALHOST = "localhost/";
 
-/** The annotation values that stand for each type of profile but Localhost. */
+/** Maps each profile type to its legacy annotation values. Localhost is omitted, because its value is "localhost/<profile>". */
 const profileValues = {
   seccomp: { Unconfined: ["unconfined"], RuntimeDefault: ["runtime/default", "docker/default"] },
   apparmor: { Unconfined: ["unconfined"], RuntimeDefault: ["runtime/default"] },
@@ -74,7 +74,7 @@ export function validateAnnotationsMatchFields(annotations: Annotations, spec: c
   }
 }
 
-/** The annotations that the kubelet has acted on are immutable. */
+/** Forbids adding, changing or removing the mirror pod annotation and AppArmor annotations. */
 export function validatePodAnnotationsUpdate(annotations: Annotations, old: Annotations, errors: Errors): void {
   if (annotations === old) return;
   for (const key in { ...old, ...annotations }) {

@@ -23,7 +23,7 @@ const STUB = "spec.stubPKCS10Request";
 const CHAIN = "status.certificateChain";
 const outcomes = ["Issued", "Denied", "Failed"];
 
-/** The condition that ends a request: Issued, Denied or Failed. */
+/** Returns the request's terminal condition, if any: Issued, Denied or Failed. */
 export const outcomeOf = (status: Status | undefined): metaV1.Condition | undefined =>
   status?.conditions?.find((c) => outcomes.includes(c.type) && c.status === "True");
 
@@ -90,7 +90,7 @@ function validateLeafNames({ names }: CertificateFields, errors: Errors): void {
     if (!/^[^\s@]+@[^\s@]+$/.test(address)) errors.invalid(CHAIN, address, "leaf certificate should not contain invalid EmailAddress");
 }
 
-/** Reports the first time in the status that does not fit the certificate. */
+/** Validates notBefore, notAfter and beginRefreshAt against the leaf certificate, and its lifetime. Reports only the first error. */
 function validateTimes(status: Status, { notBefore, notAfter }: CertificateFields, maxSeconds: number, now: number, errors: Errors): void {
   const invalid = (field: "notBefore" | "notAfter" | "beginRefreshAt", why: string) =>
     errors.invalid(`status.${field}`, status[field], why);
@@ -130,7 +130,7 @@ function validateIssuedCertificate(status: Status, spec: Spec, now: number, erro
   if (errors.list.length === before && intermediates.includes(undefined)) invalid("intermediate certificate does not parse as valid X.509");
 }
 
-/** A signer sets the status once. `now` is in milliseconds since the epoch. */
+/** Validates a status update. The status is immutable once a signer has set it. `now` is in milliseconds since the epoch. */
 export function validateRequestStatus(status: Status, old: certificates.PodCertificateRequest, now: number, errors: Errors): void {
   const before = errors.list.length;
   let outcomeCount = 0;

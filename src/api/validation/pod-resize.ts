@@ -1,4 +1,4 @@
-// What the subresource resize may change of a pod: CPU and memory, which can't be removed, and the
+// Validates a pod's /resize subresource. A resize may change, but not remove, CPU and memory resources, and may change the
 // sizeLimit of memory-backed volumes (pkg/apis/core/validation, ValidatePodResize).
 import { deepEqual } from "../equal.ts";
 import type * as core from "../gen/core/v1.ts";
@@ -29,7 +29,7 @@ function validateNothingRemoved(next: Resources, before: Resources, what: string
       errors.forbidden(`${field}.${part}`, `${what} ${part} cannot be removed`);
 }
 
-/** Before 1.37 a container with device claims counts as changed, as upstream. */
+/** Whether two containers differ only in CPU and memory. Before 1.37, always false if the old one has resource claims, as upstream. */
 function isResizeOf(
   { resources: next, ...rest }: core.Container,
   { resources: before, ...restBefore }: core.Container,
@@ -99,7 +99,8 @@ function validateVolumes(list: readonly core.Volume[], old: readonly core.Volume
 
 export function validatePodResize({ spec }: core.Pod, oldPod: core.Pod, errors: Errors): void {
   const { spec: old } = oldPod;
-  // The stored pod is validated against itself to find its existing errors, which are tolerated. Resize errors never are.
+  // Ratcheting validates the stored pod against itself and ignores the errors that it finds. Skip that pass, so that resize errors
+  // are never ignored.
   if (spec === old) return;
   if (isMirrorPod(oldPod)) return errors.forbidden("[]", "static pods cannot be resized");
   if (old.os?.name === "windows") return errors.forbidden("[]", "windows pods cannot be resized");

@@ -6,10 +6,10 @@ import type { Errors } from "./errors.ts";
 import { containersWithPaths } from "./paths.ts";
 import { validatePodSecurityContext } from "./security-context.ts";
 
-/** The total length of all DNS search paths. */
-const MAX_SEARCHES = 2048;
+/** The maximum total length of a pod's DNS search paths, in characters. */
+const MAX_SEARCH_LIST_LENGTH = 2048;
 
-/** @param containers run at the same time */
+/** @param containers containers that run at the same time, and so cannot share a host port */
 function validateUniqueHostPorts(containers: readonly core.Container[], field: string, errors: Errors): void {
   const taken = new Set<string>();
   containers.forEach((c, i) =>
@@ -80,7 +80,7 @@ function validateUsedClaims(
   });
 }
 
-/** A label may begin with an underscore, and have more of them inside. */
+/** Validates a DNS search domain. Unlike in an RFC 1123 subdomain, a DNS label may start with an underscore or contain underscores. */
 const searchDomain = (name: string): string[] =>
   dns1123Subdomain(name.replace(/(?<=^|\.)_(?=[a-z0-9])/g, "a").replaceAll("_", "-")).map((text) =>
     text.replace("'-' or '.'", "'_', '-' or '.'").replaceAll("[a-z0-9]([-a-z0-9]", "_?[a-z0-9]([-_a-z0-9]"),
@@ -94,11 +94,11 @@ function validateDns({ dnsPolicy, dnsConfig }: core.PodSpec, field: string, erro
   if (nameservers.length > 3) errors.invalid(`${field}.nameservers`, nameservers, "must not have more than 3 nameservers");
   nameservers.forEach((server, i) => validateIP(server, `${field}.nameservers[${i}]`, errors));
   if (searches.length > 32) errors.invalid(`${field}.searches`, searches, "must not have more than 32 search paths");
-  if (searches.join(" ").length > MAX_SEARCHES)
+  if (searches.join(" ").length > MAX_SEARCH_LIST_LENGTH)
     errors.invalid(
       `${field}.searches`,
       searches,
-      `must not have more than ${MAX_SEARCHES} characters (including spaces) in the search list`,
+      `must not have more than ${MAX_SEARCH_LIST_LENGTH} characters (including spaces) in the search list`,
     );
   searches.forEach((search, i) => {
     // A trailing dot marks a fully qualified name, and a lone dot is the root.

@@ -83,7 +83,7 @@ function validateDeviceHealth(devices: readonly core.ResourceHealth[] | undefine
   });
 }
 
-/** The names under which a container's devices are reported. */
+/** Returns the resource names that are valid in a container's allocatedResourcesStatus. */
 function deviceResources({ name, resources }: core.Container, { extendedResourceClaimStatus: extended }: core.PodStatus): string[] {
   const mappings = extended?.requestMappings?.filter(({ containerName }) => containerName === name) ?? [];
   return [

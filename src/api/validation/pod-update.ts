@@ -9,7 +9,7 @@ const MUTABLE =
   "pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing tolerations),`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)";
 const ONLY_ADDITIONS = "only additions are allowed (no mutations or deletions)";
 
-/** A spec with the fields taken out that an update may change. */
+/** Returns the pod spec without its mutable fields. */
 function immutablePart(spec: core.PodSpec): unknown {
   const { activeDeadlineSeconds: _, tolerations: __, terminationGracePeriodSeconds: ___, schedulingGates: ____, ...rest } = spec;
   const images = (list: readonly core.Container[] | undefined) => list?.map(({ image: _image, ...c }) => c);
@@ -67,7 +67,7 @@ export function validatePodUpdate({ spec }: core.Pod, { spec: old }: core.Pod, e
   if (!validateActiveDeadlineUpdate(spec.activeDeadlineSeconds, old.activeDeadlineSeconds, errors)) return;
   const gated = (old.schedulingGates?.length ?? 0) > 0;
   if (gated) validateNodeConstraintsUpdate(spec, old, errors);
-  // An empty `affinity` differs from none, unless the node affinity changes with it.
+  // Switching between `affinity: {}` and no affinity counts as a change. The difference is ignored only if nodeAffinity changes too.
   const keepsAffinity = deepEqual(spec.affinity?.nodeAffinity, old.affinity?.nodeAffinity);
   const relaxed = (s: core.PodSpec): core.PodSpec =>
     gated ? { ...withoutNodeConstraints(s), ...(keepsAffinity && { affinity: s.affinity }) } : s;
@@ -90,7 +90,8 @@ export function validatePodUpdate({ spec }: core.Pod, { spec: old }: core.Pod, e
 
 /** An update through /ephemeralcontainers cannot change or remove existing containers. */
 export function validateEphemeralContainersUpdate({ spec }: core.Pod, { spec: old, metadata, status }: core.Pod, errors: Errors): void {
-  // The stored pod is validated against itself to find the errors to tolerate. These never are.
+  // Ratcheting validates the stored pod against itself and ignores the errors that it finds. Skip that pass, so that the errors
+  // below are never ignored.
   if (spec === old) return;
   if (isMirrorPod({ metadata })) return errors.forbidden("[]", "static pods do not support ephemeral containers");
   for (const before of old.ephemeralContainers ?? []) {

@@ -42,7 +42,7 @@ export function validatePodSpec(spec: core.PodSpec, field: string, errors: Error
       errors.skip(`${at}.${key}`);
     }
   });
-  // An init container without a name collides with such an ephemeral container, but not with another init container.
+  // An unnamed ephemeral container is reported as a duplicate of an unnamed init container. Two unnamed init containers are not.
   if (spec.initContainers?.some(({ name }) => !name)) context.names.add("");
   validateEphemeralContainers(added, `${field}.ephemeralContainers`, context, errors);
   if (spec.nodeSelector) validateLabels(spec.nodeSelector, `${field}.nodeSelector`, errors);

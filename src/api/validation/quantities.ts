@@ -52,7 +52,7 @@ function sizeOfPage(name: string): number | undefined {
 export const validateOverhead = (list: Record<string, string> | undefined, field: string, errors: Errors): void =>
   validateResourceRequirements({ limits: list }, field, errors);
 
-/** @param checkName which resources can be asked for here */
+/** @param checkName validates a resource name; containers and pod-level resources allow different names */
 export function validateResourceRequirements(
   r: core.ResourceRequirements | undefined,
   field: string,

@@ -19,7 +19,7 @@ const envFieldPaths = [
 /** The fields that a downwardAPI volume can reference. */
 const volumeFieldPaths = [...names, "metadata.annotations", "metadata.labels"];
 const MAP_ENTRY_PATH = /^metadata\.(annotations|labels)\['(.*)'\]$/s;
-/** Other fields of a pod that upstream's conversion knows. */
+/** Pod field labels that upstream recognizes but the downward API does not support. They get a NotSupported error instead of Invalid. */
 const unsupported = ["spec.restartPolicy", "spec.schedulerName", "status.phase"];
 const amounts = ["cpu", "memory", "ephemeral-storage"].flatMap((name) => [`limits.${name}`, `requests.${name}`]);
 

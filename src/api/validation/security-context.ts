@@ -17,7 +17,7 @@ export function validateUnixId(value: number | undefined, field: string, errors:
     errors.invalid(field, value, `must be between 0 and ${max}, inclusive`);
 }
 
-/** Seccomp and AppArmor name a profile on the node if their type is Localhost, and only then. */
+/** Validates a seccomp or AppArmor profile. localhostProfile must be set if and only if the type is Localhost. */
 function validateProfile(
   key: "seccompProfile" | "appArmorProfile",
   given: core.SeccompProfile | core.AppArmorProfile,

@@ -1,10 +1,10 @@
-// Signer names, and what depends on them (pkg/apis/core/validation/names.go).
+// Validates signer names, ClusterTrustBundle names and pod certificate settings (pkg/apis/core/validation/names.go).
 import { dns1123Label, dns1123Subdomain, qualifiedName } from "../names.ts";
 import type { Errors } from "./errors.ts";
 import { ANNOTATION_BYTES } from "./meta.ts";
 
 const MAX_DOMAIN = 253;
-/** A domain, a slash, and a path that can hold a namespace and a name. */
+/** Long enough for a signer name of the form "<domain>/<namespace>.<name>". */
 const MAX_SIGNER_NAME = 571;
 
 export function validateSignerName(name: string | undefined, field: string, errors: Errors): void {
@@ -24,10 +24,10 @@ export function validateSignerName(name: string | undefined, field: string, erro
   if (name.length > MAX_SIGNER_NAME) errors.tooLong(field, MAX_SIGNER_NAME);
 }
 
-/** What the names of a signer's ClusterTrustBundles start with. */
+/** Returns the required name prefix of a signer's ClusterTrustBundles: "example.com:foo:" for "example.com/foo". */
 export const trustBundlePrefix = (signer: string): string => `${signer.replaceAll("/", ":")}:`;
 
-/** @param signer "" for a ClusterTrustBundle without one */
+/** Validates a ClusterTrustBundle's name. `signer` is its signerName, or "" if it has no signer. */
 export function trustBundleName(name: string, signer: string): string[] {
   if (!signer)
     return name.includes(":") ? ['ClusterTrustBundle without signer name must not have ":" in its name'] : dns1123Subdomain(name);

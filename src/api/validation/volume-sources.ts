@@ -6,9 +6,9 @@ import type { Errors } from "./errors.ts";
 import { validateTemplateMeta } from "./meta.ts";
 import { validateRelativePath } from "./paths.ts";
 
-/** @param isPersistent whether it is the source of a PersistentVolume, which has no namespace and must name that of each Secret */
+/** @param isPersistent true for a PersistentVolume's source. A PV is cluster-scoped, so its Secret references need a namespace. */
 type Rule<T> = (source: T, field: string, errors: Errors, isPersistent: boolean) => void;
-/** Each type's source, as pods and PersistentVolumes have it. */
+/** Maps each volume type to the type of its source. Includes `local`, which only PersistentVolumes have. */
 type Sources = { [K in keyof core.Volume]-?: NonNullable<core.Volume[K]> } & { local: core.LocalVolumeSource };
 
 /** The volume types in upstream's order. It validates the first that is set, and rejects the others. */
@@ -21,9 +21,9 @@ export const persistentTypes: readonly string[] =
     " ",
   );
 
-/** How upstream spells a type in the error for a second type, and in errors about its fields. */
-const namesAsSecond: Readonly<Record<string, string>> = { cephfs: "cephFS", downwardAPI: "downwarAPI" };
-const namesAsFirst: Readonly<Record<string, string>> = { gcePersistentDisk: "persistentDisk" };
+/** Upstream's irregular spellings in error paths: first for "more than 1 volume type" errors, then for errors in a source's fields. */
+const namesInMultipleTypesError: Readonly<Record<string, string>> = { cephfs: "cephFS", downwardAPI: "downwarAPI" };
+const namesInFieldErrors: Readonly<Record<string, string>> = { gcePersistentDisk: "persistentDisk" };
 
 const requiredFields: Readonly<Record<string, readonly string[]>> = {
   awsElasticBlockStore: ["volumeID"],
@@ -85,7 +85,7 @@ const secretRef: Rule<{ secretRef?: core.SecretReference }> = ({ secretRef: ref 
   if (ref && isPersistent && !ref.namespace) errors.required(`${field}.secretRef.namespace`);
 };
 
-/** Upstream leaves the Secret for staging unchecked. */
+/** Validates a PV's CSI source. Like upstream, does not validate nodeStageSecretRef. */
 function validatePersistentCsi(csi: core.CSIPersistentVolumeSource, field: string, errors: Errors): void {
   if (!csi.volumeHandle) errors.required(`${field}.volumeHandle`);
   for (const key of ["controllerPublishSecretRef", "controllerExpandSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef"] as const) {
@@ -188,7 +188,7 @@ const typesOf = (volume: object, types: readonly string[]): string[] =>
     .filter((key) => types.includes(key))
     .sort((a, b) => types.indexOf(a) - types.indexOf(b));
 
-/** The type whose fields are validated. */
+/** Returns a volume's type, such as "emptyDir". If several are set, returns the first in upstream's order. */
 export const volumeType = (volume: core.Volume): string | undefined => typesOf(volume, inlineTypes)[0];
 export const persistentVolumeType = (spec: core.PersistentVolumeSpec): string | undefined => typesOf(spec, persistentTypes)[0];
 
@@ -197,18 +197,18 @@ function validateSource(volume: object, types: readonly string[], field: string,
   const [type, ...others] = typesOf(volume, types);
   if (!type) return errors.required(field, "must specify a volume type");
   validateTypeFields(volume, type, types, field, errors);
-  // Upstream lacks this one check.
+  // Additional volume types are forbidden, except for flexVolume in a PV, for which upstream omits the check.
   for (const other of others)
     if (other === "flexVolume" && types === persistentTypes) validateTypeFields(volume, other, types, field, errors);
     else {
-      errors.forbidden(`${field}.${namesAsSecond[other] ?? other}`, "may not specify more than 1 volume type");
+      errors.forbidden(`${field}.${namesInMultipleTypesError[other] ?? other}`, "may not specify more than 1 volume type");
       errors.skip(`${field}.${other}`);
     }
 }
 
 function validateTypeFields(volume: object, type: string, types: readonly string[], field: string, errors: Errors): void {
   const given = (volume as Record<string, Record<string, unknown>>)[type]!;
-  const at = `${field}.${namesAsFirst[type] ?? type}`;
+  const at = `${field}.${namesInFieldErrors[type] ?? type}`;
   for (const key of requiredFields[type] ?? [])
     if (!(given[key] as string | unknown[] | null | undefined)?.length) errors.required(`${at}.${key}`);
   rules[type as keyof Sources]?.(given as never, at, errors, types === persistentTypes);
@@ -218,7 +218,7 @@ const MAX_ISCSI_INTERFACE = 64;
 const LONG_INTERFACE =
   "Total length of <volume name>:<iscsi.targetPortal> must be under 64 characters if iscsi.initiatorName is specified.";
 
-/** The kubelet names the interface that it creates for an initiator after the volume and the portal. */
+/** With initiatorName, the kubelet creates an iSCSI interface whose length-limited name combines the volume name and target portal. */
 const isInterfaceTooLong = (name: string, iscsi: core.ISCSIVolumeSource | undefined): boolean =>
   iscsi?.initiatorName !== undefined && Buffer.byteLength(`${name}:${iscsi.targetPortal}`) > MAX_ISCSI_INTERFACE;
 

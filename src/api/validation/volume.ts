@@ -17,7 +17,7 @@ function validateLocalNonReservedPath(path: string, field: string, errors: Error
 }
 
 function validateDownwardFiles(list: readonly core.DownwardAPIVolumeFile[] | undefined, field: string, errors: Errors): void {
-  // Upstream names the volume source, not the item.
+  // Upstream's error paths omit the ".items[i]" segment.
   const at = field.replace(/\.items$/, "");
   list?.forEach((item) => {
     if (!item.path) errors.required(`${at}.path`);
@@ -144,7 +144,7 @@ export function validateVolumeMounts(c: core.Container, volumes: ReadonlyMap<str
     if (devices.has(m.name)) errors.invalid(`${at}.name`, m.name, "must not already exist in volumeDevices");
     if (devicePaths.has(m.mountPath)) errors.invalid(`${at}.mountPath`, m.mountPath, "must not already exist as a path in volumeDevices");
     if (m.subPath && m.subPathExpr) errors.invalid(`${at}.subPathExpr`, m.subPathExpr, "subPathExpr and subPath are mutually exclusive");
-    // Upstream leaves out the index from here on.
+    // For the remaining checks, upstream's error paths omit the mount's index.
     if (m.mountPropagation !== undefined && !propagations.includes(m.mountPropagation))
       errors.notSupported(`${field}.mountPropagation`, m.mountPropagation, propagations);
     if (m.mountPropagation === "Bidirectional" && !privileged)

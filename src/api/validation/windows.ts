@@ -1,4 +1,4 @@
-// Settings that only one operating system's containers have
+// Validates Linux-only and Windows-only pod fields
 // (pkg/apis/core/validation, validateLinux, validateWindows and validateWindowsHostProcessPod).
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Subdomain } from "../names.ts";

@@ -17,8 +17,8 @@ interface Workload {
   };
 }
 
-/** Whether the selector is structurally invalid, apart from the syntax of its labels. */
-function selectorProblem(selector: metaV1.LabelSelector): boolean {
+/** Whether the label selector has any validation error. */
+function isInvalidSelector(selector: metaV1.LabelSelector): boolean {
   const errors = new Errors();
   validateLabelSelector(selector, "", errors);
   return errors.list.length > 0;
@@ -38,7 +38,7 @@ export function validateSelectorAndTemplate(kind: WorkloadKind, w: Workload, old
   if (empty)
     errors.invalid("spec.selector", selector, `empty selector is invalid for ${kind === "ReplicaSet" ? "deployment" : kind.toLowerCase()}`);
   if (old && !deepEqual(selector, old.spec.selector)) errors.invalid("spec.selector", selector, IMMUTABLE);
-  const problem = selector && selectorProblem(selector);
+  const problem = selector && isInvalidSelector(selector);
   if (problem && kind !== "DaemonSet") errors.invalid("spec.selector", selector, kind === "StatefulSet" ? "" : "invalid label selector");
   if (!empty && !problem) validateTemplateMatchesSelector(selector, template, errors);
   // If the selector is invalid, the template is not validated.

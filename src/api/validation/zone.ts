@@ -36,7 +36,7 @@ function zoneOfFile(file: string): Zone {
   return name ? loadZone(name) : utc;
 }
 
-/** "1/1/1970, GMT+05:30" is 5.5 hours. */
+/** Extracts the UTC offset, in milliseconds, from a formatted date such as "1/1/1970, GMT+05:30". */
 function offsetIn(text: string): number {
   const m = /GMT(?:([+-])(\d\d):(\d\d)(?::(\d\d))?)?$/.exec(text);
   if (!m?.[1]) return 0;
@@ -44,17 +44,17 @@ function offsetIn(text: string): number {
   return (m[1] === "-" ? -seconds : seconds) * 1000;
 }
 
-/** Offset lookups are slow, and offsets change only on quarter hours. */
-const STEP = 900_000;
+/** UTC offset lookups are slow, so the result is cached for a 15-minute slot. Offsets change only on quarter hours. */
+const CACHE_SLOT_MS = 900_000;
 
 function cachedZone(offset: (at: number) => number): Zone {
   let last = Number.NaN;
   let value = 0;
   return {
     offset(at) {
-      const slot = Math.floor(at / STEP);
+      const slot = Math.floor(at / CACHE_SLOT_MS);
       if (slot !== last) {
-        value = offset(slot * STEP);
+        value = offset(slot * CACHE_SLOT_MS);
         last = slot;
       }
       return value;

@@ -6,7 +6,7 @@ import { type Family, formatAddress, formatNetwork, isMapped, parseAddress, pars
 
 const SOON_INVALID = "will be considered invalid in a future Kubernetes release";
 
-/** A warning as the cluster's version words it. */
+/** Adapts an IP or CIDR warning to the cluster's version. From 1.36 on, it says "is invalid" instead of "will be considered invalid". */
 export const reworded = (warning: string, gates: FeatureGates): string =>
   gates.has("NonStandardIPInvalid") ? warning.replace(SOON_INVALID, "is invalid") : warning;
 

@@ -1,4 +1,4 @@
-// Why a certificate and a key cannot be served together, in the words of Go's tls.X509KeyPair.
+// Warnings for a TLS Secret whose certificate and key are not a valid pair, with the error messages of Go's tls.X509KeyPair.
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 
 const blockTypes = (pem: string): string[] => Array.from(pem.matchAll(/^-----BEGIN ([^\n-]+)-----/gm), ([, type]) => type!);

@@ -10,7 +10,7 @@ interface VolumeFile {
 const formatFile = ({ path, source }: VolumeFile) => (source ? `${JSON.stringify(path)} (${source})` : JSON.stringify(path));
 const isSameOrBelow = (a: string, b: string) => a.startsWith(b) && (a.length === b.length || a[b.length] === "/");
 
-/** Pairs grow quadratically, and a warning need not be complete. */
+/** Limits the number of files to compare, because the check is quadratic and the warnings need not list every overlap. */
 const MAX_COMPARED = 500;
 const MAX_OVERLAPS = 100;
 

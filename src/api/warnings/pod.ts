@@ -37,7 +37,7 @@ const plugins: Readonly<Record<string, string>> = {
 const isDeprecated = (type: string) => Object.hasOwn(plugins, type);
 const displayName = (plugin: string) => (plugin === "storageos" ? "storageOS" : plugin);
 
-/** @param names of the volume types to look at */
+/** Returns a warning for each deprecated volume plugin in `names` that the volume source uses. */
 export function pluginWarnings(source: object, field: string, names: readonly string[]): string[] {
   const warnings: string[] = [];
   for (const name of names) if (name in source) warnings.push(`${field}.${displayName(name)}: ${plugins[name]}`);
@@ -74,7 +74,7 @@ function addEnvWarnings(warnings: string[], list: readonly core.EnvVar[], field:
   });
 }
 
-/** Pairs of ports grow quadratically. A response has room for fewer warnings than this anyway. */
+/** Limits the port comparison, which is quadratic in the number of ports. A response cannot carry this many warnings anyway. */
 const MAX_PORT_WARNINGS = 100;
 
 function addPortWarnings(warnings: string[], containers: readonly ContainerWithPath[]): void {

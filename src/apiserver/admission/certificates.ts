@@ -40,7 +40,7 @@ export const certificateSigning: MakePlugin = (source) => ({
   },
 });
 
-/** Omits the fields that the garbage collector changes, which need no permission for the signer. */
+/** Returns the fields that require the signer's `attest` permission to change. Omits the fields that the garbage collector updates. */
 function attestedFields({ metadata, spec }: certificates.ClusterTrustBundle): object {
   const { ownerReferences: _o, finalizers: _f, managedFields: _m, ...rest } = metadata;
   return { metadata: rest, spec };

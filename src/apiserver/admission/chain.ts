@@ -1,4 +1,4 @@
-// Calls the plugins of one phase of admission in their order, and measures them.
+// Calls the plugins of the mutating or the validating admission phase in order, and records their latency metrics.
 import { type AdmissionMetrics, type Observer, type Phase, secondsSince } from "../model/admission-metrics.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
 import type { AdmissionPlugin } from "./model/admission.ts";

@@ -1,5 +1,5 @@
-// The file of --admission-control-config-file: an AdmissionConfiguration, which
-// holds or names a configuration for each plugin that takes one.
+// Reads --admission-control-config-file. The file is an AdmissionConfiguration, which gives each plugin's
+// configuration either inline or as the path of another file.
 
 import { dirname, isAbsolute, resolve } from "node:path";
 import type { Fields, Shape } from "../../api/config/shape.ts";
@@ -146,7 +146,7 @@ function limitedResources(text: string): readonly LimitedResource[] {
 
 type Reader = (text: string, baseDir: string, gates: FeatureGates) => unknown;
 
-/** @param kinds what the directory may hold */
+/** Returns a reader for the plugin configuration `kind`, whose staticManifestsDir may contain manifests of the given `kinds`. */
 const manifests =
   (kind: string, ...kinds: ManifestKind[]): Reader =>
   async (text, _baseDir, gates) => {

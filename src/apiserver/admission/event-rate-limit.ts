@@ -33,7 +33,7 @@ export class Buckets {
     this.#buckets = new LruCache(limit.cacheSize || CACHE_SIZE);
   }
 
-  /** Whether there was a token left. @param now milliseconds */
+  /** Takes a token from the key's bucket, and returns false if the bucket is empty. `now` is in milliseconds. */
   take(key: string, now: number): boolean {
     const { qps, burst } = this.#limit;
     return (this.#buckets.get(key) ?? this.#buckets.set(key, new TokenBucket(qps, burst))).tryTake(now);

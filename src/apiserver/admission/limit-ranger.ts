@@ -79,7 +79,7 @@ function* podViolations({ spec }: core.Pod, limits: readonly core.LimitRangeItem
   }
 }
 
-/** A pod's own cpu and memory take the place of its containers' sum; its overhead does not count here. */
+/** Replaces the containers' total CPU and memory with the pod-level values, if set. LimitRanges ignore pod overhead. */
 function withPodLevel(sum: Quantities, own: Readonly<Record<string, string>> | undefined): Quantities {
   for (const name of ["cpu", "memory"]) if (own?.[name] !== undefined) sum.set(name, parseQuantity(own[name]));
   return sum;

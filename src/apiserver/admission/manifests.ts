@@ -1,5 +1,5 @@
-// Webhooks and policies from the files of a plugin's staticManifestsDir (KEP-5793). They apply from the
-// first request on, also to admission configurations, and can't be changed through the API.
+// Webhooks and policies from the files of a plugin's staticManifestsDir (KEP-5793). They are active from startup,
+// also intercept requests for webhook configurations and policies, and can't be changed through the API.
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { parseDocuments } from "../../api/config/documents.ts";
@@ -39,7 +39,7 @@ const checks = {
 
 export type ManifestKind = keyof typeof checks;
 
-/** The fields of all these kinds that refer to other objects. */
+/** An object of any ManifestKind. The type declares only the fields that can refer to other API objects. */
 type Manifest = KubeObject &
   Pick<admission.MutatingWebhookConfiguration, "webhooks"> & { spec?: { paramKind?: object; paramRef?: object; policyName?: string } };
 
@@ -114,7 +114,7 @@ function objectsIn([path, text]: File, kinds: readonly ManifestKind[], gates: Fe
   }
 }
 
-/** The items of a List, or of a list of one kind, whose items need not repeat it. */
+/** Flattens a list into its items. Items of a typed list, such as ValidatingAdmissionPolicyList, may omit apiVersion and kind. */
 function itemsOf(value: unknown): unknown[] {
   if (!isObject(value) || typeof value.kind !== "string" || !value.kind.endsWith("List") || !Array.isArray(value.items)) return [value];
   const type = value.kind === "List" ? {} : { apiVersion: value.apiVersion, kind: value.kind.slice(0, -"List".length) };

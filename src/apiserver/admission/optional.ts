@@ -101,7 +101,7 @@ const labelsOf = (text: string) =>
       .filter(([key]) => key),
   );
 
-/** Pods of a namespace run on the nodes that its annotation selects. */
+/** Merges the namespace's node-selector annotation into a new pod's nodeSelector, and rejects a pod whose selector conflicts with it. */
 export const podNodeSelector: MakePlugin = (source, _settings, { PodNodeSelector: selectors = {} }) => ({
   async admit(request) {
     if (!isPodCreate(request)) return;

@@ -1,4 +1,4 @@
-// Plugins that fill in a new pod from the cluster's settings.
+// The admission plugins DefaultTolerationSeconds, Priority and RuntimeClass, which set pod fields from cluster-wide configuration.
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
@@ -24,7 +24,7 @@ export const defaultTolerationSeconds: MakePlugin = (_, { notReadyToleration, un
   },
 });
 
-/** The default PriorityClass. A race can leave more than one. */
+/** The default PriorityClass. If concurrent writes have left several defaults, returns the class with the lowest value. */
 function defaultClass(source: Parameters<MakePlugin>[0]): scheduling.PriorityClass | undefined {
   let found: scheduling.PriorityClass | undefined;
   for (const c of source.list("scheduling.k8s.io", "priorityclasses") as Iterable<scheduling.PriorityClass>)
@@ -104,11 +104,11 @@ async function classOf(source: Parameters<MakePlugin>[0], pod: core.Pod): Promis
 
 /** Applies a RuntimeClass's overhead and scheduling constraints to its pods. */
 export const runtimeClass: MakePlugin = (source) => ({
-  /** Checked in the validating phase, so that other errors are reported first. */
+  /** Rejects pod overhead that no RuntimeClass defines. This runs in the validating phase, so that other errors are reported first. */
   async validate(request) {
     if (!isPodCreate(request)) return;
     const pod = request.object as unknown as core.Pod;
-    // As upstream, an empty map counts too.
+    // As upstream, `overhead: {}` counts as set. Decoding drops empty maps, so also check the request body.
     if (!pod.spec.overhead && !(request.options?.sent as Partial<core.Pod> | undefined)?.spec?.overhead) return;
     const found = pod.spec.runtimeClassName ? await classOf(source, pod) : undefined;
     if (!found?.overhead) throw rejected(pod, "Pod Overhead set without corresponding RuntimeClass defined Overhead");
@@ -139,7 +139,7 @@ export const runtimeClass: MakePlugin = (source) => ({
       pod.spec.nodeSelector = { ...pod.spec.nodeSelector, [key]: value };
     }
     const own = pod.spec.tolerations ?? [];
-    // On reinvocation, the pod has them already.
+    // Skip tolerations that the pod already has, so that reinvoking this plugin adds no duplicates.
     const missing = (found.scheduling?.tolerations ?? []).filter((t) => !own.some((o) => deepEqual(o, t)));
     if (missing.length > 0) pod.spec.tolerations = [...own, ...missing.map((t) => ({ ...t }))];
   },

@@ -1,5 +1,5 @@
-// Every pod runs as a service account and, unless it or the account says
-// otherwise, gets that account's token mounted.
+// The ServiceAccount admission plugin. It defaults a pod's serviceAccountName, and mounts the service account's token
+// unless automountServiceAccountToken is false.
 
 import { deepFreeze } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
@@ -13,7 +13,7 @@ const NAME_PREFIX = "kube-api-access-";
 /** As upstream, this unusual lifetime identifies automatically mounted tokens. */
 const EXPIRATION_SECONDS = 3607;
 
-/** Shared by all pods. */
+/** The source of the kube-api-access volume. It is frozen because all pods share this object. */
 const projected: core.ProjectedVolumeSource = deepFreeze({
   defaultMode: 0o644,
   sources: [

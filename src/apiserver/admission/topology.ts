@@ -12,7 +12,7 @@ const topologyKeys = [REGION_LABEL, ZONE_LABEL];
 export const topologyLabels = (node: { metadata: { labels?: Record<string, string> } } | undefined): Record<string, string> =>
   Object.fromEntries(topologyKeys.flatMap((key) => (node?.metadata.labels?.[key] === undefined ? [] : [[key, node.metadata.labels[key]]])));
 
-/** Handles pods that are created with a nodeName. Others get the labels when they are bound. */
+/** Copies the node's topology labels to a pod that is created with a nodeName. Other pods get the labels when they are bound. */
 export const podTopologyLabels: MakePlugin = (source) => ({
   async admit(request) {
     const { metadata, spec } = request.object as core.Pod;

@@ -66,7 +66,7 @@ const listTraversalCost: Cost = cost(
   ([all]) => traversalCost(all!),
 );
 
-/** The function includes(), which new expressions can call from 1.38 on. A value that is not a list includes only itself. */
+/** The function includes(), which new expressions can call from 1.38 on. On a value that is not a list, it tests equality. */
 export const includes: Functions = {
   includes: [
     method(
@@ -105,7 +105,7 @@ const allocationCost = (size: Range, factor = 1): Estimate => ({ cost: add(scale
 const actualAllocationCost = (size: number, factor = 1) => Math.trunc(size * factor) + 1 + LIST_COST;
 const nonNegativeOr = (v: Value | undefined, fallback: number): number => (typeof v === "bigint" && v >= 0n ? Number(v) : fallback);
 
-/** Every element may be compared with every other one. */
+/** The quadratic cost of a function that may compare every pair of elements of argument `index`, such as sort() or distinct(). */
 const pairwiseCost = (index: number, text: boolean): Cost =>
   cost(
     (s) => allocationCost(multiply(s.of(index), s.of(index)), text ? 2 + STRING_COST_FACTOR : 2),

@@ -14,7 +14,7 @@ import {
 } from "../model/values.ts";
 import { formatDuration, formatTimestamp } from "./time.ts";
 
-/** As Go's %g: the shortest text that stands for the number. */
+/** Formats a number like Go's %g, with the fewest digits that parse back to the same number. */
 export function formatDouble(value: number): string {
   if (Number.isNaN(value)) return "NaN";
   if (!Number.isFinite(value)) return value > 0 ? "+Inf" : "-Inf";

@@ -1,4 +1,4 @@
-// Kubernetes' CEL libraries: quantities, semantic versions, named formats, and those of net.ts.
+// Kubernetes' CEL libraries: quantities, semantic versions, named formats, and the IP, CIDR and URL libraries from net.ts.
 import { dns1035Label, dns1123Label, dns1123Subdomain, labelValue, qualifiedName } from "../../names.ts";
 import { parseQuantity, type Quantity } from "../../quantity.ts";
 import { parseRequestUri } from "../../rules/url.ts";
@@ -115,7 +115,7 @@ export function toSemver(text: string, normalize = false): Semver {
   return new Semver([...given, "0", "0"].slice(0, Math.max(3, given.length)).join("."));
 }
 
-/** Adapts a name check to a prefix, which may end in a dash. */
+/** Turns a name validator into a validator for name prefixes such as generateName, which may end in a dash. */
 const prefix = (check: (text: string) => string[]) => (text: string) => check(text.endsWith("-") ? `${text.slice(0, -1)}a` : text);
 const pattern = (expression: RegExp, error: string) => (text: string) => (expression.test(text) ? [] : [error]);
 const parserValidator = (read: (text: string) => unknown, error: string) => (text: string) => {

@@ -126,7 +126,7 @@ class Url extends Opaque {
   readonly parts: UrlParts;
   constructor(text: string) {
     super();
-    // The URL must be a valid request URI, but that parser does not split off the fragment.
+    // The URL must be a valid request URI, but parseRequestUri() does not split off the fragment.
     const parts = isRequestUri(text) ? parseUrl(text) : parseRequestUri(text);
     if (parts instanceof Error) throw new CelError(`URL parse error during conversion from string: ${parts.message}`);
     this.text = text;

@@ -3,7 +3,7 @@ import { RE2JS } from "re2js";
 import { LruCache } from "../../../platform/lru-cache.ts";
 import { CelError } from "../model/values.ts";
 
-/** Bounded, because patterns can come from objects. */
+/** Caches compiled patterns. The size is limited, because patterns can come from user-supplied objects. */
 const compiled = new LruCache<RE2JS>(1000);
 
 /** Throws a CelError for an invalid pattern. */

@@ -109,7 +109,7 @@ const orNoConversion =
 const searchCost = (s: Sizes) => ({
   cost: multiply(scale(add(s.of(0), exactly(1)), STRING_COST_FACTOR), scale(s.of(1), REGEX_COST_FACTOR)),
 });
-/** The estimate uses the size of the affix, and the runtime cost that of the string. */
+/** The cost of startsWith() and endsWith(). The estimate uses the argument's length, and the runtime cost uses the receiver's length. */
 const affixCost = cost(
   (s) => ({ cost: scale(s.of(1), STRING_COST_FACTOR) }),
   ([text]) => Math.ceil(sizeOf(text!) * STRING_COST_FACTOR),

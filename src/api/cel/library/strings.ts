@@ -22,7 +22,7 @@ function charAt(text: string, at: bigint): string {
   return runes[Number(at)] ?? "";
 }
 
-/** Code units before the n-th character. */
+/** Converts the code point index `n` to a UTF-16 offset. */
 const unitsBefore = (runes: readonly string[], n: number): number => runes.slice(0, n).join("").length;
 
 function indexOf(text: string, part: string, from = 0n): bigint {
@@ -81,7 +81,7 @@ const escaped: Readonly<Record<string, string>> = {
 // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what is quoted
 const quote = (text: string) => `"${text.toWellFormed().replace(/[\x07\b\f\n\r\t\v\\"]/g, (c) => escaped[c]!)}"`;
 
-/** The runtime cost counts bytes. */
+/** The cost of indexOf() and lastIndexOf(). The runtime cost is based on the string's length in bytes. */
 const searchCost = cost(
   (s) => ({ cost: scale(s.of(0), STRING_COST_FACTOR) }),
   ([text]) => Math.trunc(Buffer.byteLength(text as string) * STRING_COST_FACTOR),
@@ -89,14 +89,14 @@ const searchCost = cost(
 const sameSizeCost = cost((s) => ({ cost: scale(s.of(0), STRING_COST_FACTOR), size: s.of(0) }));
 
 /** The maximum length of a string after replacements. */
-function replaced(s: Sizes): Range {
+function sizeAfterReplace(s: Sizes): Range {
   const [text, from, to] = [s.of(0), s.of(1), s.of(2)];
   const bound = (length: number, part: number, by: number, keeps: boolean) =>
-    // An empty pattern matches between any two characters. Others match as often as they fit.
+    // An empty pattern matches between any two characters. A non-empty pattern matches at most length / part times.
     part === 0 ? (length + 1) * by + length : keeps ? length : Math.ceil(length / part) * by;
   return { min: bound(text.min, from.max, to.min, from.max <= to.min), max: bound(text.max, from.min, to.max, to.max <= from.min) || 0 };
 }
-const replaceCost = cost((s) => ({ cost: scale(s.of(0), 2 * STRING_COST_FACTOR), size: replaced(s) }));
+const replaceCost = cost((s) => ({ cost: scale(s.of(0), 2 * STRING_COST_FACTOR), size: sizeAfterReplace(s) }));
 const splitCost = cost((s) => {
   const max = s.constant(2);
   return {

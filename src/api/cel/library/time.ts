@@ -57,7 +57,7 @@ export function formatTimestamp(t: Timestamp): string {
   return `${local}${decimals(t.nanos - seconds * SECOND)}${t.offset === 0 ? "Z" : `${t.offset < 0 ? "-" : "+"}${hours}:${minutes}`}`;
 }
 
-/** Minutes of "+02:00", or undefined for a zone's name. */
+/** Parses a UTC offset such as "+02:00" into minutes. Returns undefined for a time zone name such as "Europe/Paris". */
 function fixedOffset(zone: string): number | undefined {
   const m = /^([+-]?)(\d\d):(\d\d)$/.exec(zone);
   return m ? (m[1] === "-" ? -1 : 1) * (Number(m[2]) * 60 + Number(m[3])) : undefined;

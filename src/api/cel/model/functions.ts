@@ -30,7 +30,7 @@ export interface Sizes {
   /** size() of an argument's elements. */
   elements(index: number): Range;
   type(index: number): Type;
-  /** An argument that is a constant. */
+  /** Returns an argument's value if the argument is a constant, and otherwise undefined. */
   constant(index: number): Value | undefined;
   readonly count: number;
 }
@@ -47,7 +47,7 @@ export interface Cost {
   spent(args: readonly Value[], result: Value): number;
 }
 
-/** By default, the runtime cost is the estimate for the exact sizes. */
+/** Defines a function's cost. If `spent` is omitted, the runtime cost is `estimate` applied to the actual argument sizes. */
 export function cost(estimate: (sizes: Sizes) => Estimate, spent?: Cost["spent"]): Cost {
   return {
     estimate,

@@ -25,7 +25,7 @@ export interface Type {
   readonly fields?: ReadonlyMap<string, Type>;
   /** The maximum number of characters or entries, from the schema or the request size limit. Used for cost estimates. */
   readonly maxElements?: number;
-  /** For a map's values: `max` also applies to a value that is selected as a field. */
+  /** Set on a map's value type: `maxElements` also applies when a value is selected as `m.key`, not only as `m["key"]`. */
   readonly isSizedAsField?: true;
   /** The minimum size of a value as JSON. */
   readonly minSerializedSize?: number;
@@ -60,7 +60,7 @@ const isAny = (t: Type): boolean => t.kind === "dyn" || t.kind === "error";
 const WORDS = "true false null in as break const continue else for function if import let loop package namespace return var void while";
 export const reservedWords: ReadonlySet<string> = new Set(WORDS.split(" "));
 
-/** The type of an object's field. One that is named by a reserved word can be written with or without its escape. */
+/** The type of an object's field. A name that is a reserved word can be escaped or not: `__namespace__` or `namespace`. */
 export function fieldType({ fields }: Type, name: string): Type | undefined {
   if (!fields) return dynType;
   return fields.get(name) ?? (reservedWords.has(name) ? fields.get(`__${name}__`) : undefined);
@@ -114,12 +114,12 @@ export class Bindings {
   accept(from: readonly Type[], to: readonly Type[]): boolean {
     if (from.length !== to.length) return false;
     const before = new Map(this.#bound);
-    if (from.every((t, i) => this.#fits(t, to[i]!))) return true;
+    if (from.every((t, i) => this.#isAssignable(t, to[i]!))) return true;
     this.#bound = before;
     return false;
   }
 
-  /** Substitutes bound type parameters. Free ones stay, or become dyn. */
+  /** Substitutes bound type parameters. Unbound parameters are kept, or replaced with dyn if `freeIsDyn` is set. */
   resolve(t: Type, freeIsDyn = false): Type {
     if (t.kind === "param") {
       const bound = this.#bound.get(t.name);
@@ -130,7 +130,7 @@ export class Bindings {
     return params.every((p, i) => p === t.params[i]) ? t : { ...t, params };
   }
 
-  #fits(a: Type, b: Type): boolean {
+  #isAssignable(a: Type, b: Type): boolean {
     if (b.kind === "param") {
       const known = this.#bound.has(b.name);
       if (this.#bind(b, a)) return true;
@@ -142,7 +142,7 @@ export class Bindings {
     if (b.kind === "null") return nullable(a);
     if (a.kind !== b.kind) return false;
     if (a.kind === "type") return true;
-    return a.name === b.name && a.params.length === b.params.length && a.params.every((p, i) => this.#fits(p, b.params[i]!));
+    return a.name === b.name && a.params.length === b.params.length && a.params.every((p, i) => this.#isAssignable(p, b.params[i]!));
   }
 
   #bind(parameter: Type, t: Type): boolean {
@@ -150,7 +150,7 @@ export class Bindings {
     const bound = this.#bound.get(parameter.name);
     if (bound) {
       if (sameType(bound, t)) return true;
-      if (!this.#fits(t, bound)) return false;
+      if (!this.#isAssignable(t, bound)) return false;
       const general = moreGeneral(t, bound);
       if (!this.#occurs(parameter, general)) this.#bound.set(parameter.name, general);
       return true;

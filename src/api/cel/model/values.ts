@@ -17,7 +17,7 @@ import {
   uintType,
 } from "./types.ts";
 
-/** A value of a library, such as a quantity. */
+/** A value of a type that a CEL library defines, such as a quantity. */
 export abstract class Opaque {
   abstract readonly type: Type;
   abstract equals(other: Opaque): boolean;

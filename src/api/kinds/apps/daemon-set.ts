@@ -25,7 +25,7 @@ export const daemonSet: Rules<apps.DaemonSet> = {
       d.spec.updateStrategy.rollingUpdate.maxUnavailable ??= 1;
       d.spec.updateStrategy.rollingUpdate.maxSurge ??= 0;
     }
-    // Upstream's internal type has no absent values here.
+    // maxUnavailable and maxSurge are not pointers in upstream's internal type, so an omitted value becomes 0.
     const { rollingUpdate } = d.spec.updateStrategy;
     if (rollingUpdate) d.spec.updateStrategy.rollingUpdate = { maxUnavailable: 0, maxSurge: 0, ...rollingUpdate };
     d.spec.revisionHistoryLimit ??= 10;

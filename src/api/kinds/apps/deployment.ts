@@ -10,7 +10,7 @@ import { nameWarnings } from "../../warnings/names.ts";
 import type { Rules } from "../model/kind.ts";
 
 export const deployment: Rules<apps.Deployment> = {
-  // A change of annotations alone counts too: the rollout history reads them.
+  // Changing annotations also increments the generation, because they are copied to ReplicaSets for the rollout history.
   generation: ["spec", "metadata.annotations"],
   statusKeeps: "labels",
   podTemplate: (d) => d.spec?.template,

@@ -25,8 +25,8 @@ const mutable: readonly string[] = [
 ];
 
 /**
- * The pod template with a volume for each volumeClaimTemplate. These take the
- * place of volumes with the same name (pkg/apis/apps/validation, volumesToAddForTemplates).
+ * The pod template with a volume for each volumeClaimTemplate. The added volumes
+ * replace the template's volumes with the same name (pkg/apis/apps/validation, volumesToAddForTemplates).
  */
 function withClaims({ template, volumeClaimTemplates = [] }: apps.StatefulSetSpec): core.PodTemplateSpec | undefined {
   if (!template?.spec) return template;
@@ -62,7 +62,7 @@ function validateSpec(spec: apps.StatefulSetSpec, old: apps.StatefulSetSpec | un
   }
 }
 
-/** These fields are immutable, and earlier versions accepted invalid values. */
+/** Not checked on update: earlier versions accepted invalid values for these fields, and users cannot correct an immutable field. */
 function validateOnCreate({ serviceName, volumeClaimTemplates = [] }: apps.StatefulSetSpec, errors: Errors): void {
   if (serviceName) errors.names("spec.serviceName", serviceName, dns1123Label(serviceName));
   volumeClaimTemplates.forEach((claim, i) =>

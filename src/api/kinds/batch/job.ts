@@ -26,13 +26,13 @@ function defaultJobSpec(spec: batch.JobSpec): void {
   defaultJobTemplate(spec);
 }
 
-/** The defaults that a CronJob's template gets too. The others come when the Job is created. */
+/** Applies the defaults that Jobs share with a CronJob's jobTemplate. The remaining defaults are applied when the Job is created. */
 export function defaultJobTemplate(spec: batch.JobSpec | undefined): void {
   for (const rule of spec?.podFailurePolicy?.rules ?? []) for (const p of rule.onPodConditions ?? []) p.status ||= "True";
   defaultPodTemplate(spec?.template);
 }
 
-/** Unless its selector is manual, a Job selects its pods by labels that only it has. */
+/** Validates and returns the generated controller-uid and job-name pod labels of a Job that does not set manualSelector. */
 function generatedLabels({ metadata, spec }: batch.Job, old: batch.Job | undefined, errors: Errors): Record<string, string> {
   const { uid = "", name = "" } = metadata;
   const prefixed = { "batch.kubernetes.io/controller-uid": uid, "batch.kubernetes.io/job-name": name };
@@ -43,7 +43,7 @@ function generatedLabels({ metadata, spec }: batch.Job, old: batch.Job | undefin
   for (const [key, value] of Object.entries(generated)) {
     const field = `spec.template.metadata.labels[${key}]`;
     if (labels?.[key] === undefined) {
-      // A new Job is given the labels that it lacks.
+      // A missing label is an error only on update, because the API server adds missing labels on create.
       if (old) errors.required(field, `must be '${value}'`);
     } else if (labels[key] !== value) errors.invalid(field, labels, `must be '${value}'`);
   }

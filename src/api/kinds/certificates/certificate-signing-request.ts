@@ -83,13 +83,13 @@ function validateUpdate(
   errors: Errors,
 ): void {
   for (const type of [...decisions, "Failed"]) {
-    const [now, before] = [r, old].map((x) => (x.status?.conditions ?? []).filter((c) => c.type === type));
+    const [newConditions, oldConditions] = [r, old].map((x) => (x.status?.conditions ?? []).filter((c) => c.type === type));
     const forbid = (verb: string) =>
       errors.forbidden("status.conditions", `updates may not ${verb} a condition of type ${JSON.stringify(type)}`);
-    if (now!.length < before!.length) forbid("remove");
+    if (newConditions!.length < oldConditions!.length) forbid("remove");
     else if (subresource === "approval" || type === "Failed") continue;
-    else if (now!.length > before!.length) forbid("add");
-    else if (!deepEqual(now, before)) forbid("modify");
+    else if (newConditions!.length > oldConditions!.length) forbid("add");
+    else if (!deepEqual(newConditions, oldConditions)) forbid("modify");
   }
   const [certificate, issued] = [r.status?.certificate, old.status?.certificate];
   if ((certificate ?? "") === (issued ?? "")) return;
@@ -106,7 +106,7 @@ function requestCondition(c: certificates.CertificateSigningRequest): string {
 }
 
 export const certificateSigningRequest: Rules<certificates.CertificateSigningRequest> = {
-  // A new kubelet names its request after the hash of its key, in Base64.
+  // Names need not be DNS subdomains, because a bootstrapping kubelet names its CSR after a Base64 hash of its key.
   nameErrors: pathSegment,
   resetFields: { "": ["spec", "status"], status: ["spec", "status.conditions"], approval: ["spec", "status.certificate"] },
   fields: {

@@ -36,7 +36,7 @@ export const clusterTrustBundle: Rules<certificates.ClusterTrustBundle> = {
   gate: "ClusterTrustBundle",
   storageVersion: "v1beta1",
   unconditionalUpdate: false,
-  // The rule for names depends on the signer.
+  // The name is checked in `validate` instead, because the naming rule depends on spec.signerName.
   nameErrors: () => [],
   immutable: ["spec.signerName"],
   fields: { "spec.signerName": (b) => b.spec?.signerName },

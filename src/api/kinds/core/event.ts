@@ -22,7 +22,7 @@ const involvedObjectFields = (prefix: string): Record<string, Field> =>
     ]),
   );
 
-/** Fields of an event as the store has it, in both groups. */
+/** The field selectors of both core/v1 and events.k8s.io/v1 Events. All of them read the stored core/v1 object. */
 const eventFields: Record<string, Field> = {
   ...involvedObjectFields("involvedObject"),
   ...involvedObjectFields("regarding"),

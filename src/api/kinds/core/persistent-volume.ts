@@ -14,7 +14,7 @@ import { STORAGE_CLASS_ANNOTATION } from "./persistent-volume-claim.ts";
 const sourceOf = (spec: core.PersistentVolumeSpec): object =>
   Object.fromEntries(Object.entries(spec).filter(([key]) => persistentTypes.includes(key)));
 
-/** A volume that has no Secret for expansion can be given one. */
+/** Excludes controllerExpandSecretRef from the immutability check if the old PV had none, so that an update can add it. */
 const withoutNewExpandSecret = (spec: core.PersistentVolumeSpec, old: core.PersistentVolumeSpec): core.PersistentVolumeSpec =>
   spec.csi && !old.csi?.controllerExpandSecretRef ? { ...spec, csi: { ...spec.csi, controllerExpandSecretRef: undefined } } : spec;
 

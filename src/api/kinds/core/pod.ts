@@ -16,7 +16,7 @@ import { nameWarnings } from "../../warnings/names.ts";
 import { podWarnings } from "../../warnings/pod.ts";
 import type { Rules } from "../model/kind.ts";
 
-/** Templates are exempt: they may have a blank image that another program fills in. */
+/** Rejects whitespace around image names. Pod templates are exempt, because they may have a blank image that a tool fills in later. */
 function validateImages(spec: core.PodSpec, errors: Errors): void {
   for (const key of ["containers", "initContainers"] as const)
     (spec[key] ?? []).forEach(({ image = "" }, i) => {
@@ -24,7 +24,7 @@ function validateImages(spec: core.PodSpec, errors: Errors): void {
     });
 }
 
-/** Rules for volumes that templates do not have. The claim of an ephemeral volume is named after the pod and the volume. */
+/** Volume validation that applies to pods but not to pod templates. An ephemeral volume's PVC is named "<pod>-<volume>". */
 function validatePodOnlyVolumeRules({ metadata, spec: { volumes = [] } }: core.Pod, errors: Errors): void {
   const claimOf = ({ name }: core.Volume): string => `${metadata.name}-${name}`;
   volumes.forEach((volume, i) => {

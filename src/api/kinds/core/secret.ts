@@ -5,7 +5,7 @@ import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
 import { keyPairWarnings } from "../../warnings/key-pair.ts";
 import type { Rules } from "../model/kind.ts";
 
-/** Keys that a secret of a type has to have. */
+/** The required data keys of each Secret type. */
 const secretKeys = new Map<string | undefined, string[]>([
   ["kubernetes.io/dockercfg", [".dockercfg"]],
   ["kubernetes.io/dockerconfigjson", [".dockerconfigjson"]],

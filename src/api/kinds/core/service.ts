@@ -57,7 +57,7 @@ function validateSourceRanges({ metadata, spec }: core.Service, errors: Errors):
   const annotation = metadata.annotations?.[SOURCE_RANGES]?.trim();
   const ranges = spec.loadBalancerSourceRanges;
   if (!ranges?.length && annotation === undefined) return;
-  // Upstream spells the field as in Go.
+  // Upstream's error path uses the capitalized Go field name instead of the JSON name.
   const field = ranges?.length ? "spec.LoadBalancerSourceRanges" : `metadata.annotations[${SOURCE_RANGES}]`;
   if (spec.type !== "LoadBalancer") errors.forbidden(field, "may only be used when `type` is 'LoadBalancer'");
   if (ranges?.length) ranges.forEach((cidr, i) => validateCIDR(cidr.trim(), `${field}[${i}]`, errors));

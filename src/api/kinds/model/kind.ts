@@ -55,11 +55,11 @@ export interface Traits {
   readonly orphansWarning?: string;
   /** The fields that a status update preserves, besides the spec. */
   readonly statusKeeps?: "labels" | "metadata";
-  /** status is part of an ordinary write, although there is a subresource. */
+  /** A write to the main resource can include the status, although the kind has a status subresource. Set for Node. */
   readonly statusWithSpec: boolean;
   /** The defaults of the status depend on the spec that is sent with it. */
   readonly statusDefaultsReadSpec?: true;
-  /** The Kubernetes version that added the status subresource, where proto/ lists none. */
+  /** The Kubernetes version that added the status subresource. Set for kinds whose definition in proto/ does not list it. */
   readonly statusSince?: KubernetesVersion;
   /** Allows finalizers without a domain, which most built-in kinds reject. */
   readonly anyFinalizer: boolean;
@@ -67,7 +67,7 @@ export interface Traits {
   readonly countsFromCreation: boolean;
   /** metadata.generation is incremented only while this feature gate is on. */
   readonly generationGate?: ComponentGate;
-  /** An empty list or map in an update counts as a change, although it is not stored. */
+  /** An update that sends an empty list or map increments metadata.generation, although the empty value is not stored. */
   readonly generationCountsEmpty?: true;
   /** metadata.generation is counted only from this version on. */
   readonly generationSince?: KubernetesVersion;
@@ -105,7 +105,7 @@ export interface Rules<T> extends Partial<Traits> {
   readonly verbs?: readonly string[];
   /** The body kinds of subresources that do not use the resource's kind. */
   readonly bodies?: Readonly<Record<string, GroupVersionKind>>;
-  /** The kind that the store holds, where this is another version of it. */
+  /** The kind that objects are converted to for storage, if different: events.k8s.io/v1 Events are stored as "v1/Event". */
   readonly storedAs?: keyof Kinds;
   /** Upstream's storage version, if it is older. Clients see it in storageVersionHash. */
   readonly storageVersion?: string;
@@ -130,7 +130,7 @@ export interface Rules<T> extends Partial<Traits> {
   defaults?(object: T, gates: FeatureGates): void;
   /** Validates a defaulted object, in addition to the generic checks. */
   validate?: Validator<T>;
-  /** What is validated in place of the object. Errors have the field paths of the result. */
+  /** Transforms the object for validation only, for example to add a StatefulSet's PVC volumes. Error paths refer to the result. */
   validatedAs?(object: T): T;
   /** Warnings for a valid object. Those for pod templates are added automatically. */
   warnings?(object: T, old: T | undefined, gates: FeatureGates): readonly string[];
@@ -144,7 +144,7 @@ export interface Rules<T> extends Partial<Traits> {
 export interface Kind extends KindInfo, Traits {
   readonly verbs: readonly string[];
   readonly bodies: Readonly<Record<string, GroupVersionKind>>;
-  /** The kind that the store holds, where this is another version of it. */
+  /** The kind that objects are converted to for storage, if it differs from this kind. */
   readonly storedAs?: Kind;
   /** The CRD of a custom kind. */
   readonly definition?: CustomResourceDefinition;
@@ -170,7 +170,7 @@ export interface Kind extends KindInfo, Traits {
 const allVerbs: readonly string[] = ["create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"];
 export const allFormats: readonly Format[] = ["json", "yaml", "protobuf", "cbor"];
 
-const common = {
+const defaultRules = {
   virtual: false,
   deleteCollection: true,
   createOnUpdate: false,
@@ -213,7 +213,7 @@ export const kindIn = (version: KubernetesVersion, kind: Kind): Kind =>
 export function makeKind(info: KindInfo, rules: AnyRules = {}): Kind {
   const { deleteCollection = true } = rules;
   return {
-    ...common,
+    ...defaultRules,
     verbs: deleteCollection ? allVerbs : allVerbs.filter((v) => v !== "deletecollection"),
     collection: info.plural,
     ...info,
@@ -231,7 +231,7 @@ const customResourceTraits = {
 
 const listMeta = messageSchema("k8s.io.apimachinery.pkg.apis.meta.v1.ListMeta");
 
-/** A kind that is not in proto/. Its objects are stored as JSON, below its group. */
+/** A kind that is not in proto/. Its objects are stored as JSON under the key prefix "<group>/<plural>". */
 export function definedKind(info: Omit<KindInfo, "listSchema">, rules: AnyRules = {}): Kind {
   const { schema, group, plural } = info;
   const fields: FieldSchema[] = [

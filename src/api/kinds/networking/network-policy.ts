@@ -11,7 +11,7 @@ import type { Rules } from "../model/kind.ts";
 
 type Spec = networking.NetworkPolicySpec;
 
-/** Peers by the name of their field. */
+/** Yields every ingress and egress peer with its field path, such as "spec.ingress[0].from[1]". */
 function* peersOf({ ingress = [], egress = [] }: Spec): Generator<[field: string, peer: networking.NetworkPolicyPeer]> {
   for (const [i, { from = [] }] of ingress.entries()) for (const [j, peer] of from.entries()) yield [`spec.ingress[${i}].from[${j}]`, peer];
   for (const [i, { to = [] }] of egress.entries()) for (const [j, peer] of to.entries()) yield [`spec.egress[${i}].to[${j}]`, peer];

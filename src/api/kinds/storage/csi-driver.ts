@@ -24,7 +24,7 @@ export const csiDriver: Rules<storage.CSIDriver> = {
     if (gates.enabled("VolumeLimitScaling")) d.spec.preventPodSchedulingIfMissing ??= false;
   },
   validate({ spec }, errors, old) {
-    // Upstream misspells the field.
+    // Before 1.38, upstream's error misspells the field as "attachedRequired".
     if (old && spec.attachRequired !== old.spec.attachRequired)
       errors.invalid(
         errors.gates.has("AttachRequiredErrorPath") ? "spec.attachRequired" : "spec.attachedRequired",

@@ -10,7 +10,7 @@ import { validateParameters, validateProvisioner } from "./shared.ts";
 
 const reclaimPolicies = ["Delete", "Retain"];
 
-/** A key for a term that does not depend on its order. */
+/** Returns a key for detecting duplicate topology terms. The key ignores the order of a term's expressions and values. */
 const termKey = ({ matchLabelExpressions = [] }: core.TopologySelectorTerm): string =>
   JSON.stringify(matchLabelExpressions.map(({ key, values }) => [key, ...[...new Set(values ?? [])].sort()]).sort());
 

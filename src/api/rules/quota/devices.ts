@@ -46,13 +46,13 @@ export interface DeviceLookup {
 
 const ownerOf = ({ metadata }: resource.ResourceClaim): string | undefined => metadata.ownerReferences?.find((o) => o.controller)?.uid;
 
-/** The usage already charged to the pod for which the scheduler created this claim. Only one claim of a pod gets that discount. */
+/** The usage already charged to the pod for which the scheduler created this claim. It is deducted from only one claim per pod. */
 function chargedToPod(claim: resource.ResourceClaim, lookup: DeviceLookup, now: number): Quantities | undefined {
   const { namespace, name, annotations } = claim.metadata;
   if (annotations?.[EXTENDED_CLAIM] !== "true") return undefined;
   const pod = lookup.pods(namespace).find(({ metadata }) => metadata.uid === ownerOf(claim));
   if (!pod) return undefined;
-  // A claim that is being created comes after all that are stored.
+  // Pick the pod's oldest stored claim. A claim that is being created is picked only if the pod has no stored claim.
   const rank = ({ metadata }: resource.ResourceClaim): string => `${metadata.creationTimestamp} ${metadata.name}`;
   const siblings = lookup
     .claims(namespace)

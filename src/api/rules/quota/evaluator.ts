@@ -16,9 +16,9 @@ export interface Evaluator<T = KubeObject> {
    * @param now milliseconds since the epoch
    */
   usage(object: T, now: number): Quantities;
-  /** An object's usage can change while the object does not. */
+  /** Whether an object's usage depends on other objects, and so can change without an update of the object itself. */
   readonly dependsOnOthers?: boolean;
-  /** Whether an object matches a scope. Without this method, none does. */
+  /** Whether an object matches a scope. If an evaluator omits this method, its objects match no scope. */
   matchesScope?(scope: Scope, object: T): boolean;
   /** Whether an update can increase usage. A create always can. */
   mayGrow?(next: T, old: T, subresource: string): boolean;

@@ -12,7 +12,7 @@ import { persistentVolumeClaims } from "./storage.ts";
 export type { DeviceLookup } from "./devices.ts";
 export type { Evaluator, GroupResource } from "./evaluator.ts";
 
-/** "count/deployments.apps" */
+/** Returns the name of a resource's object count quota, such as "count/deployments.apps". */
 export const countName = ({ group, resource }: GroupResource): string => `count/${resource}${group && `.${group}`}`;
 
 const specificEvaluators = new Map<string, [GroupResource, Evaluator]>(

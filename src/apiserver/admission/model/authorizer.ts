@@ -78,7 +78,7 @@ function pathCheck(by: Authorizer, path: string): Check {
 const decide = ({ by, attributes }: Check, verb: string) => new Decision(by.allowed({ ...attributes, user: by.user, verb }));
 
 const unitCost = fixed(1);
-/** The cost limit allows two checks per expression. */
+/** The cost of check(). The per-expression cost limit of 1,000,000 therefore allows at most two authorization checks. */
 const checkCost = fixed(350_000);
 const attributeSetter = (id: string, field: "subresource" | "namespace" | "name") =>
   method(id, [resourceType, stringType], resourceType, (c: Check, value: string) => c.of({ [field]: value }), unitCost);

@@ -46,9 +46,9 @@ export type StaticOrder = (typeof staticOrders)[number];
 
 /** Webhook configurations, or policies and their bindings, that come from files. */
 export interface Manifests {
-  /** The current objects of a kind, sorted by name. An object stays the same until the files change. */
+  /** The current objects of a kind, sorted by name. The same object instances are returned until the files change. */
   of(kind: string): readonly KubeObject[];
-  /** Where mutating webhooks run among those of the API; first by default. */
+  /** The order of static mutating webhooks relative to webhooks that are registered through the API. Defaults to StaticFirst. */
   readonly order?: StaticOrder | undefined;
 }
 

@@ -1,5 +1,5 @@
 // CEL is evaluated synchronously, but authorization webhooks are asynchronous. An
-// expression that needs a decision from one is evaluated again once it has arrived.
+// expression that needs a webhook's decision is aborted, and evaluated again once the decision is cached.
 import type { Allowed, Attributes } from "../../model/request.ts";
 
 class Pending extends Error {
@@ -26,7 +26,7 @@ export class Decisions {
     return decision;
   };
 
-  /** @param expressions has no side effects */
+  /** Runs `expressions`, retrying after each pending authorization decision. The callback must therefore have no side effects. */
   async evaluate<T>(expressions: () => T): Promise<T> {
     for (;;) {
       try {

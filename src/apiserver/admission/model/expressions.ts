@@ -109,7 +109,7 @@ export interface Scope {
   readonly hasPatchTypes?: boolean;
   /** Message expressions have no `authorizer`. */
   readonly withoutAuthorizer?: boolean;
-  /** The variables of a policy that come before the expression. */
+  /** The types of the policy's spec.variables that the expression can use. A variable can use only those declared before it. */
   readonly composed?: ReadonlyMap<string, types.Type>;
   /** The types of the object and the parameters. Both default to dyn. */
   readonly object?: types.Type;
@@ -153,7 +153,7 @@ export function compile(
   return { source, compiled: { error: `must evaluate to ${wanted} but got ${name}` } };
 }
 
-/** The values of one request. */
+/** Returns the CEL variables for one admission request. Each value is computed on first use. */
 export function variablesOf(
   admissionRequest: admission.AdmissionRequest,
   user: UserInfo,
@@ -200,7 +200,7 @@ export class Budget {
     return result.value;
   }
 
-  /** The value of an expression, or why it has none. Throws an OutOfBudget when nothing is left. */
+  /** Returns an expression's value, or its compilation or evaluation error. Throws OutOfBudget if the cost budget is exhausted. */
   evaluate({ source, compiled }: Expression, variables: Variables): { value: Value } | { error: string } {
     if ("error" in compiled) return { error: `compilation error: ${compiled.error}` };
     try {

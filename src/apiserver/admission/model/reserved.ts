@@ -1,4 +1,4 @@
-// Names and resources that admission configurations in the API can't have or match.
+// Restrictions on admission configurations that are created through the API: reserved names, and resources that webhooks cannot match.
 
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { ValidatingWebhook } from "../../../api/gen/admissionregistration/v1.ts";
@@ -10,7 +10,7 @@ import type { RequestContext } from "../../model/request.ts";
 /** The name suffix of configurations that come from static manifests. */
 export const STATIC_SUFFIX = ".static.k8s.io";
 
-/** Refuses a new object with that suffix. An existing one, or one while the feature is off, gets a warning. */
+/** Rejects a new object whose name ends in STATIC_SUFFIX. Only warns on an update, or if ManifestBasedAdmissionControlConfig is off. */
 export function checkStaticName(
   { metadata: { name = "" } }: KubeObject,
   old: unknown,

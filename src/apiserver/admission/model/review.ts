@@ -34,7 +34,7 @@ function withoutGeneratedIdentity(object: KubeObject, generated = false): KubeOb
   return { ...object, metadata: { ...(!generated && { name }), ...metadata, creationTimestamp: null as never } };
 }
 
-/** Connect options have no metadata. The metadata here is the target's. */
+/** Strips `metadata` from connect options such as PodExecOptions. It only identifies the target object and is not part of the options. */
 const optionsOf = ({ metadata: _, ...options }: KubeObject) => options as KubeObject;
 
 export async function buildAdmissionRequest(

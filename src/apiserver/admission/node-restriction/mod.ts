@@ -19,7 +19,7 @@ const LEASE_NAMESPACE = "kube-node-lease";
 const signers = ["kubernetes.io/kubelet-serving", "kubernetes.io/kube-apiserver-client-kubelet"];
 
 /** A kubelet may only update the volume expansion fields of a PVC's status. */
-function claimStatus(nodeRequest: NodeRequest): void {
+function checkClaimStatusUpdate(nodeRequest: NodeRequest): void {
   const { node, request } = nodeRequest;
   if (request.subresource !== "status") throw refusal(nodeRequest, "may only update PVC status");
   if (request.operation !== "update") throw refusal(nodeRequest, `unexpected operation ${JSON.stringify(request.operation.toUpperCase())}`);
@@ -78,7 +78,7 @@ const all =
 const rules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
   ["/pods", ownPod],
   ["/nodes", all(ownNode, notDeparted)],
-  ["/persistentvolumeclaims", claimStatus],
+  ["/persistentvolumeclaims", checkClaimStatusUpdate],
   ["/serviceaccounts", podToken],
   ["coordination.k8s.io/leases", ownLease],
   ["storage.k8s.io/csinodes", ownCsiNode],
@@ -87,11 +87,11 @@ const rules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
   ["certificates.k8s.io/podcertificaterequests", ownPodCertificate],
 ]);
 
-/** The rules for a kubun node's other components, which RBAC allows to write these resources. */
+/** The rules for a node's agent (system:kubun-agent:NAME). RBAC lets agents write these resources, and the rules limit which objects. */
 const agentRules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
   ["/nodes", ownNode],
   ["/persistentvolumes", ownVolume],
-  ["/persistentvolumeclaims", all(claimStatus, claimOfOwnVolume)],
+  ["/persistentvolumeclaims", all(checkClaimStatusUpdate, claimOfOwnVolume)],
 ]);
 
 export const nodeRestriction: MakePlugin = (source) => ({

@@ -8,10 +8,10 @@ import { type NodeRequest, refusal } from "./rule.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
-/** The labels that are added, changed or removed and that a kubelet may not touch, sorted. */
-export const forbiddenLabels = (now: Labels = {}, before: Labels = {}): string[] =>
-  [...new Set([...Object.keys(now), ...Object.keys(before)])]
-    .filter((label) => now[label] !== before[label] && isReservedNodeLabel(label))
+/** Returns the sorted keys of the reserved labels that a request adds, changes or removes. A kubelet may not modify reserved labels. */
+export const forbiddenLabels = (newLabels: Labels = {}, oldLabels: Labels = {}): string[] =>
+  [...new Set([...Object.keys(newLabels), ...Object.keys(oldLabels)])]
+    .filter((label) => newLabels[label] !== oldLabels[label] && isReservedNodeLabel(label))
     .sort();
 
 const same = (a: readonly unknown[] = [], b: readonly unknown[] = []) => deepEqual(a, b);

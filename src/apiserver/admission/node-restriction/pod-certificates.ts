@@ -40,7 +40,7 @@ export async function ownPodCertificate(nodeRequest: NodeRequest): Promise<void>
 
   const { signerName = "" } = spec;
   if (pod.spec.volumes?.some((v) => v.projected?.sources?.some((s) => s.podCertificate?.signerName === signerName))) return;
-  // An administrator can authorize more signers. The signer is checked as the resource.
+  // An administrator can authorize more signers. The authorization check uses the signer name as its `resource` attribute.
   const resource = { group: request.kind.group, version: "v1", resource: signerName.replaceAll("/", ":"), namespace, name };
   if (await source.allowed({ user: request.context.user, verb: "request-serviceaccounts-podcertificate-signer", path: "", resource }))
     return;

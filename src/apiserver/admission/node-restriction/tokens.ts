@@ -26,7 +26,7 @@ export async function podToken(nodeRequest: NodeRequest): Promise<void> {
   if (await podUsesAudience(source, pod, audience)) return;
   const { user } = request.context;
   const { name, namespace } = metadata;
-  // An administrator can authorize more audiences (KEP-4412). The audience is checked as the resource.
+  // An administrator can authorize more audiences (KEP-4412). The authorization check uses the audience as its `resource` attribute.
   const audienceResource = { group: "", version: "v1", resource: audience, ...(namespace && { namespace }), ...(name && { name }) };
   if (await source.allowed({ user, verb: "request-serviceaccounts-token-audience", path: "", resource: audienceResource })) return;
   throw refuse(

@@ -93,7 +93,7 @@ export const procMount: Check = (pod) => {
   return { reason: "procMount", detail: `${named("container", containers)} must not set securityContext.procMount to ${types}` };
 };
 
-/** Root in a user namespace is unprivileged on the host. */
+/** Skips a check for pods with `hostUsers: false`, because root in a user namespace is unprivileged on the host. */
 export const unlessUserNamespace =
   (check: Check): Check =>
   (pod) =>
@@ -124,7 +124,7 @@ export const seccomp: Check = forbiddenSetting(
   }),
 );
 
-/** Before 1.19, annotations set the profile. */
+/** The seccomp check for policy versions before 1.19, in which seccomp profiles were set by annotations. */
 const seccompAnnotations: Check = ({ annotations, containers }) => {
   const keys = [
     "seccomp.security.alpha.kubernetes.io/pod",

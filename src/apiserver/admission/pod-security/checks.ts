@@ -26,6 +26,6 @@ export function violations(
 ): Violation[] {
   const containers = allContainers(spec);
   const pod = { annotations: metadata?.annotations ?? {}, spec, containers };
-  // "latest", and versions after the cluster's, mean the cluster's.
+  // The policy version, including "latest", is capped at the cluster's Kubernetes version.
   return checksOf({ level, minor: Math.min(minor, minorOf(gates.version)) }).flatMap((check) => check(pod) ?? []);
 }

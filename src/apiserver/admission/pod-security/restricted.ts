@@ -56,7 +56,7 @@ const volumes: Check = ({ spec }) => {
   };
 };
 
-/** Containers inherit the pod's setting. */
+/** Builds a check that requires a securityContext field to be set either on the pod or on every container. */
 const mustSet =
   (isSet: (s: { runAsNonRoot?: boolean; seccompProfile?: object } | undefined) => boolean, reason: string, what: string): Check =>
   (pod) => {

@@ -3,7 +3,7 @@ import type * as core from "../../../api/gen/core/v1.ts";
 
 type Container = core.Container | core.EphemeralContainer;
 
-/** A pod as the rules see it. */
+/** The parts of a pod or pod template that Pod Security checks read. */
 export interface Subject {
   readonly annotations: Readonly<Record<string, string>>;
   readonly spec: core.PodSpec;
@@ -12,9 +12,9 @@ export interface Subject {
 }
 
 export interface Violation {
-  /** "hostPort" */
+  /** A short name for the violation, such as "hostPort". */
   readonly reason: string;
-  /** `container "web" uses hostPort 80` */
+  /** The explanation, such as `container "web" uses hostPort 80`. */
   readonly detail: string;
 }
 

@@ -24,7 +24,7 @@ export const PREFIX = "pod-security.kubernetes.io/";
 const privileged: Standard = { level: "privileged", minor: Number.POSITIVE_INFINITY };
 const privilegedPolicy: Policy = { enforce: privileged, audit: privileged, warn: privileged };
 
-/** "restricted:v1.30" */
+/** Formats a level and version for messages, such as "restricted:v1.30". */
 export const nameOf = ({ level, minor }: Standard): string => `${level}:${minor === Number.POSITIVE_INFINITY ? "latest" : `v1.${minor}`}`;
 
 /** Whether `a` has a stricter level than `b`. Versions are ignored. */

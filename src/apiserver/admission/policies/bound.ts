@@ -8,7 +8,7 @@ import { criteriaOf, versionFor } from "../model/matching.ts";
 import { Misconfigured, paramResource, paramsOf } from "./params.ts";
 import { type Policy, type PolicyObject, policyOf } from "./policy.ts";
 
-/** A policy's CEL cost budget per parameter. */
+/** The CEL cost budget for evaluating a policy with one binding and one parameter object. */
 export const POLICY_BUDGET = 10_000_000;
 
 type Binding = KubeObject & { readonly spec: MutatingAdmissionPolicyBinding["spec"] };
@@ -23,7 +23,7 @@ type ReportError<B> = (message: string, binding?: B) => void;
 
 const byName = (a: KubeObject, b: KubeObject) => ((a.metadata.name ?? "") < (b.metadata.name ?? "") ? -1 : 1);
 
-/** A binding refers only to the policies of its own set. */
+/** The policies and bindings from one source: static manifests or the API. A binding can refer only to a policy from the same source. */
 export interface PolicySet {
   readonly policies: readonly KubeObject[];
   readonly bindings: readonly KubeObject[];
@@ -38,7 +38,7 @@ export const withBindings = <B extends Binding>(sets: readonly PolicySet[]): [Po
     }),
   );
 
-/** What expressions see as `namespaceObject`. */
+/** Returns the request's Namespace for the CEL variable `namespaceObject`, or undefined for a cluster-scoped object. */
 export const namespaceOf = async ({ object: { metadata } }: AdmissionRequest, source: AdmissionSource) =>
   metadata.namespace ? source.get("", "namespaces", undefined, metadata.namespace) : undefined;
 

@@ -19,7 +19,7 @@ interface Failure {
   /** The index of the failed validation in the policy. */
   readonly index: number;
   readonly reason?: string;
-  /** Set if the expression had no result. */
+  /** Set if the expression could not be evaluated, as opposed to evaluating to false. */
   readonly errorType?: "invalid_error" | "out_of_budget";
 }
 

@@ -17,7 +17,7 @@ function policySets(kind: string, source: AdmissionSource, manifests: Manifests 
   return (request) => {
     const sets: PolicySet[] = [];
     if (manifests) sets.push({ bindings: manifests.of(`${kind}Binding`), policies: manifests.of(kind) });
-    // Policies in the API do not apply to admission configurations, or a wrong one could not be deleted.
+    // Policies in the API do not apply to admission configurations. Otherwise a faulty policy could block its own deletion.
     if (!policies || !bindings || request.kind.group === GROUP) return sets;
     policies.checkDecrypted();
     bindings.checkDecrypted();

@@ -1,4 +1,4 @@
-// A policy with its expressions compiled, and the variables that they share.
+// Compiles and caches an admission policy's CEL expressions, and evaluates its spec.variables.
 import { CelError, CostExceeded, type types, type Value, type Variables } from "../../../api/cel/mod.ts";
 import { dynType } from "../../../api/cel/model/types.ts";
 import type { MapValue } from "../../../api/cel/model/values.ts";
@@ -38,7 +38,7 @@ export function policyOf(policy: PolicyObject): Policy {
   return found;
 }
 
-/** Compiles variables in their order: each sees those before it. */
+/** Compiles a policy's spec.variables in order. Each variable can refer only to the variables declared before it. */
 export function composed(
   spec: PolicySpec,
   baseScope: Pick<Scope, "object" | "params" | "gates"> = {},
@@ -86,7 +86,7 @@ export function compileMutation({ patchType, jsonPatch, applyConfiguration }: Mu
   return compile(given?.expression?.trim() ?? "", result, { ...scope, hasPatchTypes: true });
 }
 
-/** `variables.NAME`, evaluated when an expression first asks for it. */
+/** The value of the CEL variable `variables`. Each `variables.NAME` is evaluated on first use and then cached. */
 class Composed implements MapValue {
   readonly isMap = true;
   readonly #expressions: ReadonlyMap<string, Expression>;
@@ -122,7 +122,7 @@ class Composed implements MapValue {
   }
 }
 
-/** The variables of a request, and those of the policy. */
+/** Adds `variables`, which exposes the policy's spec.variables, to a request's CEL variables. */
 export function withComposed({ variables }: Policy, request: Variables, budget: Budget): Variables {
   const all: Variables = (name) => (name === "variables" ? own : request(name));
   const own: Value = new Composed(variables, ({ compiled }) => ("error" in compiled ? null : budget.run(compiled, all)));

@@ -9,7 +9,7 @@ export class PolicyStatus {
   readonly #resources: Resources;
   readonly #policies: Resource;
   readonly #queue: WorkQueue;
-  #undo: (() => void)[] = [];
+  #unsubscribers: (() => void)[] = [];
 
   constructor(resources: Resources) {
     this.#resources = resources;
@@ -17,19 +17,19 @@ export class PolicyStatus {
     this.#queue = new WorkQueue("validatingadmissionpolicy-status", (name) => this.#check(name), { log: logger("kube-apiserver") });
   }
 
-  /** The cache must be loaded. */
+  /** Starts the controller. The watch cache of ValidatingAdmissionPolicies must already be loaded. */
   start(): void {
     const { watchCache, storage } = this.#policies;
     const enqueueAll = () => {
       for (const { key } of watchCache.all()) this.#queue.add(key);
     };
-    this.#undo = [watchCache.listen(({ entry }) => this.#queue.add(entry.key)), storage.onReset(enqueueAll)];
+    this.#unsubscribers = [watchCache.listen(({ entry }) => this.#queue.add(entry.key)), storage.onReset(enqueueAll)];
     enqueueAll();
     this.#queue.start();
   }
 
   async stop(): Promise<void> {
-    for (const undo of this.#undo.splice(0)) undo();
+    for (const undo of this.#unsubscribers.splice(0)) undo();
     await this.#queue.stop();
   }
 

@@ -118,7 +118,7 @@ export function checkRule(rule: RuleWithOperations, errors: Errors, at: string):
   if (rule.scope !== undefined && !scopes.includes(rule.scope)) errors.notSupported(`${at}.scope`, rule.scope, scopes);
 }
 
-/** As upstream, an overlap is an error only if the wildcard comes first. */
+/** Validates a rule's resources. As upstream, "pods/log" conflicts with a subresource wildcard only if the wildcard is listed first. */
 function checkResources(resources: readonly string[], errors: Errors, at: string): void {
   if (resources.length === 0) errors.required(at);
   const wholeResources = new Set<string>();

@@ -10,7 +10,7 @@ const byName = (a: KubeObject, b: KubeObject) => (a.metadata.name! < b.metadata.
 
 /**
  * Lists the webhook configurations that may match a request, in call order.
- * Only those from files apply to admission configurations, or a wrong one could not be deleted.
+ * Only webhooks from static manifests apply to admission configurations. Otherwise a faulty webhook could block its own deletion.
  */
 function configurations(request: AdmissionRequest, source: AdmissionSource, kind: string, manifests: Manifests | undefined): KubeObject[] {
   const stored = request.kind.group === GROUP ? [] : [...source.list(GROUP, `${kind.toLowerCase()}s`)];
