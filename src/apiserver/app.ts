@@ -152,7 +152,7 @@ export class App {
     }
   }
 
-  /** The chain that every request from a socket passes. */
+  /** Runs the full handler chain for a request that arrived over the network. */
   async #serve(incoming: Incoming, isUpgrade: boolean): Promise<Response> {
     const started = performance.now();
     const { inflight, connect, aggregation, stalls } = this.#options;
@@ -185,12 +185,12 @@ export class App {
       if (dropResponse && reply.ok) await dropResponse();
     } catch (error) {
       reply = failure(error, incoming);
-      // Handlers respond with their own errors, so these come from the chain: load shedding and timeouts.
+      // Handlers return their errors as responses, so a thrown 429 or 504 comes from load shedding or the request timeout.
       if (error instanceof StatusError && (error.code === 429 || error.code === 504))
         this.metrics.terminated(labelsOf(incoming, this.#served(requestInfo)), error.code);
     }
     const plain = reply;
-    // A webhook's Status may not fit the types of protobuf.
+    // Fall back to JSON if the Status cannot be encoded as protobuf, which can happen with a Status from a webhook.
     if (plain instanceof Failure && requestInfo && !isUpgrade) reply = await plain.negotiated(incoming, requestInfo).catch(() => plain);
     stalls.mark(undefined);
     // A long-running request holds its seats only during initialization.
@@ -231,7 +231,7 @@ export class App {
     return fairness.acquire(flow, attributes, seats, additionalLatency);
   }
 
-  /** Authorizes non-resource URLs, and routes. Resources are authorized in the verbs, which in-process clients call too. */
+  /** Routes a request. Non-resource URLs are authorized here; resources are authorized in `Api`, which in-process clients also call. */
   async #dispatch(incoming: Incoming, user: UserInfo, requestInfo: RequestInfo, isUpgrade: boolean): Promise<Response> {
     if (!requestInfo.target)
       await this.#options.api.check({ user, verb: incoming.method.toLowerCase(), path: requestInfo.path }, incoming.audit);

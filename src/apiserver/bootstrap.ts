@@ -27,13 +27,13 @@ const priorityClasses: [name: string, value: number, description: string][] = [
   ["system-node-critical", SYSTEM_NODE_CRITICAL, "Used for system critical pods that must not be moved from their current node."],
 ];
 
-/** Objects that are recreated at run time if deleted. The others are recreated at the next start. */
+/** Objects that are recreated at run time if deleted. All other bootstrap objects are only recreated at the next start. */
 const systemObjects = (creationTimestamp: string): KubeObject[] => [
   ...namespaces.map((name) => ({ kind: "Namespace", apiVersion: "v1", metadata: { name } })),
   ...fairnessObjects(creationTimestamp),
 ];
 
-function objects(gates: FeatureGates): KubeObject[] {
+function startupObjects(gates: FeatureGates): KubeObject[] {
   return [
     ...priorityClasses.map(([name, value, description]) => ({
       kind: "PriorityClass",
@@ -54,7 +54,7 @@ function resourceFor({ apiVersion = "", kind = "" }: KubeObject, resources: Reso
 
 /** Creates missing objects in bulk, and reconciles the roles. The cache must be loaded. */
 export async function bootstrap(resources: Resources, now: number, gates: FeatureGates): Promise<void> {
-  const all = [...systemObjects(timestamp(now)), ...objects(gates), ...builtinServices(now, resources.disabled)];
+  const all = [...systemObjects(timestamp(now)), ...startupObjects(gates), ...builtinServices(now, resources.disabled)];
   const { watchCache: roles } = resources.mustFind("rbac.authorization.k8s.io", "v1", "clusterroles");
   const wanted = all.filter((o) => o.kind === "ClusterRole") as rbac.ClusterRole[];
   keepAdditions(wanted, (name) => roles.get(name)?.object as rbac.ClusterRole | undefined, withdrawn);

@@ -25,7 +25,7 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   storePrefix?: string;
   /** The encoding of new objects. Defaults to JSON, which starts fastest. */
   storageMediaType?: StorageMediaType;
-  /** Port 0 takes a free one. */
+  /** The addresses to listen on. Port 0 picks a free port. */
   listen: { host: string; port: number }[];
   /** The serving certificate, its key and the client CAs, in PEM. */
   tls: { cert: string; key: string; clientCa: string };
@@ -37,7 +37,7 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
     otherIssuers?: readonly string[];
     signingKeyPem?: string;
     publicKeysPem: string[];
-    /** Signs and verifies tokens in place of these keys. */
+    /** Signs and verifies tokens instead of `signingKeyPem` and `publicKeysPem`. */
     signer?: Signer | undefined;
     /** The API server's audiences. Defaults to the issuers. */
     apiAudiences?: string[];
@@ -50,7 +50,7 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   proxyClient?: ProxyClient;
   /** With UnknownVersionInteroperabilityProxy: how the API servers of a cluster reach each other. */
   peers?: {
-    /** PEM; verifies their serving certificates. Without it this server forwards nothing. */
+    /** The CA, in PEM, that verifies the serving certificates of peers. If unset, requests are not proxied to peers. */
     ca?: string | undefined;
     /** The address for peers. Defaults to `advertiseAddress` and the listening port. */
     ip?: string | undefined;
@@ -86,7 +86,7 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   testing?: TestControls | undefined;
   /** The generation of a cluster that was restored or recovered: see api/rules/generation.ts. */
   generation?: number | undefined;
-  /** What /flagz shows; by default the settings. */
+  /** The flag values that /flagz reports. By default they are derived from the settings. */
   flags?: FlagValues;
   /** The directory and the size limit, in bytes, of the history of objects in `store`. If absent, no history is recorded. */
   history?: { dir: string; maxBytes: number } | undefined;

@@ -20,7 +20,7 @@ import { objectKey } from "./storage/keys.ts";
 /** Upstream's intervals. */
 const SERVICE_INTERVAL = 10_000;
 const MINUTE = 60_000;
-/** Milliseconds to release the lease. Without a quorum, it expires instead. */
+/** The timeout for deleting this server's leases at shutdown, in milliseconds. If etcd has no quorum, they are left to expire. */
 const RELEASE_TIMEOUT = 1000;
 const log = logger("kube-apiserver");
 

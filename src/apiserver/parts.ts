@@ -54,7 +54,7 @@ export interface Parts {
   clientTls: { kubelet: TlsClientOptions; proxy: ProxyClient };
 }
 
-/** @param serverAddress HOST:PORT at which others reach this server, once it listens */
+/** @param serverAddress returns the HOST:PORT that clients use to reach this server; valid only once the server is listening */
 export function createParts(options: CompleteOptions, serverAddress: () => string, colocated: readonly Component[]): Parts {
   const clientTls = { kubelet: { ...options.kubeletClient }, proxy: { ...options.proxyClient } };
   const { storePrefix = "/registry", storageMediaType: mediaType, leaseReuse } = options;
@@ -95,7 +95,7 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
     role: storedRole(resources),
   };
   const metrics = new ControllerMetrics();
-  // The controllers start before anything serves /metrics.
+  // Enable native histograms for the work queues now, because the controllers start before the /metrics handler is created.
   nativeHistograms(gates, metrics.queues);
   const registry: Registry = {
     storage,

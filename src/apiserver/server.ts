@@ -72,7 +72,7 @@ export class ApiServer implements Component {
     for (const at of listen) await this.#serving.listen(at);
     await this.#base.start(loop("service allocation", services));
     const written = this.#writers.startTogether(this.#ownWriters());
-    // A webhook may run in a pod that cannot start before this server is ready.
+    // Limit the wait: these writes may call a webhook whose pod cannot start until this server is ready.
     await (hasWebhooks(registry.resources) ? waitAtMost(written, WEBHOOK_WAIT) : written);
     await this.#writers.startTogether([
       loop("APIService availability", availability),
@@ -139,7 +139,7 @@ export class ApiServer implements Component {
     Object.assign(this.#serving.renewedTls, pair);
   }
 
-  /** Presents another certificate in new connections to kubelets, or to extension API servers. */
+  /** Replaces the client certificate used for new connections to kubelets or to aggregated API servers. */
   useClientCertificate(to: "kubelet" | "proxy", { cert, key }: KeyPair): void {
     Object.assign(this.#parts.clientTls[to], { cert, key });
   }
@@ -235,7 +235,7 @@ export class ApiServer implements Component {
   }
 }
 
-/** Milliseconds that the start waits for the server's own writes if webhooks can delay them. */
+/** How long startup waits for the server to write its own objects if the cluster has admission webhooks, in milliseconds. */
 const WEBHOOK_WAIT = 1000;
 
 const hasWebhooks = (resources: Resources): boolean =>

@@ -40,7 +40,7 @@ export class Serving {
   #recorder: Recorder | undefined;
   #address: string | undefined;
 
-  /** @param loopback the API as the server itself sees it */
+  /** @param loopback returns an in-process transport that uses the API server's own identity */
   constructor(options: CompleteOptions, parts: Parts, health: HealthChecks, loopback: () => ApiTransport) {
     this.requestHeaders = options.requestHeaders;
     this.#options = options;
@@ -114,7 +114,7 @@ export class Serving {
     return this.#audit;
   }
 
-  /** Port 0 is the port of the first listener, or a free one for the first. */
+  /** Opens a listener, and returns a function that closes it. Port 0 reuses the first listener's port, or else picks a free port. */
   async listen({ host, port }: { host: string; port: number }): Promise<() => Promise<void>> {
     const [app, { Listener, withConsole }] = await Promise.all([this.app(), import("./sockets.ts")]);
     const recorder = this.#recorderOf(app);

@@ -82,7 +82,7 @@ export function fairnessSource(resources: Resources, now: () => number): Fairnes
   };
 }
 
-/** @param registry creates namespaces; available by the first request */
+/** @param registry returns the registry, which is used to create namespaces. It is a function because the registry is built later. */
 export function admissionSource(
   resources: Resources,
   authorizer: { readonly allowed: Allowed },
@@ -102,7 +102,7 @@ export function admissionSource(
     },
     list(group, resource, namespace) {
       const { watchCache } = resources.mustFind(group, "v1", resource);
-      // A webhook or a quota that cannot be read still applies.
+      // Fail closed: admission must not skip a webhook configuration or a quota that cannot be decrypted.
       watchCache.checkDecrypted(spanOf(namespace));
       return (namespace === undefined ? watchCache.all() : watchCache.inNamespace(namespace)).map((e) => e.object);
     },

@@ -23,10 +23,10 @@ function decodeStored(bytes: Uint8Array): KubeObject {
   return (schema ? decodeJson(schema, value).object : value) as unknown as KubeObject;
 }
 
-/** Protobuf has no fields for the kind of an embedded object. Without it, every update would seem to change the spec. */
+/** Restores kind and apiVersion in volumeClaimTemplates, which protobuf omits. Otherwise every update would seem to change the spec. */
 function restoreClaimKinds(set: apps.StatefulSet): void {
   const claims = set.spec?.volumeClaimTemplates;
-  // Decoded messages may be shared with other objects.
+  // Copy instead of mutating, because decoded messages may be shared with other objects.
   if (claims)
     set.spec = {
       ...set.spec,

@@ -35,11 +35,11 @@ export class AvailabilityController {
   readonly #resource: Resource;
   readonly #queue: WorkQueue;
   readonly #retries = new ExponentialLimiter(100, INTERVAL);
-  readonly #lists = new Map<string, metaV1.APIResourceList>();
+  readonly #resourceLists = new Map<string, metaV1.APIResourceList>();
   /** OpenAPI document URLs by APIService. */
   readonly #openapi = new Map<string, string>();
   readonly #stopping = new AbortController();
-  readonly #undo: (() => void)[] = [];
+  readonly #unsubscribers: (() => void)[] = [];
 
   /** @param changed called when the served versions or resources change */
   constructor(registry: Registry, client: ProxyClient, changed: () => void) {
@@ -54,7 +54,7 @@ export class AvailabilityController {
     });
   }
 
-  /** The versions behind Services, for discovery. */
+  /** Returns the group versions that aggregated API servers serve, for the discovery documents. */
   served(): RemoteVersion[] {
     return this.#resource.watchCache.all().flatMap(({ key, object }) => {
       const service = object as apiregistration.APIService;
@@ -64,7 +64,7 @@ export class AvailabilityController {
         group,
         version,
         priority: { group: groupPriorityMinimum, version: versionPriority },
-        resources: this.#lists.get(key)?.resources ?? [],
+        resources: this.#resourceLists.get(key)?.resources ?? [],
         openapi: this.#openapi.get(key),
         stale: condition(service, "Available")?.status !== "True",
       };
@@ -77,7 +77,7 @@ export class AvailabilityController {
     const enqueueAll = () => {
       for (const { key } of watchCache.all()) this.#queue.add(key);
     };
-    this.#undo.push(
+    this.#unsubscribers.push(
       watchCache.listen(({ entry, before }) => {
         if (isRemote(entry.object as apiregistration.APIService) || isRemote(before?.object as apiregistration.APIService | undefined))
           this.#changed();
@@ -94,7 +94,7 @@ export class AvailabilityController {
       }
     };
     const serviceNameOf = (labels: Readonly<Record<string, string>> = {}) => labels["kubernetes.io/service-name"];
-    this.#undo.push(
+    this.#unsubscribers.push(
       resources.mustFind("", "v1", "services").watchCache.listen(({ entry }) => enqueueForService(entry.key)),
       resources.mustFind("discovery.k8s.io", "v1", "endpointslices").watchCache.listen(({ entry: { object } }) => {
         const name = serviceNameOf(object.metadata.labels);
@@ -106,7 +106,7 @@ export class AvailabilityController {
   }
 
   async stop(): Promise<void> {
-    for (const undo of this.#undo.splice(0)) undo();
+    for (const undo of this.#unsubscribers.splice(0)) undo();
     this.#stopping.abort();
     await this.#queue.stop();
   }
@@ -114,7 +114,7 @@ export class AvailabilityController {
   async #reconcile(name: string): Promise<Outcome> {
     const service = this.#resource.watchCache.get(name)?.object as apiregistration.APIService | undefined;
     if (!isRemote(service)) {
-      this.#lists.delete(name);
+      this.#resourceLists.delete(name);
       this.#openapi.delete(name);
       if (service) await this.#updateCondition(name, local);
       return;
@@ -139,7 +139,7 @@ export class AvailabilityController {
       // OpenAPI is optional, and does not affect availability.
       const index = await this.#get(backend, "/openapi/v3").catch(() => undefined);
       const before = this.#openapi.get(name);
-      const document = index?.code === 200 ? documentOf(index.body.toString(), path.slice(1)) : undefined;
+      const document = index?.code === 200 ? openApiUrlOf(index.body.toString(), path.slice(1)) : undefined;
       if (document) this.#openapi.set(name, document);
       else this.#openapi.delete(name);
       if (document !== before) this.#changed();
@@ -166,8 +166,8 @@ export class AvailabilityController {
       log.warn("Failed to parse the discovery document of an aggregated API server", { apiService: name, err: (error as Error).message });
       return;
     }
-    if (!Array.isArray(list?.resources) || deepEqual(list, this.#lists.get(name))) return;
-    this.#lists.set(name, list);
+    if (!Array.isArray(list?.resources) || deepEqual(list, this.#resourceLists.get(name))) return;
+    this.#resourceLists.set(name, list);
     this.#changed();
   }
 
@@ -205,7 +205,7 @@ export class AvailabilityController {
 }
 
 /** A group version's URL in a server's OpenAPI index. */
-function documentOf(index: string, path: string): string | undefined {
+function openApiUrlOf(index: string, path: string): string | undefined {
   try {
     const { paths } = JSON.parse(index) as { paths?: Record<string, { serverRelativeURL?: string } | undefined> };
     const url = paths?.[path]?.serverRelativeURL;

@@ -1,4 +1,4 @@
-// The headers for aggregated API servers: the client's own, with the authenticated identity in place of its credentials.
+// Builds the request headers for aggregated API servers. The client's credentials are replaced by headers that identify the user.
 import { badRequest } from "../../api/status.ts";
 import { ipOf } from "../../rpc/model/peer.ts";
 import { readRequest } from "../../rpc/proxy/request.ts";
@@ -33,7 +33,7 @@ const NEEDS_ESCAPE = /[^!#$&'*+\-.^_`|~0-9A-Za-z]/gu;
 const escapeName = (key: string): string =>
   key.replace(NEEDS_ESCAPE, (c) => [...Buffer.from(c)].map((byte) => `%${byte.toString(16).toUpperCase().padStart(2, "0")}`).join(""));
 
-/** Each group has a header of its own: joined by commas they would be one group. */
+/** Returns a user's X-Remote-* headers. Each group is a separate header, because a comma-separated list is read as a single group. */
 export function identityHeaders({ name, uid, groups, extra = {} }: UserInfo): Fields {
   const fields: [string, string][] = [[identityNames.user, name]];
   if (uid) fields.push([identityNames.uid, uid]);

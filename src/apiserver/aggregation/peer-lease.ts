@@ -14,7 +14,7 @@ export interface PeerAddress {
   readonly port: number;
 }
 
-/** The leases, by the identity of their servers. The first call must come before the cache is loaded. */
+/** Returns the watch cache of peer leases, keyed by API server identity. Must first be called before the caches are loaded. */
 export const peerLeases = ({ storage }: Registry): WatchCache => storage.addWatchCache("peerserverleases");
 
 export const hostPortOf = ({ ip, port }: PeerAddress): string => `${ip.includes(":") ? `[${ip}]` : ip}:${port}`;

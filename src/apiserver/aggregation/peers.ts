@@ -48,7 +48,7 @@ export class Peers {
   }
 
   /**
-   * Does not wait for any peer.
+   * Starts discovering peers in the background.
    * @param identity of this server
    */
   start(identity: string): void {
@@ -99,7 +99,8 @@ export class Peers {
   async #discover(name: string, peer: Peer): Promise<void> {
     const { origin } = peer;
     try {
-      // Every server follows CRDs and APIServices itself, and this copy would outlive their deletion.
+      // Exclude CRDs and aggregated APIs. Every server watches them directly, and the cached peer discovery document
+      // would still list them after they are deleted.
       const before = this.#extensions();
       const groups = (await Promise.all(["/api", "/apis"].map((path) => this.#fetchGroups(origin, path)))).flat();
       await this.#registry.storage.waitUntilFresh();
@@ -126,7 +127,7 @@ export class Peers {
     return (JSON.parse(text) as { items?: GroupDiscovery[] }).items ?? [];
   }
 
-  /** "VERSION.GROUP" of what CRDs and aggregated API servers serve. */
+  /** Returns the group versions of all CRDs and aggregated APIs, formatted as "VERSION.GROUP". */
   #extensions(): Set<string> {
     const all = <T>(group: string, plural: string): T[] =>
       this.#registry.resources

@@ -18,7 +18,7 @@ import { type Backend, backendOf, type ProxyClient, type RemoteService, remoteSe
 
 const log = logger("kube-apiserver");
 
-/** Milliseconds for a discovery request, which blocks clients at startup. */
+/** The timeout of a proxied discovery request, in milliseconds. It is short because clients wait for discovery at startup. */
 const DISCOVERY_TIMEOUT = 5000;
 
 /** Marks a request that a peer has forwarded, so that it is not forwarded again. */
@@ -100,7 +100,7 @@ export class AggregationProxy {
     return this.#forward(request, backend, [], { apiService: service.metadata.name });
   }
 
-  /** @param logFields names the other server in the log */
+  /** @param logFields identifies the backend in error logs */
   async #forward(
     request: Forwarded,
     backend: Backend,
@@ -132,7 +132,7 @@ export class AggregationProxy {
     }
   }
 
-  /** Joins an upgraded connection to one with the other server, until either ends. */
+  /** Proxies a connection upgrade to the aggregated API server, until either side closes the connection. */
   async upgrade(service: RemoteService, request: Forwarded): Promise<Reply> {
     const { incoming } = request;
     await this.#authorize(request);
@@ -176,7 +176,7 @@ function longestTarget(path: string): ResourcePath | undefined {
   return undefined;
 }
 
-/** Makes both audit logs use one ID. An ID from the client is forwarded with its other headers. */
+/** Passes the audit ID to the backend, so both servers log the same ID. An Audit-Id header from the client is already forwarded. */
 const auditIdHeader = (incoming: Incoming): [string, string][] =>
   incoming.audit && !incoming.header("audit-id") ? [["Audit-Id", incoming.audit.id]] : [];
 

@@ -30,8 +30,8 @@ const localService = (group: string, version: string, syncMode: "onstart" | "tru
 });
 
 /** The APIServices of the built-in group versions. */
-export function builtinServices(now: number, off: ReadonlySet<Kind>): KubeObject[] {
-  const served = new Set(resourceKinds.flatMap((kind) => (off.has(kind) ? [] : [`${kind.group}/${kind.version}`])));
+export function builtinServices(now: number, disabledKinds: ReadonlySet<Kind>): KubeObject[] {
+  const served = new Set(resourceKinds.flatMap((kind) => (disabledKinds.has(kind) ? [] : [`${kind.group}/${kind.version}`])));
   const status = { conditions: withAvailable([], local, timestamp(now)) };
   return Object.entries(priorities).flatMap(([name, { group, versions }]) =>
     Object.entries(versions)
@@ -43,14 +43,14 @@ export function builtinServices(now: number, off: ReadonlySet<Kind>): KubeObject
 export class Registration {
   readonly #registry: Registry;
   readonly #services: Resource;
-  readonly #definitions: Resource;
+  readonly #crds: Resource;
   readonly #queue: WorkQueue;
-  readonly #undo: (() => void)[] = [];
+  readonly #unsubscribers: (() => void)[] = [];
 
   constructor(registry: Registry) {
     this.#registry = registry;
     this.#services = registry.resources.mustFind("apiregistration.k8s.io", "v1", "apiservices");
-    this.#definitions = registry.resources.mustFind("apiextensions.k8s.io", "v1", "customresourcedefinitions");
+    this.#crds = registry.resources.mustFind("apiextensions.k8s.io", "v1", "customresourcedefinitions");
     this.#queue = new WorkQueue("autoregister", (name) => this.#reconcile(name), {
       log: logger("kube-apiserver"),
       metrics: registry.metrics.queues,
@@ -64,28 +64,28 @@ export class Registration {
       for (const { name } of versions) this.#queue.add(`${name}.${group}`);
     };
     const enqueueAll = () => {
-      for (const { object } of this.#definitions.watchCache.all()) enqueue(object);
+      for (const { object } of this.#crds.watchCache.all()) enqueue(object);
       for (const { key, object } of this.#services.watchCache.all()) if (isManaged(object)) this.#queue.add(key);
     };
-    this.#undo.push(
-      this.#definitions.watchCache.listen(({ entry, before }) => {
+    this.#unsubscribers.push(
+      this.#crds.watchCache.listen(({ entry, before }) => {
         enqueue(before?.object);
         enqueue(entry.object);
       }),
       this.#services.watchCache.listen(({ entry: { key } }) => this.#queue.add(key)),
-      this.#definitions.storage.onReset(enqueueAll),
+      this.#crds.storage.onReset(enqueueAll),
     );
     enqueueAll();
     this.#queue.start();
   }
 
   async stop(): Promise<void> {
-    for (const undo of this.#undo.splice(0)) undo();
+    for (const undo of this.#unsubscribers.splice(0)) undo();
     await this.#queue.stop();
   }
 
   #isServed(group: string, version: string): boolean {
-    return this.#definitions.watchCache.all().some(({ object }) => {
+    return this.#crds.watchCache.all().some(({ object }) => {
       const { spec } = object as apiextensions.CustomResourceDefinition;
       return spec.group === group && spec.versions?.some((v) => v.name === version && v.served);
     });

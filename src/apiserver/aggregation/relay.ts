@@ -11,7 +11,7 @@ const proxy = () => import("../../rpc/proxy/relay.ts");
 /** An upper bound for a body that arrived within the initial flow control window. */
 const MAX_WHOLE_BODY = 4 * 1024 * 1024;
 
-/** Resolves with the head of the response. */
+/** Sends a request, and resolves as soon as the response headers arrive. */
 export async function sendRequest(request: Relayed, signal: AbortSignal, body?: AsyncIterable<Uint8Array>): Promise<RelayedResponse> {
   return (await proxy()).relay(request, body, signal);
 }
@@ -21,12 +21,12 @@ export async function forwardRequest(incoming: Incoming, to: Omit<Relayed, "meth
   const request = { ...to, method: incoming.method };
   if (isRead(incoming.method) && !incoming.length) return sendRequest(request, signal);
   if (incoming.length !== undefined || !incoming.rest.complete) return sendRequest(request, signal, incoming.bodyStream());
-  // Many simple servers do not take a chunked body.
+  // Many simple servers do not accept chunked encoding, so send a fully received body with a Content-Length.
   const whole = new Blob([(await incoming.body(MAX_WHOLE_BODY)) as Uint8Array<ArrayBuffer>]);
   return sendRequest({ ...request, headers: [...to.headers, ["content-length", String(whole.size)]] }, signal, whole.stream());
 }
 
-/** Joins an upgraded connection to one with another server, until either ends. */
+/** Proxies a connection upgrade to another server, until either side closes the connection. */
 export function forwardUpgrade(incoming: Incoming, to: Relayed): UpgradeReply {
   const headers = [...to.headers, ["upgrade", incoming.header("upgrade")!] as const];
   return new UpgradeReply(async (upgrade) =>
@@ -36,7 +36,7 @@ export function forwardUpgrade(incoming: Incoming, to: Relayed): UpgradeReply {
   );
 }
 
-/** Streams a response to the client. It ends when the client leaves or this server stops. */
+/** Streams a response to the client. Streaming ends when the client disconnects or this server stops. */
 export function replyOf({ status, headers, body }: RelayedResponse): Reply {
   const fields: Record<string, string[]> = Object.create(null);
   for (let i = 0; i < headers.length; i += 2)
@@ -46,7 +46,7 @@ export function replyOf({ status, headers, body }: RelayedResponse): Reply {
     const undo = sink.onShutdown(() => shutdown.abort());
     try {
       await pipeBody(body, { ...sink, signal: AbortSignal.any([sink.signal, shutdown.signal]) });
-      // The client must not take a truncated body for a complete one.
+      // Abort the response on shutdown, so that the client can detect that the body is truncated.
       shutdown.signal.throwIfAborted();
     } catch (error) {
       if (!sink.signal.aborted) throw error;

@@ -26,7 +26,7 @@ function bundle(pems: readonly (string | undefined)[], now: number): string {
 }
 
 /** Parses a JSON list of strings. Anything else counts as empty. */
-function listIn(json = "[]"): string[] {
+function parseStringList(json = "[]"): string[] {
   try {
     const value: unknown = JSON.parse(json);
     return Array.isArray(value) ? value.filter((item) => typeof item === "string") : [];
@@ -37,7 +37,7 @@ function listIn(json = "[]"): string[] {
 
 /**
  * Builds kube-system/extension-apiserver-authentication by merging into the stored data. During a CA rotation the API
- * servers differ, and would otherwise keep overwriting each other.
+ * servers have different CA bundles, and would otherwise keep overwriting each other's data.
  */
 export function authenticationConfig(
   clientCa: string,
@@ -49,7 +49,9 @@ export function authenticationConfig(
     const all = bundle([stored?.[key], own], now);
     return all ? { [key]: all } : undefined;
   };
-  const names = (key: string, own: readonly string[] = []) => ({ [key]: JSON.stringify([...new Set([...listIn(stored?.[key]), ...own])]) });
+  const names = (key: string, own: readonly string[] = []) => ({
+    [key]: JSON.stringify([...new Set([...parseStringList(stored?.[key]), ...own])]),
+  });
   const proxies = mergeCas("requestheader-client-ca-file", headers?.clientCa);
   const own = headers?.clientCa ? headers : undefined;
   const uids = names("requestheader-uid-headers", own?.uidHeaders);

@@ -16,11 +16,11 @@ import { gzipSync } from "node:zlib";
 
 export interface LogFileOptions {
   readonly path: string;
-  /** Bytes. */
+  /** The size in bytes at which the file is rotated. */
   readonly maxSize: number;
-  /** Milliseconds that old files are kept; 0 forever. */
+  /** How long rotated files are kept, in milliseconds. 0 means no limit. */
   readonly maxAge: number;
-  /** Old files that are kept; 0 for all. */
+  /** The maximum number of rotated files to keep. 0 means no limit. */
   readonly maxBackups: number;
   /** Whether rotated files are compressed with gzip. */
   readonly compress: boolean;
@@ -61,7 +61,7 @@ export class LogFile {
     closeSync(this.#fd);
   }
 
-  /** "audit-2026-01-31T10-20-30.400.log" */
+  /** Returns the path for a rotated file, such as "audit-2026-01-31T10-20-30.400.log". */
   #backup(at: number): string {
     const { path } = this.#options;
     const extension = extname(path);

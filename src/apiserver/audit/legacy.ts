@@ -1,4 +1,4 @@
-// The line of --audit-log-format=legacy (k8s.io/apiserver/pkg/audit/format.go).
+// Formats an audit event for --audit-log-format=legacy (k8s.io/apiserver/pkg/audit/format.go).
 import type { Event } from "./record.ts";
 
 interface User {

@@ -1,5 +1,5 @@
-// Which requests the audit log keeps, and how much of them: the Policy of
-// audit.k8s.io/v1 (k8s.io/apiserver/pkg/audit/policy).
+// Parses and evaluates the audit.k8s.io/v1 Policy, which decides which requests are audited and at what level
+// (k8s.io/apiserver/pkg/audit/policy).
 
 import { parseDocument } from "../../api/config/documents.ts";
 import { conform, type Shape } from "../../api/config/shape.ts";

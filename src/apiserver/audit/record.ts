@@ -22,7 +22,7 @@ export interface Received {
 /** An audit event. `fields` is in output order, and excludes the bodies. */
 export interface Event {
   readonly fields: Readonly<Record<string, unknown>>;
-  /** The line of the JSON format. */
+  /** The complete event, including the bodies, serialized as one line of JSON. */
   readonly json: string;
 }
 
@@ -56,7 +56,7 @@ export class AuditRecord implements AuditContext {
   #status: Partial<Status> | undefined;
   #request: string | undefined;
   #response: string | undefined;
-  #hasBegun = false;
+  #responseStarted = false;
   #isComplete = false;
 
   /** @param write returns whether the event was recorded */
@@ -98,7 +98,7 @@ export class AuditRecord implements AuditContext {
   logRequestObject(info: GroupVersionKind, object: KubeObject): void {
     const { namespace, name, uid, resourceVersion } = object.metadata ?? {};
     this.#object = { namespace, name, uid, resourceVersion };
-    // Admission changes the object afterwards.
+    // Serialize the object now, because admission mutates it later.
     if (this.hasLevel("Request"))
       this.#request = this.#bodyOf(JSON.stringify({ ...object, kind: info.kind, apiVersion: apiVersion(info) }));
   }
@@ -126,8 +126,8 @@ export class AuditRecord implements AuditContext {
 
   /** Emits a stage's event, and returns whether that succeeded. Ignores a repeated ResponseStarted, and stages after the last. */
   emitStage(stage: Stage): boolean {
-    if (this.#isComplete || (stage === "ResponseStarted" && this.#hasBegun)) return true;
-    this.#hasBegun ||= stage === "ResponseStarted";
+    if (this.#isComplete || (stage === "ResponseStarted" && this.#responseStarted)) return true;
+    this.#responseStarted ||= stage === "ResponseStarted";
     this.#isComplete = stage === "ResponseComplete" || stage === "Panic" || this.isUnauthenticated;
     return this.#config.omitStages.includes(stage) || this.#write(this.#event(stage));
   }

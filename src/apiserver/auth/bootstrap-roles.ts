@@ -19,7 +19,7 @@ const GROUP = "rbac.authorization.k8s.io";
 const CALICO = "projectcalico.org crd.projectcalico.org";
 const METRICS_READER = "system:aggregate-metrics-to-view";
 
-/** What every node may do. The Node authorizer and NodeRestriction narrow it to what belongs to the node. */
+/** The RBAC rules for all nodes. The Node authorizer and NodeRestriction further limit each node to its own objects. */
 export const nodeRules = (gates: FeatureGates): readonly rbac.PolicyRule[] => [
   ...components["system:node"]!,
   ...(rulesByVersion(gates)["system:node"] ?? []),
@@ -28,7 +28,7 @@ export const nodeRules = (gates: FeatureGates): readonly rbac.PolicyRule[] => [
 /** Load balancer addresses are allocated as IPAddress objects. */
 const ipAddressRules = [rule("get list watch create delete", "networking.k8s.io", "ipaddresses")];
 
-/** Upstream gives each controller an account of its own; ours share one identity. */
+/** The rules for kubun's controllers, which share one identity. Upstream uses one service account per controller. */
 const ourControllers: readonly rbac.PolicyRule[] = [
   rule(READ, "*", "*"),
   rule(
@@ -42,11 +42,11 @@ const ourControllers: readonly rbac.PolicyRule[] = [
   rule(WRITE, "policy", "poddisruptionbudgets/status"),
   rule(WRITE, "resource.k8s.io", "resourceclaims resourceclaims/status"),
   rule(WRITE, "storage.k8s.io", "volumeattachments"),
-  // The garbage collector and the namespace controller delete what others own, of any kind.
+  // The garbage collector and the namespace controller must be able to update and delete objects of any kind.
   rule("update patch delete deletecollection", "*", "*"),
   rule("escalate", GROUP, "clusterroles"),
   ...controllers["certificate-controller"]!,
-  // The certificates of nodes that `kubun join` adds.
+  // Needed to approve the CSRs of nodes that are added with `kubun join`.
   rule("approve", "certificates.k8s.io", "signers", "kubernetes.io/kubelet-serving kubernetes.io/kube-apiserver-client"),
   ...controllers["horizontal-pod-autoscaler"]!,
   ...ipAddressRules,

@@ -21,7 +21,7 @@ export function breakdown(rule: Rule): Rule[] {
   return parts;
 }
 
-/** The length of a rule's breakdown. */
+/** Counts the atomic rules that `breakdown` would return, without building them. */
 export function combinations({ verbs, apiGroups, resources, resourceNames, nonResourceURLs }: Rule): number {
   const count = (list: readonly string[] | undefined) => list?.length ?? 0;
   return count(verbs) * (count(apiGroups) * count(resources) * (count(resourceNames) || 1) + count(nonResourceURLs));

@@ -30,7 +30,7 @@ export interface EscalationOptions {
   role(resource: "roles" | "clusterroles", namespace: string | undefined, name: string): Promise<Pick<rbac.ClusterRole, "rules">>;
 }
 
-/** Metadata that the garbage collector, or any write, changes. */
+/** The metadata fields that the escalation check ignores, because the garbage collector or the server itself changes them. */
 const gcFields = {
   ownerReferences: undefined,
   finalizers: undefined,
@@ -82,7 +82,7 @@ function confirmNoEscalation(
   throw refusal(why);
 }
 
-/** Guards roles. @param resource "roles" or "clusterroles" */
+/** Returns the privilege escalation check for writes to roles. @param resource "roles" or "clusterroles" */
 export const guardRoles =
   (resource: string) =>
   async (write: GuardedWrite<Role>, { escalation }: { escalation: EscalationOptions }): Promise<void> => {
@@ -119,7 +119,7 @@ async function referencedRules(
   return (await role("roles", namespace, name)).rules ?? [];
 }
 
-/** Guards bindings. @param resource "rolebindings" or "clusterrolebindings" */
+/** Returns the privilege escalation check for writes to bindings. @param resource "rolebindings" or "clusterrolebindings" */
 export const guardBindings =
   (resource: string) =>
   async (write: GuardedWrite<Binding>, { escalation }: { escalation: EscalationOptions }): Promise<void> => {

@@ -1,4 +1,4 @@
-// Service account tokens that another program signs (--service-account-signing-endpoint, KEP-740).
+// Signs service account tokens through an external JWT signer (--service-account-signing-endpoint, KEP-740).
 import { createPublicKey } from "node:crypto";
 import { logger } from "../../platform/log.ts";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
@@ -12,7 +12,7 @@ const log = logger("kube-apiserver");
 const START_TIMEOUT = 60_000;
 const CALL_TIMEOUT = 10_000;
 const RETRY_DELAY = 10_000;
-/** Any client can send a token with an unknown key ID, so those cause at most one fetch in this many milliseconds. */
+/** The minimum milliseconds between key fetches triggered by an unknown key ID. Any client can send such a token. */
 const MIN_FETCH_INTERVAL = 1000;
 const MIN_LIFETIME_SECONDS = 600;
 const algorithms = ["RS256", "ES256", "ES384", "ES512"];
@@ -62,7 +62,7 @@ export class ExternalSigner implements Signer {
     if (typ !== "JWT" || !algorithms.includes(alg) || typeof kid !== "string" || !kid || Object.keys(others).length > 0)
       throw new Error(`the external JWT signer's header must have exactly typ JWT, a kid, and an alg of ${algorithms.join(", ")}`);
     if (!signature) throw new Error("the external JWT signer returned an empty signature");
-    // A key that has just come into use has to verify this token at once.
+    // If the signer used a new key, fetch it now so that the token can be verified immediately.
     if (!this.#keys.some(({ id }) => id === kid)) await this.#refresh();
     if (this.#keys.some(({ id, isPublished }) => id === kid && !isPublished))
       throw new Error(`key used for signing JWT (kid: ${kid}) is excluded from OIDC discovery docs`);
@@ -76,7 +76,7 @@ export class ExternalSigner implements Signer {
     return matchingKeys();
   }
 
-  /** While the signer is down, the last keys stay valid. */
+  /** Fetches the public keys again. If the fetch fails, the cached keys remain in use. */
   #refresh(): Promise<void> {
     this.#fetching ??= this.#fetch()
       .catch((error: unknown) => {

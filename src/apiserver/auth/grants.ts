@@ -1,4 +1,4 @@
-// Indexes role bindings by subject, so that authorization reads only the user's own.
+// Indexes role bindings by subject, so that authorization reads only the bindings of the requesting user.
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 import type { UserInfo } from "../model/request.ts";
 
@@ -30,7 +30,7 @@ export class Grants {
   readonly #users = new Map<string, Grant[]>();
   readonly #groups = new Map<string, Grant[]>();
 
-  /** `namespace` is that of the bindings, undefined for those of the cluster. */
+  /** @param namespace the namespace of the RoleBindings, or undefined for ClusterRoleBindings */
   constructor(bindings: Iterable<Binding>, namespace: string | undefined) {
     for (const { metadata, roleRef, subjects } of bindings)
       for (const subject of subjects ?? []) this.#add({ binding: metadata.name ?? "", namespace, roleRef, subject });

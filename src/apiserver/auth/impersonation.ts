@@ -1,5 +1,5 @@
-// Whether a user may act as another one (kubectl --as): for all requests with the verb `impersonate`,
-// or for certain requests with constrained impersonation (KEP-5284).
+// Authorizes impersonation (kubectl --as). The `impersonate` verb allows any request as the target user,
+// while constrained impersonation (KEP-5284) allows only specific requests.
 import { dns1123Label, dns1123Subdomain } from "../../api/names.ts";
 import { StatusError } from "../../api/status.ts";
 import { LruCache } from "../../platform/lru-cache.ts";
@@ -17,7 +17,7 @@ export interface Impersonated {
 
 const GROUP = "authentication.k8s.io";
 const NODE_PREFIX = "system:node:";
-/** From this many groups or extra values on, one check for all names is tried first. */
+/** With at least this many groups or extra values, a single wildcard check is tried before checking each name. */
 const WILDCARD_CHECK_THRESHOLD = 4;
 const MAX_USERS = 10_000;
 
@@ -118,7 +118,7 @@ async function authorizeIn(mode: Mode, request: Attributes, wanted: UserInfo, ch
   else await check(attributesFor("users", wanted.name));
   if (wanted.uid) await check(attributesFor("uids", wanted.uid));
 
-  for (const [name, what] of isLegacy ? [] : neverGranted)
+  for (const [name, what] of isLegacy ? [] : forbiddenGroups)
     if (wanted.groups.includes(name)) throw forbiddenFor(attributesFor("groups", name), `impersonating the ${what} group is not allowed`);
   await checkEach(
     wanted.groups.map((name) => attributesFor("groups", name)),
@@ -135,7 +135,7 @@ async function authorizeIn(mode: Mode, request: Attributes, wanted: UserInfo, ch
 }
 
 /** Groups that constrained impersonation never grants. */
-const neverGranted = [
+const forbiddenGroups = [
   ["", "empty string"],
   ["system:masters", "system:masters"],
 ] as const;

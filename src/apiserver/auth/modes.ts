@@ -26,7 +26,7 @@ export class ModesAuthorizer {
   readonly #node: NodeAuthorizer;
   readonly #rbac: RbacAuthorizer;
 
-  /** @param steps may change with the configuration */
+  /** @param steps the authorizers in order, or a function that returns them if the configuration can be reloaded */
   constructor(steps: readonly Step[] | (() => readonly Step[]), node: NodeAuthorizer, rbac: RbacAuthorizer) {
     this.#steps = typeof steps === "function" ? steps : () => steps;
     this.#node = node;
@@ -39,7 +39,7 @@ export class ModesAuthorizer {
     return this.#decide(this.#steps(), 0, attributes, "");
   }
 
-  /** @param reasons those of the earlier authorizers, which had no opinion */
+  /** @param reasons the accumulated reasons from the earlier authorizers, all of which had no opinion */
   #decide(steps: readonly Step[], index: number, attributes: Attributes, reasons: string, error?: string): Decision | Promise<Decision> {
     if (index === steps.length) return { allowed: false, reason: reasons, ...(error && { error }) };
     const next = (decision: Decision) => {

@@ -1,4 +1,4 @@
-// Refuses the certificates of nodes that were removed from a kubun cluster. Kubernetes itself revokes none.
+// Refuses the certificates of nodes that were removed from a kubun cluster. Upstream has no certificate revocation.
 import { X509Certificate } from "node:crypto";
 import type * as core from "../../api/gen/core/v1.ts";
 import { departedConfigMap, revokedBeforeKey } from "../../api/rules/node-join.ts";
@@ -31,7 +31,7 @@ export class NodeRevocation {
   check(user: UserInfo, certificate: Uint8Array, readResource: string | undefined): FollowRevocation | undefined {
     const node = nodeOf(user) ?? agentOf(user);
     if (!node) return undefined;
-    // A removed kubelet has to see that its Node and its pods are gone. The Node authorizer shows it no others.
+    // A removed node's kubelet may still read nodes and pods, to observe their deletion. The Node authorizer limits it to its own objects.
     const isExempt = nodeOf(user) !== undefined && (readResource === "nodes" || readResource === "pods");
     const refusal = this.#refusal(node, certificate, isExempt);
     if (refusal) throw refusal;
@@ -49,13 +49,16 @@ export class NodeRevocation {
     const { data } = (this.#configMaps.get(departedKey)?.object ?? {}) as Partial<core.ConfigMap>;
     if (!data) return undefined;
     const cutoff = data[revokedBeforeKey(node)];
-    if (cutoff && this.#isOlder(certificate, Date.parse(cutoff))) return unauthorized();
+    if (cutoff && this.#isIssuedBefore(certificate, Date.parse(cutoff))) return unauthorized();
     if (isExempt || !Object.hasOwn(data, node)) return undefined;
     return forbidden({ resource: "nodes" }, node, "the node has left the cluster, and needs a token to join again");
   }
 
-  /** A control plane machine's certificates have the CA's start date. That machine has the CA key, so only a CA rotation revokes them. */
-  #isOlder(certificate: Uint8Array, cutoff: number): boolean {
+  /**
+   * Whether a certificate was issued before the cutoff. Control plane certificates, whose notBefore equals the CA's, are excluded:
+   * a control plane machine holds the CA key, so only a CA rotation can revoke its access.
+   */
+  #isIssuedBefore(certificate: Uint8Array, cutoff: number): boolean {
     const time = notBefore(certificate);
     return time < cutoff && !certificatesIn(this.#clientCa).some((ca) => notBefore(ca) === time);
   }

@@ -1,6 +1,6 @@
-// The Node authorizer (k8s.io/kubernetes/plugin/pkg/auth/authorizer/node): a kubelet may read what belongs to its node
-// and to the pods there, and nothing of other nodes. What it may write is narrowed by the admission plugin
-// NodeRestriction, which sees the objects.
+// The Node authorizer (k8s.io/kubernetes/plugin/pkg/auth/authorizer/node): a kubelet may read only objects related to its
+// own node and the pods bound to that node. Its writes are further limited by the NodeRestriction admission plugin,
+// which can inspect the request body.
 //
 // Upstream keeps a graph of all pods and what they refer to. Here the node's few pods are scanned instead, so there is
 // no graph to go stale.
@@ -77,13 +77,13 @@ export class NodeAuthorizer {
         "storage.k8s.io/volumeattachments",
         (q) => requireGet(q) ?? this.#related(q, !q.namespace && this.#source.attachment(q.name)?.spec.nodeName === q.node),
       ],
-      ["/serviceaccounts", (q) => this.#account(q)],
-      ["coordination.k8s.io/leases", lease],
-      ["storage.k8s.io/csinodes", csiNode],
-      ["resource.k8s.io/resourceslices", (q) => this.#slice(q)],
-      ["/nodes", ownNode],
-      ["/pods", (q) => this.#pod(q)],
-      ["certificates.k8s.io/podcertificaterequests", (q) => this.#certificateRequest(q)],
+      ["/serviceaccounts", (q) => this.#authorizeServiceAccount(q)],
+      ["coordination.k8s.io/leases", authorizeLease],
+      ["storage.k8s.io/csinodes", authorizeCsiNode],
+      ["resource.k8s.io/resourceslices", (q) => this.#authorizeResourceSlice(q)],
+      ["/nodes", authorizeNode],
+      ["/pods", (q) => this.#authorizePod(q)],
+      ["certificates.k8s.io/podcertificaterequests", (q) => this.#authorizeCertificateRequest(q)],
     ]);
   }
 
@@ -105,7 +105,7 @@ export class NodeAuthorizer {
     return found || `no relationship found between node '${node}' and this object`;
   }
 
-  /** Whether a pod of the node refers to the object. A mirror pod gets nothing from the API. */
+  /** Whether a pod of the node refers to the object. References from mirror pods grant no access. */
   #isUsed({ node, namespace, name }: NodeRequest, names: (pod: core.Pod) => ReadonlySet<string>): boolean {
     for (const pod of this.#source.podsOn(node))
       if (pod.metadata.namespace === namespace && !isMirrorPod(pod) && names(pod).has(name)) return true;
@@ -126,7 +126,7 @@ export class NodeAuthorizer {
     return false;
   }
 
-  #account(q: NodeRequest): Verdict {
+  #authorizeServiceAccount(q: NodeRequest): Verdict {
     const found = () => this.#isUsed(q, ({ spec }) => new Set([spec.serviceAccountName ?? ""]));
     if (q.verb === "get" && q.subresource === "") {
       if (!this.#readsAccounts) return "not allowed to get service accounts";
@@ -137,7 +137,7 @@ export class NodeAuthorizer {
     return this.#related(q, found());
   }
 
-  #slice(q: NodeRequest): Verdict {
+  #authorizeResourceSlice(q: NodeRequest): Verdict {
     if (q.subresource) return "cannot authorize ResourceSlice subresources";
     switch (q.verb) {
       case "create":
@@ -156,7 +156,7 @@ export class NodeAuthorizer {
     }
   }
 
-  #certificateRequest(q: NodeRequest): Verdict {
+  #authorizeCertificateRequest(q: NodeRequest): Verdict {
     if (q.subresource) return "nodes may not access the status subresource of PodCertificateRequests";
     if (q.verb === "create") return true;
     if (q.verb === "get") return this.#related(q, this.#source.certificateRequest(q.namespace, q.name)?.spec.nodeName === q.node);
@@ -164,7 +164,7 @@ export class NodeAuthorizer {
     return q.narrowedBy("spec.nodeName") || "can only list/watch podcertificaterequests with nodeName field selector";
   }
 
-  #pod(q: NodeRequest): Verdict {
+  #authorizePod(q: NodeRequest): Verdict {
     const { verb, subresource, name } = q;
     const isOwn = () => this.#related(q, this.#source.pod(q.namespace, name)?.spec.nodeName === q.node);
     if (subresource === "status") return verb === "update" || verb === "patch" || "";
@@ -175,7 +175,7 @@ export class NodeAuthorizer {
       if (q.narrowedBy("spec.nodeName")) return true;
       return name ? isOwn() : "can only list/watch pods with spec.nodeName field selector";
     }
-    // For mirror pods.
+    // The kubelet needs these verbs to manage mirror pods.
     return verb === "create" || verb === "delete" || "";
   }
 }
@@ -196,20 +196,20 @@ function requireSingleRead({ verb, subresource, namespace }: NodeRequest): strin
 const requireUpdate = ({ verb }: NodeRequest): string | undefined =>
   verb === "update" || verb === "patch" ? undefined : "can only get/update/patch this type";
 
-function lease({ node, verb, namespace, name }: NodeRequest): Verdict {
+function authorizeLease({ node, verb, namespace, name }: NodeRequest): Verdict {
   if (!ownVerbs.includes(verb)) return "can only get, create, update, patch, or delete a node lease";
   if (namespace !== LEASE_NAMESPACE) return `can only access leases in the ${JSON.stringify(LEASE_NAMESPACE)} system namespace`;
   // NodeRestriction checks the name on create.
   return verb === "create" || name === node || "can only access node lease with the same name as the requesting node";
 }
 
-function csiNode({ node, verb, subresource, name }: NodeRequest): Verdict {
+function authorizeCsiNode({ node, verb, subresource, name }: NodeRequest): Verdict {
   if (!ownVerbs.includes(verb)) return "can only get, create, update, patch, or delete a CSINode";
   if (subresource) return "cannot authorize CSINode subresources";
   return verb === "create" || name === node || "can only access CSINode with the same name as the requesting node";
 }
 
-function ownNode({ node, verb, subresource, name }: NodeRequest): Verdict {
+function authorizeNode({ node, verb, subresource, name }: NodeRequest): Verdict {
   if (subresource === "status") return verb === "update" || verb === "patch" || "";
   if (subresource) return "";
   if (verb === "create" || verb === "update" || verb === "patch") return true;

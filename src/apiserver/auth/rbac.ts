@@ -9,7 +9,7 @@ import { type Grant, Grants } from "./grants.ts";
 export interface RbacSource {
   clusterRole(name: string): rbac.ClusterRole | undefined;
   role(namespace: string, name: string): rbac.Role | undefined;
-  /** Changes whenever a binding does. */
+  /** A counter that changes whenever any RoleBinding or ClusterRoleBinding changes. */
   generation(): number;
   clusterRoleBindings(): Iterable<rbac.ClusterRoleBinding>;
   roleBindings(namespace: string): Iterable<rbac.RoleBinding>;
@@ -20,7 +20,7 @@ export const MASTERS = "system:masters";
 const has = (list: readonly string[] | undefined, value: string) => list?.includes("*") === true || list?.includes(value) === true;
 
 /** The resource as rules name it, such as "pods" or "pods/log". */
-const combined = (r: Attributes["resource"]) => (r?.subresource ? `${r.resource}/${r.subresource}` : (r?.resource ?? ""));
+const combinedResource = (r: Attributes["resource"]) => (r?.subresource ? `${r.resource}/${r.subresource}` : (r?.resource ?? ""));
 
 function resourceMatches(resources: readonly string[] | undefined, requested: string, subresource: string | undefined): boolean {
   if (!resources) return false;
@@ -48,7 +48,7 @@ function ruleAllows(rule: rbac.PolicyRule, a: Attributes, requested: string): bo
 
 /** Whether any rule allows the request. */
 export function rulesAllow(rules: readonly rbac.PolicyRule[], a: Attributes): boolean {
-  const requested = combined(a.resource);
+  const requested = combinedResource(a.resource);
   return rules.some((rule) => ruleAllows(rule, a, requested));
 }
 
@@ -62,7 +62,7 @@ export class RbacAuthorizer {
     this.#source = source;
   }
 
-  /** The reason of a refusal names the user's bound roles that do not exist. */
+  /** Authorizes a request. If it is not allowed, the reason lists any roles that the user's bindings reference but that do not exist. */
   authorize(a: Attributes): Decision {
     const missingRoles: string[] = [];
     for (const grant of this.#grants(a.user, a.resource?.namespace)) {
@@ -114,13 +114,13 @@ function describeGrant({ binding, namespace, roleRef, subject: s }: Grant): stri
   return `${by} of ${roleRef.kind} ${JSON.stringify(roleRef.name)} to ${s.kind} ${to}`;
 }
 
-/** The 403 of a request that nothing allows, in upstream's words. */
+/** Builds the 403 Forbidden error for an unauthorized request, with the same message as upstream. */
 export function forbiddenFor(a: Attributes, reason = ""): StatusError {
   const user = JSON.stringify(a.user.name);
   const why = reason ? `: ${reason}` : "";
   const r = a.resource;
   if (!r) return forbidden({ resource: "" }, "", `User ${user} cannot ${a.verb} path ${JSON.stringify(a.path)}${why}`);
-  const resource = combined(r);
+  const resource = combinedResource(r);
   const where = r.namespace ? `in the namespace ${JSON.stringify(r.namespace)}` : "at the cluster scope";
   return forbidden(
     { group: r.group, resource: r.resource },

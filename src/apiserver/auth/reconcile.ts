@@ -40,7 +40,7 @@ export function reconciled(live: RbacObject, wanted: RbacObject, withdrawn: read
 /**
  * In earlier releases, the user-facing roles were not aggregated. Moves an administrator's additions to the matching
  * aggregate-to role, since aggregation would overwrite them.
- * @param wanted this version's roles, each after those that it aggregates; mutated
+ * @param wanted this release's roles, which are modified in place. An aggregated role must come after the roles that it aggregates.
  * @param stored looks up a stored role
  */
 export function keepAdditions(
@@ -52,10 +52,10 @@ export function keepAdditions(
     if (!role.aggregationRule) continue;
     const name = role.metadata.name!;
     const live = stored(name);
-    const part = wanted.find((r) => r.metadata.name === `system:aggregate-to-${name}`);
+    const aggregateToRole = wanted.find((r) => r.metadata.name === `system:aggregate-to-${name}`);
     role.rules = aggregatedRules(role, wanted);
-    if (!live || live.aggregationRule || !allowsAutoUpdate(live) || !part) continue;
-    part.rules = [...(part.rules ?? []), ...uncovered(role.rules ?? [], missing(withdrawn[name], live.rules ?? []))];
+    if (!live || live.aggregationRule || !allowsAutoUpdate(live) || !aggregateToRole) continue;
+    aggregateToRole.rules = [...(aggregateToRole.rules ?? []), ...uncovered(role.rules ?? [], missing(withdrawn[name], live.rules ?? []))];
     role.rules = aggregatedRules(role, wanted);
   }
 }

@@ -3,7 +3,7 @@ import type * as rbac from "../../api/gen/rbac/v1.ts";
 
 type Rule = rbac.PolicyRule;
 
-/** Strings as Go's %q prints a slice of them. */
+/** Formats a list of strings like Go's %q verb: ["a" "b"]. */
 export const quoted = (list: readonly string[]): string => `[${list.map((x) => JSON.stringify(x)).join(" ")}]`;
 
 /** Merges the verbs of rules for the same resource. Rules with resource names or URLs are unchanged. */

@@ -84,7 +84,7 @@ export class ServiceAccountTokens {
   readonly #options: ServiceAccountTokenOptions;
   readonly #issuers: readonly string[];
   readonly #audiences: readonly string[];
-  readonly #signing: KeyObject | undefined;
+  readonly #signingKey: KeyObject | undefined;
   readonly #keys: KeyObject[];
   readonly #verifiedClaims = new Map<string, Claims>();
 
@@ -92,7 +92,7 @@ export class ServiceAccountTokens {
     this.#options = options;
     this.#issuers = [options.issuer, ...(options.otherIssuers ?? [])];
     this.#audiences = options.audiences?.length ? options.audiences : this.#issuers;
-    this.#signing = options.signingKeyPem ? createPrivateKey(options.signingKeyPem) : undefined;
+    this.#signingKey = options.signingKeyPem ? createPrivateKey(options.signingKeyPem) : undefined;
     this.#keys = options.publicKeysPem.map((pem) => createPublicKey(pem));
   }
 
@@ -133,7 +133,7 @@ export class ServiceAccountTokens {
       try {
         const options = { issuer: [...this.#issuers, SECRET_ISSUER], algorithms: algorithmsOf(key) };
         const { payload } = await jwtVerify(token, key, options);
-        // An external signer can withdraw its key at any time.
+        // Do not cache the result, because an external signer can revoke its key at any time.
         if (this.#options.signer) return payload as Claims;
         if (this.#verifiedClaims.size >= MAX_CACHED) this.#verifiedClaims.clear();
         this.#verifiedClaims.set(token, payload as Claims);
@@ -186,14 +186,14 @@ export class ServiceAccountTokens {
     return [...(spec.audiences?.length ? spec.audiences : this.#audiences)];
   }
 
-  /** Signs a token, whose JWT ID is `id`. Throws 422 for a lifetime out of range. */
+  /** Issues a signed token. The returned `id` is its credential ID, "JTI=<uuid>". Throws 422 for a lifetime out of range. */
   async create(
     account: { namespace: string } & Reference,
     spec: authenticationV1.TokenRequestSpec,
     bound?: BoundObject,
   ): Promise<{ token: string; expirationTimestamp: string; id: string }> {
     const { issuer, signer } = this.#options;
-    if (!this.#signing && !signer)
+    if (!this.#signingKey && !signer)
       throw new Error("this apiserver has no key to sign service account tokens with (--service-account-signing-key-file)");
     const seconds = spec.expirationSeconds ?? 3600;
     const refuse = (message: string) =>
@@ -217,7 +217,7 @@ export class ServiceAccountTokens {
       nbf: now,
       exp: now + seconds,
     };
-    const token = await (signer ? signer.sign(claims) : signWith(this.#signing!, claims));
+    const token = await (signer ? signer.sign(claims) : signWith(this.#signingKey!, claims));
     return { token, expirationTimestamp: timestamp(claims.exp * 1000), id: `JTI=${claims.jti}` };
   }
 
@@ -229,7 +229,7 @@ export class ServiceAccountTokens {
 }
 
 async function signWith(key: KeyObject, claims: Record<string, unknown>): Promise<string> {
-  // Import only the library's signing code, because the first pod waits for it.
+  // Import only the library's signing code, because this import delays the startup of the first pod.
   const { SignJWT } = await import("jose/jwt/sign");
   return new SignJWT(claims).setProtectedHeader({ alg: signingAlgorithm(key) }).sign(key);
 }

@@ -1,7 +1,7 @@
 // Authorization for signers, which are not a stored resource.
 import type { Allowed, UserInfo } from "../model/request.ts";
 
-/** Permission is granted by the signer's name, or for its whole domain. */
+/** Whether the user may use the verb on a signer, either by its exact name or through a domain wildcard such as "example.com/*". */
 export async function isAllowedForSigner(
   allowed: Allowed,
   user: UserInfo,

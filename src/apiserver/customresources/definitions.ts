@@ -53,7 +53,7 @@ export class Definitions {
   readonly #syncs = new Map<string, Promise<void>>();
   readonly #failures = new Map<string, number>();
   readonly #cleaning = new Set<string>();
-  readonly #undo: (() => void)[] = [];
+  readonly #unsubscribers: (() => void)[] = [];
   #stopped = false;
 
   constructor(registry: Registry) {
@@ -65,18 +65,18 @@ export class Definitions {
   /** Resolves when the kinds of all CRDs are served. The cache must be loaded. */
   async start(): Promise<void> {
     const { watchCache, storage } = this.#resource;
-    this.#undo.push(watchCache.listen(({ entry }) => void this.#reconcile(entry.key)));
+    this.#unsubscribers.push(watchCache.listen(({ entry }) => void this.#reconcile(entry.key)));
     const reconcileAll = () =>
       Promise.all([...new Set([...this.#served.keys(), ...watchCache.all().map((e) => e.key)])].map((name) => this.#reconcile(name)));
-    this.#undo.push(storage.onReset(() => void reconcileAll()));
+    this.#unsubscribers.push(storage.onReset(() => void reconcileAll()));
     await reconcileAll();
-    // The first syncs may have started more for Calico's other group.
+    // Syncing a Calico CRD can start a sync of the same kind in Calico's other API group. Wait for those syncs too.
     await Promise.all(this.#syncs.values());
   }
 
   stop(): void {
     this.#stopped = true;
-    for (const undo of this.#undo.splice(0)) undo();
+    for (const undo of this.#unsubscribers.splice(0)) undo();
   }
 
   /** Resolves when the cached state of a CRD has been synced. */
@@ -90,12 +90,12 @@ export class Definitions {
   }
 
   #reconcile(name: string): Promise<void> {
-    const step = (this.#syncs.get(name) ?? Promise.resolve()).then(() => this.#try(name, () => this.#sync(name)));
+    const step = (this.#syncs.get(name) ?? Promise.resolve()).then(() => this.#runWithRetry(name, () => this.#sync(name)));
     this.#syncs.set(name, step);
     return step;
   }
 
-  async #try(name: string, work: () => Promise<void>): Promise<void> {
+  async #runWithRetry(name: string, work: () => Promise<void>): Promise<void> {
     try {
       if (!this.#stopped) await work();
       this.#failures.delete(name);
@@ -123,30 +123,32 @@ export class Definitions {
       return;
     }
     // Names that the CRD has already accepted cannot conflict.
-    const groupCrds = deepEqual(definition.spec.names, definition.status?.acceptedNames) ? [] : this.#groupOf(definition.spec.group);
+    const groupCrds = deepEqual(definition.spec.names, definition.status?.acceptedNames) ? [] : this.#crdsInGroup(definition.spec.group);
     const status = statusOf(definition, groupCrds, timestamp(this.#registry.now()));
     const next = { ...definition, status };
     // Serve the kinds before reporting Established.
     if (isTrue(next, "NamesAccepted") || isTrue(next, "Established")) await this.#serve(next);
     if (twin && !this.#find(twin)) void this.#reconcile(twin);
     if (status !== definition.status) {
-      await this.#updateStatus(name, (current) => statusOf(current, this.#groupOf(current.spec.group), timestamp(this.#registry.now())));
+      await this.#updateStatus(name, (current) =>
+        statusOf(current, this.#crdsInGroup(current.spec.group), timestamp(this.#registry.now())),
+      );
       if (definition.status?.acceptedNames?.plural && !deepEqual(status.acceptedNames, definition.status.acceptedNames))
         this.#resyncNameConflicts(definition.spec.group);
     }
     const { deletionTimestamp, finalizers } = definition.metadata;
     if (!deletionTimestamp || !finalizers?.includes(this.#cleanupFinalizer) || this.#cleaning.has(name)) return;
-    // Cleanup lasts as long as the objects' finalizers do, and the CRD is served until then.
+    // Clean up in the background, because it waits for the finalizers of the custom resources. The CRD is served in the meantime.
     this.#cleaning.add(name);
-    void this.#try(name, () => this.#cleanUp(name).finally(() => this.#cleaning.delete(name)));
+    void this.#runWithRetry(name, () => this.#cleanUp(name).finally(() => this.#cleaning.delete(name)));
   }
 
   /** Resyncs the group's CRDs with name conflicts, since names may have been freed. */
   #resyncNameConflicts(group: string): void {
-    for (const other of this.#groupOf(group)) if (!isTrue(other, "NamesAccepted")) void this.#reconcile(other.metadata.name!);
+    for (const other of this.#crdsInGroup(group)) if (!isTrue(other, "NamesAccepted")) void this.#reconcile(other.metadata.name!);
   }
 
-  #groupOf(group: string): CustomResourceDefinition[] {
+  #crdsInGroup(group: string): CustomResourceDefinition[] {
     // A name is PLURAL.GROUP.
     const entries = this.#resource.watchCache.all().filter(({ key }) => key.slice(key.indexOf(".") + 1) === group);
     return entries.map((entry) => view(this.#resource, entry).object as CustomResourceDefinition);
@@ -169,7 +171,7 @@ export class Definitions {
         if (finalizers) next.metadata.finalizers = finalizers(next.metadata.finalizers ?? []);
         return next;
       },
-      // The strategy would keep the finalizers.
+      // Skip the strategy's prepare step when changing finalizers, because it would restore the old ones.
       { subresource: "status", ...(finalizers && { prepare: () => {} }) },
     );
   }
@@ -180,8 +182,8 @@ export class Definitions {
     if (before && isSame(before.definition, definition)) return;
     const { resources } = this.#registry;
     const isTerminating = () => {
-      const now = this.#find(name) ?? this.#find(twinOf(name) ?? name);
-      return now !== undefined && isTrue(now, "Terminating");
+      const currentCrd = this.#find(name) ?? this.#find(twinOf(name) ?? name);
+      return currentCrd !== undefined && isTrue(currentCrd, "Terminating");
     };
     const sendReview: SendReview = ({ clientConfig }, review) => callWebhook(resources, clientConfig!, review, CONVERSION_SECONDS);
     const kinds = kindsOf(definition, { isTerminating, sendReview, gates: this.#registry.gates }).filter(({ info }) => {
@@ -224,7 +226,7 @@ export class Definitions {
     const { info } = kind;
     const definition = this.#find(name);
     const twin = this.#find(twinOf(name) ?? name);
-    // Objects that two CRDs share are deleted with the last of them.
+    // If two CRDs share their stored objects, the objects are deleted only when both CRDs are deleted.
     if (definition && twin && !twin.metadata.deletionTimestamp && storageGroupOf(twin) === storageGroupOf(definition))
       return setTerminating("False", "InstancesShared", `the instances are kept for ${twin.metadata.name}`, removeFinalizer);
     const before = condition({ status: { conditions: definition?.status?.conditions ?? [] } }, "Terminating");

@@ -14,7 +14,7 @@ const NONCE_LENGTH = 12;
 const TAG_LENGTH = 16;
 const tooShort = () => new Error("the stored data was shorter than the required size");
 
-/** AES in Galois/Counter Mode. One secret is good for 2^32 writes. */
+/** AES in Galois/Counter Mode. Nonces are random, so a secret is safe for at most 2^32 writes. */
 export function aesGcm(secret: Bytes): Cipher {
   const name = `aes-${secret.length * 8}-gcm` as "aes-256-gcm";
   return {
@@ -89,6 +89,6 @@ export function derivedGcm(seed: Bytes): Cipher {
 
 /** HKDF-Expand (RFC 5869). The seed is uniformly random, so HKDF-Extract is unnecessary. */
 function expand(seed: Bytes, info: Bytes): Bytes {
-  // One block is all that a key takes: HMAC(seed, info || 1).
+  // A 32-byte key needs only the first output block: HMAC(seed, info || 1).
   return createHmac("sha256", seed).update(info).update(Buffer.of(1)).digest();
 }

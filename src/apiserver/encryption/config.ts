@@ -1,4 +1,4 @@
-// The file of --encryption-provider-config: an EncryptionConfiguration, with
+// Parses the EncryptionConfiguration file passed to --encryption-provider-config, and validates it with
 // upstream's rules (k8s.io/apiserver/pkg/apis/apiserver/validation).
 
 import { parseDuration } from "../../api/codec/time.ts";

@@ -1,4 +1,4 @@
-// What KMS v2 stores beside each value: the encrypted source of its data encryption key (DEK).
+// The KMS v2 envelope, which is stored with each value. It holds the encrypted data encryption key (DEK) or DEK seed.
 import { createHash } from "node:crypto";
 import { dns1123Subdomain } from "../../api/names.ts";
 import { EncryptedDEKSourceType, type EncryptedObject } from "../../rpc/gen/kms/v2_pb.ts";

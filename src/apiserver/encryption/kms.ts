@@ -19,10 +19,11 @@ import type { PrefixTransformer } from "./providers.ts";
 const log = logger("kube-apiserver");
 type Bytes = Uint8Array;
 
-/** Milliseconds between Status calls, and for which a health check reuses the last one. */
+/** The interval between Status calls to the plugin, in milliseconds. */
 const pollInterval = { healthy: 60_000, unhealthy: 10_000 };
+/** How long health checks reuse the result of the last Status call, in milliseconds. */
 const statusTtl = { healthy: 20_000, unhealthy: 3000 };
-/** Milliseconds for which values are written after the plugin last confirmed its key. */
+/** How long the current seed may encrypt new values after the plugin last confirmed its key ID, in milliseconds. */
 const WRITE_TTL = 180_000;
 /** Milliseconds for which a decrypted seed is kept. */
 const CACHE_TTL = 24 * 3_600_000;
@@ -83,7 +84,7 @@ export class KmsPlugin {
     this.#channel.close();
   }
 
-  /** Why the plugin is unhealthy, if it is. Also switches to a new key of the plugin. */
+  /** Checks the plugin's health, and returns an error message if it is unhealthy. Rotates the seed if the plugin's key ID changed. */
   async check(): Promise<string | undefined> {
     if (this.#clock.elapsed() >= this.#statusExpires) {
       this.#probing ??= this.#probe().finally(() => {
@@ -97,7 +98,7 @@ export class KmsPlugin {
   async #probe(): Promise<void> {
     try {
       const { healthz, version, keyId } = await this.#call("Status", (options) => this.#client.status({}, options));
-      // As upstream, a valid key ID keeps writes going whatever else the status says.
+      // As upstream, writes remain allowed as long as the key ID is valid, even if the plugin reports that it is unhealthy.
       const keyError = await this.#useKey(keyId).catch((error: Error) => error);
       if (healthz !== "ok") throw new Error(`got unexpected healthz status: ${healthz}`);
       if (version !== "v2" && version !== "v2beta1") throw new Error(`expected KMSv2 API version v2, got ${version}`);

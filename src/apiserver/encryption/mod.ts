@@ -70,7 +70,7 @@ export class Encryption {
     return { rules, plugins };
   }
 
-  /** Gives late KMS plugins a minute, unless they encrypt only Secrets, without which a cluster can start. */
+  /** Waits up to a minute for the KMS plugins to become healthy. Skipped if KMS encrypts only Secrets, which startup does not need. */
   async waitForStart(): Promise<void> {
     const isNeeded = [...this.#loaded.rules].some(([name, { usesKms }]) => usesKms && name !== "secrets.");
     if (!isNeeded || !(await this.problem())) return;
@@ -78,7 +78,7 @@ export class Encryption {
     await this.#untilHealthy(this.#loaded, START_WAIT);
   }
 
-  /** Resolves with the problem that remains after `timeout` milliseconds, if any. */
+  /** Polls the KMS plugins until they are healthy. Returns the health error if they are still unhealthy after `timeout` milliseconds. */
   async #untilHealthy(loaded: Loaded, timeout: number): Promise<string | undefined> {
     const deadline = this.#clock.elapsed() + timeout;
     for (;;) {
@@ -95,7 +95,7 @@ export class Encryption {
     return wrapped;
   }
 
-  /** Differs between configurations that encrypt different resources. Empty if none is encrypted. */
+  /** A fingerprint of which resources are encrypted, for comparing configurations. Empty if no resource is encrypted. */
   get scope(): string {
     const rules = [...this.#loaded.rules];
     if (!rules.some(([, { encrypts }]) => encrypts)) return "";
@@ -114,7 +114,7 @@ export class Encryption {
     return transformersFor(this.#loaded.rules, resourceAt(path)).seal(Buffer.from(prefix + path), value);
   }
 
-  /** Decrypts a value. Rejects if no key fits. */
+  /** Decrypts a value. Rejects if none of the configured keys can decrypt it. */
   async unseal(prefix: string, path: string, value: Uint8Array): Promise<Uint8Array> {
     if (!isEncrypted(value)) return value;
     const transformers = transformersFor(this.#loaded.rules, resourceAt(path));

@@ -6,7 +6,7 @@ type Bytes = Uint8Array;
 
 /** A cipher, and the prefix that identifies its values (upstream's PrefixTransformer). */
 export interface PrefixTransformer {
-  /** "k8s:enc:aesgcm:v1:KEY:"; "" for values that are kept as they are. */
+  /** For example "k8s:enc:aesgcm:v1:KEY:". Empty for the identity provider, which stores plaintext. */
   readonly prefix: string;
   readonly cipher: Cipher;
   /** Fetches the key for a value. Returns undefined if it is available already. Never rejects. */
@@ -16,7 +16,7 @@ export interface PrefixTransformer {
 }
 
 const text = (bytes: Bytes, end: number) => Buffer.from(bytes.buffer, bytes.byteOffset, Math.min(end, bytes.length)).toString("latin1");
-/** What every encrypted value begins with. */
+/** The common prefix of all encrypted values. */
 const ENCRYPTED = "k8s:enc:";
 export const isEncrypted = (value: Bytes): boolean => text(value, ENCRYPTED.length) === ENCRYPTED;
 

@@ -138,7 +138,7 @@ export class EncryptedStore implements TransformingStore {
     return { ...result, results: await Promise.all(result.results.map((r) => this.#openResult(r))) };
   }
 
-  /** Encryption is randomized, so only values that this process wrote can be compared. */
+  /** Replaces the plaintext in a value comparison with the ciphertext last written here. Encrypting it again would give other bytes. */
   #comparable(c: Compare): Compare {
     if (c.target !== "value") return c;
     const last = this.#written.get(Buffer.from(c.key).toString("latin1"));

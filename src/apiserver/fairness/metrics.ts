@@ -57,7 +57,7 @@ export class FairnessMetrics {
     this.#executingSeats.inc(change * seats, labels);
   }
 
-  /** @param execute false if the request gave up */
+  /** @param execute false if the request timed out in the queue */
   waited(labels: string, seconds: number, execute: boolean): void {
     if (execute) this.#dispatched.inc(1, labels);
     this.#waits.observe(seconds, `execute="${execute}",${labels}`);

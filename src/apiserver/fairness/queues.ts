@@ -53,13 +53,13 @@ export class QueueSet {
     this.configure(queuing);
   }
 
-  /** Surplus queues get no new requests, but are still drained. */
+  /** Applies a queuing configuration. If the queue count shrinks, the extra queues get no new requests but are still drained. */
   configure(queuing: Queuing | undefined): void {
     this.#queuing = queuing;
     while (this.#queues.length < (queuing?.queues ?? 0)) this.#queues.push({ waiting: [], executing: 0, load: 0, next: 0 });
   }
 
-  /** @param hand the queues that its flow may use */
+  /** @param hand the indexes of the queues that shuffle sharding assigned to the request's flow */
   startRequest(ticket: Ticket, hand: readonly number[], now: number): Outcome {
     this.#advanceTime(now);
     if (!this.#queuing) {
@@ -117,7 +117,7 @@ export class QueueSet {
   /** Dispatches requests while seats are free. */
   dispatch(now: number): void {
     while (this.waiting > 0) {
-      const queue = this.#first();
+      const queue = this.#nextQueueToDispatch();
       if (!this.#canAccommodate(queue.waiting[0]!.seats)) return;
       const ticket = queue.waiting.shift()!;
       this.waiting--;
@@ -153,7 +153,7 @@ export class QueueSet {
   }
 
   /** The queue with the earliest virtual finish time. */
-  #first(): Queue {
+  #nextQueueToDispatch(): Queue {
     let best: Queue | undefined;
     const end = (q: Queue) => q.next + ESTIMATED_DURATION * q.waiting[0]!.seats;
     for (const q of this.#active) if (q.waiting.length && (!best || end(q) < end(best))) best = q;

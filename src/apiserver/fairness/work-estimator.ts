@@ -3,9 +3,9 @@ import { decodeParameters } from "../../api/codec/query.ts";
 
 const OBJECTS_PER_SEAT = 100;
 const WATCHES_PER_SEAT = 10;
-/** A list can take more seats, up to its level's limit. */
+/** The maximum number of seats for a write. Lists are capped only by their priority level's limit. */
 const MAX_WRITE_SEATS = 10;
-/** Milliseconds that a seat spends on notifying its watchers. */
+/** The estimated time to send one event to WATCHES_PER_SEAT watchers, in milliseconds. */
 const EVENT_DURATION = 5;
 
 export interface WorkEstimate {

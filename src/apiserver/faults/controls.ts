@@ -1,8 +1,8 @@
 import type { FaultInjector } from "./injector.ts";
 
-/** What the API server of a test cluster lets its clients control (proto/kubun/test). */
+/** The fault injection and clock controls that a test cluster's API server exposes to clients (proto/kubun/test). */
 export interface TestControls {
   readonly faults: FaultInjector;
-  /** Absent where the cluster has real nodes, whose clocks would not follow. */
+  /** The simulated clock. Undefined if the cluster has real nodes, because their clocks cannot be advanced. */
   readonly clock?: { now(): number; advance(ms: number): Promise<void> } | undefined;
 }

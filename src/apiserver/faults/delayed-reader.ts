@@ -1,7 +1,7 @@
-// Delivers the events of a watch late, and in order.
+// Delays the events of a watch, preserving their order.
 import type { Clock } from "../../platform/time/clock.ts";
 
-/** With this many undelivered items the watch ends, as that of a slow client does. */
+/** The maximum number of buffered items. At this limit the watch is closed, just like a watch whose client reads too slowly. */
 const MAX_PENDING = 10_000;
 
 export class DelayedReader<T> {
@@ -15,7 +15,7 @@ export class DelayedReader<T> {
 
   /**
    * @param read resolves with the next item, or with undefined at the end
-   * @param lag the milliseconds by which items are late now; Infinity holds them
+   * @param lag returns the current delay in milliseconds. Infinity holds back all items until the delay changes.
    */
   constructor(read: () => Promise<T | undefined>, lag: () => number, clock: Clock) {
     this.#read = read;

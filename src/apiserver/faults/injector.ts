@@ -1,4 +1,4 @@
-// The fault rules of a test cluster. The API server's port and the library's clients both pass their requests through it.
+// Applies a test cluster's fault injection rules, both to HTTP requests and to requests from in-process clients.
 
 import type { StatusError } from "../../api/status.ts";
 import { checkFaultRule, type FaultRule, type InjectedFault } from "../../client/fault-rule.ts";
@@ -105,7 +105,7 @@ export class FaultInjector {
     }
   }
 
-  /** Applies the rules to a write that has succeeded, and rejects if its answer is lost. */
+  /** Applies the rules to a write that has succeeded, and rejects if a "lost" rule simulates a lost response. */
   async afterWrite(request: FaultTarget): Promise<void> {
     const fault = [...this.#faults.values()].find((each) => each.rule.type === "lost" && hits(each, request));
     if (fault?.rule.delayMs) await new Promise<void>((resolve) => this.#delay(fault, resolve));
@@ -113,9 +113,9 @@ export class FaultInjector {
   }
 
   /**
-   * Lets rules end or delay a watch that was admitted.
-   * @param next resolves with its next events, or with undefined at its end
-   * @param end called at most once, possibly before this returns; without an error for a dropped watch
+   * Registers an open watch, so that fault rules can terminate it or delay its events.
+   * @param next returns the watch's next events, or undefined once the watch has ended
+   * @param end terminates the watch. Called at most once, possibly synchronously. The error is undefined for a "drop" rule.
    */
   follow<T>(request: FaultTarget, next: () => Promise<T | undefined>, end: OpenWatch["end"]): FollowedWatch<T> {
     const delayedBy = new Set<ActiveFault>();

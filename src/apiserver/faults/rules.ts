@@ -1,12 +1,12 @@
-// Which requests a fault rule applies to, and what it answers them with.
+// Matches fault injection rules against requests, and builds the errors that the rules inject.
 import { conflict, gone, StatusError, tooManyRequests } from "../../api/status.ts";
 import { type FaultRule, type FaultVerb, verbsOf } from "../../client/fault-rule.ts";
 import type { Target } from "../../client/transport.ts";
 
-/** A request for a resource, as fault rules see it. */
+/** The attributes of a resource request that fault rules match on. */
 export interface FaultTarget extends Target {
   readonly user: string;
-  /** As in RBAC. */
+  /** The RBAC verb, such as "list" or "create". */
   readonly verb: string;
   /**
    * Whether the request continues from an earlier resource version, which can have expired: an open or resumed watch, or a later page of
@@ -55,7 +55,7 @@ export function matches(rule: FaultRule, request: FaultTarget): boolean {
   );
 }
 
-/** Clients decide by the reason, as apierrors.IsNotFound does. */
+/** The Status reason for each HTTP code. Client helpers such as apierrors.IsNotFound classify errors by their reason. */
 const reasons: Readonly<Record<number, string>> = {
   400: "BadRequest",
   401: "Unauthorized",

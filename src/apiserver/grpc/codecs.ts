@@ -103,7 +103,7 @@ const protobuf: ObjectCodec = {
   accept: "application/vnd.kubernetes.protobuf",
   object: (typeMeta, body) => asProtobuf(typeMeta, unwrapMessage(body).raw),
   list(typeMeta, body) {
-    // All lists of k8s.io/api have their metadata as 1 and their items as 2.
+    // In every list type of k8s.io/api, protobuf field 1 is the metadata and field 2 holds the items.
     const list = fieldsOf(unwrapMessage(body).raw);
     const metadata = fieldsOf(list.get(1)?.[0] ?? new Uint8Array());
     return {

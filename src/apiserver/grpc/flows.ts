@@ -20,11 +20,11 @@ import type { Resources } from "../registry/registry.ts";
 import { pathOf } from "./paths.ts";
 import type { Rest } from "./rest.ts";
 
-/** Milliseconds for one node's answer. */
+/** The timeout for querying one node, in milliseconds. */
 const TIMEOUT = 15_000;
 const MAX_CONCURRENT_NODES = 32;
 
-async function askNode(
+async function queryNode(
   kubelets: KubeletClient,
   node: core.Node,
   request: ListFlowsRequest,
@@ -44,7 +44,7 @@ async function askNode(
   }
 }
 
-/** The time of the oldest flow that the caller may see, in milliseconds since the epoch. A recreated namespace hides older flows. */
+/** The earliest flow time visible to the caller, in Unix ms. For namespace-scoped access, this is the namespace's creation time. */
 async function visibleSince(grant: Grant, resources: Resources, namespace: string): Promise<number> {
   if (!namespace || (await grant.covers(pods))) return 0;
   const { object } = await get(resources.mustFind("", "v1", "namespaces"), undefined, namespace);
@@ -58,19 +58,19 @@ export function flows(rest: Rest, resources: Resources, tls: TlsClientOptions): 
         const { namespace, since } = original;
         const earliest = await visibleSince(await rest.authorize(context, "GET", pathOf({ ...pods, namespace })), resources, namespace);
         const request = since < earliest ? { ...original, since: BigInt(earliest) } : original;
-        // Nodes are listed with the server's own permissions, so the caller needs none for them.
+        // Nodes are listed with the server's own permissions, so the caller does not need permission to list nodes.
         const { entries } = await list(resources.mustFind("", "v1", "nodes"), undefined, { resourceVersion: "0" });
         const waiting = entries.map((entry) => entry.object as core.Node).values();
         const kubelets = new KubeletClient({ tls, tunnels: resources.tunnels });
-        const answers: ListFlowsResponse[] = [];
+        const responses: ListFlowsResponse[] = [];
         const work = async () => {
-          for (const node of waiting) answers.push(await askNode(kubelets, node, request, signal));
+          for (const node of waiting) responses.push(await queryNode(kubelets, node, request, signal));
         };
         await Promise.all(Array.from({ length: MAX_CONCURRENT_NODES }, work));
-        const all = answers.flatMap((answer) => answer.flows).sort((a, b) => Number(b.lastSeen - a.lastSeen));
+        const all = responses.flatMap((answer) => answer.flows).sort((a, b) => Number(b.lastSeen - a.lastSeen));
         return {
           flows: request.limit ? all.slice(0, request.limit) : all,
-          nodes: answers.flatMap((answer) => answer.nodes).sort((a, b) => a.node.localeCompare(b.node)),
+          nodes: responses.flatMap((answer) => answer.nodes).sort((a, b) => a.node.localeCompare(b.node)),
         };
       }),
   });

@@ -16,7 +16,7 @@ const types = { created: Change_Type.CREATED, updated: Change_Type.UPDATED, dele
 
 const qualified = ({ group, resource }: Pick<ObjectName, "group" | "resource">): string => (group ? `${resource}.${group}` : resource);
 
-/** What the request selects. Empty fields match everything. */
+/** Resolves a request's resource, namespace and name to an object filter. Empty fields match everything. */
 function targetOf(resources: Resources, { resource: text, namespace, name }: ListChangesRequest | ForgetRequest): ObjectName {
   if (!text && name) throw invalid("a name needs a resource");
   if (!text) return { group: "", resource: "", namespace, name };
@@ -44,7 +44,7 @@ async function selectorOf(access: HistoryAccess, target: ObjectName): Promise<Qu
     throw forbidden(target, name, `its history needs the permission to ${name ? "get it" : "list them"}`);
   return (object, change) => {
     if (resource && (object.resource !== resource || object.group !== target.group)) return false;
-    // Without its CRD, a resource is not known to be cluster-scoped.
+    // The scope of a resource whose CRD was deleted is unknown, so the namespace filter must not exclude its cluster-scoped objects.
     if (namespace && object.namespace !== namespace && !(resource && object.namespace === "")) return false;
     if (name && object.name !== name) return false;
     return access.shows({ ...object, name }, change);
@@ -86,7 +86,7 @@ export function history(rest: Rest, resources: Resources, recorder: HistoryRecor
     const { user } = await rest.authorize(context, "DELETE", `/history?${new URLSearchParams({ resource, namespace, name })}`);
     if (!name) throw invalid("the name is missing");
     const target = targetOf(resources, request);
-    // Without its CRD, a resource is not known to be cluster-scoped.
+    // If the CRD was deleted, the resource's scope is unknown, so erase both the namespaced and the cluster-scoped key.
     return requireRecorder().forget(kindOf(resources, target) ? [target] : [target, { ...target, namespace: "" }], { user });
   };
   return service(ObjectHistory, {

@@ -8,7 +8,7 @@ const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = [91, 93, 123, 125];
 
 const isSpace = (byte: number | undefined) => byte === 32 || byte === 10 || byte === 13 || byte === 9;
 
-/** Where the string ends that begins at `at`. */
+/** Returns the offset just past the JSON string that starts at `at`. */
 function endOfString(text: Buffer, at: number): number {
   for (let end = text.indexOf(QUOTE, at + 1); end > 0; end = text.indexOf(QUOTE, end + 1)) {
     let slashes = 0;
@@ -18,7 +18,7 @@ function endOfString(text: Buffer, at: number): number {
   throw new SyntaxError("the JSON ends within a string");
 }
 
-/** Where the value ends that begins at `at`. */
+/** Returns the offset just past the JSON value that starts at `at`. */
 function endOfValue(text: Buffer, at: number): number {
   let depth = 0;
   for (let i = at; i < text.length; ) {
@@ -45,7 +45,7 @@ function afterSpace(text: Buffer, at: number): number {
   return i;
 }
 
-/** The values of an object by their names. */
+/** Splits a JSON object into a map from each key to its unparsed value. */
 export function membersOf(text: Buffer): Map<string, Buffer> {
   const found = new Map<string, Buffer>();
   let at = afterSpace(text, afterSpace(text, 0) + 1);

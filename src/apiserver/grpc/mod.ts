@@ -1,4 +1,4 @@
-// The services of proto/kubun/cluster and proto/kubun/test, beside the REST API on its port.
+// Serves the gRPC services of proto/kubun/cluster and proto/kubun/test on the same port as the REST API.
 
 import type { StoreClient } from "../../client/etcd.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";

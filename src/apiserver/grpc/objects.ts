@@ -1,4 +1,4 @@
-// kubun.cluster.v1.Objects: the verbs on objects of every kind.
+// kubun.cluster.v1.Objects: get, list, watch, apply and delete for objects of any kind.
 import { builtinSchema, decodeMessage } from "../../api/codec/protobuf-decode.ts";
 import type { KubeObject } from "../../api/object.ts";
 import {
@@ -73,7 +73,7 @@ function isPending(object: KubeObject & { spec?: { finalizers?: string[] } }): b
 export function objects(rest: Rest, paths: Paths): Service {
   const pathFor = (context: HandlerContext, location: ObjectLocation): Promise<string> =>
     paths.of(location).catch(async (error: unknown) => {
-      // The error says which kinds are served, so it is only for those who may read discovery.
+      // The error reveals which kinds are served, so first check that the caller may read discovery.
       await rest.request(context, { path: "/api" });
       throw error;
     });

@@ -65,7 +65,7 @@ function outputOf(command: RemoteCommand, inputTask?: Promise<void>): AsyncItera
   return queue;
 }
 
-/** kubectl proxy adds X-Forwarded-For to what it receives over TCP, and its client cannot prevent that. */
+/** Detects a proxied call by its headers. kubectl proxy always adds X-Forwarded-For to TCP requests; clients cannot suppress it. */
 const isProxied = ({ requestFields }: HandlerContext): boolean =>
   requestFields.some((field, i) => i % 2 === 0 && /^(x-forwarded-.+|forwarded|via)$/.test(field));
 

@@ -11,7 +11,7 @@ import { responseOf } from "../http/response.ts";
 import type { Grant } from "../model/request.ts";
 import { rpcErrorFromBody, rpcErrorFromStatus } from "./errors.ts";
 
-/** The REST handler chain. Only `authorize` rejects. */
+/** The REST handler chain. `authorize` rejects on failure; the other methods send an error response instead. */
 export interface RestHandler {
   fetch(incoming: Incoming): Promise<Response>;
   authorize(incoming: Incoming): Promise<Grant>;

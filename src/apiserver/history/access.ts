@@ -1,10 +1,10 @@
-// Decides which changes a caller may see. Names are reused, so the scope of a permission limits how far back it reaches:
+// Decides which changes a caller may see. Names can be reused, so the visible history depends on the permission's scope:
 //
 //   across the cluster   every change
-//   in a namespace       those since the present namespace was created
-//   for one name         those since the present object was created
+//   in a namespace       changes since the current namespace was created
+//   for one name         changes since the current object was created
 //
-// etcd's create revision of a key changes exactly when the UID does, and needs no value to be decrypted.
+// A recreated object is detected by its etcd create revision, which changes whenever the UID does and is readable without decryption.
 import { isForbidden } from "../../api/status.ts";
 import type { Target } from "../../client/transport.ts";
 import type { Grant } from "../model/request.ts";
@@ -14,7 +14,7 @@ import type { ObjectName } from "./query.ts";
 const NEVER = Number.POSITIVE_INFINITY;
 
 export interface AccessOptions {
-  /** Asks the authorizer about a get or, without a name, a list. Rejects unless it is allowed. */
+  /** Authorizes a get of the target, or a list if the target has no name. Rejects if access is denied. */
   authorize(target: Target): Promise<Grant>;
   versionOf(target: ObjectName): string;
   /** The create revision of a key below the storage prefix, or undefined if the key does not exist. */
@@ -60,7 +60,7 @@ export class HistoryAccess {
     const created = async (key: string): Promise<number> => (await this.#options.createRevision(key)) ?? NEVER;
     if (!namespace) return name ? created(path) : NEVER;
     const coversNamespace = !name || (await grant.covers({ ...clusterWide, namespace }));
-    // An object outlives a namespace whose finalizer was removed, so it can be the older of the two.
+    // An object can be older than its namespace, if the namespace was force-deleted and recreated. Use the later create revision.
     return Math.max(await created(`namespaces/${namespace}`), coversNamespace ? 0 : await created(path));
   }
 }

@@ -1,23 +1,27 @@
-// A segment file of the history. Numbers are little-endian.
+// The format of the object history's segment files. Numbers are little-endian.
 //
 //   file    "kubunhis" | version u32 | blocks
 //   block   CRC-32 of the rest u32 | index bytes u32 | values bytes u32 | index | values
 //
-// The index is JSON, so that a search decompresses only the blocks that it needs. The values are those of etcd,
-// encrypted if they are there: each change's before and after in turn, compressed together with zstd.
+// The index is JSON, so that a search decompresses only the blocks that it needs. The values section holds the old and
+// the new etcd value of each change, compressed together with zstd. Values that are encrypted in etcd stay encrypted.
 import { constants, crc32, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import type { Author } from "../storage/author.ts";
 
 export const segmentHeader: Buffer = Buffer.concat([Buffer.from("kubunhis"), Buffer.of(1, 0, 0, 0)]);
 const BLOCK_HEADER = 12;
 
-/** A block has every change of its span. The history has no gap where a block's `after` is the previous one's `through`. */
+/**
+ * The range of revisions that a block covers. The block contains every recorded change in this range.
+ * Two blocks are contiguous if the newer block's `after` equals the older block's `through`; otherwise the history has a gap.
+ */
 export interface Span {
-  /** Revisions; the first is exclusive. */
+  /** The block covers the revisions from `after` (exclusive) to `through` (inclusive). */
   after: number;
   through: number;
-  /** Milliseconds since the epoch: the latest change before the block, or the start of the recording, and the latest up to its end. */
+  /** The time of the last change before this block, or of the start of recording, in milliseconds since the epoch. */
   since: number;
+  /** The time of the last change in this block, or `since` if the block is empty. */
   until: number;
   /** Which resources were encrypted at rest: see `Encryption.scope`. */
   encrypted: string;
@@ -37,7 +41,7 @@ export interface Values {
   after: Uint8Array;
 }
 
-/** Stands for the value before an object's first change after its history was erased. No object is stored as one byte. */
+/** The placeholder for a change's old value when that value has been erased from the history. No real value is one byte long. */
 export const erasedValue: Buffer = Buffer.of(0);
 export const isErased = (value: Uint8Array): boolean => erasedValue.equals(value);
 

@@ -10,7 +10,7 @@ import { changedFields, hideSecretValues, isHeartbeat, type ObjectPair, withoutB
 const MAX_CHANGES = 1000;
 /** Many gRPC clients accept no more than 4 MiB. */
 const PAGE_BYTES = 2 ** 20;
-/** Milliseconds of work after which other requests get a turn. */
+/** How long a query runs before it yields to the event loop, in milliseconds. */
 const TIME_SLICE = 5;
 
 export interface ObjectName extends GroupResource {
@@ -35,7 +35,7 @@ export interface Query {
 export interface HistorySource {
   /** Yields the blocks, newest first. */
   blocks(): AsyncIterable<Block>;
-  /** The revision at which the newest block should end. */
+  /** The last recorded revision. If the newest block ends at an earlier revision, the history has a gap. */
   readonly revision: number;
   decode(path: string, value: Uint8Array): Promise<KubeObject>;
 }
@@ -76,7 +76,7 @@ async function describe(
   try {
     sides = [await decode(before), await decode(after)];
   } catch (error) {
-    // A parser's message may quote the value.
+    // Omit the message of a SyntaxError, because it may quote sensitive data from the value.
     return {
       ...change,
       problem: `the object can't be decrypted or decoded${error instanceof SyntaxError ? "" : `: ${(error as Error).message}`}`,

@@ -1,5 +1,5 @@
-// Follows etcd and writes each change to the history. It is not on the path of a request, and after a crash or
-// a failed write it continues from its last block, as long as etcd has not compacted that revision.
+// Watches etcd and writes each change to the object history, outside of the request path. After a crash or
+// a failed write, the recorder resumes from its last block, as long as etcd has not compacted that revision.
 import type { KubeObject } from "../../api/object.ts";
 import { serviceUnavailable } from "../../api/status.ts";
 import type { StoreClient, Watch, WatchEvent } from "../../client/etcd.ts";
@@ -19,17 +19,17 @@ const log = logger("kube-apiserver");
 /** A block is written after this many milliseconds, or when its values reach this many bytes. */
 const BLOCK_DELAY = 1000;
 const BLOCK_BYTES = 256 * 1024;
-/** Milliseconds between empty blocks. They keep the last recorded revision within the five minutes that etcd keeps. */
+/** Milliseconds between empty checkpoint blocks, which keep the resume revision inside etcd's five-minute compaction window. */
 const CHECKPOINT_INTERVAL = 120_000;
 const RETRY_DELAY = 5000;
-/** Milliseconds that a reader, or the shutdown, waits for the watch. */
+/** How long a query (READ_TIMEOUT) and shutdown (STOP_TIMEOUT) wait for the etcd watch to catch up, in milliseconds. */
 const READ_TIMEOUT = 5000;
 const STOP_TIMEOUT = 200;
 
 const absent = new Uint8Array(0);
 
 export interface RecorderOptions {
-  /** The store, which returns values as they are stored. */
+  /** The raw store client, which does not decrypt values. */
   store: StoreClient;
   /** "/registry" by default. */
   storePrefix?: string | undefined;
@@ -45,14 +45,14 @@ export class HistoryRecorder {
   readonly #options: RecorderOptions & { prefix: string };
   readonly #clock: Clock;
   readonly #writer: SegmentWriter;
-  /** The point at which the next block begins. */
+  /** The end revision, end time and encryption scope of the last written block. The next block starts there. */
   #written = { through: 0, until: 0, encrypted: "" };
   #seenRevision = 0;
   #pending: (ChangeHead & Values)[] = [];
   #pendingBytes = 0;
   #checkpointDue = 0;
   #watch: Watch | undefined;
-  /** The timer for the next block or, without a watch, for the next attempt. */
+  /** The timer that flushes the next block or, while the watch is down, retries the watch. */
   #timer: Timer | undefined;
   readonly #waiters = new Set<() => void>();
   #problem: string | undefined;
@@ -128,13 +128,13 @@ export class HistoryRecorder {
     return this.#written.through;
   }
 
-  /** The object in a recorded value. Rejects if no key fits. */
+  /** Decrypts and decodes a recorded value. Rejects if none of the configured keys can decrypt it. */
   async decode(path: string, stored: Uint8Array): Promise<KubeObject> {
     const { encryption, prefix, codec } = this.#options;
     return codec.decode({ value: (await encryption?.unseal(prefix, path, stored)) ?? stored, modRevision: 0 });
   }
 
-  /** Rejects unless the files have every acknowledged change, and none that was to be erased. */
+  /** Waits until every acknowledged change is written to the segment files and all tombstones are applied. Otherwise rejects with 503. */
   async #sync(): Promise<void> {
     const isCurrent = await this.#catchUp(READ_TIMEOUT);
     const { newest } = this.#tombstones;
@@ -166,13 +166,13 @@ export class HistoryRecorder {
     });
   }
 
-  /** Leaves a gap before this revision. */
+  /** Continues recording from this revision. Earlier changes that were not recorded become a gap in the history. */
   #restartAt(revision: number): void {
     this.#written = { ...this.#written, through: revision, until: Date.now() };
     this.#seenRevision = revision;
   }
 
-  /** Reads the tombstones first, because the watch misses those that were written during a gap. */
+  /** Starts the etcd watch. Lists the tombstones first, because the watch would miss any that were written during a gap. */
   async #resume(): Promise<void> {
     const { store, prefix } = this.#options;
     const start = prefix + TOMBSTONE_PREFIX;
@@ -183,7 +183,7 @@ export class HistoryRecorder {
       return this.#retry((error as Error).message);
     }
     if (this.#isStopped) return;
-    this.#follow();
+    this.#startWatch();
     this.#applyTombstones();
   }
 
@@ -198,7 +198,7 @@ export class HistoryRecorder {
     this.#erasing = this.#erasing.then(erase).catch((error: Error) => this.#retry(error.message));
   }
 
-  #follow(): void {
+  #startWatch(): void {
     this.#pause();
     const { store, prefix } = this.#options;
     this.#seenRevision = this.#written.through;
@@ -224,7 +224,7 @@ export class HistoryRecorder {
     this.#flush();
   }
 
-  /** @param events those of one transaction */
+  /** @param events the watch events of a single etcd transaction */
   #add(events: readonly WatchEvent[], revision: number): void {
     const { prefix } = this.#options;
     const paths = events.map(({ kv: { key } }) => Buffer.from(key.buffer, key.byteOffset, key.length).toString("utf8", prefix.length));
@@ -238,7 +238,7 @@ export class HistoryRecorder {
         continue;
       }
       if (path === AUTHOR_KEY || !hasHistory(path)) continue;
-      // etcd leaves out a previous value that it has compacted meanwhile.
+      // etcd omits prevKv if the previous value has been compacted. The change is then incomplete, so record a gap.
       if (!prevKv && (type === "delete" || kv.version > 1)) {
         this.#pending = this.#pending.filter((change) => change.revision < revision);
         if (this.#flush()) this.#restartAt(revision);
@@ -265,7 +265,7 @@ export class HistoryRecorder {
     if (!this.#watch) return false;
     const { prefix, encryption } = this.#options;
     const { through: after, until: since } = this.#written;
-    // This is not the current time, because after a restart earlier changes are still to come.
+    // Use the time of the last change, not the current time: after a restart, the watch may still be replaying old changes.
     const until = this.#pending.reduce((latest, { time }) => Math.max(latest, time), since);
     const next = { through: this.#seenRevision, until, encrypted: encryption?.scope ?? "" };
     try {

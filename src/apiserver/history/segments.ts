@@ -1,5 +1,5 @@
-// The history's directory: numbered segment files, of which the oldest are deleted to stay within a size.
-// Only erasing waits for the disk. What a crash loses is still in etcd, and the recorder reads it again.
+// Stores the object history in numbered segment files, and deletes the oldest files to stay within the size limit.
+// Only erasing calls fsync. Appended changes that are lost in a crash are still in etcd, and the recorder replays them.
 import { closeSync, existsSync, mkdirSync, openSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ const MAX_SEGMENT_BYTES = 2 * 2 ** 20;
 const MIN_SEGMENTS = 16;
 const DIGITS = 12;
 
-/** The oldest first. */
+/** Lists the segment file names, oldest first. */
 const namesIn = (dir: string): string[] =>
   (existsSync(dir) ? readdirSync(dir) : []).filter((name) => /^\d{12}\.history$/.test(name)).sort();
 
@@ -39,7 +39,7 @@ export class SegmentWriter {
   /** The oldest first. */
   #segments: { name: string; bytes: number }[] = [];
   #next = 1;
-  /** The descriptor of the last segment. No segment of an earlier run is continued, since its end may be torn. */
+  /** The file descriptor of the open segment. A restart always begins a new segment, since the previous one may end in a torn write. */
   #fd: number | undefined;
 
   constructor(dir: string, maxBytes: number) {
@@ -47,12 +47,12 @@ export class SegmentWriter {
     this.#maxBytes = maxBytes;
   }
 
-  /** A block that exceeds the whole size is dropped, which leaves a gap. */
+  /** Appends a block. A block larger than the history's total size limit is dropped, which leaves a gap. */
   append(block: Buffer): void {
     const needed = segmentHeader.length + block.length;
     if (needed > this.#maxBytes) return;
     try {
-      if (this.#fd === undefined) this.#list();
+      if (this.#fd === undefined) this.#loadSegments();
       else if (this.#segments.at(-1)!.bytes >= Math.min(MAX_SEGMENT_BYTES, this.#maxBytes / MIN_SEGMENTS)) this.close();
       this.#shrinkTo(this.#maxBytes - needed);
       this.#fd ??= this.#create();
@@ -64,10 +64,13 @@ export class SegmentWriter {
     }
   }
 
-  /** Rewrites the present segments without some changes, and without damaged blocks, which may hold them. Appending goes on meanwhile. */
+  /**
+   * Rewrites the existing segments without the changes that match `isDropped`. Corrupt blocks are removed too, because they
+   * may contain such changes. Concurrent appends go to a new segment.
+   */
   async erase(isDropped: (change: ChangeHead) => boolean): Promise<void> {
     this.close();
-    // Remove the files left by a kill during an earlier call.
+    // Remove the temporary files that remain if the process was killed during an earlier erase.
     for (const name of readdirSync(this.#dir)) if (/\.history\..*\.tmp$/.test(name)) rmSync(join(this.#dir, name));
     for (const name of namesIn(this.#dir)) {
       const path = join(this.#dir, name);
@@ -78,12 +81,12 @@ export class SegmentWriter {
       const rewritten = Buffer.concat(parts);
       if (!rewritten.equals(file) && existsSync(path)) writeDurable(path, rewritten, 0o600);
     }
-    // The next append reads the new sizes.
+    // Closing makes the next append reload the segment sizes, which have changed.
     this.close();
   }
 
   clear(): void {
-    this.#list();
+    this.#loadSegments();
     this.#shrinkTo(-1);
   }
 
@@ -92,8 +95,8 @@ export class SegmentWriter {
     this.#fd = undefined;
   }
 
-  /** Also deletes the segments that a full disk left without a block. */
-  #list(): void {
+  /** Loads the segment names and sizes from disk. Deletes empty segments, which are left behind when the disk is full. */
+  #loadSegments(): void {
     const all = namesIn(this.#dir).map((name) => ({ name, bytes: statSync(join(this.#dir, name)).size }));
     for (const { name, bytes } of all) if (bytes <= segmentHeader.length) rmSync(join(this.#dir, name));
     this.#segments = all.filter(({ bytes }) => bytes > segmentHeader.length);

@@ -1,5 +1,5 @@
 // Tombstones record what `kubun history forget` has erased. Each is a key in etcd, so that every control plane applies it,
-// even one that is down at the time or is killed half-way. It covers what was written before the key's revision.
+// even one that is down at the time or is killed half-way. A tombstone erases the changes made before its own revision.
 import { TOMBSTONE_PREFIX } from "../storage/author.ts";
 import { locate } from "../storage/paths.ts";
 import type { ObjectName } from "./query.ts";
@@ -8,7 +8,7 @@ import type { ObjectName } from "./query.ts";
 export const tombstonePath = ({ group, resource, namespace, name }: ObjectName): string =>
   TOMBSTONE_PREFIX + Buffer.from(`${group}/${resource}/${namespace}/${name}`).toString("base64url");
 
-/** The tombstones that would cover a key: its object's and its namespace's. */
+/** Returns the paths of the two tombstones that can erase a key's history: one for the object and one for its namespace. */
 export function tombstonesOf(path: string): string[] {
   const object = locate(path);
   return object ? [object, { group: "", resource: "namespaces", namespace: "", name: object.namespace }].map(tombstonePath) : [];
@@ -28,7 +28,7 @@ export class Tombstones {
     this.#newest = Math.max(revision, this.#newest);
   }
 
-  /** Whether what was written to a key at this revision has to be erased. */
+  /** Whether a tombstone erases the value that was written to `path` at `revision`. */
   covers(path: string, revision: number): boolean {
     return revision < this.#newest && tombstonesOf(path).some((tombstone) => revision < (this.#revisions.get(tombstone) ?? 0));
   }

@@ -40,7 +40,7 @@ function objectError(format: Format, kind: string, cause: string): string {
   return format === "yaml" ? `error decoding YAML: ${cause}` : `unable to decode the body of the request: ${cause}`;
 }
 
-/** From 1.37 on, upstream first converts a patch to JSON for the audit log, and fails there. */
+/** Returns upstream's message for a malformed patch. It changed in 1.37, where the conversion to JSON for auditing fails first. */
 function patchError(type: PatchType, format: Format, gates: FeatureGates, cause: string): string {
   if (gates.has("PatchDecodingErrors")) {
     if (format === "json") return "invalid JSON patch";
@@ -51,7 +51,7 @@ function patchError(type: PatchType, format: Format, gates: FeatureGates, cause:
 }
 
 /**
- * The body of a create, update or delete; undefined where there is none. Throws 415 on a type that is not known.
+ * Reads and parses the body of a create, update or delete. Returns undefined if it is empty. Throws 415 for an unknown Content-Type.
  * @param isExact preserves integers beyond 2^53, which only custom resources accept
  */
 export async function readBody({ incoming, user }: Sender, kind: string, isExact = false): Promise<Body | undefined> {

@@ -1,4 +1,4 @@
-// /console is a client of the API that shares its port. The code that assembles the cluster supplies it (src/console).
+// Serves the web console (src/console) at /console on the API server's port. The cluster startup code passes in the handler.
 import type { Incoming } from "./incoming.ts";
 import { Reply } from "./reply.ts";
 

@@ -13,7 +13,7 @@ const restHeaders = Object.entries({
   "access-control-expose-headers": "Date",
 }).flat();
 
-/** A scheme, a host name of 253 characters and a port. */
+/** Long enough for a scheme, a host name of 253 characters and a port. */
 const MAX_ORIGIN_LENGTH = 300;
 
 function compile(pattern: string): RE2JS {

@@ -32,7 +32,7 @@ export class Deadlines<T> {
     if (this.#since.size === 0) this.#idle?.();
   }
 
-  /** Resolves when there is nothing left, or after `limit` milliseconds. */
+  /** Resolves when no operations remain, or after `limit` milliseconds. */
   async idle(limit: number): Promise<void> {
     if (this.#since.size === 0) return;
     const { promise, resolve } = Promise.withResolvers<void>();

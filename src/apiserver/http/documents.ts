@@ -23,13 +23,13 @@ const keysCaching = { "cache-control": "public, max-age=3600" };
 
 export interface DocumentsOptions {
   version: KubernetesVersion;
-  /** Everything that is served now. */
+  /** Returns all kinds that this server currently serves. */
   resources(): Iterable<Kind>;
   /** The group versions of aggregated API servers. */
   remote?(): Iterable<RemoteVersion>;
   /** The groups that peer API servers serve. */
   peers?(): readonly GroupDiscovery[];
-  /** "host:port" as clients reach it. */
+  /** Returns the "host:port" that clients use to reach this server. */
   serverAddress(): string;
   issuer: string;
   publicKeysPem: readonly string[];
@@ -84,7 +84,7 @@ export class Documents {
     return this.#openapiReply(await (await this.#openapi()).v2(type), v2ContentTypes[type], incoming);
   }
 
-  /** /openapi/v3 and what is below it. */
+  /** Serves the /openapi/v3 index and the document of each group version. */
   async openapiV3(path: string, query: URLSearchParams, incoming: Incoming): Promise<Reply | undefined> {
     const openapi = await this.#openapi();
     const document = path === "" ? this.#withRemote(await openapi.v3Index()) : await openapi.v3(path);
@@ -99,10 +99,10 @@ export class Documents {
 
   /** Adds the documents of aggregated API servers to the OpenAPI v3 index. */
   #withRemote(index: Document): Document {
-    const others = [...(this.#options.remote?.() ?? [])];
-    if (others.length === 0) return index;
+    const remoteVersions = [...(this.#options.remote?.() ?? [])];
+    if (remoteVersions.length === 0) return index;
     const { paths } = JSON.parse(Buffer.concat(index.parts).toString()) as { paths: Record<string, object> };
-    for (const { group, version, openapi } of others) {
+    for (const { group, version, openapi } of remoteVersions) {
       const path = `apis/${group}/${version}`;
       delete paths[path];
       if (openapi) paths[path] = { serverRelativeURL: openapi };
@@ -125,7 +125,7 @@ export class Documents {
     );
   }
 
-  /** /api or /apis, in the form that the client asks for. */
+  /** Serves /api or /apis, as aggregated or legacy discovery depending on the Accept header. */
   async root(which: "api" | "apis", incoming: Incoming): Promise<Reply> {
     const negotiated = negotiate(incoming.header("accept"), { formats: ["json", "yaml"], transforms: aggregated });
     if (!negotiated) throw notAcceptable(Object.values(mediaTypes));

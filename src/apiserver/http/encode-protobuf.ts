@@ -6,7 +6,7 @@ import type { Encoder } from "./encoder.ts";
 
 function schemaOf(object: { apiVersion?: string; kind?: string }): MessageSchema {
   const { apiVersion: version = "", kind = "" } = object;
-  // Kinds of meta.k8s.io are kept under the core group.
+  // The schemas of meta.k8s.io kinds are registered under the core group.
   const schema = builtinSchema({ apiVersion: version.replace(/^meta\.k8s\.io\/.*/, "v1"), kind });
   if (!schema) throw new RangeError(`no protobuf message for ${version} ${kind}`);
   return schema;

@@ -33,7 +33,7 @@ const tail = utf8("}\n");
 /** As upstream, list items have a kind only if they are custom resources. */
 const itemsHaveKind = (info: Kind): boolean => info.schema.own !== undefined;
 
-/** Upstream's list of custom resources is a map, and always has `continue`. */
+/** Builds a list object. Upstream encodes a custom resource list from a Go map, so its keys are sorted and `continue` is always set. */
 const listOf = (info: Kind, metadata: object, items: readonly object[]): object =>
   itemsHaveKind(info)
     ? { apiVersion: apiVersion(info), items, kind: info.listKind, metadata: { continue: "", remainingItemCount: undefined, ...metadata } }
@@ -79,7 +79,8 @@ export async function encoderOf(format: Format, pretty = false): Promise<Encoder
   if (format === "protobuf") return (await import("./encode-protobuf.ts")).protobufEncoder;
   if (format === "cbor") return (await import("./encode-cbor.ts")).cborEncoder;
   const { encodeYaml } = await import("../../api/codec/yaml.ts");
-  // Events of a watch cannot wait for the worker. JSON is YAML in flow style, and a hundred times faster.
+  // Watch events are encoded synchronously, so they cannot use the YAML worker thread. Large or deeply nested objects are
+  // written as JSON instead, which is valid YAML and a hundred times faster to encode.
   const object = (o: object) => utf8(isLarge(o) || isDeeperThan(o, MAX_INDENTED_DEPTH) ? JSON.stringify(o) : encodeYaml(o));
   return {
     object,
@@ -99,7 +100,7 @@ export const wantsPretty = (incoming: Incoming, query: URLSearchParams): boolean
 
 const newline = utf8("\n");
 
-/** A whole response body. Go ends compact JSON with a newline, and indented JSON without one. */
+/** Adds the final newline to a response body, if needed. Go ends compact JSON with a newline, and indented JSON without one. */
 export function terminated({ format, pretty }: Pick<Negotiated, "format" | "pretty">, body: Uint8Array | Uint8Array[]): Uint8Array[] {
   const parts = body instanceof Uint8Array ? [body] : body;
   return format === "json" && !pretty ? parts.concat([newline]) : parts;
@@ -131,7 +132,7 @@ interface Row {
   object?: unknown;
 }
 
-/** All versions of a kind have the columns of the stored one. */
+/** Returns a kind's table printer. Every version of a kind uses the columns of the storage version. */
 const printerOf = (info: Kind, { version }: ResponseFormat) => printerIn(version, (info.storedAs ?? info).table);
 
 const printed = (entry: Entry): KubeObject => (entry.stored ?? entry).object;

@@ -10,7 +10,7 @@ import type { Incoming } from "./incoming.ts";
 import { Reply, text } from "./reply.ts";
 import type { RequestInfo } from "./request-info.ts";
 
-/** Upstream's routers for the built-in groups answer an unknown path with a Status. Elsewhere Go's default handler answers. */
+/** Whether a path is in a built-in API group. Upstream's 404 for an unknown path is a Status there, and plain text elsewhere. */
 function isBuiltIn(path: string): boolean {
   const [, root, group] = path.split("/");
   return root === "api" || (root === "apis" && resourceKinds.some((kind) => kind.group === group));

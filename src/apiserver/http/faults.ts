@@ -6,8 +6,8 @@ import type { Incoming } from "./incoming.ts";
 import { type RequestInfo, resourceVerb } from "./request-info.ts";
 
 /**
- * Waits out injected delays, and rejects with an injected error. Paths that are not resources always pass.
- * @returns a function to await once the request has succeeded, which rejects if its answer is lost
+ * Waits out injected delays, and rejects with an injected error. Non-resource requests are never affected.
+ * @returns a function to await once the request has succeeded, which rejects if a rule simulates a lost response
  */
 export async function injectFaults(
   faults: FaultInjector,

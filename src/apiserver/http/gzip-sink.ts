@@ -10,15 +10,15 @@ const COMPRESS_FROM = 16 * 1024;
 const deflate = promisify(deflateRaw);
 
 /** A DEFLATE block without compression (RFC 1951, 3.2.4). */
-function stored(bytes: Uint8Array, isLast = false): Buffer {
+function storedBlock(bytes: Uint8Array, isLast = false): Buffer {
   const head = Buffer.alloc(5, isLast ? 1 : 0);
   head.writeUInt16LE(bytes.length, 1);
   head.writeUInt16LE(~bytes.length & 0xffff, 3);
   return Buffer.concat([head, bytes]);
 }
 
-/** An empty block, as Z_SYNC_FLUSH writes one. Go's reader holds back what it has decoded until it meets one. */
-const flushMarker = stored(new Uint8Array(0));
+/** The empty block that Z_SYNC_FLUSH writes. Go's gzip reader buffers decoded data until it reads such a block. */
+const flushMarker = storedBlock(new Uint8Array(0));
 
 /**
  * Runs a writer whose output is sent as one gzip member. Each chunk is compressed by itself and can be
@@ -35,11 +35,11 @@ export async function writeGzipped(write: (sink: Sink) => Promise<void>, sink: S
       crc = crc32(bytes, crc);
       size += bytes.length;
       const options = { level: constants.Z_BEST_SPEED, finishFlush: constants.Z_SYNC_FLUSH };
-      await sink.write(bytes.length < COMPRESS_FROM ? Buffer.concat([stored(bytes), flushMarker]) : await deflate(bytes, options));
+      await sink.write(bytes.length < COMPRESS_FROM ? Buffer.concat([storedBlock(bytes), flushMarker]) : await deflate(bytes, options));
     },
   });
   const trailer = Buffer.alloc(8);
   trailer.writeUInt32LE(crc, 0);
   trailer.writeUInt32LE(size % 2 ** 32, 4);
-  await sink.write(Buffer.concat([stored(new Uint8Array(0), true), trailer]));
+  await sink.write(Buffer.concat([storedBlock(new Uint8Array(0), true), trailer]));
 }

@@ -1,4 +1,4 @@
-// /healthz, /livez and /readyz: each a list of named checks, whose results /metrics/slis counts.
+// Serves /healthz, /livez and /readyz. Each endpoint runs a list of named checks, and the results are exported at /metrics/slis.
 import type { HealthResults } from "../../platform/health-results.ts";
 import { type Reply, text } from "./reply.ts";
 

@@ -17,7 +17,7 @@ export class Incoming {
   readonly method: string;
   /** The raw path and query. */
   readonly target: string;
-  /** Alternating header names (lower case) and values, pseudo-headers first. Authentication removes some. */
+  /** Alternating header names (lower case) and values, pseudo-headers first. FrontProxy strips the identity headers. */
   fields: readonly string[];
   readonly rest: BodyReader;
   /** Extra response headers, as alternating names and values. */
@@ -34,7 +34,7 @@ export class Incoming {
   resumed: (() => void) | undefined;
   /** On a test cluster, lets injected faults end and delay this watch. */
   followFaults: (<T>(next: () => Promise<T | undefined>, end: (error: StatusError | undefined) => void) => FollowedWatch<T>) | undefined;
-  /** Set for the request of a node. */
+  /** Set if the client uses a node certificate, so that a long-running request can be ended when the certificate is revoked. */
   followRevocation: FollowRevocation | undefined;
   readonly waits = new Waits();
   /** Bytes of the response body sent so far. */
@@ -79,12 +79,12 @@ export class Incoming {
     return this.#peer?.certificate ?? this.#peer?.unverified;
   }
 
-  /** "host:port" of the client; empty where there is none. */
+  /** The client's "host:port". Empty for an in-process request. */
   get remote(): string {
     return this.#peer?.address ?? "";
   }
 
-  /** A header by its lower-case name; the first of several. */
+  /** Returns the first value of a header. `name` must be lower case. */
   header(name: string): string | undefined {
     const { fields } = this;
     for (let i = 0; i < fields.length; i += 2) if (fields[i] === name) return fields[i + 1];
@@ -100,7 +100,7 @@ export class Incoming {
   get headers(): Headers {
     const headers = new Headers();
     this.#each((name, value) => {
-      // A browser may send its cookies one by one (RFC 9113, section 8.2.3).
+      // A browser may send each cookie as a separate header field (RFC 9113, section 8.2.3).
       const cookies = name === "cookie" ? headers.get(name) : null;
       if (cookies) headers.set(name, `${cookies}; ${value}`);
       else headers.append(name, value);
@@ -122,7 +122,7 @@ export class Incoming {
     for (let i = 0; i < fields.length; i += 2) if (fields[i]!.charCodeAt(0) !== 58) take(fields[i]!, fields[i + 1]!);
   }
 
-  /** Aborts when the client goes away before the answer is complete. */
+  /** Aborts when the client disconnects before the response is complete. */
   get signal(): AbortSignal {
     return this.rest.signal;
   }

@@ -45,7 +45,7 @@ export interface ListenerOptions {
   calls?(port: Port): RpcHandler;
   /** The response to a request that timed out. Without it, the request is aborted. */
   timeoutResponse?(request: Incoming): Response;
-  /** Milliseconds for a request and its answer, unless Incoming.longRunning. */
+  /** The timeout for handling a request and sending its response, in milliseconds. Long-running requests are exempt. */
   requestTimeout: number;
   /** The maximum number of concurrent streams per HTTP/2 connection. Zero means upstream's default of 100. */
   maxStreams: number;
@@ -86,7 +86,7 @@ const isEarly = ({ exchange, incoming }: ActiveRequest): boolean =>
 
 const CALL_PATH = /^\/(kubun|grpc\.reflection)\./;
 
-/** Whether a request is a call of one of kubun's own services: "/kubun.cluster.v1.Objects/Get". */
+/** Whether a request is for one of kubun's gRPC services, such as "/kubun.cluster.v1.Objects/Get". */
 function isCall(fields: readonly string[]): boolean {
   for (let i = 0; i < fields.length; i += 2) if (fields[i] === ":path") return CALL_PATH.test(fields[i + 1]!);
   return false;
@@ -163,8 +163,8 @@ export class Listener {
   }
 
   /**
-   * Stops accepting, ends watches, gives requests under way `grace`
-   * milliseconds, then ends every connection.
+   * Stops accepting connections, ends watches, waits up to `grace` milliseconds for in-flight requests,
+   * and then closes every connection.
    */
   async close(grace = 0): Promise<void> {
     this.#listener?.drain();

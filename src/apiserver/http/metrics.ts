@@ -120,7 +120,7 @@ export class ApiMetrics {
     const all = { ...labels, component: "apiserver" };
     this.#watches.inc(1, all);
     return () => {
-      // A watch ends after its resource was forgotten.
+      // A watch can end after `forget` deleted its resource's series. Do not recreate the series with a negative value.
       if (this.#watches.get(all) > 0) this.#watches.inc(-1, all);
     };
   }

@@ -32,7 +32,7 @@ const MALFORMED = /;|%(?![0-9A-Fa-f]{2})/;
 const limitsWrite = (pair: string, method: string): boolean =>
   pair.startsWith("dryRun") || (method === "DELETE" && /^\w+Selector/.test(pair));
 
-/** As Go, ignores pairs with a semicolon or an invalid escape. Bytes beyond ASCII are UTF-8, escaped or not. */
+/** Parses a query string. Like Go, drops parameters with a semicolon or an invalid escape. Non-ASCII bytes are decoded as UTF-8. */
 export function decodeQuery(raw: string, method: string): URLSearchParams {
   const isKept = (pair: string): boolean => !MALFORMED.test(pair) || limitsWrite(pair, method);
   const text = MALFORMED.test(raw) ? raw.split("&").filter(isKept).join("&") : raw;
@@ -57,7 +57,7 @@ export function resourcePath(path: string, raw = path): ResourcePath | undefined
   const group = core ? "" : parts[2]!;
   const version = parts[at - 1];
   if (!version || (!core && parts[1] !== "apis")) return undefined;
-  // The old form /api/v1/watch/… means ?watch=1; the caller reads that itself.
+  // The old form /api/v1/watch/… means ?watch=1; the caller detects it with `isLegacyWatchPath`.
   const watch = parts[at] === "watch";
   if (watch) at++;
   if (parts.at(-1) === "") parts.pop();
@@ -92,5 +92,5 @@ function restOf(path: string, raw: string, from: number): string {
   return `/${parts.slice(from).join("/")}`;
 }
 
-/** Whether the path has the old form that asks for a watch. */
+/** Whether the path uses the deprecated /watch/ prefix, as in /api/v1/watch/pods. */
 export const isLegacyWatchPath = (path: string): boolean => /^\/(api\/[^/]+|apis\/[^/]+\/[^/]+)\/watch(\/|$)/.test(path);

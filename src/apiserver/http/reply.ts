@@ -10,7 +10,7 @@ export interface Sink {
   write(chunk: Uint8Array | string): Promise<void> | void;
   /** Sends the headers now, before there is anything to write. */
   flush(): void;
-  /** Aborts when the client is gone, or wants no body. */
+  /** Aborts when the client disconnects. Already aborted for a HEAD request. */
   readonly signal: AbortSignal;
   /** Registers a callback for server shutdown, when streams should end. Returns a function that unregisters it. */
   onShutdown(callback: () => void): () => void;
@@ -28,7 +28,7 @@ export async function pipeBody(body: ReadableStream<Uint8Array>, sink: Sink): Pr
   try {
     for (let part = await reader.read(); !part.done && !sink.signal.aborted; part = await reader.read()) await sink.write(part.value);
   } finally {
-    // The signal of a complete response never aborts, and on Bun its listener would keep the request in memory.
+    // The signal never aborts after a successful response. On Bun, leaving the listener attached would leak the request.
     sink.signal.removeEventListener("abort", cancel);
   }
 }
@@ -65,7 +65,7 @@ export function contentOf(reply: Response): unknown {
   throw internalError(body);
 }
 
-/** The answer to an upgrade that is allowed. Its session writes the response to the socket, and resolves when the connection ends. */
+/** The reply to an accepted upgrade request. `session` writes the response to the socket, and resolves when the connection ends. */
 export class UpgradeReply extends Reply {
   readonly session: (upgrade: Upgrade) => Promise<void>;
 

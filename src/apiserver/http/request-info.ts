@@ -106,7 +106,7 @@ export function labelsOf(incoming: Incoming, requestInfo: RequestInfo | undefine
   };
 }
 
-/** The label `dry_run`. */
+/** Returns the value of the `dry_run` metric label. */
 export function dryRunOf(requestInfo: RequestInfo | undefined): string {
   if (!requestInfo?.query.has("dryRun")) return "";
   return requestInfo.query.getAll("dryRun").every((value) => value === "All") ? "All" : "invalid";

@@ -49,7 +49,7 @@ export interface ResourceRequest {
 
 const withoutTable = metaTransforms.filter((t) => t.kind !== "Table");
 
-/** Only listable kinds and the status and scale subresources have tables. Others get 406. */
+/** Only listable kinds and the status and scale subresources have tables. Any other request that accepts only a Table gets 406. */
 const hasTable = (kind: Kind | undefined, subresource: string | undefined) =>
   subresource ? subresource === "status" || subresource === "scale" : !kind || kind.verbs.includes("list");
 
@@ -84,7 +84,7 @@ function respond(request: ResourceRequest, code: number, form: ResponseFormat, e
   const fields = { "content-type": mediaTypes[format], "cache-control": "no-cache, private", ...warnings.fields };
   const isAudited = audit?.hasLevel("RequestResponse");
   if (format !== "yaml" && !isAudited) return new Reply(code, fields, terminated(form.negotiated, encode(form)));
-  // The audit log has bodies as JSON, whatever the client asked for, and YAML is made from JSON.
+  // Encode as JSON first: the audit log always records bodies as JSON, and YAML responses are converted from JSON.
   const json = joined(encode({ ...form, negotiated: { ...form.negotiated, format: "json", pretty: false }, encoder: jsonEncoder }));
   if (isAudited) audit!.logResponseObject(json.toString());
   if (format !== "yaml") return new Reply(code, fields, terminated(form.negotiated, encode(form)));
@@ -112,7 +112,7 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
   const isWatch = isRead(incoming.method) && (request.oldWatch || (wantsWatch(query) && !hasName));
   const verb = resourceVerb(incoming.method, target, isWatch) ?? "";
   const { form, context, selection, patch } = await parse(api, request, kind, verb, baseContext).catch(async (error: unknown) => {
-    // Authorization comes first, but is otherwise left to the verbs.
+    // An unauthorized user must get 403 rather than the parse error. Requests that parse are authorized in the `Api` methods.
     await api.authorize(baseContext, verb, target, selected(target, decodeParameters(query, ["fieldSelector"])));
     throw error;
   });
@@ -176,7 +176,7 @@ const optionKinds: Readonly<Record<string, Parameters<typeof writeOptions>[0]>> 
   patch: "PatchOptions",
 };
 
-/** Checks the method and the path, and reads the headers and the query. @param verb empty for a method that has none */
+/** Validates the method and path, and parses the headers and query. @param verb the RBAC verb, or "" for an unsupported method */
 async function parse(api: Api, request: ResourceRequest, kind: Kind | undefined, verb: string, context: RequestContext) {
   const { incoming, target, query } = request;
   if (!api.serves(target)) throw kind?.definition ? notFound(target, target.name!) : unknownPath();

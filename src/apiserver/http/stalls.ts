@@ -1,6 +1,6 @@
-// Detects when the event loop stalls, and which request it was working on. A timer that
-// fires late shows the stall. Handlers mark what they work on, and the longest time
-// between two marks since the timer's last tick names the cause.
+// Detects when the event loop stalls, and which request it was working on. A stall is detected when a
+// periodic timer fires late. Handlers call `mark` whenever they start or resume a request, and the stall is
+// attributed to the request that ran longest between two marks since the previous tick.
 
 import { logger } from "../../platform/log.ts";
 import { MetricSet } from "../../platform/metrics.ts";
@@ -11,7 +11,7 @@ const log = logger("kube-apiserver");
 
 /** The tick interval, and the shortest delay that counts as a stall, in milliseconds. */
 export const TICK = 100;
-/** Milliseconds of a delay that is logged even if the process used no CPU: a blocking system call, or an overloaded machine. */
+/** Stalls of this many milliseconds are logged even if little CPU was used, as with a blocking syscall or an overloaded machine. */
 const LONG_DELAY = 2000;
 const LOG_INTERVAL = 10_000;
 
@@ -42,7 +42,7 @@ export class StallMonitor {
   #current: Cause | undefined;
   #since = 0;
   #longest: { cause: Cause | undefined; duration: number } = { cause: undefined, duration: 0 };
-  #logged = Number.NEGATIVE_INFINITY;
+  #lastLoggedAt = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Pick<Clock, "elapsed"> = realClock, cpu: () => number = cpuTime) {
     this.#clock = clock;
@@ -79,8 +79,8 @@ export class StallMonitor {
     const cause = suspect?.();
     const { verb = "", group = "", resource = "" } = cause?.labels ?? {};
     this.#stalls.observe(delay / 1000, { verb, group, resource });
-    if ((cpu < 2 * TICK && delay < LONG_DELAY) || now.at - this.#logged < LOG_INTERVAL) return;
-    this.#logged = now.at;
+    if ((cpu < 2 * TICK && delay < LONG_DELAY) || now.at - this.#lastLoggedAt < LOG_INTERVAL) return;
+    this.#lastLoggedAt = now.at;
     const during = cause ? { verb, path: cause.path, user: cause.user } : { cause: "not an API request" };
     log.warn("Event loop stalled", { milliseconds: Math.round(delay), cpuMilliseconds: Math.round(cpu), ...during });
   }

@@ -6,7 +6,7 @@ const MAX_TRUNCATED = 256;
 
 export class Warnings {
   readonly #texts = new Set<string>();
-  /** Characters of the warnings, and of their truncated forms. */
+  /** The total length of the warnings in characters, before and after truncation. */
   #length = 0;
   #truncatedLength = 0;
 

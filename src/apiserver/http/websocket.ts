@@ -1,5 +1,5 @@
-// Watches and logs for clients that can read nothing but WebSockets, such as
-// pages in browsers (k8s.io/apimachinery/pkg/util/httpstream/wsstream).
+// Streams watches and pod logs over WebSockets, for clients such as browsers
+// (k8s.io/apimachinery/pkg/util/httpstream/wsstream).
 import type { Duplex } from "node:stream";
 import { streamTypes } from "../../api/codec/media.ts";
 import { acceptWebSocket, websocketProtocol } from "../../rpc/remotecommand/accept.ts";
@@ -12,7 +12,7 @@ const BASE64 = "base64.binary.k8s.io";
 /** Upstream reads a log in pieces of this many bytes. */
 const LOG_MESSAGE = 2048;
 
-/** Each event of a watch is a message, in protobuf without its length. A chunk has only whole events. */
+/** Splits a chunk into WebSocket messages: one per watch event, without protobuf's length prefix. Events never span chunks. */
 function* messages(chunk: Uint8Array | string, type: string): Generator<Uint8Array> {
   const bytes = Buffer.from(chunk);
   for (let from = 0, to = bytes.length; from < bytes.length; from = to) {
@@ -23,7 +23,7 @@ function* messages(chunk: Uint8Array | string, type: string): Generator<Uint8Arr
   }
 }
 
-/** Sends a streamed answer as messages, until it or the client ends. */
+/** Sends a streamed response as WebSocket messages, until the stream ends or the client disconnects. */
 export async function sendMessages(incoming: Incoming, socket: Duplex, head: Uint8Array, reply: Reply): Promise<void> {
   const { payload, fields } = reply;
   const upgrade = { request: incoming.message, socket, head };

@@ -39,7 +39,7 @@ export class KubeletClient {
     throw errorFromText(response.status, await response.text());
   }
 
-  /** Joins an upgraded connection to one with the kubelet, until either ends. */
+  /** Proxies an exec, attach or port-forward stream to the kubelet, until either side closes the connection. */
   async upgrade(kind: "exec" | "attach" | "portforward", location: KubeletLocation, upgrade: Upgrade): Promise<void> {
     const { execStreams, proxyExec, proxyPortForward, queryOf } = await import("../../rpc/remotecommand/mod.ts");
     const target = { ...(await this.connectionInfo(location)), method: "POST" as const };

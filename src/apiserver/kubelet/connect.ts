@@ -1,5 +1,5 @@
-// The subresources that end at a kubelet: log, exec, attach, portforward, and
-// the proxies to nodes, pods and services.
+// Handles the pod subresources that a kubelet serves (log, exec, attach and portforward), and
+// the proxy subresource of nodes, pods and services.
 
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
@@ -65,7 +65,7 @@ function rewritten({ status, headers: given, body }: RelayedResponse, page: Page
   const isPage = isHtml && !location && status !== 206 && (encoding === undefined || encoding === "gzip");
   const dropped = [...corsHeaders, "location", ...(isPage ? ["content-length", "content-encoding"] : [])];
   const headers = withoutFields(given, (name) => dropped.includes(name));
-  // A pod's page gets an origin of its own: on this server's it could use the API with its viewer's credentials.
+  // Sandbox the page into an opaque origin. In the API server's origin, its scripts could call the API with the viewer's credentials.
   headers.push("content-security-policy", "sandbox allow-scripts allow-forms allow-popups allow-modals allow-downloads");
   if (location) headers.push("location", rewrittenLink(location, page));
   if (!isPage || method === "HEAD" || status === 204 || status === 304) return { status, headers, body };
@@ -73,11 +73,11 @@ function rewritten({ status, headers: given, body }: RelayedResponse, page: Page
   return { status, headers, body: plain.pipeThrough(linkRewriter(page)) };
 }
 
-/** The client's headers for a proxy's target. Pages have to be read here, so gzip is the only encoding on offer. */
+/** Returns the headers to send to the proxy target. Accept-Encoding is limited to gzip, since HTML is decoded here to rewrite links. */
 function proxiedHeaders(incoming: Incoming): Fields {
-  const takesGzip = /(^|,)\s*gzip\s*(,|$)/i.test(incoming.header("accept-encoding") ?? "");
+  const acceptsGzip = /(^|,)\s*gzip\s*(,|$)/i.test(incoming.header("accept-encoding") ?? "");
   const kept = forwardedHeaders(incoming).filter(([name]) => name !== "accept-encoding" && name !== "x-forwarded-uri");
-  return [...kept, ...(takesGzip ? [["accept-encoding", "gzip"] as const] : []), ["x-forwarded-uri", splitTarget(incoming).rawPath]];
+  return [...kept, ...(acceptsGzip ? [["accept-encoding", "gzip"] as const] : []), ["x-forwarded-uri", splitTarget(incoming).rawPath]];
 }
 
 /** A request's path as it was sent, and its query with the "?". */
@@ -228,7 +228,7 @@ export class Connect {
     }
   }
 
-  /** Resolves the destination of a proxy request. The URL names the target itself, even through a tunnel. */
+  /** Resolves the destination of a proxy request. `authority` is always the real backend's host, even if `origin` is a tunnel. */
   async #destination({ incoming, target }: ConnectRequest): Promise<Omit<Relayed, "method"> & { authority: string }> {
     const path = `${target.rest ?? "/"}${splitTarget(incoming).query}`;
     const kubelet = target.resource === "nodes" ? await this.#kubeletOf(target.name!) : undefined;
@@ -280,7 +280,7 @@ export class Connect {
     for (const subset of await this.#subsetsOf(service)) {
       const to = subset.ports?.find((p) => (p.name ?? "") === (servicePort.name ?? ""));
       if (!to) continue;
-      // An endpoint can have any address, so only those of pods are used.
+      // Users can put any address in an endpoint, so proxy only to addresses that belong to a pod in this namespace.
       const pods = await Promise.all((subset.addresses ?? []).map((a) => this.#isPodAddress(a, target.namespace!)));
       const usable = (subset.addresses ?? []).filter((_, i) => pods[i]);
       const chosen = usable[Math.floor(Math.random() * usable.length)];

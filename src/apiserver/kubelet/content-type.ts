@@ -5,7 +5,7 @@ import { fieldValue } from "../../rpc/model/fields.ts";
 import type { RelayedResponse } from "../../rpc/proxy/relay.ts";
 
 const SNIFFED_BYTES = 512;
-/** Milliseconds after which upstream's proxy sends the headers of a stream that is still silent. */
+/** How long to wait for the first body chunk before sending the headers anyway, in milliseconds. Matches upstream's proxy. */
 const FLUSH_INTERVAL = 200;
 
 /** The common signatures of https://mimesniff.spec.whatwg.org, matched against Latin-1 text. */

@@ -23,9 +23,9 @@ const attributes: Readonly<Record<string, string>> = {
   ...{ link: "href", object: "classid codebase data usemap", q: "cite", script: "src", source: "src", video: "poster src" },
 };
 
-// Once begun, a match never fails: what is unterminated ends with the page. A failed match would make the search quadratic.
+// An unterminated tag, quote or comment matches up to the end of the page. If such matches failed, the search would be quadratic.
 const REST_OF_TAG = /(?:[^>"']+|"[^"]*"?|'[^']*'?)*>?/;
-/** Comments and scripts, which hold no elements, or the start of an element. */
+/** Matches a whole comment, a whole script, or a start tag. Text inside comments and scripts must not be treated as tags. */
 const tagPattern = new RegExp(
   String.raw`<!--.*?(?:-->|$)|(<script\b${REST_OF_TAG.source})(.*?(?:</script|$))|<([a-z][a-z0-9]*)${REST_OF_TAG.source}`,
   "gis",

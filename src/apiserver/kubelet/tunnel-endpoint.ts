@@ -11,7 +11,7 @@ import type { Resources } from "../registry/registry.ts";
 import { kubeletOrigin } from "./location.ts";
 import { isGlobalUnicast } from "./proxy-target.ts";
 
-/** The name comes from the certificate, so a node cannot take another's traffic. */
+/** Returns the agent's node name. It comes from the client certificate, so a node cannot intercept another node's traffic. */
 function nodeOf(user: UserInfo): string {
   const node = agentOf(user);
   if (!node) throw badRequest("only the agent of a node can use its tunnel");

@@ -76,7 +76,7 @@ export class AdmissionMetrics {
         rejected: String(isRejected),
         type,
       });
-    // Every write passes every plugin, so their labels are formatted once.
+    // This runs for every plugin on every write, so cache the series to avoid formatting the labels each time.
     const admitted: Record<string, Series> = {};
     return (seconds, operation, isRejected) => {
       if (isRejected) return seriesOf(operation, true).observe(seconds);

@@ -21,9 +21,9 @@ export interface ReloadOptions {
 export const readConfigText = async (path: string): Promise<string> => decodeText(await readFile(path));
 
 /**
- * Returns a function that stops the reloads.
- * @param loaded the text that is in effect
- * @param apply rejects, having changed nothing, if the text cannot be used now
+ * Polls a configuration file, and calls `apply` when its contents change. Returns a function that stops polling.
+ * @param loaded the file contents that are currently applied
+ * @param apply applies new contents. On failure it must reject and leave the current configuration unchanged.
  */
 export function reloadOnChange(
   kind: "encryption" | "authentication" | "authorization",
@@ -46,7 +46,7 @@ export function reloadOnChange(
   const poll = async (): Promise<void> => {
     const read = await readConfigText(path).catch((error: Error) => error);
     const text = String(read);
-    // A file that is still being written can be valid, so two reads must agree.
+    // A partially written file can still be valid, so wait until two consecutive reads return the same contents.
     if (text !== previous) {
       [previous, retryAt] = [text, 0];
       return;

@@ -13,12 +13,12 @@ export type MutableObject = ApiObject;
 /** A stored object: frozen. */
 export type Stored = Readonly<ApiObject>;
 
-/** A write that is about to be stored, as a guard sees it. */
+/** The argument of a strategy's `guard` check, which describes a write that is about to be stored. */
 export interface GuardedWrite<T = ApiObject> {
   readonly object: T;
   /** The stored object. It is absent on create. */
   readonly old?: T;
-  /** The path's name; absent for a POST. */
+  /** The object name from the request URL. Absent for a POST. */
   readonly name?: string;
   readonly context: RequestContext;
 }

@@ -34,7 +34,7 @@ export interface RequestContext {
   readonly force?: boolean;
   /** Set if the request is audited. */
   readonly audit?: AuditContext | undefined;
-  /** Called when work on the request goes on after a wait, so that a stall is attributed to it. */
+  /** Called when the request resumes after an await, so that the stall monitor can attribute an event loop stall to it. */
   readonly resumed?: (() => void) | undefined;
   readonly waits?: Waits;
   /** Adds a `Warning` header to the response. */
@@ -69,7 +69,7 @@ export interface Decision {
   reason: string;
 }
 
-/** Whether the server's authorizers allow something. A promise only if a webhook has to be asked. */
+/** Checks a request against the authorizer chain. Returns a promise only if an authorization webhook has to be called. */
 export type Allowed = (attributes: Attributes) => boolean | Promise<boolean>;
 
 /** A request that the authorizer has allowed. */

@@ -5,7 +5,7 @@ import type { Option } from "../../api/options/option.ts";
 import { parseSwitch } from "../../api/options/switch.ts";
 import { existsIn } from "../../api/version.ts";
 
-/** By "GROUP/VERSION", "GROUP/VERSION/RESOURCE" or one of `stages`. The core group's name is empty. */
+/** Enables or disables APIs. Keys are "GROUP/VERSION", "GROUP/VERSION/RESOURCE" or one of `stages`. The core group's name is empty. */
 export type RuntimeConfig = Readonly<Record<string, boolean>>;
 
 const stages = new Set(["api/all", "api/ga", "api/beta", "api/alpha"]);

@@ -13,6 +13,6 @@ export interface Signer {
   readonly maxSeconds: number;
   /** Resolves with the whole JWT. */
   sign(claims: object): Promise<string>;
-  /** The public keys with this ID, or all. Never rejects. */
+  /** Returns the public keys with this key ID, or all keys if no ID is given. Never rejects. */
   keys(id?: string): Promise<readonly SignerKey[]>;
 }

@@ -1,5 +1,5 @@
-// The connections that nodes keep open to this server (rpc/tunnel.ts). Clients reach an address behind one through
-// a port on loopback, since `fetch` can't be given a socket. TLS stays end to end.
+// Manages the reverse tunnels that nodes keep open to this server (rpc/tunnel.ts). Each tunneled address is exposed on
+// a local loopback port, because `fetch` cannot be given an existing socket. TLS stays end to end.
 import type { AddressInfo, Server, Socket } from "node:net";
 import { logger } from "../../platform/log.ts";
 import type { ByteChannel } from "../../rpc/model/bytes.ts";
@@ -10,8 +10,9 @@ const log = logger("kube-apiserver");
 
 /** The maximum number of idle connections per node. */
 const MAX_IDLE = 16;
-/** Milliseconds that a node has to connect to the target, and to replace a connection that was used. */
+/** How long to wait for a node to connect to the target, in milliseconds. */
 const ANSWER_TIMEOUT = 5000;
+/** How long to wait for a node to open a new tunnel connection when none is idle, in milliseconds. */
 const REFILL_TIMEOUT = 10_000;
 /** Milliseconds after which an unused port on loopback is closed. */
 const FORWARDER_LIFETIME = 600_000;
@@ -21,7 +22,7 @@ class NodePool {
   readonly #waiting: ((end: TunnelEnd | undefined) => void)[] = [];
   #lastAnswer = Number.NEGATIVE_INFINITY;
 
-  /** Also true while the node replaces the connections that a burst has used up. */
+  /** Whether the node has a tunnel. Stays true briefly after a burst has used all idle connections, while the node opens new ones. */
   get isOpen(): boolean {
     return this.#idle.length > 0 || performance.now() - this.#lastAnswer < REFILL_TIMEOUT;
   }
@@ -44,7 +45,7 @@ class NodePool {
       if (answer !== undefined) this.#lastAnswer = performance.now();
       if (answer === CONNECTED) return undefined;
       end.close();
-      // A connection may have died unnoticed, so the next one is tried.
+      // An error from the node is final. No response means that this idle connection was dead, so try the next one.
       if (answer !== undefined) return answer;
     }
     return "the node has no connection to this API server";
@@ -94,13 +95,13 @@ export class NodeTunnels {
   readonly #pools = new Map<string, NodePool>();
   readonly #forwarders = new Map<string, Forwarder>();
 
-  /** Takes an upgraded connection of a node that is authenticated. */
+  /** Adds an upgraded connection from an authenticated node to that node's pool. */
   accept(node: string, channel: ByteChannel): void {
     if (!this.#pools.has(node)) this.#pools.set(node, new NodePool());
     this.#pools.get(node)!.add(channel);
   }
 
-  /** Where to connect for an origin on that node: the origin itself unless the node has a tunnel. */
+  /** Returns the origin to dial in order to reach `origin`: a loopback forwarder if the node has a tunnel, otherwise `origin` itself. */
   async route(node: string | undefined, origin: string): Promise<string> {
     const pool = node === undefined ? undefined : this.#pools.get(node);
     if (!pool?.isOpen) return origin;

@@ -8,10 +8,10 @@ import { isDeeperThan, MAX_INDENTED_DEPTH, MAX_OBJECT_BYTES } from "../../api/li
 import { badRequest } from "../../api/status.ts";
 import { taskThread } from "./thread.ts";
 
-/** The largest inputs for the main thread, which take a few milliseconds. YAML is a hundred times slower than the other codecs. */
+/** Inputs up to these sizes take a few milliseconds, so they stay on the main thread. YAML is 100 times slower than other codecs. */
 const INLINE_BYTES = 128 * 1024;
 const INLINE_YAML_BYTES = 4 * 1024;
-/** A manifest of 3 MiB has about half as many tokens. */
+/** The token limit for a YAML body. A typical manifest of the maximum size, 3 MiB, has about 500,000 tokens. */
 const MAX_YAML_TOKENS = 1_000_000;
 
 const utf8 = new TextDecoder();
@@ -72,7 +72,7 @@ export type CodecMessage = { readonly codec: "parse"; args: Parameters<typeof pa
 
 const inWorker = <T>(user: string, message: CodecMessage): Promise<T> => taskThread.run(user, () => message) as Promise<T>;
 
-/** Most YAML bodies are JSON, as client-go sends it for server-side apply. */
+/** Tries to parse a YAML body as JSON, which is much faster. client-go sends server-side apply patches as JSON. */
 function asPlainJson(bytes: Uint8Array, isExact: boolean): Parsed | undefined {
   try {
     const parsed = isUtf8(bytes) ? parseJson(bytes, isExact) : undefined;
@@ -86,7 +86,7 @@ function asPlainJson(bytes: Uint8Array, isExact: boolean): Parsed | undefined {
 /**
  * The value of a request body. Throws 400 with the parser's message.
  * @param isExact keeps integers that a double would round, as BigInts
- * @param user the user in whose queue the work waits for the worker
+ * @param user the requesting user's name; the worker thread has one task queue per user
  */
 export async function parseBody(bytes: Uint8Array, format: Format, isExact: boolean, user: string): Promise<Parsed> {
   if (bytes.length <= (format === "yaml" ? INLINE_YAML_BYTES : INLINE_BYTES)) return parse(bytes, format, isExact);

@@ -6,7 +6,7 @@ import { isDeno } from "../../platform/runtime/runtime.ts";
 import { threadFile } from "../../platform/threads.ts";
 import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
 
-/** Milliseconds that one task may run. Upstream gives a write 34 s in all. */
+/** Milliseconds that one task may run. Upstream's timeout for an entire write request is 34 s. */
 export const TASK_TIMEOUT = 30_000;
 /** Milliseconds without a task, after which the worker exits and frees its memory. */
 const IDLE_TIMEOUT = 10_000;
@@ -18,7 +18,7 @@ export type Outcome = { readonly value: unknown } | { readonly status: Status } 
 export type TaskWorker = Pick<Worker, "postMessage" | "terminate" | "onmessage" | "onerror"> & { unref?(): void };
 
 interface Job {
-  /** Called when it is the job's turn, so that waiting jobs hold no second copy of their input. */
+  /** Builds the message for the worker. Called only when the job starts, so that waiting jobs hold no second copy of their input. */
   readonly message: () => unknown;
   readonly result: PromiseWithResolvers<unknown>;
 }
@@ -38,8 +38,8 @@ export class TaskThread {
   }
 
   /**
-   * Runs one task at a time, and users take turns.
-   * @throws StatusError the task's own, or 504 after {@link TASK_TIMEOUT}
+   * Queues a task for the worker. Tasks run one at a time, round-robin across users.
+   * @throws StatusError if the task throws one, or 504 after {@link TASK_TIMEOUT}
    */
   run(user: string, message: () => unknown): Promise<unknown> {
     const job: Job = { message, result: Promise.withResolvers() };
@@ -110,7 +110,7 @@ export class TaskThread {
 /** The process-wide worker thread, which the first large request starts. */
 export const taskThread = new TaskThread(() => {
   const file = threadFile("apiserver/worker.ts");
-  // With `smol`, Bun collects the garbage of one task before the next has doubled the heap.
+  // `smol` makes Bun collect garbage more often. Otherwise garbage from one task could double the heap during the next task.
   const options = { name: "apiserver", type: "module", smol: true } as const;
   return new Worker(isDeno ? pathToFileURL(file) : file, options);
 });

@@ -4,7 +4,7 @@ import { isShared } from "../../api/codec/raw-json.ts";
 /** The weight of a typical pod is about 200. Even quadratic work on this much takes only milliseconds. */
 const LARGE_WEIGHT = 5000;
 
-/** What is left of `budget` after a value; negative once it is used up. Deep values and long strings weigh more. */
+/** Subtracts a value's weight from `budget`, stopping early once the result is negative. Deep nesting and long strings weigh more. */
 function weigh(value: unknown, budget: number, depth: number): number {
   let left = budget - 1 - (depth >> 4);
   if (typeof value === "string") return left - (value.length >> 8);
@@ -16,11 +16,11 @@ function weigh(value: unknown, budget: number, depth: number): number {
   for (const key in value) {
     if (left < 0) break;
     const member = (value as Record<string, unknown>)[key];
-    // Shared field sets are small, and half of most objects.
+    // Skip shared fieldsV1 sets. Their size is bounded, and walking them would be half of the work for most objects.
     if (key !== "fieldsV1" || !isShared(member)) left = weigh(member, left - (key.length >> 8), depth + 1);
   }
   return left;
 }
 
-/** Whether work on a JSON value is too much for the thread that serves requests. Takes microseconds. */
+/** Whether a JSON value is too large to process on the main thread. The check itself takes only microseconds. */
 export const isLarge = (value: unknown): boolean => weigh(value, LARGE_WEIGHT, 0) < 0;

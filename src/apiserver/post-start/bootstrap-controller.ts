@@ -13,7 +13,7 @@ export interface Task {
   readonly name: string;
   /** Milliseconds between two runs. */
   readonly interval: number;
-  /** An object whose deletion or change brings the next run forward. */
+  /** The objects to watch. If one changes or is deleted, the task runs immediately. */
   readonly objects?: readonly { readonly watchCache: WatchCache; readonly key: string }[];
   /** Creates or updates the task's objects. Must be idempotent. */
   run(): Promise<void>;
@@ -44,7 +44,7 @@ export class BootstrapController {
     );
   }
 
-  /** Brings the next run forward. */
+  /** Schedules a task to run now instead of at its next interval. */
   runSoon(task: Task): void {
     this.#schedule(task, 0);
   }
@@ -71,7 +71,7 @@ export class BootstrapController {
   }
 
   async #run(task: Task): Promise<void> {
-    // Schedule first, so that a change during this run can bring the next one forward.
+    // Schedule the periodic run first, so that it does not overwrite a `runSoon` call made during this run.
     this.#schedule(task, task.interval);
     try {
       await task.run();

@@ -25,7 +25,7 @@ export function identityOf(hostname: string, address: string): string {
   return `apiserver-${base32(hash.subarray(0, 16))}`;
 }
 
-/** A host name as a label value. Linux allows 64 bytes of any kind, a label 63 letters, digits, "-", "_" and ".". */
+/** Converts a host name, which can be any 64 bytes, to a valid label value: at most 63 letters, digits, "-", "_" and ".". */
 export const hostnameLabel = (hostname: string): string =>
   hostname
     .replace(/[^\w.-]/g, "-")

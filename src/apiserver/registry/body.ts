@@ -47,13 +47,13 @@ export class Undecodable extends StatusError {
 
 const undecodable = (info: Kind, why: string) => new Undecodable(info, why);
 
-/** The API version and kind that a body names, or else those of its path. */
+/** Returns a body's apiVersion and kind. If either is missing, it defaults to the value implied by the request path. */
 function typeOf(info: Kind, body: { kind?: unknown; apiVersion?: unknown }): [apiVersion: string, kind: string] {
   const stringOr = (given: unknown, expected: string): string => (typeof given === "string" && given) || expected;
   return [stringOr(body.apiVersion, apiVersion(info)), stringOr(body.kind, info.kind)];
 }
 
-/** Upstream decodes a custom resource of any type, and then rejects it with 422. */
+/** Throws 422 if a custom resource has the wrong kind or apiVersion. Upstream detects this in validation rather than in decoding. */
 export function validateCustomType(info: Kind, body: Partial<MutableObject>): void {
   const [given, kind] = typeOf(info, body);
   const errors = new Errors();
@@ -65,7 +65,7 @@ export function validateCustomType(info: Kind, body: Partial<MutableObject>): vo
 const wrongVersion = (info: Kind, given: string): StatusError =>
   badRequest(`the API version in the data (${given}) does not match the expected API version (${apiVersion(info)})`);
 
-/** Upstream takes the type of a built-in kind from the path, but not that of a custom resource. */
+/** Throws 400 if a custom resource lacks kind or apiVersion. Upstream infers them from the request path only for built-in kinds. */
 export function requireCustomType(info: Kind, body: unknown): void {
   if (!isObject(body)) return;
   if (!body.kind) {
@@ -107,7 +107,7 @@ export function decodeBody({ info, gates, context }: Scope, body: Body, equivale
     if (error instanceof DecodeError) throw undecodable(info, error.message);
     throw error;
   }
-  // Protobuf has no strict decoding: what a newer client adds is skipped.
+  // Protobuf has no strict decoding: unknown fields from a newer client are silently ignored.
   if (!body.isProtobuf && !body.isApplied) report(info, [...decoded.unknown, ...duplicateMessages(body)], context);
   const object = decoded.object as Partial<MutableObject> as MutableObject;
   object.metadata ??= {};

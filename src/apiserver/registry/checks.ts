@@ -1,4 +1,4 @@
-// The validation of a write, and its warnings. Both depend on nothing but their arguments.
+// Validates a write and computes its warnings. This code uses no server state, so it can also run in the worker thread.
 
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
@@ -25,9 +25,9 @@ export interface Checked {
   readonly object: MutableObject;
   readonly old: Stored | undefined;
   readonly subresource: string;
-  /** What the client sent for the parts that this write can change. */
+  /** The request body as the client sent it, limited to the fields that this write can change. */
   readonly sent?: unknown;
-  /** Errors that were found before, and are listed first. */
+  /** Errors from earlier checks. They are reported before the errors found here. */
   readonly known?: readonly FieldError[];
 }
 

@@ -55,7 +55,7 @@ const withDryRun = (context: RequestContext, { dryRun }: DeleteOptions): Request
 const requestedPolicy = ({ propagationPolicy, orphanDependents }: DeleteOptions): string | undefined =>
   propagationPolicy ?? (orphanDependents === undefined ? undefined : orphanDependents ? "Orphan" : "Background");
 
-/** The finalizers that the garbage collector is to work on for this deletion. */
+/** Returns the object's finalizers after this delete request, with `orphan` or `foregroundDeletion` set by the propagation policy. */
 function finalizersFor({ info, strategy }: Resource, object: Stored, options: DeleteOptions): readonly string[] {
   const { finalizers: existing = [], deletionTimestamp } = object.metadata;
   const { cleanupFinalizer } = strategy;
@@ -88,7 +88,7 @@ function deletionStep(resource: Resource, object: Stored, options: DeleteOptions
     period = strategy.gracePeriod?.(object, options.gracePeriodSeconds) ?? 0;
     deletionTime = now + period * 1000;
   } else if (before > 0) {
-    // A deletion that is under way can only be shortened, and not into the past.
+    // The grace period of a terminating object can only be shortened, and its deletionTimestamp never moves into the past.
     const { gracePeriodSeconds: requested = before } = options;
     period = requested < 0 ? 1 : requested;
     if (period >= before) return "unchanged";
@@ -110,14 +110,14 @@ function deletionStep(resource: Resource, object: Stored, options: DeleteOptions
   return next;
 }
 
-/** Whether a pod that was just marked as deleted has nothing to wait for. */
+/** Whether a pod that was just marked as deleted can be removed now, because it has no grace period and no finalizers. */
 const isDue = ({ strategy }: Resource, { object: { metadata } }: Entry): boolean =>
   strategy.gracePeriod !== undefined && metadata.deletionGracePeriodSeconds === 0 && !metadata.finalizers?.length;
 
-/** Removes a marked object in a second write, as upstream does. Operators act on the MODIFIED event with the deletionTimestamp. */
+/** Deletes an object after a first write set its deletionTimestamp. Operators rely on that MODIFIED event, which upstream sends too. */
 async function removeMarked({ storage, watchCache }: Resource, context: RequestContext, marked: Entry): Promise<Entry> {
   if (context.dryRun) return marked;
-  // Another request may have removed it, and created a new one of that name.
+  // Compare the UID, because the object may have been deleted and recreated with the same name in the meantime.
   const { entry, deleted } = await storage.updateAs(context, watchCache, marked.key, (current) =>
     current?.object.metadata.uid === marked.object.metadata.uid ? { delete: true } : { keep: true },
   );
@@ -128,7 +128,7 @@ export interface Deleted {
   entry: Entry;
   /** False if the object still waits for a grace period or finalizers. */
   gone: boolean;
-  /** Only the name of the object is known. */
+  /** Set if the stored object could not be decrypted or decoded, so only its name is known. */
   unreadable?: true;
 }
 
@@ -192,7 +192,7 @@ export async function remove(
   return { entry: await loadView(resource, entry), gone };
 }
 
-/** Objects deleted at the same time by one DELETE of a collection. */
+/** The number of objects that one deletecollection request deletes concurrently. */
 const DELETE_WORKERS = 16;
 
 /** Deletes the objects that match a selection, and returns them. */

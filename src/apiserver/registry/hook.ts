@@ -8,7 +8,7 @@ import type { TxnPart } from "../storage/txn-part.ts";
 
 /** The resources that a hook allocated for a write. */
 export interface Reservation {
-  /** Commits in the object's transaction. */
+  /** Extra etcd operations that are committed in the same transaction as the object. */
   readonly txnPart?: TxnPart;
   /** Called once with whether the write was stored (undefined if unknown). Resolves when unused resources are released. */
   settle(stored: boolean | undefined): Promise<void>;
@@ -25,13 +25,13 @@ export interface Hook<T = ApiObject> {
 
 /** The server components that strategies depend on. */
 export interface Parts {
-  /** Addresses and ports of Services. */
+  /** Allocates the cluster IPs and node ports of Services. */
   readonly services: Hook<Kinds["v1/Service"]>;
   readonly tokens: ServiceAccountTokens;
   readonly escalation: EscalationOptions;
   /** How long objects of a kind that `expires` are kept; 0 is forever. */
   readonly eventTtlSeconds: number;
-  /** A watch without a timeout lasts between this and twice as long. */
+  /** A watch without timeoutSeconds is closed after a random time between one and two times this value. */
   readonly minWatchSeconds: number;
   definitionOf(name: string): Kinds["apiextensions.k8s.io/v1/CustomResourceDefinition"] | undefined;
   /** A namespace's labels, or undefined if it does not exist. */

@@ -41,7 +41,7 @@ function versionsOf(
   return { ...versionOf(info), otherVersions: otherVersions(info, conversions, versionOf) };
 }
 
-/** The managedFields of an object after an update: its manager owns what differs from the live one. */
+/** Computes managedFields for an update. The request's field manager takes ownership of the fields that differ from the live object. */
 export function managedFieldsOf(
   info: Kind,
   live: KubeObject | undefined,

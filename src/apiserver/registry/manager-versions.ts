@@ -1,7 +1,7 @@
 // Converts objects to the API versions of their field managers.
 //
 // Field management is synchronous and may run in the worker, while a conversion may need a webhook. So a task
-// stops at the first conversion that it lacks, and runs again with the results of all that it has asked for.
+// aborts when it needs a conversion. The main thread performs that conversion, and reruns the task with all results so far.
 import { ConversionError, type OtherVersions, type Version } from "../../api/apply/versions.ts";
 import { DecodeError, decodeJson } from "../../api/codec/json.ts";
 import { kindOf } from "../../api/kinds/mod.ts";
@@ -41,7 +41,7 @@ export function attempt<T>(run: () => T): Attempt<T> {
 
 function siblingOf(info: Kind, wanted: string): Kind | undefined {
   const { group, version } = parseApiVersion(wanted);
-  // Upstream does not convert Events between their groups here, and Calico's kinds are the same in both of theirs.
+  // Never convert across API groups. Upstream does not do so for Events, and Calico's kinds are the same in both Calico groups.
   if (group !== info.group) return undefined;
   if (!info.inVersion) {
     const builtIn = kindOf({ group, version, kind: info.kind });
@@ -98,7 +98,7 @@ async function convert(resources: Resources, info: Kind, { object, to }: Convers
   }
 }
 
-/** Repeats an attempt until it has all its conversions. Returns no promise unless it has to wait. */
+/** Calls `run` repeatedly, performing each conversion that it requests, until it has a result. Returns synchronously if possible. */
 export function withConversions<T>(
   resources: Resources,
   info: Kind,

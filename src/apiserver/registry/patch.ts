@@ -49,7 +49,7 @@ export function patched(
     if (error.reason === "too-large") throw entityTooLarge(error.message);
     throw unprocessable(error.message);
   }
-  // Upstream converts the result of a strategic merge patch without looking at its type.
+  // Upstream converts the result of a strategic merge patch without checking its kind and apiVersion.
   if (type === "strategic") next = { ...(next as object), kind: current.kind, apiVersion: current.apiVersion };
   else if (info.schema.own && next) validateCustomType(info, next);
   const spec = subresource === "status" ? keptSpec(info, current, next) : undefined;

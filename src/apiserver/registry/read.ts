@@ -57,7 +57,7 @@ const VERSION = "meta.k8s.io/v1";
 
 const encodeToken = ({ rv, start }: ContinueToken): string => Buffer.from(JSON.stringify({ v: VERSION, rv, start })).toString("base64url");
 
-/** The rules are those of k8s.io/apiserver/pkg/storage/continue.go. */
+/** Decodes and validates a continue token, like k8s.io/apiserver/pkg/storage/continue.go. */
 function decodeToken(text: string): ContinueToken {
   const refuse = (why: string) => badRequest(`invalid continue token: continue key is not valid: ${why}`);
   let token: Partial<ContinueToken> & { v?: unknown };
@@ -256,5 +256,5 @@ function tooOldToContinue(start: string): StatusError {
   return error;
 }
 
-/** 410 for a watch or list from a version whose history is gone. */
+/** Builds the 410 error for a watch or list whose resourceVersion is older than the retained history. */
 export const tooOld = (requestedRevision: number, oldest: number) => gone(`too old resource version: ${requestedRevision} (${oldest})`);

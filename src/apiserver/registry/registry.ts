@@ -1,4 +1,4 @@
-// The registry's core types: resources, strategies, subresources and admission requests. They refer to each other.
+// The registry's core types: resources, strategies, subresources and admission requests. These types are mutually recursive.
 
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
@@ -20,11 +20,11 @@ export interface Registry {
   /** The main storage, without per-resource overrides. */
   readonly storage: Storage;
   readonly resources: Resources;
-  /** Both phases of all plugins. They throw a StatusError to refuse a request. */
+  /** The admission chain. Both methods throw a StatusError if a plugin denies the request. */
   readonly admission: {
-    /** Changes `request.object`. */
+    /** Runs mutating admission, which may change `request.object`. */
     admit(request: AdmissionRequest): Promise<void>;
-    /** Sees the object as it is to be stored. */
+    /** Runs validating admission on the final object. */
     validate(request: AdmissionRequest): Promise<void>;
   };
   readonly parts: Parts;
@@ -68,7 +68,7 @@ export interface Resource {
  * file per kind in ../kinds. Shared definitions are in src/api/kinds.
  */
 export interface Strategy<T = ApiObject> {
-  /** Set if the storage version differs. */
+  /** Converts to and from the storage version. Set only if this served version has different fields. */
   readonly conversion?: Conversion<T, KubeObject>;
   readonly versions?: Versions;
   prepareCreate?(object: T, context: RequestContext, gates: FeatureGates): void;
@@ -104,7 +104,7 @@ export interface Strategy<T = ApiObject> {
 
 /** A subresource. `Body` is the type of its requests and responses. */
 export interface Subresource<Body = ApiObject> {
-  /** The kind of its bodies, where that is not the resource's. */
+  /** The kind of the request and response bodies, such as Scale. Defaults to the parent resource's kind. */
   readonly kind?: Kind;
   /** Other API versions of that kind, which older clients send. */
   readonly equivalentVersions?: readonly string[];
@@ -112,7 +112,7 @@ export interface Subresource<Body = ApiObject> {
   read?(entry: Entry, resource: Resource): Entry;
   /** PUT and PATCH of the resource's own kind: resets the fields that this subresource cannot change. */
   prepare?(next: Body, old: Body, gates: FeatureGates): void;
-  /** PUT and PATCH of another kind; `next` makes the new body from the current one. */
+  /** Handles PUT and PATCH when the body's kind differs from the parent's. `next` computes the new body from the current body. */
   write?(
     registry: Registry,
     resource: Resource,
@@ -131,7 +131,7 @@ export interface AdmissionRequest {
   readonly subresource?: string;
   /** The object's kind if it differs from the resource's, such as Scale. */
   readonly body?: GroupVersionKind;
-  /** The object to be stored; on delete the stored one. */
+  /** The object to be stored. For a delete, this is the existing object. */
   object: MutableObject;
   readonly old?: Stored;
   /** Whether the name came from generateName. */

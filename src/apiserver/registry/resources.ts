@@ -27,12 +27,12 @@ export class ResourceTable implements Resources {
   readonly tunnels = new NodeTunnels();
   readonly #storages: Storages;
   readonly #byPath = new Map<string, Resource>();
-  /** A lazy index by plural. A request looks up a dozen resources, and building their paths cost more than the lookups. */
+  /** A lazily built index by plural name. It avoids building a `#byPath` key for each of a request's dozen or so lookups. */
   #byPlural: Map<string, Resource[]> | undefined;
   readonly #listeners = new Set<(removed?: Kind) => void>();
   readonly disabled: ReadonlySet<Kind>;
 
-  /** @param strategies those of the built-in kinds, by name */
+  /** @param strategies the strategies of the built-in kinds, keyed by kind name */
   constructor(
     storages: Storages,
     strategies: Readonly<Record<string, Strategy | undefined>>,
@@ -93,7 +93,7 @@ export class ResourceTable implements Resources {
     this.#release(resource);
   }
 
-  /** Versions of a kind share a collection. */
+  /** Drops a resource's watch cache, unless another served version of the kind still uses it. */
   #release({ storage, watchCache }: Resource): void {
     if (![...this.#byPath.values()].some((r) => r.watchCache === watchCache)) storage.dropWatchCache(watchCache);
   }

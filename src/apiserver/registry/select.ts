@@ -21,9 +21,9 @@ import { view } from "./view.ts";
 
 export interface Selection {
   readonly namespace?: string;
-  /** The one name that the selection can match. */
+  /** Set if the selection can only match objects with this name. */
   readonly name?: string;
-  /** Index terms that all matches have, in order of expected selectivity. */
+  /** Index lookups that every matching object satisfies, such as spec.nodeName=node1. The most selective comes first. */
   readonly indexTerms: readonly IndexTerm[];
   /** The selector's predicate. If absent, every object in the namespace matches. */
   readonly matches?: (entry: Entry) => boolean;

@@ -32,7 +32,7 @@ function rangeOf(text: string): { field: string; start: string; end: string } {
   return { field, start, end };
 }
 
-/** Throws 400 on text that is no shard selector. */
+/** Parses a shard selector. Throws 400 if it is malformed. */
 export function parseShard(text: string): Shard {
   const ranges = text.split("||").map(rangeOf);
   const { field } = ranges[0]!;

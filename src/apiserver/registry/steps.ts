@@ -30,7 +30,7 @@ export interface WriteOptions {
   readonly tracked?: boolean;
   /** In a patch the UID is an ordinary field. In an update it is a precondition. */
   readonly isPatch?: boolean;
-  /** The body's resourceVersion is no precondition, as in patches without one. */
+  /** Skips the resourceVersion conflict check, for example for a patch that does not specify a resourceVersion. */
   readonly unconditional?: boolean;
 }
 
@@ -41,7 +41,7 @@ export interface Write extends AdmissionRequest {
   readonly resource: Resource;
   /** Empty for the main resource. */
   readonly subresource: string;
-  /** The path's name; absent for a POST. */
+  /** The object name from the request URL. Absent for a POST. */
   readonly name?: string;
   readonly options: WriteOptions;
   /** Whether the new or the stored object is too large to process in one event loop turn. */
@@ -53,7 +53,7 @@ export const MODIFIED_TEXT = "the object has been modified; please apply your ch
 export const toStored = ({ strategy }: Resource, object: MutableObject): MutableObject => strategy.conversion?.toStored(object) ?? object;
 export const fromStored = ({ strategy }: Resource, object: KubeObject): KubeObject => strategy.conversion?.fromStored(object) ?? object;
 
-/** kind and apiVersion first, as upstream writes them, and metadata next. */
+/** Returns a copy with kind and apiVersion set. As in upstream's output, the first keys are kind, apiVersion and metadata. */
 function withTypeMeta(resource: Resource, object: MutableObject): MutableObject {
   const named: Record<string, unknown> = {
     kind: resource.info.kind,
@@ -65,7 +65,7 @@ function withTypeMeta(resource: Resource, object: MutableObject): MutableObject 
   return named as unknown as MutableObject;
 }
 
-/** Sets the namespace from the path, or clears it for a cluster-scoped kind. Throws if the body names another. */
+/** Sets the namespace from the path, or clears it for a cluster-scoped kind. Throws 400 if the body has a different namespace. */
 export function checkNamespace(resource: Resource, object: MutableObject, namespace: string | undefined): void {
   object.metadata ??= {};
   const bodyNamespace = object.metadata.namespace;
@@ -100,7 +100,7 @@ function newIdentity({ object: { metadata }, registry }: Write): void {
   for (const field of ["deletionTimestamp", "deletionGracePeriodSeconds", "selfLink"] as const) delete metadata[field];
 }
 
-/** The 409 of a write that was meant for another object, or another version of it. Operators match on "StorageError: invalid object". */
+/** Builds the 409 error for a failed UID or resourceVersion precondition. Operators match on the text "StorageError: invalid object". */
 export function failedPrecondition(
   { resource, context }: Pick<Write, "resource" | "context">,
   key: string,
@@ -109,7 +109,7 @@ export function failedPrecondition(
   found = "",
 ): StatusError {
   const { storage, watchCache } = resource;
-  // A dry run does not reach the layer that adds etcd's prefix.
+  // In upstream's message for a dry run, the key lacks the etcd prefix.
   const path = context.dryRun ? `/${watchCache.prefix}/${key}` : Buffer.from(storage.key(watchCache, key)).toString();
   const why = `Precondition failed: ${field} in precondition: ${wanted}, ${field} in object meta: ${found}`;
   const message = `StorageError: invalid object, Code: 4, Key: ${path}, ResourceVersion: 0, AdditionalErrorMsg: ${why}`;
@@ -161,7 +161,7 @@ function withEmptyChanges(schema: MessageSchema, object: MutableObject, sent: un
   );
 }
 
-/** A manager's field paths are those of the API version that it wrote. */
+/** Updates managedFields. Field paths are recorded in the request's API version, so the objects are converted back to that version. */
 export function fieldManagers(write: Write): Promise<void> | void {
   const { registry, resource, kind: info, old, object, context, subresource, options, large = false } = write;
   if (options.tracked) return;

@@ -48,7 +48,7 @@ export const tasks = {
 
 type Tasks = typeof tasks;
 
-/** A call of one of {@link tasks}, as the worker gets it. */
+/** The message that asks the worker thread to run one of {@link tasks}. */
 export interface TaskMessage {
   readonly task: keyof Tasks;
   readonly kind: GroupVersionKind;
@@ -70,7 +70,7 @@ export function runTask<Name extends keyof Tasks>(
   input: Parameters<Tasks[Name]>[1],
   large: boolean,
 ): ReturnType<Tasks[Name]> | Promise<Awaited<ReturnType<Tasks[Name]>>> {
-  // The worker cannot rebuild a kind that a program has added in code.
+  // The worker knows only built-in kinds and kinds defined by a CRD. Kinds registered programmatically stay on the main thread.
   if (large && (scope.info.definition || kindOf(scope.info) === scope.info)) return inWorker(name, scope, input) as Promise<never>;
   return (tasks[name] as (scope: Scope, input: unknown) => ReturnType<Tasks[Name]>)(scope, input);
 }
@@ -85,7 +85,7 @@ async function inWorker(task: keyof Tasks, { info, context, gates }: Scope, inpu
     context: { user, fieldManager, fieldValidation, force },
     input: JSON.stringify(input),
   });
-  // Writing the input and reading the result each take a turn of the event loop to themselves.
+  // Serializing the input and deserializing the result are expensive, so yield to the event loop before and after.
   await nextTurn();
   const result = (await taskThread.run(user.name, message)) as TaskResult;
   await nextTurn();
@@ -95,11 +95,11 @@ async function inWorker(task: keyof Tasks, { info, context, gates }: Scope, inpu
   return result.value;
 }
 
-/** {@link decodeBody} for a body of any size. */
+/** Runs {@link decodeBody}, in the worker thread if the body is large. */
 export const decode = (scope: Scope, body: Body, equivalentVersions?: readonly string[]): MutableObject | Promise<MutableObject> =>
   runTask("decode", scope, { body, equivalentVersions }, isLarge(body.value));
 
-/** The object after a patch of any type and size. */
+/** Applies a patch of any type and returns the new object. Runs in the worker thread if the patch or the object is large. */
 export function patch(resources: Resources, scope: Scope, input: Patch): MutableObject | Promise<MutableObject> {
   const { value } = input.body;
   // JSON patch copy operations can make a small object large.

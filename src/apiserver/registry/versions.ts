@@ -4,7 +4,7 @@ import type { MutableObject } from "../model/object.ts";
 
 /** Converts between the served and the storage version, without mutating the input. */
 export interface Conversion<T, S> {
-  /** Fields in errors, by their names in the stored version, where the client's version has others. */
+  /** Maps storage-version field paths to served-version paths, for validation errors. */
   readonly errorFields?: Readonly<Record<string, string>>;
   toStored(object: T): S;
   fromStored(object: S): T;
@@ -18,11 +18,11 @@ export interface Versions {
   convertByWebhook?(stored: readonly KubeObject[]): Promise<readonly KubeObject[]>;
   /** Converts an object to any version, without pruning or defaulting. */
   convert?(object: KubeObject, apiVersion: string): Promise<KubeObject>;
-  /** The object as it is to be stored. */
+  /** Converts an object from the served version to the storage version. */
   toStorage(object: MutableObject): MutableObject | Promise<MutableObject>;
 }
 
-/** For a kind whose versions differ only in their name, as a beta version and its stable successor do. */
+/** Returns a conversion that only changes apiVersion, for kinds whose versions have the same fields, such as v1beta1 and v1. */
 export function identicalVersions({ group, version }: GroupVersionKind, storageVersion: string): Versions {
   const [served, stored] = [apiVersion({ group, version }), apiVersion({ group, version: storageVersion })];
   return {

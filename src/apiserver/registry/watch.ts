@@ -15,7 +15,7 @@ export type WatchItem =
   | { type: "BOOKMARK"; resourceVersion: string; initialEventsEnd?: boolean }
   | { type: "ERROR"; status: Status };
 
-/** A reader that falls this far behind is cut off, and has to list again. */
+/** The maximum number of queued events. The watch of a client that falls further behind is closed. */
 const MAX_QUEUED = 10_000;
 const BOOKMARK_INTERVAL = 60_000;
 
@@ -24,10 +24,10 @@ function forSelection(change: Change, s: Selection): { type: "ADDED" | "MODIFIED
   const { type, entry, before } = change;
   if (!s.matches && s.namespace === undefined) return { type, entry };
   if (type === "DELETED") return before && selects(s, before) ? { type, entry } : undefined;
-  const now = selects(s, entry);
-  const was = before !== undefined && selects(s, before);
-  if (now) return { type: was ? "MODIFIED" : "ADDED", entry };
-  return was ? { type: "DELETED", entry } : undefined;
+  const matchesNow = selects(s, entry);
+  const matchedBefore = before !== undefined && selects(s, before);
+  if (matchesNow) return { type: matchedBefore ? "MODIFIED" : "ADDED", entry };
+  return matchedBefore ? { type: "DELETED", entry } : undefined;
 }
 
 /** The event queue of one watch. Events are read in batches, to avoid a wake-up per event. */
@@ -104,13 +104,13 @@ export class Watcher {
     else this.#undo.push(undo);
   }
 
-  /** Ends the watch without the events that are queued. */
+  /** Ends the watch and discards its queued events. If `status` is given, it is sent as a final ERROR event. */
   abort(status: Status | undefined): void {
     this.#queue = status ? [{ type: "ERROR", status }] : [];
     this.close();
   }
 
-  /** Ends the watch; what is queued can still be taken. */
+  /** Ends the watch. `next` still returns the events that are already queued. */
   close(): void {
     if (this.#ended) return;
     this.#ended = true;
@@ -153,8 +153,8 @@ class Bookmarks {
 const bookmarks = new WeakMap<Storage, Bookmarks>();
 
 /**
- * Starts a watch. Throws 410 where the version is too old, 400 on options that
- * do not go together. The caller closes the watcher.
+ * Starts a watch. Throws 410 if the resourceVersion is too old, and 400 or 422 for invalid options.
+ * The caller must close the watcher.
  */
 export async function watch(
   resource: Resource,

@@ -33,7 +33,7 @@ export const toStore = ({ strategy }: Resource, object: MutableObject): MutableO
   strategy.versions?.toStorage(object) ?? object;
 
 interface CreateOptions extends Pick<WriteOptions, "tracked" | "sent"> {
-  /** The path's name, where a PUT or an apply creates. */
+  /** The object name from the request URL. Set only when a PUT or a server-side apply creates the object. */
   readonly name?: string;
 }
 
@@ -167,7 +167,8 @@ export async function update(
       attempt = new WriteAttempt();
       objectToCreate = responseEntry = undefined;
       if (!current) {
-        // Upstream goes on to create a Service from a write to its status, so it reports a malformed apply or a stale UID first.
+        // Upstream treats a status write to a missing Service as create-on-update, so a malformed apply or a stale UID
+        // is reported instead of 404.
         if (options.create && options.subresource && info.createOnUpdate) {
           const { uid } = (await transform(undefined)).metadata;
           if (uid) throw failedPrecondition({ resource, context }, key, "UID", uid);
@@ -267,7 +268,8 @@ async function nextState(write: Write & { readonly old: Stored }): Promise<Mutab
   const isHeld = metadata.finalizers?.length || metadata.deletionGracePeriodSeconds || resource.strategy.blocksDeletion?.(object);
   metadata.resourceVersion = old.metadata.resourceVersion;
   if (metadata.deletionTimestamp && !isHeld) return "gone";
-  // A write to /scale drops the time of the replicas' manager. Upstream stores that if it changes the order of the managers.
+  // A write to /scale drops the timestamp of the managedFields entry that owns replicas, which can reorder the entries.
+  // Upstream stores such a reordering, even if nothing else changed.
   if (write.subresource === "scale" && !deepEqual(untimedManagers(object), untimedManagers(old))) return object;
   // An applied value can be equivalent to the stored one, such as "1000m" and "1".
   return differsOnlyInManagerTimes(object, old) ? undefined : object;

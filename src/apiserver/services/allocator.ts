@@ -13,7 +13,7 @@ export function staticBandSize(size: number, min = 16, max = 256, divisor = 16):
 
 type Random = () => number;
 
-/** A free number from the upper band, else from the lower; undefined where all are taken. */
+/** Picks a random free number, from the dynamic (upper) band if possible, else from the static band. Undefined if the range is full. */
 function pick(from: number, to: number, reserved: number, isTaken: (n: number) => boolean, random: Random): number | undefined {
   for (const [low, high] of [
     [from + reserved, to],
@@ -43,7 +43,7 @@ export function freeAddress(network: Network, isTaken: (ip: string) => boolean, 
   return text(found);
 }
 
-/** Checks an address that was asked for. Throws an AllocationError. */
+/** Returns the canonical form of a requested cluster IP. Throws an AllocationError if it is not a usable address in the CIDRs. */
 export function checkAddress(networks: readonly Network[], ip: string): string {
   const address = parseAddress(ip);
   const network = networks.find((n) => address && contains(n, address));

@@ -13,7 +13,7 @@ const TTL = 15;
 const INTERVAL = 10_000;
 /** Milliseconds until a renewal that failed is tried again. */
 const RETRY_INTERVAL = 2000;
-/** Milliseconds to release the lease. Without a quorum, it expires instead. */
+/** The timeout for deleting the lease at shutdown, in milliseconds. If etcd has no quorum, the lease is left to expire. */
 const RELEASE_TIMEOUT = 1000;
 
 export interface EndpointLeasesOptions {
@@ -132,7 +132,7 @@ export class EndpointLeases {
     }
   }
 
-  /** The addresses that hold a lease, and this one's while it runs, in order. */
+  /** Returns the sorted addresses of all API servers that hold a lease. Always includes this server, unless it is stopping. */
   #addresses(): string[] {
     const leased = this.#watchCache.all().flatMap(({ object }) => (object as Leased).subsets?.[0]?.addresses?.[0]?.ip ?? []);
     const own = this.#stopped ? [] : [this.#options.address];

@@ -10,7 +10,7 @@ import { PortBitmap, rangeText } from "./port-bitmap.ts";
 
 const log = logger("kube-apiserver");
 const KEY = "servicenodeports";
-/** Consecutive repairs before an unused port is released. Its Service may still be about to be written. */
+/** How many consecutive repair runs must find an allocated port unused before it is released. Its Service write may be in flight. */
 const LEAK_REPAIRS = 3;
 
 interface Job {

@@ -1,11 +1,11 @@
-// The allocated node ports in upstream's storage format: the bits of a
-// big number, written with its highest byte first and without leading zeros
+// The allocated node ports in upstream's storage format: a bitmap, encoded as a
+// big-endian integer without leading zero bytes
 // (k8s.io/kubernetes/pkg/registry/core/service/allocator, AllocationBitmap).
 import { AllocationError, type PortRange } from "./allocator.ts";
 
 export class PortBitmap {
   readonly range: PortRange;
-  /** Bit n of byte n / 8, counted from the lowest. */
+  /** The bitmap in little-endian order: port `range.from + n` is bit n % 8 of byte n / 8. */
   readonly #bits: Uint8Array;
 
   constructor(range: PortRange, bits = new Uint8Array(Math.ceil((range.to - range.from + 1) / 8))) {
@@ -36,7 +36,7 @@ export class PortBitmap {
     return n >= 0 && ((this.#bits[n >> 3]! >> (n & 7)) & 1) === 1;
   }
 
-  /** Ports outside the range are left alone. */
+  /** Marks a port as allocated. Ports outside the range are ignored. */
   set(port: number): void {
     const n = this.#bitIndex(port);
     if (n >= 0) this.#bits[n >> 3]! |= 1 << (n & 7);

@@ -45,7 +45,7 @@ export function planPorts(spec: Spec, before: Spec | undefined, taken: PortBitma
   const servicePorts = spec.ports ?? [];
   const ports = servicePorts.map((p) => p.nodePort || undefined);
   const allocateRequested = (field: string, port: number) => {
-    // One number may serve TCP and UDP of one Service, never two Services.
+    // A Service may reuse a node port that it already owns, for example for both TCP and UDP.
     if (ownedPorts.has(port)) return;
     try {
       checkPort(taken.range, port);

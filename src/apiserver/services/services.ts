@@ -1,4 +1,4 @@
-// Services get their addresses and node ports before they are stored.
+// The write hook that allocates a Service's cluster IPs and node ports before the Service is stored.
 import type * as core from "../../api/gen/core/v1.ts";
 import { internalError } from "../../api/status.ts";
 import { logger } from "../../platform/log.ts";
@@ -9,7 +9,7 @@ import { NodePorts } from "./node-ports.ts";
 import { needsPlan, nodePortsOf, PortRefused, planPorts, wantsHealthPort } from "./port-plan.ts";
 
 const log = logger("kube-apiserver");
-/** Milliseconds between two repairs (upstream's). */
+/** The interval of the allocation repair loop, in milliseconds. Matches upstream. */
 const REPAIR_INTERVAL = 180_000;
 
 export interface ServiceAllocationOptions extends ClusterIpOptions {
@@ -77,7 +77,7 @@ export class ServiceAllocation implements Hook<core.Service> {
       txnPart,
       settle: async (stored) => {
         end();
-        // If the outcome is unknown, keep both sets and leave them to repair.
+        // If the outcome is unknown, keep both the old and the new ports allocated. The repair loop releases the unused ones.
         if (stored === true) await this.#release(oldPorts.difference(ports));
         if (stored === false) await this.#release(ports.difference(oldPorts));
       },
@@ -98,7 +98,7 @@ export class ServiceAllocation implements Hook<core.Service> {
     }
   }
 
-  /** The write is already decided, so a failure here is left to repair. */
+  /** Releases node ports after the Service write has finished. A failure is only logged, since the repair loop frees leaked ports. */
   async #release(ports: Set<number>): Promise<void> {
     if (ports.size === 0) return;
     await this.#ports.release(ports).catch((error: unknown) => log.error("Failed to release node ports", error, { ports: [...ports] }));

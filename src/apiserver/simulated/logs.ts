@@ -17,7 +17,7 @@ export const containerStatusOf = ({ status }: core.Pod, container: string): core
     .find((each) => each?.name === container);
 
 /**
- * Throws a 400 in the kubelet's words if the container has not run.
+ * Throws 400, with the same message as the kubelet, if the container has not run.
  * @param now milliseconds since the epoch
  * @param current reads the pod again, and rejects if it is gone
  */

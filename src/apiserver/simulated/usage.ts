@@ -32,7 +32,7 @@ interface UsageObject extends KubeObject {
 }
 
 /** The default usage, as in KWOK's default configuration. */
-const idle: Readonly<Record<Resource, string>> = { cpu: "1m", memory: "1Mi" };
+const defaultUsage: Readonly<Record<Resource, string>> = { cpu: "1m", memory: "1Mi" };
 
 const { doubleType, dynType, intType, stringType, timestampType } = types;
 const variables = { pod: dynType, node: dynType, container: dynType };
@@ -70,7 +70,7 @@ export class SimulatedUsage {
   readonly #clusterUsages: readonly UsageObject[];
   readonly #functions: Functions;
   readonly #compiled = new Map<string, Compiled | { error: string }>();
-  /** The creation times of the objects that expressions get. */
+  /** Maps the CEL values of the `pod` and `node` variables to their creation times, for the SinceSecond function. */
   readonly #created = new Map<Value, number>();
 
   /** @param now milliseconds since the epoch */
@@ -133,7 +133,7 @@ export class SimulatedUsage {
     const amount =
       value === undefined && expression
         ? this.#evaluate(expression, { pod, node, container })
-        : toNumber(value ?? annotations?.[`kwok.x-k8s.io/usage-${resource}`] ?? idle[resource]);
+        : toNumber(value ?? annotations?.[`kwok.x-k8s.io/usage-${resource}`] ?? defaultUsage[resource]);
     if (!Number.isFinite(amount) || amount < 0) throw new Error(`${resource} must be a quantity of at least 0: got ${amount}`);
     return amount;
   }
@@ -148,7 +148,7 @@ export class SimulatedUsage {
   }
 
   #variable({ metadata, ...rest }: KubeObject): Value {
-    // KWOK's expressions test for keys of maps that may be absent.
+    // Default labels and annotations to empty maps, because KWOK's expressions test for keys in them.
     const value = fromPlain({ ...rest, metadata: { labels: {}, annotations: {}, ...metadata } });
     this.#created.set(value, Date.parse(metadata.creationTimestamp ?? ""));
     return value;

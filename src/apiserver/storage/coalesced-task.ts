@@ -8,7 +8,7 @@ export class CoalescedTask<T> {
     this.#work = work;
   }
 
-  /** The outcome of a run that begins after this call. */
+  /** Returns the result of a run that starts after this call, never of a run that is already in progress. */
   call(): Promise<T> {
     if (!this.#running) return this.#start();
     this.#next ??= this.#running.then(

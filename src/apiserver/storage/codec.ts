@@ -1,5 +1,5 @@
 // Encodes and decodes stored objects: in upstream's protobuf form, or as compact
-// JSON, without resourceVersion. Both are read whichever is written, as upstream does.
+// JSON, without resourceVersion. As upstream, both formats can be read, regardless of --storage-media-type.
 import { parseExact } from "../../api/codec/exact.ts";
 import { objectJson } from "../../api/codec/object-json.ts";
 import { sharedFields } from "../../api/codec/raw-json.ts";
@@ -16,7 +16,7 @@ const encryptedMagic = Buffer.from("k8s:enc:");
 
 export interface ProtobufForm {
   decode(bytes: Uint8Array): KubeObject;
-  /** Undefined for kinds that have no message, such as custom ones: those are kept as JSON. */
+  /** Returns undefined for kinds without a protobuf message, such as custom resources, which are stored as JSON. */
   encode(object: KubeObject): Uint8Array | undefined;
 }
 
@@ -27,7 +27,7 @@ const text = new TextDecoder();
 
 const isBuiltin = ({ apiVersion = "", kind = "" }: KubeObject) => kindRows.has(rowName({ ...parseApiVersion(apiVersion), kind }));
 
-/** Why a value is not decrypted; undefined if it is, or never was encrypted. */
+/** Returns the reason why a value could not be decrypted, or undefined if the value is usable plaintext. */
 export function decryptionErrorOf({ value, decryptionError }: Pick<KeyValue, "value" | "decryptionError">): string | undefined {
   if (decryptionError || value[0] !== encryptedMagic[0] || !encryptedMagic.every((b, i) => value[i] === b)) return decryptionError;
   return "it is encrypted, and no key in --encryption-provider-config can decrypt it";
@@ -35,8 +35,8 @@ export function decryptionErrorOf({ value, decryptionError }: Pick<KeyValue, "va
 
 export class Codec {
   /**
-   * In-flight values, whose watch events need no parsing. Entries are removed early: an in-process store keeps the
-   * bytes alive, and each garbage collection scans the whole WeakMap.
+   * Maps the bytes of each in-flight write to its object, so that the write's watch event needs no parsing. Entries are deleted
+   * on first use, because an in-process store keeps the bytes alive, and each garbage collection scans the whole WeakMap.
    */
   readonly #written = new WeakMap<Uint8Array, KubeObject>();
   readonly #protobuf: ProtobufForm;
@@ -47,7 +47,7 @@ export class Codec {
     this.#mediaType = mediaType;
   }
 
-  /** The bytes of an object to be stored. The object must not change any more. */
+  /** Encodes an object for storage. The object must not be mutated afterwards. */
   encode(object: KubeObject): Uint8Array {
     const compact = this.#mediaType === "application/json" ? undefined : this.#protobuf.encode(object);
     const bytes = compact ?? Buffer.from(objectJson(object));
@@ -57,7 +57,7 @@ export class Codec {
 
   /**
    * Decodes a stored key-value pair to a frozen object with its resourceVersion set.
-   * @param similar a frozen object with which it shares the parts that are equal
+   * @param similar a frozen object, such as the previous version. The result reuses its equal subtrees to save memory.
    */
   decode(kv: Pick<KeyValue, "value" | "modRevision" | "decryptionError">, similar?: KubeObject): KubeObject {
     const problem = decryptionErrorOf(kv);

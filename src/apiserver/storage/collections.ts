@@ -14,7 +14,7 @@ const EVICTION_INTERVAL = 30_000;
 
 /** The storage operations that collections need. */
 export interface Source {
-  /** Visits all pairs below a prefix as of one revision; resolves with that. */
+  /** Visits every key-value pair under a prefix at one revision, and returns that revision. */
   visit(prefix: string, each: (kv: KeyValue) => void): Promise<number>;
   /** Waits until the events up to a revision have been applied. */
   waitForRevision(revision: number): Promise<void>;
@@ -30,11 +30,11 @@ interface Undecrypted {
 
 export class Collections {
   readonly #source: Source;
-  /** "/registry/" */
+  /** The storage prefix with its trailing slash, such as "/registry/". */
   readonly #prefix: string;
   readonly #codec: Codec;
   readonly #watchCaches = new Map<string, WatchCache>();
-  /** Collections that were added after the first load began, until the watch reaches their snapshot. */
+  /** Collections added after the initial load, such as for a new CRD. Each stays here until the watch reaches its snapshot revision. */
   readonly #joining = new Map<WatchCache, { events: Joining; done: Promise<void> }>();
   /** This process's in-flight writes, by key below #prefix. Their events need no decoding. */
   readonly #inFlightWrites = new Map<string, Uint8Array>();

@@ -5,7 +5,7 @@ import { logger } from "../../platform/log.ts";
 
 const log = logger("kube-apiserver");
 const key = Buffer.from("compact_rev_key");
-/** When the last round was, in milliseconds since 1970. Upstream has no such key. */
+/** The key that stores the time of the last compaction round, in milliseconds since the epoch. Upstream has no such key. */
 const timeKey = Buffer.from("kubun_compact_time");
 const DEFAULT_INTERVAL = 300_000;
 /** Milliseconds for watchers to catch up after a start, before any history is compacted. */
@@ -13,9 +13,9 @@ const STARTUP_DELAY = 20_000;
 
 export class Compactor {
   readonly #client: StoreClient;
-  /** The key's version as this server last saw it. */
+  /** The last observed version of compact_rev_key, which counts the compaction rounds. */
   #round = 0;
-  /** The store's revision in that round. */
+  /** etcd's revision at the previous round. The next round compacts up to this revision. */
   #revision = 0;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
@@ -39,8 +39,8 @@ export class Compactor {
   }
 
   /**
-   * Runs the round that is overdue at a start. Upstream waits for two intervals first,
-   * so a cluster that never runs for that long keeps all of its history.
+   * Runs a compaction round at startup if one is overdue. Upstream first compacts after two intervals,
+   * so a cluster that only ever runs briefly would never be compacted.
    */
   async resume(interval: number): Promise<void> {
     const [last] = (await this.#client.range(key)).kvs;

@@ -10,7 +10,7 @@ const PROGRESS_REQUEST_DELAY = 50;
 
 /** The storage operations that consistent reads need. */
 export interface Feed {
-  /** A read of the store; throws the API's errors. */
+  /** Reads a range from etcd. etcd errors are converted to StatusErrors. */
   range(key: Uint8Array, options: RangeOptions): Promise<RangeResult>;
   /** Requests a progress notification for the cache's watch. */
   requestProgress(): void;
@@ -33,17 +33,17 @@ interface Waiter {
 
 export class ConsistentReader {
   readonly #feed: Feed;
-  readonly #everything: Pick<CachedRange, "key">;
+  readonly #cachedRange: Pick<CachedRange, "key">;
   #revision = 0;
   #ended = false;
   #waiters: Waiter[] = [];
   #pendingRevisionRead: Promise<number> | undefined;
   readonly #changeQueries = new Map<string, CoalescedTask<RangeResult>>();
 
-  /** @param everything has the first key of the cached range */
-  constructor(feed: Feed, everything: Pick<CachedRange, "key">) {
+  /** @param cachedRange the key range of the whole cache; its first key is read to get etcd's current revision */
+  constructor(feed: Feed, cachedRange: Pick<CachedRange, "key">) {
     this.#feed = feed;
-    this.#everything = everything;
+    this.#cachedRange = cachedRange;
   }
 
   /** The cache has seen every change up to this revision. */
@@ -72,19 +72,19 @@ export class ConsistentReader {
     for (const w of this.#waiters.splice(0)) w.go();
   }
 
-  /** Waits until the cache has seen a revision. Throws 504 as upstream where that takes too long. */
+  /** Waits until the cache has seen a revision. As upstream, throws 504 on timeout. */
   waitForRevision(revision: number): Promise<void> {
     if (this.#revision >= revision) return Promise.resolve();
     this.#feed.requestProgress();
     return this.#wait(revision, () => this.#revision >= revision);
   }
 
-  /** As `waitForRevision`, for a revision that changed an object: its event is on the way. */
+  /** Like `waitForRevision`, but sends no progress request. Use it for a revision that is known to produce a watch event. */
   waitForEvent(revision: number): Promise<void> {
     return this.#wait(revision, () => this.#revision >= revision);
   }
 
-  /** Waits until the cache holds all that was acknowledged before this call. */
+  /** Waits until the cache contains every write that was acknowledged before this call. */
   async waitUntilFresh(): Promise<void> {
     await this.waitForRevision(await this.#storeRevision());
   }
@@ -103,16 +103,16 @@ export class ConsistentReader {
     return direct ? direct() : this.#readByComparison(part, read);
   }
 
-  /** Whether the cache holds all that was acknowledged before this call. */
+  /** Whether the cache contains every write that was acknowledged before this call. */
   async isFresh(): Promise<boolean> {
     return this.#revision >= (await this.#storeRevision());
   }
 
-  /** The store's revision. Calls of one tick share a read: it begins after each of them. */
+  /** Reads etcd's current revision. Calls in the same tick share one read, which is safe because the read starts after all of them. */
   #storeRevision(): Promise<number> {
     this.#pendingRevisionRead ??= Promise.resolve().then(async () => {
       this.#pendingRevisionRead = undefined;
-      return (await this.#feed.range(this.#everything.key, { limit: 1, keysOnly: true })).revision;
+      return (await this.#feed.range(this.#cachedRange.key, { limit: 1, keysOnly: true })).revision;
     });
     return this.#pendingRevisionRead;
   }
@@ -131,7 +131,7 @@ export class ConsistentReader {
     const timer = setTimeout(() => this.#feed.requestProgress(), PROGRESS_REQUEST_DELAY);
     let result: { value: T } | undefined;
     try {
-      // Read in the same turn: the next event may bring a key that was deleted before this call.
+      // Read synchronously as soon as the cache matches. The next event could add a key that etcd had already deleted before this call.
       await this.#wait(revision, matchesStore, () => {
         result = { value: read() };
       });

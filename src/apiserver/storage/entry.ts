@@ -29,7 +29,7 @@ export class Entry<T extends KubeObject = KubeObject> {
     return this.#json;
   }
 
-  /** Bytes in another form, made by `encode` when first asked for. */
+  /** Returns the object encoded in `format`. `encode` is called on first use, and its result is cached. */
   encoded(format: string, encode: (object: T) => Uint8Array): Uint8Array {
     this.#wasRead = true;
     this.#encoded ??= new Map();
@@ -46,7 +46,7 @@ export class Entry<T extends KubeObject = KubeObject> {
     return this.#json || this.#encoded ? this : new Entry(this.key, this.revision, this.object, this.stored);
   }
 
-  /** The entry in the other version of its kind, made when first asked for. */
+  /** Returns this entry converted from the storage version to a served version. The result is cached. */
   converted(by: { fromStored(object: T): object }): Entry {
     if (this.#converted?.by !== by) {
       const object = Object.freeze(by.fromStored(this.object)) as KubeObject;
@@ -55,7 +55,7 @@ export class Entry<T extends KubeObject = KubeObject> {
     return this.#converted.entry;
   }
 
-  /** Drops the bytes unless they were read since the last call. */
+  /** Drops the cached encodings unless they were read since the last call. */
   dropUnreadEncodings(): void {
     if (!this.#wasRead) this.#json = this.#encoded = undefined;
     this.#wasRead = false;
@@ -74,7 +74,7 @@ export class Entry<T extends KubeObject = KubeObject> {
 export interface Change {
   readonly revision: number;
   readonly type: "ADDED" | "MODIFIED" | "DELETED";
-  /** For DELETED the last state, under the revision of the deletion. */
+  /** The object after the change. For DELETED, this is its last state, with the revision of the deletion. */
   readonly entry: Entry;
   readonly before?: Entry;
   /** Milliseconds on a monotonic clock. */

@@ -2,9 +2,9 @@ import type { StoreClient } from "../../client/etcd.ts";
 import { withTimeout } from "../../platform/time/wait.ts";
 
 /**
- * Reads the key that upstream's health check reads, which takes a quorum.
+ * Checks etcd's health with a quorum read of the same key that upstream uses.
  * @param timeout milliseconds
- * @returns what is wrong, or undefined
+ * @returns an error message, or undefined if etcd is healthy
  */
 export async function checkStore(client: StoreClient, prefix: string, timeout: number): Promise<string | undefined> {
   return await withTimeout(client.range(Buffer.from(`${prefix}health`)), timeout, () => new Error("context deadline exceeded")).then(

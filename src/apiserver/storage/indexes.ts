@@ -47,7 +47,7 @@ export class Indexer {
     return index.rows.get(value) ?? none;
   }
 
-  /** Rows that may have a value by a declared index. */
+  /** Looks up a value in a permanent index. The rows include those that only had the value in the past, so callers must filter by `of`. */
   byIndex(name: string, value: string): { rows: Rows; of: Index } {
     const index = this.#all.get(name);
     if (!index) throw new RangeError(`no index ${name}`);
@@ -112,7 +112,7 @@ function indexRow(index: IndexState, row: Row): void {
   for (let change = row.last; change; change = change.older) add(change.before);
 }
 
-/** Whether a row has a value now, or had it in the history that is remembered. */
+/** Whether a row has a value now, or had it in its retained history. */
 function has(row: Row, of: Index, value: string): boolean {
   if (row.entry && of(row.entry) === value) return true;
   for (let change = row.last; change; change = change.older) if (change.before && of(change.before) === value) return true;

@@ -15,7 +15,7 @@ interface Lease {
 export class Leases {
   readonly #grant: (ttl: number) => Promise<{ id: bigint }>;
   readonly #reuse: number;
-  /** By TTL in seconds. */
+  /** The lease that is currently being reused, keyed by the objects' TTL in seconds. */
   readonly #leases = new Map<number, Lease>();
 
   /**

@@ -51,10 +51,10 @@ export class Listeners {
     if (!groups) return;
     const { entry, before } = change;
     for (const { of, byValue } of groups.values()) {
-      const now = of(entry);
-      const was = before ? of(before) : now;
-      for (const listener of (now !== undefined && byValue.get(now)) || []) listener(change);
-      if (was !== now) for (const listener of (was !== undefined && byValue.get(was)) || []) listener(change);
+      const newValue = of(entry);
+      const oldValue = before ? of(before) : newValue;
+      for (const listener of (newValue !== undefined && byValue.get(newValue)) || []) listener(change);
+      if (oldValue !== newValue) for (const listener of (oldValue !== undefined && byValue.get(oldValue)) || []) listener(change);
     }
   }
 }

@@ -4,14 +4,14 @@ import type { KeyValue, StoreClient } from "../../client/etcd.ts";
 /** Keys per range response. */
 const PAGE_SIZE = 5000;
 
-/** The first key after all that begin with a prefix. */
+/** Returns the exclusive range end for a prefix query, such as "/registry0" for "/registry/". */
 export function prefixEnd(prefix: string): Uint8Array {
   const bytes = Buffer.from(prefix);
   bytes[bytes.length - 1]! += 1;
   return bytes;
 }
 
-/** Visits each pair as of one revision, in the order of their keys; resolves with that revision. */
+/** Visits every key-value pair under a prefix in key order, all at one revision, and returns that revision. */
 export async function visitAll(client: StoreClient, prefix: string, visit: (kv: KeyValue) => void): Promise<number> {
   const end = prefixEnd(prefix);
   let key: Uint8Array = Buffer.from(prefix);

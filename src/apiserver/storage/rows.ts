@@ -3,17 +3,17 @@ import type { Change, Entry } from "./entry.ts";
 
 /** A change in a key's linked history. */
 export interface Recorded extends Change {
-  /** The changes of the same key before and after this one, as far as they are remembered. */
+  /** The previous and the next change of the same key, if they are in the retained history. */
   older?: Recorded;
   newer?: Recorded;
 }
 
-/** A key's state and history. A row outlives its object while lists from before the deletion are possible. */
+/** A key's state and history. A deleted object's row is kept while the cache can still serve lists at revisions before the deletion. */
 export class Row {
   readonly key: string;
   /** The current state; undefined where the object is deleted. */
   entry: Entry | undefined;
-  /** The newest change that is remembered. */
+  /** The key's most recent change, if it is still in the retained history. */
   last: Recorded | undefined;
 
   constructor(key: string, entry: Entry) {
@@ -60,7 +60,7 @@ export class Rows {
     this.#chunks.length = 0;
   }
 
-  /** Adds a row unless it is there. */
+  /** Adds a row, unless a row with the same key exists. */
   add(row: Row): void {
     const { key } = row;
     const c = this.#chunkFor(key);
@@ -75,7 +75,7 @@ export class Rows {
     if (at === chunk.length) chunk.push(row);
     else chunk.splice(at, 0, row);
     if (chunk.length <= MAX_CHUNK_SIZE) return;
-    // Keys that only grow would leave half-empty chunks behind.
+    // After an append, split off only the new row. Splitting in the middle would leave half-empty chunks when keys arrive in order.
     const half = at === chunk.length - 1 ? MAX_CHUNK_SIZE : MAX_CHUNK_SIZE >> 1;
     this.#chunks.splice(c + 1, 0, chunk.splice(half));
   }
@@ -90,7 +90,7 @@ export class Rows {
     else chunk.splice(at, 1);
   }
 
-  /** Visits the rows of a span in order, until `visit` answers false. */
+  /** Visits the rows of a span in order, until `visit` returns false. */
   visit({ from, end }: Span, visit: (row: Row) => boolean | void): void {
     let c = this.#chunkFor(from);
     let at = c < this.#chunks.length ? position(this.#chunks[c]!, from) : 0;
@@ -104,7 +104,7 @@ export class Rows {
     }
   }
 
-  /** How many rows a span has, by whole chunks. */
+  /** Counts the rows in a span by adding up chunk lengths, without visiting each row. */
   count({ from, end }: Span): number {
     if (end !== undefined && end <= from) return 0;
     const first = this.#chunkFor(from);

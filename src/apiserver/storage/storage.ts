@@ -106,7 +106,7 @@ export class Storage {
     this.#collections.drop(watchCache);
   }
 
-  /** Resolves when a collection can be read. Rejects where the store can't be read. */
+  /** Resolves when a collection can be read. Rejects if loading it from etcd fails. */
   whenLoaded(watchCache: WatchCache): Promise<void> {
     return this.#collections.whenLoaded(watchCache);
   }
@@ -123,7 +123,7 @@ export class Storage {
   /** Loads all collections, and watches etcd from that revision. */
   async start(): Promise<void> {
     this.#advance(await this.#collections.load());
-    this.#follow();
+    this.#startWatch();
     this.#ready = true;
   }
 
@@ -172,7 +172,7 @@ export class Storage {
     return Buffer.from(`${this.#prefix}${watchCache.prefix}/${key}`);
   }
 
-  #follow(): void {
+  #startWatch(): void {
     if (this.#stopped) return;
     this.#watch = this.client.watch(
       Buffer.from(this.#prefix),
@@ -219,15 +219,15 @@ export class Storage {
       }
       for (const reset of this.#resetListeners) reset();
     }
-    this.#follow();
+    this.#startWatch();
   }
 
-  /** Waits until the cache has seen a revision. Throws 504 as upstream where that takes too long. */
+  /** Waits until the cache has seen a revision. As upstream, throws 504 on timeout. */
   waitForRevision(revision: number): Promise<void> {
     return this.#freshness.waitForRevision(revision);
   }
 
-  /** Waits until the cache holds all that was acknowledged before this call. */
+  /** Waits until the cache contains every write that was acknowledged before this call. */
   waitUntilFresh(): Promise<void> {
     return this.#freshness.waitUntilFresh();
   }
@@ -275,7 +275,7 @@ export class Storage {
     return cached?.revision === kv.modRevision ? cached : new Entry(key, kv.modRevision, this.#codec.decode(kv));
   }
 
-  /** Deletes a key only if its value can't be decrypted or decoded. Resolves with what it found. */
+  /** Deletes a key only if its value can't be decrypted or decoded. Returns the state that the key was in. */
   async deleteUnreadable(watchCache: WatchCache, key: string, isDryRun: boolean): Promise<"absent" | "readable" | "unreadable"> {
     const at = this.key(watchCache, key);
     for (;;) {
@@ -305,7 +305,7 @@ export class Storage {
     await this.#call(this.client.range(Buffer.from(this.#prefix), { revision, keysOnly: true, serializable: true }));
   }
 
-  /** Part of a collection as it was at a revision, ordered by key. `from` is the first key, inclusive. */
+  /** Reads a page of a collection from etcd at a given revision, ordered by key. `from` is the first key, inclusive. */
   async rangeAt(watchCache: WatchCache, keyPrefix: string, from: string, revision: number, limit: number) {
     const start = `${this.#prefix}${watchCache.prefix}/`;
     const result = await this.#call(
@@ -316,7 +316,7 @@ export class Storage {
   }
 
   /**
-   * Builds a conditional put, or without an object a delete, for another object's transaction.
+   * Builds a conditional put to include in another object's transaction. If `object` is undefined, builds a conditional delete.
    * @param before the key's expected revision (0 for absent) or value
    */
   txnPart(watchCache: WatchCache, key: string, before: number | KubeObject, object: KubeObject | undefined): TxnPart {
@@ -366,9 +366,9 @@ export class Storage {
     }
   }
 
-  /** Stores many new objects in as few transactions as the store takes; those that exist are left alone. */
+  /** Creates many objects in batched transactions. Objects that already exist are left unchanged. */
   async createAll(objects: { watchCache: WatchCache; key: string; object: KubeObject }[]): Promise<void> {
-    // etcd takes 128 operations in a transaction unless told otherwise.
+    // etcd allows at most 128 operations per transaction by default (--max-txn-ops).
     for (let i = 0; i < objects.length; i += 100) {
       const part = objects
         .slice(i, i + 100)
@@ -399,7 +399,8 @@ export class Storage {
 
   /**
    * A read-modify-write loop that retries on conflict (upstream's GuaranteedUpdate). `change` gets undefined for an
-   * absent key, and throws to abort. The first attempt uses the cache, so an error is final only on the store's state.
+   * absent key, and throws to abort. The first attempt uses the cached object. If `change` throws and the cached object
+   * turns out to be stale, `change` is called again with the latest object.
    */
   async updateAs(
     writer: Writer | undefined,
@@ -481,7 +482,7 @@ export class Storage {
     if (this.revision < revision && this.#ready && !this.#stopped) await this.#freshness.waitForEvent(revision).catch(() => {});
   }
 
-  /** Turns the store's errors into those of the API. */
+  /** Awaits an etcd call, converting etcd errors to StatusErrors. */
   async #call<T>(work: Promise<T>): Promise<T> {
     try {
       return await work;

@@ -12,8 +12,8 @@ export class Storages {
   readonly #byCollection = new Map<string, Storage>();
 
   /**
-   * @param overrides stores by "group/resource"; one client makes one cache
-   * @param open makes the cache of a store
+   * @param overrides etcd clients keyed by "group/resource". Resources with the same client share one Storage.
+   * @param open creates the Storage for an etcd client
    */
   constructor(main: StoreClient, overrides: ReadonlyMap<string, StoreClient>, open: (client: StoreClient) => Storage) {
     const storages = new Map<StoreClient, Storage>();

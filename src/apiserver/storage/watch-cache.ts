@@ -13,7 +13,7 @@ import { type Recorded, Row, Rows, type Span } from "./rows.ts";
 const KEEP_MILLISECONDS = 75_000;
 const MIN_HISTORY = 100;
 const MAX_HISTORY = 50_000;
-/** Cached encodings are several times an object's size. They are dropped after one to two such periods without a read. */
+/** The interval between sweeps that drop cached encodings not read since the last sweep. They are several times an object's size. */
 const UNREAD_MILLISECONDS = 120_000;
 
 /** A placeholder for evicted slots of the ring. */
@@ -39,7 +39,7 @@ export class WatchCache {
   newest: Entry["object"] | undefined;
   readonly #rows = new Map<string, Row>();
   readonly #sorted = new Rows();
-  /** Rows whose object is deleted, and that a list of an earlier revision may still want. */
+  /** The rows of deleted objects, which are kept to serve lists at earlier revisions. */
   readonly #deleted = new Rows();
   readonly #indexer: Indexer;
   readonly #listeners = new Listeners();
@@ -95,7 +95,7 @@ export class WatchCache {
     return this.#entries(this.#sorted, spanOf(namespace));
   }
 
-  /** The entries where a declared index has a value, ordered by key. */
+  /** Returns the entries that have `value` in a permanent index, such as the pods with a given spec.nodeName, ordered by key. */
   byIndex(index: string, value: string): Entry[] {
     const { rows, of } = this.#indexer.byIndex(index, value);
     return this.#entries(rows, { from: "" }).filter((e) => of(e) === value);
@@ -183,7 +183,7 @@ export class WatchCache {
     return this.#since;
   }
 
-  /** Changes after a revision, or undefined where some of them are forgotten. */
+  /** Returns the changes after a revision, or undefined if some of them have been evicted from the history. */
   changesAfter(revision: number): Change[] | undefined {
     if (revision < this.#since) return undefined;
     let low = this.#head;
@@ -233,7 +233,7 @@ export class WatchCache {
     while (ring.length - head > MIN_HISTORY && (now - ring[head]!.at > KEEP_MILLISECONDS || ring.length - head > MAX_HISTORY)) {
       this.#since = ring[head]!.revision;
       this.#forget(ring[head]!);
-      // The slot stays until the array is cut, and must not hold on to the objects.
+      // The array is only compacted occasionally, so overwrite the slot now to let its objects be garbage collected.
       ring[head++] = evictedSlot;
     }
     if (head > 1024 && head * 2 > ring.length) {
@@ -243,7 +243,7 @@ export class WatchCache {
     this.#head = head;
   }
 
-  /** Forgets all changes because one is missing among them. Watches from before `revision` have to list again. */
+  /** Discards the whole history after a change was missed. Clients that watch from before `revision` have to relist. */
   dropHistory(revision: number): void {
     for (const change of this.#ring.slice(this.#head)) this.#forget(change);
     this.#ring = [];

@@ -18,7 +18,7 @@ import { success, successMeta } from "./success.ts";
 
 const info = kindOf({ group: "", version: "v1", kind: "Binding" })!;
 
-/** A Binding's annotations become the pod's, so they must obey the pod's rules. */
+/** A Binding's annotations are copied to the pod, so they must pass pod annotation validation. */
 function checkPodAnnotations({ metadata, spec }: core.Pod, old: core.Pod): void {
   const errors = new Errors();
   validatePodAnnotationsUpdate(metadata.annotations, old.metadata.annotations, errors);
@@ -71,7 +71,7 @@ export const binding: Subresource<core.Binding> = {
         next.metadata.labels = { ...next.metadata.labels, ...labels, ...topology };
         for (const field of ["annotations", "labels"] as const)
           if (Object.keys(next.metadata[field] ?? {}).length === 0) delete next.metadata[field];
-        // Go writes a time that is not there as null.
+        // Go encodes an unset time as null.
         const scheduled: object = {
           type: "PodScheduled",
           status: "True",

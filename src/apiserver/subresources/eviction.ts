@@ -30,7 +30,7 @@ function budgetsOf(registry: Registry, pod: core.Pod): policy.PodDisruptionBudge
     .filter((b) => labelSelectorAsSelector(b.spec?.selector).matches(pod.metadata.labels));
 }
 
-/** Terminal, pending and terminating pods need no budget. */
+/** Terminal, pending and terminating pods can be evicted without checking a PodDisruptionBudget. */
 const canIgnoreBudget = (pod: core.Pod): boolean =>
   ["Succeeded", "Failed", "Pending"].includes(pod.status?.phase ?? "") || pod.metadata.deletionTimestamp !== undefined;
 

@@ -20,7 +20,7 @@ const managersOf = (entries: Entries): Managers => decodeManagers(entries) ?? ne
 const scaleReplicas = setOf(["spec", "replicas"]);
 const ownersOf = (set: FieldSet, entries: Entries) => [...managersOf(entries)].filter(([, manager]) => intersects(manager.set, set));
 
-/** The managers of an object's Scale. */
+/** Returns managedFields for an object's Scale: one entry for each manager that owns the object's replicas field at `path`. */
 export function managersOfScale(object: KubeObject, path: readonly string[]): ManagedFieldsEntry[] {
   return encodeManagers(
     new Map(
@@ -32,11 +32,12 @@ export function managersOfScale(object: KubeObject, path: readonly string[]): Ma
   );
 }
 
-/** The managers of an object after a write to its Scale. */
+/** Returns an object's managedFields after a write to /scale, with the ownership of replicas taken from the Scale's entries. */
 export function managersAfterScale(object: KubeObject, path: readonly string[], scale: Entries): ManagedFieldsEntry[] | undefined {
   const [managers, objectReplicas] = [managersOf(object.metadata.managedFields), setOf(path)];
   const [before, scaleManagers] = [new Map(ownersOf(objectReplicas, object.metadata.managedFields)), managersOf(scale)];
-  // An update's version is part of its manager's identity. So, as upstream, only appliers stay, and the others get a new entry without a time.
+  // The ID of an Update manager includes its API version, which differs between the object and its Scale. So, as upstream,
+  // only Apply managers keep their entry. Update managers get a new entry without a timestamp.
   for (const [id, manager] of before)
     if (!scaleManagers.has(id)) managers.set(id, { ...manager, set: difference(manager.set, objectReplicas) });
   for (const [id, manager] of ownersOf(scaleReplicas, scale))

@@ -33,7 +33,7 @@ export interface Replicas {
   /** The field path of the desired replicas. */
   readonly path: readonly string[];
   read(object: KubeObject): { wanted?: number; present?: number; selector?: string };
-  /** Changes a copy of the object. */
+  /** Sets the desired replicas in place. The caller passes a mutable copy of the object. */
   write(object: KubeObject, desired: number): void;
 }
 
@@ -64,7 +64,7 @@ export function scaleBy(replicas: Replicas): Required<Pick<Subresource<autoscali
     async write(registry, resource, context, target, next, patchType) {
       const scaled = async (current: KubeObject | undefined) => {
         const [object, old] = [mutableCopy(current!), scaleOf(current!)];
-        // Ownership changes on the Scale. It omits zero replicas, so scaling to zero leaves them without a manager.
+        // Field management runs on the Scale. A Scale omits `replicas: 0`, so scaling to zero leaves the field without a manager.
         const managed = { ...old, metadata: { ...old.metadata, managedFields: managersOfScale(object, replicas.path) } };
         const sent = await next(patchType === "apply" ? managed : old);
         const entries =

@@ -5,7 +5,7 @@ import type { Entry } from "../storage/entry.ts";
 
 export const readWholeObject = (entry: Entry): Entry => entry;
 
-/** Keeps everything unchanged except what `take` copies. */
+/** Builds a subresource's `prepare` function, which resets the new object to the old one except for the fields that `take` returns. */
 export function updateOnly<T extends KubeObject>(
   take: (next: T, old: T, gates: FeatureGates) => Partial<T>,
 ): (next: T, old: T, gates: FeatureGates) => void {

@@ -48,7 +48,7 @@ export const token: Subresource<authn.TokenRequest> = {
   async create(registry, resource, context, target, object) {
     const { tokens } = registry.parts;
     const account = (await get(resource, target.namespace, target.name)).object;
-    // Go writes a missing lifetime as null.
+    // Go clients send an unset expirationSeconds as null.
     const { expirationSeconds, ...rest } = object.spec ?? {};
     const spec = { ...rest, expirationSeconds: expirationSeconds ?? 3600 };
     const { name = target.name, namespace = target.namespace } = object.metadata;

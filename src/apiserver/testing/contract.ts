@@ -369,7 +369,7 @@ function responses({ call, get }: Client): void {
   });
 }
 
-/** @param endpoint a server without the admission plugin ServiceAccount, once the tests run */
+/** @param endpoint returns the server under test, which must have ServiceAccount admission disabled; called only while tests run */
 export function apiContract(endpoint: () => Endpoint): void {
   const client = clientOf(endpoint);
   describe("field management across versions", () => fieldManagement(client));

@@ -1,6 +1,6 @@
 import { testPki } from "../../testing/certificates.ts";
 
-/** A conversion webhook that renames one field of the spec. @param names its name in v1, v2 and so on */
+/** A conversion webhook that renames one field of the spec. @param names the field's name in v1, v2 and so on */
 export function startConverter(names: readonly string[]): { conversion: object } & AsyncDisposable {
   const pki = testPki();
   const nameIn = (apiVersion: string): string => names[Number(apiVersion.at(-1)) - 1]!;

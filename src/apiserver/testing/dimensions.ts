@@ -1,4 +1,4 @@
-// Objects of built-in kinds in which one list, map or string has any size.
+// Generates objects of built-in kinds in which one list, map or string field is scaled to a given size.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { kinds } from "../../api/kinds/mod.ts";
@@ -11,14 +11,14 @@ export type Json = Record<string, unknown>;
 export const times = <T>(n: number, make: (i: number) => T): T[] => Array.from({ length: n }, (_, i) => make(i));
 const keys = (n: number, value: (i: number) => unknown = () => "v"): Json => Object.fromEntries(times(n, (i) => [`k${i}`, value(i)]));
 
-/** A collection, and an object for it at any size. `version` 2 differs from 1 in every item. */
+/** A collection's URL path and a generator of objects of size `n`. Pass `version` 2 to get a modified object for an update. */
 export interface Subject {
   readonly path: string;
   readonly kind?: Kind;
   object(n: number, name: string, version: number): Json;
 }
 
-/** A valid object of each kind that has one among those recorded from upstream. */
+/** One valid example object per kind, taken from the validation test data that was recorded from upstream. */
 const examples = new Map<Kind, Json>();
 for (const line of readFileSync(join(import.meta.dir, "../../api/validation/testdata/upstream.txt"), "utf8").split("\n")) {
   const [name, errors, text] = line.split("\t");
@@ -26,7 +26,7 @@ for (const line of readFileSync(join(import.meta.dir, "../../api/validation/test
   if (kind && !examples.has(kind)) examples.set(kind, JSON.parse(text!));
 }
 
-/** The paths of all lists, maps and strings of a message. Pods stand for the templates of other kinds. */
+/** The paths of all lists, maps and strings of a message. Pod and Job templates are skipped, since those kinds cover them. */
 function dimensions(schema: MessageSchema, ancestors: readonly FieldSchema[] = []): FieldSchema[][] {
   return schema.jsonFields.flatMap((field) => {
     if (field.json === "status" || /^(job)?template$/i.test(field.json) || ancestors.includes(field)) return [];
@@ -49,7 +49,7 @@ function sample(field: FieldSchema, i: number, version: number): unknown {
   return field.type?.startsWith("int") ? i + 1 : (scalars[field.type ?? field.message?.json ?? ""] ?? null);
 }
 
-/** How items differ, or what a string repeats. */
+/** The ways to fill a field. For lists and maps, the key names the pattern of items. For strings, the value is the repeated text. */
 export const shapes = { distinct: "1", equal: "a.", reversed: "-" } as const;
 
 function valueOfSize(field: FieldSchema, shape: keyof typeof shapes, n: number, version: number): unknown {

@@ -1,4 +1,4 @@
-// Requests past the limits of docs/differences.md#size-limits, for the tests and the benchmark of stalls.
+// Requests that exceed the limits in docs/differences.md#size-limits, used by the tests and the event loop stall benchmark.
 import type { TestApiServer } from "../../testing/api-server.ts";
 import { times } from "./dimensions.ts";
 import { defineWidgets, type RawRequest, types, WIDGETS, widget } from "./raw-requests.ts";
@@ -27,7 +27,7 @@ const hugeRole: RawRequest = {
   headers: { "impersonate-user": "jane" },
 };
 
-/** Creates what {@link pastLimits} refer to. */
+/** Creates the CRD, the widget and the RBAC objects that the requests in {@link pastLimits} need. */
 export async function preparePastLimits(s: Pick<TestApiServer, "call">): Promise<void> {
   await defineWidgets(s);
   await s.call("POST", WIDGETS, widget("w", { any: { a: ["x".repeat(1000)] } }));

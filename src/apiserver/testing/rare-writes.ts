@@ -1,4 +1,4 @@
-// The part of contract.ts for combinations of fields and requests that random edits seldom reach.
+// Contract tests (see contract.ts) for unusual combinations of fields and requests that randomized tests rarely generate.
 import { expect, test } from "bun:test";
 import type { ManagedFieldsEntry, Status } from "../../api/gen/meta/v1.ts";
 import { types } from "./raw-requests.ts";

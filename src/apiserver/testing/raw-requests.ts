@@ -27,7 +27,7 @@ export interface RawResponse {
   readonly code: number;
   readonly text: string;
   readonly warnings: string;
-  /** Its Content-Type, where a test compares that. */
+  /** The response's Content-Type. Set only by tests that compare it. */
   readonly type?: string;
 }
 
@@ -52,7 +52,7 @@ const string = { type: "string" };
 const listOf = (items: object, more?: object) => ({ type: "array", items, ...more });
 const named = { type: "object", required: ["name"], properties: { name: string, value: string } };
 
-/** Defines widgets, whose spec has a field of each sort that a schema can describe. */
+/** Creates the Widget CRD, whose spec covers the main schema features: list types, maps, defaults, CEL rules and formats. */
 export async function defineWidgets(s: Pick<TestApiServer, "call">): Promise<void> {
   const properties = {
     any: { "x-kubernetes-preserve-unknown-fields": true },

@@ -3,7 +3,7 @@ import type { UserInfo } from "../model/request.ts";
 
 export const recordedVerbs = "get list watch create update patch delete deletecollection impersonate bind escalate approve".split(" ");
 
-/** Users who have the role of their name in the namespace "default". Each role includes the one before it. */
+/** Each of these users is bound to the role of the same name in the namespace "default". Each role includes the one before it. */
 export const boundUsers = ["view", "edit", "admin", "cluster-admin"];
 
 export function recordedUser(name: string): UserInfo {

@@ -21,7 +21,7 @@ export interface Usage {
   readonly memory: number;
 }
 
-/** The points of a node: its own under "", and those of containers under "NAMESPACE/POD/CONTAINER". */
+/** The samples from one scrape of a node. The key is "" for the node itself, and "NAMESPACE/POD/CONTAINER" for a container. */
 export type Points = ReadonlyMap<string, Point>;
 
 interface Span {
@@ -34,7 +34,7 @@ export type History = ReadonlyMap<string, Span>;
 const MIN_CONTAINER_AGE = 10_000;
 /** Up to this age, a container's start serves as the previous sample. */
 const FRESH_CONTAINER_AGE = 60_000;
-/** A shorter window is mostly noise. */
+/** The minimum milliseconds between the two samples of a CPU rate. A shorter window would be mostly noise. */
 const MIN_WINDOW = 500;
 
 /** Adds a scrape to a node's history. */
@@ -47,7 +47,7 @@ export function advance(previous: History | undefined, points: Points): History 
 function windowStart(previous: Span | undefined, last: Point): Point | undefined {
   const { start } = last;
   if (start !== undefined && last.time - start < MIN_CONTAINER_AGE) return undefined;
-  // A container that was started again counts from zero.
+  // Use the previous sample only if the container has not restarted, because a restart resets its CPU counter.
   if (previous && previous.last.start === start && previous.last.cpu <= last.cpu) {
     // Some runtimes update their counters less often than they are scraped.
     const before = last.time - previous.last.time >= MIN_WINDOW ? previous.last : previous.before;

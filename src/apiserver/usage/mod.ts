@@ -27,7 +27,7 @@ const log = logger("kube-apiserver");
 const apiVersions = ["metrics.k8s.io/v1", "metrics.k8s.io/v1beta1"] as const;
 type ApiVersion = (typeof apiVersions)[number];
 type InAnyVersion<T> = Omit<T, "apiVersion"> & { apiVersion: ApiVersion };
-/** Milliseconds per kubelet. A list of all nodes waits for the slowest. */
+/** The timeout for scraping one kubelet, in milliseconds. A list of all nodes waits for the slowest kubelet. */
 const SCRAPE_TIMEOUT = 5000;
 /** The resourceVersion that reads from the cache, which is recent enough for averages. */
 const CACHED = "0";

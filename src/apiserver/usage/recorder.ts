@@ -11,7 +11,7 @@ import { logger } from "../../platform/log.ts";
 export interface Sample {
   /** Milliseconds since the epoch. */
   time: number;
-  /** Cores and bytes in use on all machines; absent without metrics. */
+  /** The total CPU usage in cores, and memory usage in bytes, of all machines. Absent if node metrics are unavailable. */
   cpu?: number;
   memory?: number;
   pods: number;
@@ -29,7 +29,7 @@ export interface RecorderSource {
   api: ApiTransport;
   nodes(): number;
   pods(): number;
-  /** Requests since the start, and the seconds that they took together. */
+  /** Returns the number of requests since startup, and their total duration in seconds. */
   requests(): { count: number; seconds: number };
 }
 

@@ -25,7 +25,7 @@ export class Scraper {
   readonly #nodes = new Map<string, Node>();
   readonly #running = new Map<string, Promise<History | undefined>>();
 
-  /** @param read the counters of a node now; undefined when it does not answer */
+  /** @param read scrapes a node's current counters; resolves with undefined if the kubelet does not respond */
   constructor(read: (node: string) => Promise<Points | undefined>, clock: Clock = { now: Date.now, delay }) {
     this.#read = read;
     this.#clock = clock;

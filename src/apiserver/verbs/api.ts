@@ -1,5 +1,5 @@
-// The verbs on resources and their subresources, behind authorization. Both
-// transports, HTTP and direct, end here.
+// Authorizes and executes the API verbs on resources and their subresources. Both the HTTP handlers
+// and the in-process DirectTransport call this class.
 
 import { subresourceOf } from "../../api/discovery/discovery.ts";
 import { copy } from "../../api/equal.ts";
@@ -149,7 +149,7 @@ export class Api {
     return found;
   }
 
-  /** The kind that a body for this target holds. */
+  /** Returns the kind of the request and response bodies for a target, such as Scale for deployments/scale. */
   bodyKind(target: Target): Kind {
     const virtual = this.virtual(target);
     if (virtual) return virtual.info;
@@ -157,7 +157,7 @@ export class Api {
     return (target.subresource && this.subresource(resource, target.subresource).kind) || resource.info;
   }
 
-  /** The kind whose list a GET of this collection answers with. */
+  /** Returns the kind of the items in a list of this collection. */
   listKind(target: Target): Kind {
     return this.virtual(target)?.info ?? this.resource(target).info;
   }
@@ -243,7 +243,7 @@ export class Api {
     const info = sub?.kind ?? resource.info;
     const object = await decode(this.#scope(info, context), body);
     context.audit?.logRequestObject(info, object);
-    // Without a name the body may be meant for another object.
+    // Do not default the name from the URL, because a body without a name may have been meant for a different object.
     if (!object.metadata.name) throw unnamed(target.name);
     // A name mismatch is reported before NotFound.
     if (object.metadata.name !== target.name) throw nameMismatch(object.metadata.name, target.name);
@@ -334,8 +334,8 @@ const unnamed = (name: string) => badRequest(`the name of the object (${name} ba
 const isNamespaceRequest = ({ group, resource, name }: Target) => group === "" && resource === "namespaces" && name !== undefined;
 
 /**
- * Refuses paths and verbs that do not fit the kind. A cluster-wide kind has none below a
- * namespace, or a Role there would allow it. A namespaced kind can be listed and
+ * Rejects paths and verbs that do not match the kind's scope. A cluster-scoped kind is not served under a namespace path,
+ * because a Role in that namespace could then grant access to it. A namespaced kind can be listed and
  * watched across all namespaces, but not written.
  */
 function checkScope({ namespaced, virtual, verbs }: Kind, verb: string, { namespace, name }: Target): void {
@@ -354,7 +354,7 @@ export function selected(target: Target, options: ListOptions): AuthorizationTar
   return name ? { ...target, name, fieldSelector } : { ...target, fieldSelector };
 }
 
-/** Upstream's answer to a path that it does not know. */
+/** Builds upstream's 404 error for an unknown URL path. */
 export function unknownPath() {
   const error = notFound({ resource: "" }, "");
   error.status.message = "the server could not find the requested resource";

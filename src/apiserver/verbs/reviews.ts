@@ -55,7 +55,7 @@ function checkSelector(s: authz.LabelSelectorAttributes | authz.FieldSelectorAtt
 
 const operators = ["In", "NotIn", "Exists", "DoesNotExist"];
 
-/** An unknown operator is no error: the client may be newer than the server. */
+/** Validates a selector's requirements. Unknown operators are allowed, because the client may be newer than the server. */
 function requirements(
   s: authz.LabelSelectorAttributes | authz.FieldSelectorAttributes | undefined,
   field: string,
@@ -158,7 +158,7 @@ function isUnparsable(raw: string | undefined, parse: (text: string) => unknown)
   }
 }
 
-/** Which selectors the decision could not take into account. */
+/** Returns the evaluationError text for selectors that authorization ignored, or "" if there are none. */
 function ignoredSelectors({ fieldSelector: fields, labelSelector: labels }: authz.ResourceAttributes = {}): string {
   const ignored = {
     fieldSelector:

@@ -10,6 +10,6 @@ export interface VirtualResource {
   readonly info: Kind;
   create?(context: RequestContext, target: Target, object: ApiObject): Promise<Entry>;
   list?(options: ListOptions, target: Target): Promise<ListResult>;
-  /** If absent, a get finds the object in the list. */
+  /** If this method is absent, a get is served by calling `list` and looking up the name. */
   get?(target: Target & { name: string }): Promise<Entry>;
 }

@@ -18,16 +18,16 @@ export async function mutate(
   configurations: readonly KubeObject[],
   source: AdmissionSource,
 ): Promise<AdmitResult> {
-  const before = rounds.get(request);
-  const round = before ?? new ReinvocationContext<Hook>();
-  before?.resume(request.object);
+  const previousRound = rounds.get(request);
+  const round = previousRound ?? new ReinvocationContext<Hook>();
+  previousRound?.resume(request.object);
   rounds.set(request, round);
   let needsReinvocation = false;
   for (const [i, hook] of hooksOf(configurations).entries()) {
-    if (before && !round.shouldReinvoke(hook)) continue;
+    if (previousRound && !round.shouldReinvoke(hook)) continue;
     const invocation = await invocationOf(hook, request, source, true);
     if (!invocation) continue;
-    if (await callMutatingHook(request, invocation, `round_${before ? 1 : 0}_index_${i}`, source)) {
+    if (await callMutatingHook(request, invocation, `round_${previousRound ? 1 : 0}_index_${i}`, source)) {
       round.changed();
       needsReinvocation = true;
     }
@@ -46,7 +46,7 @@ async function callMutatingHook(
 ): Promise<boolean> {
   const { configuration, webhook } = invocation.hook;
   const { audit } = request.context;
-  const by = { configuration, webhook: webhook.name };
+  const webhookIdentity = { configuration, webhook: webhook.name };
   let mutated = false;
   try {
     const response = await call(invocation, true, request.context, source);
@@ -55,16 +55,16 @@ async function callMutatingHook(
     mutated = await patch(request, invocation, response.patch);
     if (audit?.hasLevel("Request")) {
       const operations = JSON.parse(Buffer.from(response.patch, "base64").toString());
-      const annotation = { ...by, patch: operations, patchType: "JSONPatch" };
+      const annotation = { ...webhookIdentity, patch: operations, patchType: "JSONPatch" };
       if (operations.length > 0) audit.annotate(`patch.webhook.admission.k8s.io/${auditKeySuffix}`, JSON.stringify(annotation));
     }
     return mutated;
   } finally {
-    audit?.annotate(`mutation.webhook.admission.k8s.io/${auditKeySuffix}`, JSON.stringify({ ...by, mutated }));
+    audit?.annotate(`mutation.webhook.admission.k8s.io/${auditKeySuffix}`, JSON.stringify({ ...webhookIdentity, mutated }));
   }
 }
 
-/** Resolves with whether the patch changes anything. */
+/** Applies a webhook's base64-encoded JSON patch to the request's object. Returns true if the object changed. */
 async function patch(request: AdmissionRequest, { hook, as, admissionRequest }: Invocation, encoded: string): Promise<boolean> {
   let next: unknown;
   let operations: unknown;

@@ -37,7 +37,7 @@ export function verifyResponse(answer: unknown, apiVersion: string, uid: string,
   return response;
 }
 
-/** The refusal of a webhook, with the code and reason that it gave. */
+/** Builds the error for a request that a webhook denied, using the status code and reason from the webhook's response. */
 export function denied(webhook: string, status: Partial<Status> = {}): StatusError {
   const by = `admission webhook ${JSON.stringify(webhook)} denied the request`;
   const why = status.message || status.reason;

@@ -6,16 +6,16 @@ import { call } from "./call.ts";
 import { hooksOf, type Invocation, invocationOf } from "./hooks.ts";
 
 export async function validate(request: AdmissionRequest, configurations: readonly KubeObject[], source: AdmissionSource): Promise<void> {
-  const found: Invocation[] = [];
+  const invocations: Invocation[] = [];
   for (const hook of hooksOf(configurations)) {
     const invocation = await invocationOf(hook, request, source, false);
-    if (invocation) found.push(invocation);
+    if (invocation) invocations.push(invocation);
   }
   const { context } = request;
-  const ask = async (invocation: Invocation, i: number) => {
+  const callHook = async (invocation: Invocation, i: number) => {
     if (await call(invocation, false, context, source)) return;
     context.audit?.annotate(`failed-open.validating.webhook.admission.k8s.io/round_0_index_${i}`, invocation.hook.webhook.name);
   };
-  const results = await Promise.allSettled(found.map(ask));
+  const results = await Promise.allSettled(invocations.map(callHook));
   for (const result of results) if (result.status === "rejected") throw result.reason;
 }

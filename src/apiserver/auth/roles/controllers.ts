@@ -1,7 +1,7 @@
 // The roles of upstream's controllers, each of which has a service account in kube-system.
 import { events, READ, type Rules, rule } from "./rule.ts";
 
-/** By service account name. Role names add the prefix "system:controller:". */
+/** Each controller's rules, keyed by its service account name. Role names add the prefix "system:controller:". */
 export const controllers: Rules = {
   "attachdetach-controller": [
     rule("list watch", "core", "persistentvolumeclaims persistentvolumes"),

@@ -7,7 +7,7 @@ export interface NamespacedRole {
   readonly namespace: string;
   readonly name: string;
   readonly rules: readonly rbac.PolicyRule[];
-  /** The binding's name, where it is not the role's. */
+  /** The name of the RoleBinding. Defaults to the name of the Role. */
   readonly binding?: string;
   readonly users?: readonly string[];
   readonly groups?: readonly string[];
@@ -16,8 +16,8 @@ export interface NamespacedRole {
 }
 
 const LOCKS = "get list watch create update";
-const leader = [rule(LOCKS, "coordination.k8s.io", "leases"), rule(LOCKS, "coordination.k8s.io", "leasecandidates")];
-const [managers, scheduler] = ["system:kube-controller-manager", "system:kube-scheduler"];
+const leaderElectionRules = [rule(LOCKS, "coordination.k8s.io", "leases"), rule(LOCKS, "coordination.k8s.io", "leasecandidates")];
+const [controllerManager, scheduler] = ["system:kube-controller-manager", "system:kube-scheduler"];
 
 export const namespaced: readonly NamespacedRole[] = [
   {
@@ -32,7 +32,7 @@ export const namespaced: readonly NamespacedRole[] = [
     name: "extension-apiserver-authentication-reader",
     rules: [rule(READ, "core", "configmaps", "extension-apiserver-authentication")],
     binding: "system::extension-apiserver-authentication-reader",
-    users: [managers, scheduler],
+    users: [controllerManager, scheduler],
   },
   // CoreDNS mounts its ConfigMap, but kubun's DNS server runs on the node and watches it.
   {
@@ -50,14 +50,14 @@ export const namespaced: readonly NamespacedRole[] = [
   {
     namespace: "kube-system",
     name: "system::leader-locking-kube-controller-manager",
-    rules: leader,
-    users: [managers],
+    rules: leaderElectionRules,
+    users: [controllerManager],
     accounts: ["kube-controller-manager", "leader-election-controller"],
   },
   {
     namespace: "kube-system",
     name: "system::leader-locking-kube-scheduler",
-    rules: leader,
+    rules: leaderElectionRules,
     users: [scheduler],
     accounts: ["kube-scheduler"],
   },

@@ -33,7 +33,7 @@ export interface ClaimReader {
 const run = ({ program }: Compiled, name: "claims" | "user", value: Value): Value =>
   program((variable) => (variable === name ? value : undefined), new Meter(CALL_LIMIT));
 
-/** As upstream, numbers are doubles, and `a__dash__b` finds the key "a-b". */
+/** Converts a claim to a CEL value. As upstream, numbers become doubles, and the escaped name `a__dash__b` matches the key "a-b". */
 function claimValue(json: unknown): Value {
   if (Array.isArray(json)) return new List(json.map(claimValue));
   if (typeof json !== "object" || json === null) return json as Value;
@@ -139,7 +139,7 @@ function nameFrom(value: Value): string {
 }
 
 function nameOf(claims: Claims, { claim = "", prefix = "" }: ClaimOrExpression): string {
-  // Upstream would give all such tokens one user, named by the prefix alone.
+  // Reject a null username claim. Upstream accepts it, which maps all such tokens to one user whose name is just the prefix.
   if (claims[claim] === null) throw new Error(`claim ${claim} is null`);
   const name = textClaim(claims, claim);
   if (claim === "email" && claims.email_verified !== undefined && claims.email_verified !== true) throw new Error("email not verified");

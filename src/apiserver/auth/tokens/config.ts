@@ -1,4 +1,4 @@
-// The file of --authentication-config: an AuthenticationConfiguration
+// Parses and validates the AuthenticationConfiguration file passed to --authentication-config
 // (k8s.io/apiserver/pkg/apis/apiserver).
 
 import { X509Certificate } from "node:crypto";
@@ -160,7 +160,7 @@ function checkMapping(m: ClaimOrExpression | undefined, at: string, isRequired: 
   else if (isRequired && !m?.claim && !m?.expression) errors.required(at, "claim or expression is required");
 }
 
-/** Whether an expression reads a claim, in one of the two ways to write that. */
+/** Whether an expression reads a claim, as either `claims.NAME` or `claims.?NAME`. */
 const usesClaim = (expression: string | undefined, claim: string) =>
   new RegExp(`\\bclaims\\s*\\.\\s*\\??\\s*${claim}\\b(?!\\s*\\()`).test(expression ?? "");
 

@@ -24,7 +24,7 @@ export function parseToken(text: string): UnverifiedToken | undefined {
   }
 }
 
-/** Milliseconds since the epoch, or 0 without the claim. Some issuers send the number as a string. */
+/** Returns a time claim in milliseconds since the epoch, or 0 if it is absent. Some issuers send the number as a string. */
 export function timeClaim(claims: Claims, name: "exp" | "nbf" | "iat"): number {
   const value = claims[name] ?? 0;
   const seconds = typeof value === "string" && /^-?\d+(\.\d+)?$/.test(value) ? Number(value) : value;
@@ -49,7 +49,7 @@ interface ClaimSource {
   readonly access_token?: string;
 }
 
-/** Where the token's distributed claims are, by claim. Throws if it names a source that it does not define. */
+/** Maps each distributed claim to its source. Throws if `_claim_names` references a source that is missing from `_claim_sources`. */
 export function claimSources(claims: Claims): Map<string, ClaimSource | null> {
   const sources = new Map<unknown, ClaimSource | null>(Object.entries(claims._claim_sources ?? {}));
   return new Map(

@@ -13,11 +13,11 @@ const log = logger("kube-apiserver");
 /** Milliseconds. */
 const REQUEST_TIMEOUT = 30_000;
 const DISCOVERY_RETRY = 1000;
-/** How long a token waits for the discovery of an issuer that hangs. */
+/** The maximum time that token verification waits for OIDC discovery to complete. */
 const DISCOVERY_WAIT = 5000;
-/** Older keys are refreshed in the background, so that a withdrawn key stops working. */
+/** Keys cached for longer than this are refreshed in the background, so that a withdrawn key stops working. */
 const REFRESH_AGE = 600_000;
-/** Keys count as expired this much earlier than their response says. */
+/** Subtracted from the HTTP cache lifetime of the JWKS response. */
 const EXPIRY_MARGIN = 30_000;
 
 interface SigningKey {
@@ -25,7 +25,7 @@ interface SigningKey {
   readonly key: KeyObject;
 }
 
-/** A key of an unknown type must not disable the issuer's other keys. */
+/** Imports a JWK. Returns an empty list for an unsupported key, so that the issuer's other keys remain usable. */
 function importKey(jwk: JsonWebKey): SigningKey[] {
   try {
     return [{ id: jwk.kid, key: createPublicKey({ key: jwk, format: "jwk" }) }];
@@ -58,7 +58,7 @@ export class IssuerClient {
     this.#clock = clock;
   }
 
-  /** Reads the discovery document unless that is done. Resolves with the reason if it fails. */
+  /** Fetches the discovery document if it has not been fetched yet. Returns an error message on failure. */
   async discover(): Promise<string | undefined> {
     if (this.#clock.elapsed() < this.#rediscoverAt) return this.#discovery;
     this.#rediscoverAt = Number.POSITIVE_INFINITY;
@@ -117,7 +117,7 @@ export class IssuerClient {
     return this.#fetching;
   }
 
-  /** A GET that trusts the issuer's CA. Rejects unless it succeeds. */
+  /** Sends a GET request, verifying TLS with the issuer's CA. Rejects if the status is not 2xx. */
   get(url: string, accessToken?: string): Promise<{ text: string; headers: Headers }> {
     return withDeadline(this.#clock, REQUEST_TIMEOUT, async (signal) => {
       // Bun's fetch also reads file: and s3: URLs.

@@ -72,7 +72,7 @@ export class JwtAuthenticator implements TokenSource {
     return client;
   }
 
-  /** Fetches the groups if they are a distributed claim. The claims must be verified, since they name the URL. */
+  /** Fetches the groups if they are a distributed claim. Call only with verified claims, because they contain the URL to fetch. */
   async #withGroups(claims: Claims): Promise<Claims> {
     const name = this.#config.claimMappings.groups?.claim ?? "";
     const source = claimSources(claims).get(name);

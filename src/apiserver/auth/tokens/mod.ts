@@ -13,7 +13,7 @@ import type { TokenSource } from "./source.ts";
 const RELOAD_WAIT = 60_000;
 const RELOAD_RETRY = 10_000;
 
-/** `path` is an AuthenticationConfiguration. */
+/** `path`, if set, is the path of an AuthenticationConfiguration file. */
 export interface AuthenticationOptions extends Partial<ReloadOptions> {
   /** Issuers from the --oidc-* flags. */
   readonly jwt?: readonly JwtConfig[];
@@ -69,7 +69,7 @@ export class Authentication {
     return [...this.#authenticators, ...(webhook ? [webhook] : [])];
   }
 
-  /** Whether a path allows anonymous requests. Undefined if the file leaves that to the flag. */
+  /** Whether a path allows anonymous requests. Undefined if the file has no `anonymous` section, so that --anonymous-auth applies. */
   allowsAnonymous(path: string): boolean | undefined {
     const anonymous = this.#anonymous;
     if (!anonymous?.enabled) return anonymous && false;

@@ -52,7 +52,7 @@ export class TokenWebhook implements TokenSource {
       if (status.error) throw new Error(status.error);
       return undefined;
     }
-    // A response without audiences is valid for the API server's own.
+    // If the response lists no audiences, the token is valid for the API server's audiences.
     const user = userOf(status.user ?? {});
     return status.audiences?.length ? { user, audiences: audiences.filter((a) => status.audiences!.includes(a)) } : { user };
   }

@@ -1,4 +1,4 @@
-// The file of --authorization-config: an AuthorizationConfiguration
+// Parses and validates the AuthorizationConfiguration file passed to --authorization-config
 // (k8s.io/apiserver/pkg/apis/apiserver).
 
 import { parseDuration } from "../../../api/codec/time.ts";

@@ -6,7 +6,7 @@ import { loadKubeconfig } from "../../../client/kubeconfig.ts";
 import { tlsTrustOptions } from "../../../platform/crypto/trust.ts";
 import { directFetch } from "../../../platform/runtime/direct-fetch.ts";
 
-/** Milliseconds that an answer may take. */
+/** The default request timeout, in milliseconds. */
 const TIMEOUT = 30_000;
 /** The default delay before the first retry, in milliseconds. It grows by a factor of 1.5. */
 const BACKOFF = 500;
@@ -28,7 +28,7 @@ export interface ReviewClientOptions {
   readonly timeout?: number;
   /** Milliseconds before the second attempt. */
   readonly backoff?: number;
-  /** Also retries a webhook that is down or hangs, which would multiply the time that a waiting request takes to fail. */
+  /** Whether to also retry connection failures and timeouts. Off by default, so that API requests waiting for the webhook fail fast. */
   readonly retriesUnreachable?: boolean;
 }
 
@@ -43,7 +43,7 @@ export class ReviewClient {
     this.#options = options;
   }
 
-  /** @param path a kubeconfig, whose server is the webhook's whole address */
+  /** @param path a kubeconfig file whose `server` field is the full URL of the webhook */
   static async open(path: string, options: ReviewClientOptions = {}): Promise<ReviewClient> {
     const client = new ReviewClient(await loadKubeconfig(path), options);
     client.#path = path;
@@ -78,7 +78,7 @@ export class ReviewClient {
     return this.#options.retriesUnreachable || (error as { code?: string }).code === "ECONNRESET";
   }
 
-  /** Certificates and tokens are rotated on disk. While a file is unreadable, the previous ones are used. */
+  /** Periodically reloads the kubeconfig and token file to pick up rotated credentials. Keeps the old credentials if a read fails. */
   async #currentConfig(): Promise<RestConfig> {
     if (!this.#path || performance.now() < this.#rereadAt) return this.#config;
     const config = await loadKubeconfig(this.#path).catch(() => this.#config);

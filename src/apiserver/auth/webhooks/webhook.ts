@@ -24,7 +24,7 @@ export interface AuthorizationWebhookOptions {
 }
 
 interface CacheEntry {
-  /** A promise while the webhook is being asked. */
+  /** The cached decision, or a promise for it while the webhook call is in flight. */
   readonly decision: Decision | Promise<Decision>;
   readonly until: number;
 }
@@ -58,7 +58,7 @@ export class AuthorizationWebhook {
     this.#options = options;
   }
 
-  /** A promise, which never rejects, unless the decision is cached. */
+  /** Returns the decision synchronously if no webhook call is needed. Otherwise returns a promise that never rejects. */
   authorize(attributes: Attributes): Decision | Promise<Decision> {
     const { matches, now = Date.now } = this.#options;
     const spec = specOf(attributes);
@@ -80,7 +80,7 @@ export class AuthorizationWebhook {
 
   async #review(spec: authorization.SubjectAccessReviewSpec): Promise<CacheEntry> {
     const { client, version, authorizedTtl, unauthorizedTtl, now = Date.now } = this.#options;
-    // Before v1, the groups were named in the singular.
+    // In v1beta1, the `groups` field is called `group`.
     const { groups, ...rest } = spec;
     const versionedSpec = version === "v1" ? spec : { ...rest, group: groups };
     try {

@@ -38,7 +38,7 @@ function check(schema: JSONSchemaProps, errors: Errors, at: string, allowsUnprun
   }
 }
 
-/** Reports only the first class of errors, since the others follow from it. */
+/** Validates a default in three stages: embedded resources, the schema, then CEL rules. Stops at the first stage that has errors. */
 function checkValue(value: Json, schema: JSONSchemaProps, errors: Errors, at: string, isResource: boolean): void {
   const valueErrors = new Errors(errors.gates);
   checkEmbedded(value, { ...schema, "x-kubernetes-embedded-resource": isResource }, valueErrors, "");

@@ -8,7 +8,7 @@ import type { Errors } from "../../../api/validation/errors.ts";
 /** The cost limits per expression and per schema. */
 const RULE_LIMIT = 10_000_000;
 const SCHEMA_LIMIT = 100_000_000;
-/** Bytes of the largest request. */
+/** The maximum size of a request body, which bounds the cost estimate for unbounded lists and maps. */
 const MAX_REQUEST_BYTES = 3 * 1024 * 1024;
 const MAX_COST = 2 ** 64;
 
@@ -34,12 +34,12 @@ class TotalCost {
       errors.forbidden(rule.at, "contributed to estimated rule cost total exceeding cost limit for entire OpenAPIv3 schema");
     errors.forbidden(
       at,
-      exceeds("x-kubernetes-validations estimated rule cost total for entire OpenAPIv3 schema", this.cost, SCHEMA_LIMIT),
+      costExceededMessage("x-kubernetes-validations estimated rule cost total for entire OpenAPIv3 schema", this.cost, SCHEMA_LIMIT),
     );
   }
 }
 
-function exceeds(what: string, cost: number, limit: number): string {
+function costExceededMessage(what: string, cost: number, limit: number): string {
   const factor = cost / limit;
   const text = factor > 100 ? "more than 100x" : `${factor.toFixed(factor < 1.5 ? 6 : 1)}x`;
   const advice = "try simplifying the rule, or adding maxItems, maxProperties, and maxLength where arrays, maps, and strings are declared";
@@ -152,7 +152,7 @@ export class Scope {
     let error = "error" in compiled ? compiled.error : undefined;
     if (!("error" in compiled) && compiled.type.kind !== "bool") error = "cel expression must evaluate to a bool";
     const charge = (name: string, what: string, cost: number) => {
-      if (!lenient && cost > RULE_LIMIT) errors.forbidden(`${at}.${name}`, exceeds(`estimated ${what} cost`, cost, RULE_LIMIT));
+      if (!lenient && cost > RULE_LIMIT) errors.forbidden(`${at}.${name}`, costExceededMessage(`estimated ${what} cost`, cost, RULE_LIMIT));
       this.#total.add(`${at}.${name}`, cost);
     };
     charge("rule", "rule", "error" in compiled || error ? 0 : Math.min(compiled.maxCost * cardinality, MAX_COST));
@@ -189,7 +189,7 @@ function maxElements({ type, additionalProperties, maxProperties, maxItems }: JS
   return maxProperties === undefined ? undefined : Math.max(0, maxProperties);
 }
 
-/** A rule as upstream's errors show it. */
+/** Converts a rule to the shape of upstream's Go struct, so that error messages match upstream's. */
 const asGo = ({ rule, message = "", messageExpression = "", reason = undefined, fieldPath = "", optionalOldSelf }: ValidationRule) => ({
   Rule: rule,
   Message: message,

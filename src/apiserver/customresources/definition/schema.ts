@@ -35,7 +35,7 @@ const isEmpty = (value: unknown) =>
 
 const unconvertibleFields = ["id", "$schema", "$ref", "patternProperties", "dependencies", "definitions"] as const;
 
-/** Why upstream cannot convert a schema to its structural form, if it cannot. */
+/** Returns the error that upstream reports when converting this schema to a structural schema, or undefined if it converts. */
 export function unconvertible(schema: JSONSchemaProps): string | undefined {
   let why: string | undefined;
   someSchema(schema, (s) => {
@@ -136,7 +136,7 @@ interface NodeContext {
   readonly isRoot?: boolean;
   /** Whether the node is inside object metadata. */
   readonly inMeta: boolean;
-  /** The reason for which defaults are forbidden here, if they are. */
+  /** Set if defaults are forbidden at this node. The text completes the error message "must not be set ...". */
   readonly noDefaults?: string;
   /** The outermost enclosing path whose values cannot be correlated with their old values. */
   readonly uncorrelated?: string;
@@ -157,13 +157,13 @@ class Checker {
   check(schema: JSONSchemaProps, at: string, context: NodeContext): Findings {
     const found: Findings = { schema: new Errors(), rules: new Errors() };
     const errors = found.schema;
-    this.#fields(schema, errors, at, context);
+    this.#checkKeywords(schema, errors, at, context);
     const checkChild = (nested: JSONSchemaProps, path: string, childContext: NodeContext) => {
       const { schema: s, rules } = this.check(nested, path, { ...childContext, isRoot: false });
       errors.list.push(...s.list);
       found.rules.list.push(...rules.list);
     };
-    this.#structure(schema, at, context, checkChild);
+    this.#checkChildren(schema, at, context, checkChild);
     const withoutScope = { ...context, scope: undefined };
     if (schema.not) checkChild(schema.not, `${at}.not`, withoutScope);
     for (const name of ["allOf", "oneOf", "anyOf"] as const)
@@ -180,7 +180,7 @@ class Checker {
   }
 
   /** Validates the node's own keywords, without descending into subschemas. */
-  #fields(schema: JSONSchemaProps, errors: Errors, at: string, { noDefaults, inMeta }: NodeContext): void {
+  #checkKeywords(schema: JSONSchemaProps, errors: Errors, at: string, { noDefaults, inMeta }: NodeContext): void {
     const { type = "" } = schema;
     if (!this.#lenient.types && hasUnknownType(schema)) errors.notSupported(`${at}.type`, type, types);
     if (schema.default !== undefined && schema.default !== null && noDefaults !== undefined)
@@ -202,7 +202,7 @@ class Checker {
       errors.forbidden(`${at}.additionalProperties`, "additionalProperties and properties are mutual exclusive");
   }
 
-  #structure(
+  #checkChildren(
     schema: JSONSchemaProps,
     at: string,
     context: NodeContext,

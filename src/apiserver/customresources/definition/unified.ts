@@ -1,4 +1,5 @@
-// Upstream's internal form of a CRD, in which fields that all versions share are at the top level. Error paths use it.
+// Converts a CRD to upstream's internal form, in which fields that all versions share are at the top level.
+// The field paths in validation errors refer to this form.
 import { deepEqual } from "../../../api/equal.ts";
 import type { CustomResourceDefinitionSpec, CustomResourceDefinitionVersion, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 
@@ -22,6 +23,6 @@ export function unify(spec: CustomResourceDefinitionSpec): Unified {
   return { ...spec, versions: own, common };
 }
 
-/** Lists a CRD's schemas. One that all versions share appears once. */
+/** Lists a CRD's schemas. A schema that all versions share appears once. */
 export const schemasOf = ({ common, versions }: Unified): JSONSchemaProps[] =>
   [common, ...versions].flatMap(({ schema }) => schema?.openAPIV3Schema ?? []);

@@ -64,7 +64,7 @@ export function checkDefinition(definition: CustomResourceDefinition, old?: Cust
   checkSpec(unified, errors, old ? leniencyFor(definition, old) : strict);
   if (old) checkChanges(definition, old, errors);
   if (status.acceptedNames) checkNames(status.acceptedNames, errors, "status.acceptedNames");
-  checkStored(status.storedVersions ?? [], spec.versions ?? [], errors);
+  checkStoredVersions(status.storedVersions ?? [], spec.versions ?? [], errors);
   const approval = approvalOf(spec.group, metadata.annotations);
   const approvalPath = `metadata.annotations[${APPROVAL_ANNOTATION}]`;
   const before = old && approvalOf(spec.group, old.metadata.annotations);
@@ -94,15 +94,15 @@ function leniencyFor(definition: CustomResourceDefinition, old: CustomResourceDe
   const unchangedVersions = definition.spec.versions.filter(
     (v) => versions.has(v.name) && deepEqual(v.schema, versions.get(v.name)!.schema),
   );
-  const now = unify(definition.spec);
+  const updated = unify(definition.spec);
   const keepsTooManyFields = (next: readonly SelectableField[] = [], last: readonly SelectableField[] = []) =>
     last.length > MAX_SELECTABLE_FIELDS && deepEqual(next, last);
-  const manySelectable = now.versions.filter((v) =>
+  const manySelectable = updated.versions.filter((v) =>
     keepsTooManyFields(v.selectableFields, before.versions.find((b) => b.name === v.name)?.selectableFields),
   );
   const { strategy, webhook } = old.spec.conversion ?? {};
   const bundle = webhook?.clientConfig?.caBundle;
-  const reviews = reviewsOf(webhook);
+  const reviews = reviewVersionsOf(webhook);
   return {
     types: some(hasUnknownType),
     notStructural: schemas.some((schema) => !isStructural(schema)),
@@ -116,7 +116,7 @@ function leniencyFor(definition: CustomResourceDefinition, old: CustomResourceDe
     unchanged: new Set(unchangedVersions.map((v) => v.name)),
     manySelectable: new Set([
       ...manySelectable.map((v) => v.name),
-      ...(keepsTooManyFields(now.common.selectableFields, before.common.selectableFields) ? [""] : []),
+      ...(keepsTooManyFields(updated.common.selectableFields, before.common.selectableFields) ? [""] : []),
     ]),
   };
 }
@@ -133,7 +133,7 @@ function checkChanges({ spec }: CustomResourceDefinition, old: CustomResourceDef
   checkImmutable("names.plural", spec.names.plural, old.spec.names.plural);
 }
 
-function checkStored(stored: readonly string[], versions: readonly CustomResourceDefinitionVersion[], errors: Errors): void {
+function checkStoredVersions(stored: readonly string[], versions: readonly CustomResourceDefinitionVersion[], errors: Errors): void {
   const at = "status.storedVersions";
   if (stored.length === 0) return errors.invalid(at, stored, "must have at least one stored version");
   // If several versions have the same name, a stored version matches only the first.
@@ -162,7 +162,7 @@ function checkSpec(spec: Unified, errors: Errors, lenient: Leniency): void {
   if (preservesUnknown && some((s) => s.default !== undefined && s.default !== null))
     errors.invalid("spec.preserveUnknownFields", true, "must be false in order to use defaults in the schema");
   const structural = !preservesUnknown || !lenient.notStructural || some(hasDefaultOrExtension);
-  /** `name` is undefined for the shared fields, whose schema has another path. */
+  /** `name` is undefined for the fields that all versions share. Errors in a shared schema are reported under `spec.validation`. */
   const checkVersionFields = (version: Unified["common"], name: string | undefined, at: string, hasStatus: boolean) => {
     const unchanged = { ...lenient, costs: lenient.unchanged.has(name ?? versions[0]?.name ?? "") };
     checkValidation(version.schema, errors, name === undefined ? `${at}validation` : `${at}schema`, hasStatus, structural, unchanged);
@@ -326,7 +326,7 @@ function checkSelectable(
 }
 
 /** The decoder sets a missing required list to null. */
-const reviewsOf = (webhook: WebhookConversion | undefined): readonly string[] => webhook?.conversionReviewVersions ?? [];
+const reviewVersionsOf = (webhook: WebhookConversion | undefined): readonly string[] => webhook?.conversionReviewVersions ?? [];
 
 function checkConversion(
   conversion: CustomResourceConversion | undefined,
@@ -338,7 +338,7 @@ function checkConversion(
   const at = "spec.conversion";
   const { strategy, webhook } = conversion;
   const { clientConfig } = webhook ?? {};
-  const reviews = reviewsOf(webhook);
+  const reviews = reviewVersionsOf(webhook);
   if (strategy !== "None" && preservesUnknown)
     errors.invalid(`${at}.strategy`, strategy, "must be None if spec.preserveUnknownFields is true");
   if (!strategy) errors.required(`${at}.strategy`);
@@ -359,10 +359,10 @@ function checkConversion(
     if (caBundle && !lenient.caBundle && !hasCertificates(caBundle))
       errors.invalid(`${client}.caBundle`, caBundle, "unable to load root certificates: unable to parse bytes as PEM block");
   }
-  checkReviews(reviews, errors, `${at}.conversionReviewVersions`, lenient.reviewVersions);
+  checkReviewVersions(reviews, errors, `${at}.conversionReviewVersions`, lenient.reviewVersions);
 }
 
-function checkReviews(versions: readonly string[], errors: Errors, at: string, allowsUnknownVersions: boolean): void {
+function checkReviewVersions(versions: readonly string[], errors: Errors, at: string, allowsUnknownVersions: boolean): void {
   if (versions.length === 0) return errors.required(at);
   for (const [i, version] of versions.entries()) {
     if (versions.indexOf(version) < i) errors.invalid(`${at}[${i}]`, version, "duplicate version");

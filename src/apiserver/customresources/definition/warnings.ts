@@ -1,4 +1,4 @@
-// Parts of a schema that are accepted, but do not have the effect that their author expects.
+// Warns about CRD schema features that are accepted but ineffective, such as an unrecognized format.
 import { defaultGates, type FeatureGates } from "../../../api/features/gates.ts";
 import type { CustomResourceDefinition, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { itemsOf } from "../schema/fields.ts";
@@ -22,7 +22,7 @@ function warningsOf({ spec }: CustomResourceDefinition, gates: FeatureGates): st
   return [...formats, ...[...sets].sort()];
 }
 
-/** The warnings that the stored definition does not cause already. */
+/** Returns a CRD's schema warnings. On update, omits the warnings that also apply to the old CRD. */
 export function schemaWarnings(
   definition: CustomResourceDefinition,
   old?: CustomResourceDefinition,

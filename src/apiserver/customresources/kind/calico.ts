@@ -1,4 +1,4 @@
-// Calico's kinds in two API groups: one stored object under two names.
+// Serves each Calico kind in both projectcalico.org and crd.projectcalico.org, backed by the same stored objects.
 import { copy, deepEqual, deepFreeze } from "../../../api/equal.ts";
 import type { CustomResourceDefinition, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
@@ -17,14 +17,14 @@ import type { MutableObject } from "../../model/object.ts";
 import type { Strategy } from "../../registry/registry.ts";
 import { dropNulls, fillDefaults, type Json, prune } from "../schema/fields.ts";
 
-/** The group whose collection holds a CRD's objects. */
+/** Returns the API group under which a CRD's objects are stored. */
 export const storageGroupOf = ({ metadata, spec }: CustomResourceDefinition): string =>
   (twinOf(metadata.name!) && metadata.annotations?.[STORED_IN]) || spec.group;
 
 export const isShared = ({ metadata: { name, annotations = {} } }: CustomResourceDefinition): boolean =>
   twinOf(name!) !== undefined && (ALSO_SERVED in annotations || STORED_IN in annotations);
 
-/** Derives the CRD that Calico's v1 group serves for a kind while it has no real CRD for it. */
+/** Synthesizes a crd.projectcalico.org/v1 CRD from a projectcalico.org/v3 CRD. It is used while no real v1 CRD exists. */
 export function impliedTwin(definition: CustomResourceDefinition): CustomResourceDefinition | undefined {
   const { metadata, spec } = definition;
   if (spec.group !== V3_GROUP || !metadata.annotations?.[ALSO_SERVED]) return undefined;
@@ -36,7 +36,7 @@ export function impliedTwin(definition: CustomResourceDefinition): CustomResourc
     const fields = version.schema?.openAPIV3Schema?.properties?.spec?.properties;
     if (fields) fields.deleted = { type: "string" };
   }
-  // Upstream's calico-node writes this status with the object.
+  // Upstream's calico-node writes this kind's status through the main resource, not the status subresource.
   if (kind === "CalicoNodeStatus") delete version.subresources;
   return {
     ...definition,
@@ -70,7 +70,7 @@ export function sharedStrategy(definition: CustomResourceDefinition, schema: JSO
   };
 }
 
-/** Warnings for the fields without effect that a write sets or changes. */
+/** Returns a warning for each field that the write sets or changes but that kubun ignores. */
 export function ignoredFields(schema: JSONSchemaProps | undefined, value: unknown, old: unknown, path = ""): string[] {
   if (value === undefined || value === null || !schema || deepEqual(value, old)) return [];
   if (schema.description === IGNORED_FIELD) return [`${path}: accepted, but has no effect in kubun`];

@@ -17,8 +17,8 @@ function resourceFields(dialect: Dialect): Document {
 
 /**
  * The schema of a kind.
- * @param schema absent where all fields are kept
- * @param selectable paths of fields that lists and watches can select by
+ * @param schema undefined if the CRD preserves all unknown fields
+ * @param selectable the field paths that can be used in field selectors
  */
 export function documentOf(schema: JSONSchemaProps | undefined, dialect: Dialect, selectable: readonly string[] = []): Document {
   const document = describe(schema, dialect);

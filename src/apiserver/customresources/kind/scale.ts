@@ -6,7 +6,7 @@ import type { Subresource } from "../../registry/registry.ts";
 import { scaleBy } from "../../subresources/scale.ts";
 import { integerAt, namesOf, setAt, textAt } from "./paths.ts";
 
-/** The replicas that a patch or a webhook sees if the object has none, as upstream. A Scale cannot tell zero from none. */
+/** Upstream's sentinel for a missing replicas field, visible to patches and webhooks. A Scale cannot distinguish 0 from unset. */
 const UNSET = -(2 ** 31);
 
 export function scaleOf({

@@ -3,8 +3,8 @@ import type { CustomResourceDefinitionSpec, CustomResourceDefinitionVersion, JSO
 import { isStructural } from "../definition/schema.ts";
 
 /**
- * Returns undefined if objects keep all fields. That includes a non-structural schema that an earlier release accepted,
- * which the CRD's status reports.
+ * Returns undefined if the version has no schema, preserves unknown fields, or has a non-structural schema that an earlier
+ * release accepted (reported by the NonStructuralSchema condition). Objects are then not pruned.
  */
 export const schemaOfVersion = (
   { preserveUnknownFields }: CustomResourceDefinitionSpec,

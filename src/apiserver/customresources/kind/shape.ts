@@ -20,9 +20,9 @@ const metadata: FieldSchema = { json: "metadata", number: 1, message: objectMeta
 const resource = new MessageSchema("Object", () => ({ kind: true, fields: [metadata] }));
 
 /**
- * @param name full name, in the order of Go's packages: "com.example.v1.Widget"
- * @param schema absent where all fields are kept
- * @param selectable paths of fields that lists and watches can select by
+ * @param name the fully qualified name in reverse-DNS form, such as "com.example.v1.Widget"
+ * @param schema undefined if the CRD preserves all unknown fields
+ * @param selectable the field paths that can be used in field selectors
  */
 export function shapeOf(
   name: string,
@@ -120,7 +120,7 @@ function structOf(schema: JSONSchemaProps, isResource: boolean, isWithinOpen = f
     field(name) {
       if (!fields.has(name)) {
         const known = schema.properties && Object.hasOwn(schema.properties, name) ? schema.properties[name] : undefined;
-        // Unknown names are not cached: clients choose them.
+        // Do not cache unknown field names, or clients could grow the cache without bound.
         if (!known) return unknown;
         fields.set(name, typeOf(known, isOpen));
       }

@@ -14,7 +14,7 @@ import { checkRules, type Rules } from "../schema/rules.ts";
 import { integerAt, textAt } from "./paths.ts";
 
 export interface Checks {
-  /** Undefined where objects can have any fields. */
+  /** Undefined if the version has no structural schema to validate against. */
   readonly schema: JSONSchemaProps | undefined;
   readonly rules: Rules | undefined;
   readonly scale: CustomResourceSubresourceScale | undefined;

@@ -25,7 +25,7 @@ interface SchemaError {
   readonly report: (errors: Errors, path: string) => void;
 }
 
-/** A schema's errors and match count. Among alternatives, the errors of the best match are reported. */
+/** A schema's errors and match count. If no anyOf or oneOf branch is valid, the errors of the branch with most matches are reported. */
 class Result {
   found: SchemaError[] = [];
   matches = 0;
@@ -50,16 +50,16 @@ class Result {
   }
 }
 
-/** @param at the path of the value. As upstream, messages leave it out. */
+/** @param at the path of the value. As upstream, it prefixes each error's field path but not the path inside the message. */
 export function checkSchema(value: Json, schema: JSONSchemaProps, errors: Errors, before?: Before, at = ""): void {
   for (const { path, report } of new Checker(errors.gates).check(value, schema, "", before).found)
     report(errors, [at, path.replace(/^\./, "")].filter(Boolean).join("."));
 }
 
-/** Whole numbers that a double would round are BigInts. */
+/** Also matches BigInts, which represent integers that a double cannot hold exactly. */
 const numeric = (v: Json): v is number => typeof v === "number" || typeof v === "bigint";
 
-/** JSON's type as upstream names it. */
+/** Returns the name of a value's JSON type, as used in upstream's error messages. */
 function typeOf(v: Json): string {
   if (v === null) return "null";
   if (Array.isArray(v)) return "array";

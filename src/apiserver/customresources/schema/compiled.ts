@@ -19,7 +19,10 @@ type Compile = (schema: JSONSchemaProps, gates: FeatureGates) => Accepts;
 
 const compiled = new WeakMap<JSONSchemaProps, { gates: FeatureGates; accepts: Accepts }>();
 
-/** Returns true only if checkSchema, checkLists and checkEmbedded would find no error. False proves nothing. The schema must not change afterwards. */
+/**
+ * Returns true only if checkSchema, checkLists and checkEmbedded would find no error. If it returns false, the value may still
+ * be valid, and the caller must run those checks. The compiled schema is cached, so the schema must not change afterwards.
+ */
 export function accepts(value: Json, schema: JSONSchemaProps, gates: FeatureGates): boolean {
   if (compiled.get(schema)?.gates !== gates) compiled.set(schema, { gates, accepts: compileSchema(schema, gates) });
   return compiled.get(schema)!.accepts(value);
@@ -27,10 +30,10 @@ export function accepts(value: Json, schema: JSONSchemaProps, gates: FeatureGate
 
 /** Each subschema is compiled on first use, because schemas are large and objects use little of them. */
 const compileSchema: Compile = (schema, gates) => {
-  let own: Accepts | undefined;
+  let acceptsValue: Accepts | undefined;
   return (value) => {
-    own ??= compilerOf(schema)(schema, gates);
-    return own(value) || (value === null && interpreted(schema, gates)(value));
+    acceptsValue ??= compilerOf(schema)(schema, gates);
+    return acceptsValue(value) || (value === null && interpreted(schema, gates)(value));
   };
 };
 
@@ -55,7 +58,7 @@ const interpreted: Compile = (schema, gates) => (value) => {
   return errors.list.length === 0;
 };
 
-const text: Compile = (schema, gates) => {
+const compileString: Compile = (schema, gates) => {
   const { enum: allowed, pattern, minLength = 0, maxLength = Infinity } = schema;
   const format = checkedFormat(schema, gates);
   const hasLength = (length: number) => length >= minLength && length <= maxLength;
@@ -68,7 +71,7 @@ const text: Compile = (schema, gates) => {
     (!format || hasFormat(value, format));
 };
 
-const number: Compile = (schema, gates) => {
+const compileNumber: Compile = (schema, gates) => {
   const { type, minimum, maximum } = schema;
   const format = checkedFormat(schema, gates);
   const fitsFormat = (n: number | undefined) => !format || n === undefined || isInRange(n, type, format);
@@ -81,7 +84,7 @@ const number: Compile = (schema, gates) => {
     fitsFormat(value);
 };
 
-const list: Compile = (schema, gates) => {
+const compileArray: Compile = (schema, gates) => {
   const { minItems = 0, maxItems = Infinity, "x-kubernetes-list-type": type, "x-kubernetes-list-map-keys": keys = [] } = schema;
   const items = itemsOf(schema);
   if (!items) return interpreted(schema, gates);
@@ -97,23 +100,23 @@ const list: Compile = (schema, gates) => {
     ((type !== "set" && type !== "map") || isUnique(value));
 };
 
-const object: Compile = (schema, gates) => {
+const compileObject: Compile = (schema, gates) => {
   const { properties = {}, additionalProperties, required = [] } = schema;
   const named = new Map(Object.entries(properties).map(([name, property]) => [name, compileSchema(property, gates)]));
-  const others = typeof additionalProperties === "object" ? compileSchema(additionalProperties, gates) : undefined;
+  const acceptsAdditional = typeof additionalProperties === "object" ? compileSchema(additionalProperties, gates) : undefined;
   return (value) => {
     if (!isObject(value)) return false;
     for (const name of required) if (!Object.hasOwn(value, name)) return false;
-    for (const name in value) if ((named.get(name) ?? others)?.(value[name]!) === false) return false;
+    for (const name in value) if ((named.get(name) ?? acceptsAdditional)?.(value[name]!) === false) return false;
     return true;
   };
 };
 
 const compilers = new Map<string | undefined, Compile>([
-  ["string", text],
-  ["integer", number],
-  ["number", number],
+  ["string", compileString],
+  ["integer", compileNumber],
+  ["number", compileNumber],
   ["boolean", () => (value) => typeof value === "boolean"],
-  ["array", list],
-  ["object", object],
+  ["array", compileArray],
+  ["object", compileObject],
 ]);

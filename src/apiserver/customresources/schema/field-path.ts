@@ -6,14 +6,14 @@ export interface ResolvedField {
   readonly path: string;
   /** The top-level field that contains it. */
   readonly root: string;
-  /** Absent where a map has values of any kind. */
+  /** The field's schema. Undefined for a value in a map whose additionalProperties is a boolean. */
   readonly schema: JSONSchemaProps | undefined;
 }
 
 /** Matches delimiters, single-quoted strings and bare names. */
 const TOKENS = /[.[\]]|'(?:\\.|[^'\\])*'|[^.[\]]+/g;
 
-/** Finds a field, or says why there is none. */
+/** Resolves a field path against a schema. Returns an error message if the path is malformed or the field does not exist. */
 export function findField(text: string, from: JSONSchemaProps, brackets = true): ResolvedField | { readonly error: string } {
   const parts = text.match(TOKENS) ?? [];
   let schema: JSONSchemaProps | undefined = from;

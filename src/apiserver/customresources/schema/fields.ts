@@ -64,7 +64,7 @@ export function dropNulls(value: Json, schema: JSONSchemaProps | undefined): voi
 
 /**
  * Applies the schema's defaults recursively, also inside defaulted values.
- * @param isRequest throws 413 if the defaults add too much; a stored object stays readable
+ * @param isRequest if true, throws 413 when the defaults exceed MAX_EXPANSION_BYTES. Stored objects have no limit, to stay readable.
  */
 export function fillDefaults(value: Json, schema: JSONSchemaProps | undefined, isRequest = false): void {
   let added = 0;

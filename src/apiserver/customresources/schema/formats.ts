@@ -50,7 +50,7 @@ function isIsbn13(text: string): boolean {
   return /^\d{13}$/.test(code) && [...code].reduce((sum, c, i) => sum + Number(c) * (i % 2 === 0 ? 1 : 3), 0) % 10 === 0;
 }
 
-/** Luhn's check of a card's number. */
+/** Validates a credit card number's issuer prefix and Luhn checksum. */
 function isCreditCard(text: string): boolean {
   const number = digits(text);
   const issued =
@@ -114,7 +114,7 @@ export const hasFormat = (text: string, format: string): boolean => !isKnownForm
 const fitsBits = (bits: number) => (n: number | bigint) =>
   (typeof n === "bigint" || Number.isInteger(n)) && BigInt.asIntN(bits, BigInt(n)) === BigInt(n);
 
-/** By type and format, whether a number is in range. */
+/** The range checks for numbers, keyed by "TYPE/FORMAT". */
 const ranges: ReadonlyMap<string, (n: number | bigint) => boolean> = new Map([
   ["integer/int32", fitsBits(32)],
   ["integer/int64", fitsBits(64)],

@@ -73,7 +73,7 @@ class Exhausted extends Error {}
 
 export interface Outcome {
   readonly errors: readonly FieldError[];
-  /** Ratcheted errors in unchanged values. */
+  /** Rule failures that validation ratcheting downgraded to warnings, because the update did not change the value. */
   readonly warnings: readonly string[];
 }
 

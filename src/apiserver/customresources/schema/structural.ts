@@ -127,7 +127,7 @@ function checkNested(schema: JSONSchemaProps, errors: Errors, at: string, skipAn
 }
 
 /**
- * Every field inside an alternative must also be specified outside it.
+ * Checks that every field used inside allOf, anyOf, oneOf or not is also declared outside of them, in `structure`.
  * @param structurePath the path of `structure`
  */
 function checkComplete(schema: JSONSchemaProps, structure: JSONSchemaProps, errors: Errors, at: string, structurePath = at): void {

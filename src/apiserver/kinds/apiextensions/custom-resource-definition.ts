@@ -18,7 +18,7 @@ function recordStoredVersion({ spec, status }: Definition): Definition["status"]
   return stored === undefined || before.includes(stored) ? status : { ...status, storedVersions: [...before, stored] };
 }
 
-/** The server sets the storage group, which is immutable. */
+/** Sets or removes the STORED_IN annotation of a Calico CRD. The server owns this annotation, so a client's value is overwritten. */
 function setStoredIn({ metadata }: Definition, group: string | undefined): void {
   if (!twinOf(metadata.name ?? "") || metadata.annotations?.[STORED_IN] === group) return;
   const { [STORED_IN]: _, ...others } = metadata.annotations ?? {};
@@ -61,7 +61,7 @@ export const customResourceDefinition: Strategy<Definition> = {
     },
   }),
   async validate(definition, old, subresource, { warn }, gates) {
-    // Loaded lazily, for clusters without CRDs.
+    // Imported lazily, so that clusters without CRDs never load this code.
     const [{ checkDefinition, checkDefinitionStatus }, { schemaWarnings }] = await Promise.all([
       import("../../customresources/definition/validate.ts"),
       import("../../customresources/definition/warnings.ts"),

@@ -33,7 +33,7 @@ export const certificateSigningRequest: Strategy<certificates.CertificateSigning
   /** Only /approval may change the Approved and Denied conditions. */
   prepareStatus(next, old) {
     const decided = old.status?.conditions?.find(({ type }) => type === "Approved" || type === "Denied");
-    // Validation rejects a repeated one as it was sent.
+    // If the update duplicates the Approved or Denied condition, leave the duplicates unchanged so that validation rejects them.
     const isSingle = next.status?.conditions?.filter(({ type }) => type === decided?.type).length === 1;
     const conditions = next.status?.conditions?.map((c) => (isSingle && c.type === decided?.type ? decided : c));
     next.status = { ...next.status, conditions: withTimestamps(conditions, old) };

@@ -1,5 +1,5 @@
-// The default of httpGet.protocol in a pod. It is not among the other defaults, because stored pods
-// are not defaulted when they are read: every update of a pod from before the gate would change its spec.
+// Defaults httpGet.protocol in a pod. This is separate from normal defaulting, because stored pods are not defaulted on read.
+// Otherwise every update of a pod created before the feature gate was enabled would change its immutable spec.
 import type * as core from "../../../api/gen/core/v1.ts";
 
 const DEFAULT = "HTTP1";

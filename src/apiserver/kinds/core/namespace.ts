@@ -14,7 +14,7 @@ export const namespace: Strategy<core.Namespace> = {
     next.spec = { ...next.spec, finalizers: old.spec?.finalizers };
     next.metadata.labels = withName(next.metadata);
   },
-  // The first deletion only marks a Namespace, even one without finalizers.
+  // The first delete request only marks a Namespace as terminating, even if it has no finalizers.
   blocksDeletion: (ns) => !ns.metadata.deletionTimestamp || (ns.spec?.finalizers?.length ?? 0) > 0,
   markDeleted(ns) {
     delete ns.metadata.deletionGracePeriodSeconds;

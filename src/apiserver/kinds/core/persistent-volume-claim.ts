@@ -9,7 +9,7 @@ const sources = new Set(["/PersistentVolumeClaim", "snapshot.storage.k8s.io/Volu
 
 /** Keeps dataSource and dataSourceRef equal, and drops an unsupported dataSource (KEP-1495). */
 function normalizeDataSources(claim: core.PersistentVolumeClaim, gates: FeatureGates, old?: core.PersistentVolumeClaim): void {
-  // A reference that will be dropped must not affect the other field.
+  // Drop feature-gated fields first, so that a disabled dataSourceRef does not affect dataSource.
   dropDisabled(kindNamed("v1/PersistentVolumeClaim").schema, gates, claim, old);
   const { spec } = claim;
   const { dataSource, dataSourceRef } = spec ?? {};

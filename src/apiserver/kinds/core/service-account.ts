@@ -2,7 +2,7 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import type { Strategy } from "../../registry/registry.ts";
 import { token } from "../../subresources/token.ts";
 
-/** Only the names of Secrets are stored, although the field is a reference to any object. */
+/** Each entry in `secrets` is a full ObjectReference, but only its name is stored. */
 function keepSecretNames(account: core.ServiceAccount): void {
   account.secrets &&= account.secrets.map(({ name }) => (name === undefined ? {} : { name }));
 }

@@ -3,7 +3,7 @@ import { timestamp } from "../../../api/rules/time.ts";
 import type { Strategy } from "../../registry/registry.ts";
 
 export const deviceTaintRule: Strategy<resource.DeviceTaintRule> = {
-  // tolerationSeconds counts from the time at which the taint began to evict.
+  // Reset timeAdded when the effect changes, because tolerationSeconds must count from when the taint became NoExecute.
   prepareUpdate({ spec: { taint } }, { spec: { taint: old } }) {
     if (taint.effect !== old.effect && taint.timeAdded === old.timeAdded) taint.timeAdded = timestamp(Date.now());
   },

@@ -1,4 +1,4 @@
-// Writing a claim's status takes permissions for the parts that change (DRAResourceClaimGranularStatusAuthorization).
+// Checks the extra permission required for each changed part of a ResourceClaim's status (DRAResourceClaimGranularStatusAuthorization).
 import { deepEqual } from "../../../api/equal.ts";
 import type * as resource from "../../../api/gen/resource/v1.ts";
 import { invalid } from "../../../api/status.ts";
