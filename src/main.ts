@@ -2,8 +2,8 @@
 import { isExecutable } from "./platform/program.ts";
 import { deferJit } from "./platform/runtime/jit.ts";
 
-// A standalone executable is also the `bun` of the image kubun.dev/bun. The image sets the variable that
-// makes it behave as Bun, but a program in a pod can start a child without it.
+// The standalone executable doubles as the `bun` binary in the image kubun.dev/bun, where BUN_BE_BUN=1 makes it act as Bun.
+// A program in a pod may spawn `bun` without that variable, so re-execute with the variable set.
 if (isExecutable && process.execPath.endsWith("/bun"))
   process.execve!(process.execPath, [process.argv0, ...process.argv.slice(2)], { ...process.env, BUN_BE_BUN: "1" });
 

@@ -35,9 +35,9 @@ export interface GatewayOptions extends Partial<GatewaySettings> {
 }
 
 /** Milliseconds in which changes are gathered into one plan. */
-const BATCH = 10;
-/** Milliseconds for the requests in flight at a stop. */
-const GRACE = 2000;
+const BATCH_DELAY = 10;
+/** Milliseconds that in-flight requests get to finish during shutdown. */
+const SHUTDOWN_GRACE = 2000;
 const MAX_RETRY_DELAY = 30_000;
 const API_SERVICE = "default/kubernetes";
 
@@ -49,7 +49,7 @@ export class Gateway implements Component {
   readonly #servicePorts: ServicePorts;
   readonly #publisher: Publisher;
   readonly #leadership: Leadership;
-  /** Two workers, so that routes change at once even while the API is slow to take statuses. */
+  /** Two workers, so that routes change at once even while status updates are slow. */
   readonly #queue = new WorkQueue("gateway", (key) => (key === "serve" ? this.#serve() : this.#publish()), {
     workers: 2,
     limiter: new ExponentialLimiter(100, MAX_RETRY_DELAY),
@@ -64,7 +64,7 @@ export class Gateway implements Component {
     this.#settings = settings;
     const balancer = new Balancer((service) => this.#caches.slicesOf(service));
     this.#caches = new Caches(transport, nodeName, {
-      changed: () => this.#queue.addAfter("serve", BATCH),
+      changed: () => this.#queue.addAfter("serve", BATCH_DELAY),
       endpointsChanged: (service) => {
         balancer.refresh(service);
         if (leaderElect && service === API_SERVICE) this.#leadership.update(this.#caches.slicesOf(service));
@@ -88,7 +88,7 @@ export class Gateway implements Component {
     });
   }
 
-  /** The URLs on the machine. */
+  /** The URLs of the host ports, separated by spaces. */
   get address(): string {
     return this.#hostPorts?.urls.join(" ") ?? "";
   }
@@ -113,8 +113,8 @@ export class Gateway implements Component {
 
   async stop(): Promise<void> {
     await Promise.all([this.#queue.stop(), this.#caches.informers.stop(), this.#publisher.stop()]);
-    await waitAtMost(this.#leadership.stop(), GRACE);
-    await Promise.all([this.#servicePorts.close(GRACE), this.#hostPorts?.close(GRACE)]);
+    await waitAtMost(this.#leadership.stop(), SHUTDOWN_GRACE);
+    await Promise.all([this.#servicePorts.close(SHUTDOWN_GRACE), this.#hostPorts?.close(SHUTDOWN_GRACE)]);
     this.#path.balancer.close();
   }
 

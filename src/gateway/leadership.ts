@@ -28,7 +28,7 @@ export class Leadership {
   }
 
   /**
-   * A gateway writes through the API server on its machine. If that is the only one, it needs no Lease.
+   * Starts or stops leader election. Each gateway writes through its local API server, so with a single API server no Lease is needed.
    * @param apiServers the EndpointSlices of the Service "kubernetes"
    */
   update(apiServers: readonly discovery.EndpointSlice[]): void {

@@ -1,4 +1,4 @@
-// Writes what a plan says to the API: Services and their EndpointSlices, statuses and events.
+// Applies a plan through the API server: Services and their EndpointSlices, statuses and events.
 import { deepEqual } from "../api/equal.ts";
 import type * as core from "../api/gen/core/v1.ts";
 import type * as discovery from "../api/gen/discovery/v1.ts";
@@ -51,7 +51,7 @@ export class Publisher {
   }
 
   /**
-   * One object that fails does not hold up the others; the first error is thrown at the end.
+   * Writes all objects of the plan. A failed write does not block the remaining writes; the first error is thrown at the end.
    * @returns the milliseconds after which to publish again, if that is needed
    */
   async publish(plan: Plan): Promise<number | undefined> {

@@ -74,7 +74,7 @@ export const parent = (name: string, more: Partial<ParentRef> = {}): ParentRef =
 
 export const to = (name: string, more: object = {}) => ({ group: "", kind: "Service", name, port: 80, weight: 1, ...more });
 
-/** Attached to the Gateway "gw", unless `spec` names others. */
+/** Builds a route that is attached to the Gateway "gw", unless `spec` sets `parentRefs`. */
 export const route = <M = HttpMatch & GrpcMatch>(key: string, rules: RouteRule<M>[], spec: Route<M>["spec"] = {}): Route<M> => ({
   metadata: metadata(key),
   spec: { parentRefs: [parent("gw")], rules, ...spec },

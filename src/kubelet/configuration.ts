@@ -26,7 +26,7 @@ export function kubeletConfiguration(
   serving: HostPort,
 ): Record<string, unknown> {
   const settings = Object.fromEntries(Object.entries(given).filter(([name]) => name in kubeletOptions)) as KubeletSettings;
-  // Upstream has only flags for these.
+  // Upstream has these settings only as command-line flags, not as KubeletConfiguration fields.
   const { nodeIP: _ip, nodeLabels: _labels, rootDir: _root, registerSchedulable: _schedulable, ...rest } = settings;
   const {
     memorySwapBehavior,

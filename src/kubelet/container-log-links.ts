@@ -1,4 +1,4 @@
-// The links in /var/log/containers, from whose names log collectors learn the pod and the container (upstream's
+// Maintains the symlinks in /var/log/containers. Log collectors parse the pod and container from the link names (upstream's
 // pkg/kubelet/kuberuntime/legacy.go).
 import { existsSync, lstatSync, mkdirSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
 import { readlink, rm } from "node:fs/promises";
@@ -40,7 +40,7 @@ export class ContainerLogLinks {
   readonly #dir: string;
   readonly #paths: NodePaths;
   readonly #log: Logger;
-  /** By the pod's UID: the target of each link, by its name. */
+  /** Maps pod UID to link name to link target. */
   readonly #links = new Map<string, Map<string, string>>();
 
   constructor(containerLogsDir: string, paths: NodePaths, log: Logger) {

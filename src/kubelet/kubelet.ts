@@ -144,7 +144,7 @@ export class Kubelet implements Component {
     const o = this.#options;
     const gates = gatesOf(o);
     const sysctls = new SysctlAllowlist(o.allowedUnsafeSysctls, gates);
-    // The root directory may be world-readable, and pods choose the modes of the volumes in these directories.
+    // Keep these directories private: the kubelet's root may be world-readable, and pods control the permissions of the volumes inside.
     for (const name of ["pods", "plugins"]) makePrivateDirectory(join(o.rootDir, name));
     const events = new EventRecorder(o.transport, { component: "kubelet", host: o.nodeName, log: this.#log });
     this.#events = events;
@@ -168,7 +168,7 @@ export class Kubelet implements Component {
       changed: (uid) => this.#pods?.runtimeChanged(uid),
       // An external runtime may have pods of other kubelets.
       observed: (pod) => (pod.owner === undefined || pod.owner === o.rootDir) && links.update(pod),
-      onRuntimeError: (text) => this.#runtimeState(text),
+      onRuntimeError: (text) => this.#setRuntimeError(text),
     });
     this.#pleg = pleg;
     const reserved = reservations([o.systemReserved, o.kubeReserved], o.reservedSystemCPUs);
@@ -295,7 +295,7 @@ export class Kubelet implements Component {
     for (const work of periodic) work.start();
     if (this.#shutdownGroups.length > 0) this.#shutdown = this.#watchShutdown(manager, node);
     await registered;
-    // Driver registration updates the Node.
+    // Start the plugin registry only after the Node is registered, because registering a driver updates the Node.
     const plugins = new PluginRegistry({
       rootDir: o.rootDir,
       paths,
@@ -403,7 +403,7 @@ export class Kubelet implements Component {
     return [cri, await retry(version, { interval: DIAL_PERIOD, timeout: DIAL_TIMEOUT, isRetriable: () => !this.#stopped })] as const;
   }
 
-  #runtimeState(text: string | undefined): void {
+  #setRuntimeError(text: string | undefined): void {
     const changed = (text === undefined) !== (this.#runtimeError === undefined);
     this.#runtimeError = text;
     if (changed) void this.#node?.update();

@@ -24,7 +24,7 @@ const stamp = (now: Date) => now.toISOString().replace(/[-:]/g, "").replace("T",
 
 /** Chooses which rotated files to remove and which to compress. `rotated` is sorted oldest first. */
 export function plan(rotated: readonly string[], maxFiles: number): { remove: string[]; compress: string[] } {
-  // The current file and the one that is about to be rotated count too.
+  // `maxFiles` also includes two files that are not in `rotated`: the log that is about to be rotated, and its replacement.
   const keep = Math.max(0, maxFiles - 2);
   const remove = rotated.slice(0, Math.max(0, rotated.length - keep));
   return { remove, compress: rotated.slice(remove.length).filter((f) => !f.endsWith(".gz")) };
@@ -32,7 +32,7 @@ export function plan(rotated: readonly string[], maxFiles: number): { remove: st
 
 async function compress(path: string): Promise<void> {
   const temporary = `${path}.tmp`;
-  // The flags prevent writing through a symbolic link that was put in its place.
+  // "wx" fails if the temporary path exists, which prevents writing through a symbolic link planted there.
   await pipeline(createReadStream(path), createGzip(), createWriteStream(temporary, { flags: "wx", mode: 0o640 }));
   await rename(temporary, `${path}.gz`);
   await rm(path);

@@ -12,7 +12,7 @@ type RequiredSetting = "containerRuntimeEndpoint" | "rootDir";
 /** Options of a kubelet. Omitted settings have upstream's defaults. */
 export interface KubeletOptions extends Partial<Omit<KubeletSettings, RequiredSetting>>, Pick<KubeletSettings, RequiredSetting> {
   transport: ApiTransport;
-  /** What /flagz shows; by default the settings. */
+  /** The flag values that /flagz shows. Defaults to the kubelet's settings. */
   flags?: FlagValues;
   credentialProviders?: Providers;
   aroundPull?: AroundPull;
@@ -26,7 +26,7 @@ export interface KubeletOptions extends Partial<Omit<KubeletSettings, RequiredSe
   podLogsDir?: string;
   /** Directory of the symbolic links to the containers' logs; by default <rootDir>/container-logs. */
   containerLogsDir?: string;
-  /** For a node that keeps directories such as /var/lib/kubelet elsewhere on its machine. */
+  /** Maps well-known directories, such as /var/lib/kubelet, to their actual locations for this node. */
   paths?: NodePaths;
   /** The current directory of the default StorageClass's volumes. It may differ from the one in which they were created. */
   localVolumesDir?: string;

@@ -64,7 +64,7 @@ export interface Parts {
   serviceInformer: Informer<coreV1.Service>;
   /** Node allocatable. */
   allocatable: Record<string, string>;
-  /** Bytes that all pods may use together; undefined where nothing limits that. */
+  /** The memory limit of the kubepods cgroup, in bytes; undefined for no limit. */
   memoryLimit: number | undefined;
   /** Milli-CPUs that are not reserved. */
   cpuForPods: number;
@@ -90,7 +90,7 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
   const inherited = hostDns(o.resolvConf, log);
   const { memory, hugePages, info } = machine;
   const layout = { cgroupRoot: o.cgroupRoot, cgroupDriver: parts.cgroupDriver };
-  // Only v1 of the certificate kinds is served.
+  // The API server serves ClusterTrustBundle and PodCertificateRequest only as v1, so the Kubernetes version must have their v1 API.
   const servesCertificates = gates.has("PodCertificatesV1");
   const certificates = new PodCertificates({
     transport: o.transport,

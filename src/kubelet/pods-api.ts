@@ -1,4 +1,4 @@
-// The socket at which agents on the node read its pods without the API server (KEP-4188).
+// The Pods gRPC API, on a Unix socket. Node-local agents use it to read the node's pods without calling the API server (KEP-4188).
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { encodeMessage } from "../api/codec/protobuf-encode.ts";

@@ -46,8 +46,8 @@ async function removeSandboxes(cri: Cri, rootDir: string): Promise<void> {
 }
 
 /**
- * Stops and removes a kubelet's pods, mounts and directories. The root may be the user's disk, so it is removed only if
- * it is an empty directory.
+ * Stops and removes a kubelet's pods, mounts and directories. The root directory may be a mount point or hold the user's files,
+ * so it is removed only if it is empty.
  */
 export async function removeAllPods(options: RemoveAllOptions): Promise<void> {
   const rootDir = realPath(options.rootDir);
@@ -93,6 +93,6 @@ export async function removeAllPods(options: RemoveAllOptions): Promise<void> {
   if (cgroupRoot === undefined) return;
   // The runtime may be gone, so try both cgroup drivers.
   const groups = cgroupDrivers.map((cgroupDriver) => ({ cgroupRoot, cgroupDriver })).flatMap((l) => [podsCgroup(l), rootCgroup(l)]);
-  // Another kubelet of the machine may have pods there.
+  // Remove only cgroups without processes, because another kubelet on this machine may have pods in them.
   for (const group of groups) if (group !== "/" && cgroupPids(group).length === 0) await releaseCgroup(group);
 }

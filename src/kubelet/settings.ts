@@ -57,7 +57,7 @@ const sysctls: Option<readonly string[]> = {
   ...list("NAME,…", [], "unsafe sysctls that pods may set; a trailing * matches any suffix"),
   parse: (s) => {
     const names = s.split(",").filter((x) => x !== "");
-    // The version is not known yet. The kubelet checks them against its own when it starts.
+    // Validate against the newest Kubernetes version, because the configured version is not known yet. The kubelet rechecks at startup.
     new SysctlAllowlist(names, new FeatureGates({}, kubernetesVersions.at(-1)));
     return names;
   },

@@ -24,7 +24,7 @@ export interface TerminatePodsOptions {
 /** Milliseconds before `waiting` is called. */
 const PROGRESS_DELAY = 2000;
 
-/** Common stop signals, for older runtimes that do not report a container's. */
+/** Common stop signals, for older runtimes that do not report a container's stop signal. */
 const stopSignals = ["SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGWINCH"];
 
 async function handlesStopSignal(cri: Cri, containerId: string, log: Logger): Promise<boolean> {

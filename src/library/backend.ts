@@ -14,15 +14,15 @@ export interface ClusterOptions extends SpecOptions {
   simulated?: true;
   /** KWOK Stages for the simulated objects. By default, pods are ready immediately. */
   stages?: readonly Stage[];
-  /** Pods wait for missing ConfigMaps, Secrets and keys, and nodes reject the pods that a kubelet would. Default false. */
+  /** Pods wait for missing ConfigMaps, Secrets and keys, and nodes apply the kubelet's admission checks. Default false. */
   strict?: boolean;
-  /** The name or data directory of a running or stopped cluster of `kubun up`, whose objects and settings this one starts with. */
+  /** Copies the objects and settings of a running or stopped `kubun up` cluster, given by its name or data directory. */
   from?: string;
 }
 
 export interface Backend {
   readonly clock: OffsetClock;
-  /** The API as this user sees it. */
+  /** Returns a transport that is authenticated as the given user and groups. */
   transport(user: string, ...groups: string[]): ApiTransport;
   /** Opens a port on the first call, and resolves with the path of a kubeconfig. */
   kubeconfig(): Promise<string>;

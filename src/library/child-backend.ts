@@ -18,7 +18,7 @@ class MirroredClock extends OffsetClock {
     this.#advanceChild = advanceChild;
   }
 
-  /** Sets only the parent's clock to another clock's time. The child's clock is already there. */
+  /** Advances this clock to the time of `other` in the parent process only. The child process has already advanced the clone's clock. */
   catchUp(other: OffsetClock): Promise<void> {
     return super.advance(Math.max(0, other.now() - this.now()));
   }
@@ -140,11 +140,11 @@ class ChildBackend implements Backend {
 
 let shared: Connection | undefined;
 
-/** As `startBackend` of in-process.ts. */
+/** Like `startBackend` in in-process.ts, but starts the cluster in the shared child process. */
 export async function startBackend(options: ClusterOptions): Promise<Backend> {
   if (!shared || shared.isClosed) shared = new Connection();
   const connection = shared;
-  // The child keeps the working directory that this process had at first.
+  // Resolve a relative path here, because this process may have changed its working directory since it spawned the child.
   const from = options.from?.includes("/") ? resolve(options.from) : options.from;
   return new ChildBackend(connection, await connection.call({ method: "start", args: [{ ...options, from }] }));
 }

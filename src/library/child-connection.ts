@@ -1,4 +1,4 @@
-// The parent's end of the child process that runs its clusters.
+// Spawns the child process that hosts a program's clusters, and sends RPC calls to it over stdin and stdout.
 import { type ChildProcessByStdio, spawn } from "node:child_process";
 import type { Socket } from "node:net";
 import { join } from "node:path";
@@ -22,7 +22,7 @@ export class Connection {
 
   constructor() {
     const host = libraryDirectory ? join(libraryDirectory, "library/child-host.js") : sourceFile("library/child-host.ts");
-    // Use a new session, so that the parent decides what Ctrl-C does.
+    // Use a new session, so that Ctrl-C sends SIGINT only to the parent.
     this.#child = spawn("/bin/sh", [sourceFile("../bin/bun"), ...noAutoloadFlags, host], {
       stdio: ["pipe", "pipe", "inherit"],
       detached: true,
@@ -40,7 +40,7 @@ export class Connection {
     return this.#failure !== undefined;
   }
 
-  /** Keeps this process running until the returned function is called. An idle child does not. */
+  /** Keeps this process running until the returned function is called. Without a hold, the child does not keep this process alive. */
   hold(): () => void {
     // The pipes of a child process are sockets.
     const handles = [this.#child, this.#child.stdin as Socket, this.#child.stdout as Socket];

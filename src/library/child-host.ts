@@ -1,5 +1,5 @@
 // The child process that runs the clusters of a Node.js program, on Bun. It exits when its standard
-// input closes, which the kernel does however the parent ends.
+// input closes, which happens whenever the parent exits, even on SIGKILL.
 import type { Target, WatchOptions } from "../client/transport.ts";
 import type { Backend, ClusterOptions } from "./backend.ts";
 import { type Call, encode, encodeError, type Reply, type Request, readMessages } from "./child-protocol.ts";
@@ -61,5 +61,5 @@ readMessages<Request>(process.stdin, ({ id, call }) => {
 });
 process.stdin.once("end", exit);
 process.once("SIGTERM", exit);
-// The parent is gone, and the end of the input follows.
+// Ignore write errors. They mean that the parent has exited, so stdin is about to close and trigger the shutdown.
 process.stdout.on("error", () => {});

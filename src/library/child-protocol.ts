@@ -18,7 +18,7 @@ export interface Request {
   call?: Call;
 }
 
-/** A watch sends these before its final result. */
+/** The intermediate messages that a watch sends before its final reply. */
 export type Progress = { opened: true } | { event: WatchEvent };
 export type Reply = { id: number } & (Progress | { value: unknown } | { error: EncodedError });
 
@@ -39,7 +39,7 @@ export const decodeError = ({ name, message, status }: EncodedError): Error =>
   status ? new StatusError(status) : new (errorClasses[name] ?? Error)(message);
 
 // Node.js 20 can neither write nor read a JSON number above 2^53 exactly. So a BigInt travels as
-// a string that begins with NUL, and a string that begins with NUL gets a second one.
+// a string that begins with NUL, and a string that begins with NUL is escaped with a second NUL.
 const MARK = "\0";
 
 function encodeBigInts(this: Record<string, unknown>, key: string, value: unknown): unknown {
@@ -55,7 +55,7 @@ function decodeBigInts(_key: string, value: unknown): unknown {
 
 export const encode = (message: Request | Reply): string => `${JSON.stringify(message, encodeBigInts)}\n`;
 
-/** Calls `receive` with each message of a stream. Not node:readline, which also splits at U+2028. */
+/** Calls `receive` with each message of a stream. node:readline is not used, because it also splits lines at U+2028. */
 export function readMessages<T extends Request | Reply>(stream: NodeJS.ReadableStream, receive: (message: T) => void): void {
   let rest = "";
   stream.setEncoding("utf8").on("data", (chunk: string) => {

@@ -15,13 +15,13 @@ export type KindOrCollection = keyof Kinds | Collection<KubeObject>;
 export type ObjectOf<K> = K extends keyof Kinds ? Kinds[K] : K extends Collection<infer T> ? T : never;
 
 /** The field manager. */
-const NAME = "kubun";
+const FIELD_MANAGER = "kubun";
 
 /**
  * A cluster in this process: the API, its store, the controllers and the
  * scheduler of kubun, without root, sockets or files. It starts within
- * milliseconds, many run side by side, and nothing is left of it at its end.
- * On Node.js they run in a child process, which exits with this one.
+ * milliseconds, can run alongside other clusters, and leaves nothing behind when it stops.
+ * On Node.js, clusters run in a child process, which exits with its parent.
  *
  * ```ts
  * import { expect, test } from "bun:test";
@@ -51,7 +51,7 @@ export class Cluster implements AsyncDisposable {
   readonly client: Client;
   /** The cluster's clock: `await cluster.clock.advance(3_600_000)` skips an hour. */
   readonly clock: OffsetClock;
-  /** Errors, conflicts, throttling, latency and broken watches, for this cluster's clients and for other programs. */
+  /** Injects errors, conflicts, throttling, latency and broken watches, for this cluster's clients and for other programs. */
   readonly faults: FaultRules;
   readonly #backend: Backend;
   readonly #faults = new Faults();
@@ -84,7 +84,7 @@ export class Cluster implements AsyncDisposable {
 
   /** A client that acts as the given user, for testing RBAC permissions. */
   clientOf(user: string, ...groups: string[]): Client {
-    return new Client(this.#faults.wrap(this.#backend.transport(user, ...groups)), NAME);
+    return new Client(this.#faults.wrap(this.#backend.transport(user, ...groups)), FIELD_MANAGER);
   }
 
   /**
@@ -94,10 +94,10 @@ export class Cluster implements AsyncDisposable {
    * @throws StatusError if the server rejects an object, and TypeError for an invalid manifest
    */
   apply(manifests: Manifests, namespace?: string): Promise<KubeObject[]> {
-    return applyManifests(this.client.transport, manifests, { fieldManager: NAME, namespace });
+    return applyManifests(this.client.transport, manifests, { fieldManager: FIELD_MANAGER, namespace });
   }
 
-  /** The verbs on the objects of a kind, in a namespace or all: `cluster.in("v1/Pod", "default").list()`. */
+  /** Returns a typed client for one kind, in one namespace or across all namespaces: `cluster.in("v1/Pod", "default").list()`. */
   in<K extends KindOrCollection>(kind: K, namespace?: string): Resource<ObjectOf<K>> {
     return this.client.in(collectionOf(kind), namespace) as Resource<ObjectOf<K>>;
   }

@@ -18,7 +18,7 @@ const DAY = 86_400_000;
 export interface ControlPlane extends Pick<RunningPlane, "transport"> {
   readonly ca: KeyPair;
   readonly faults: FaultInjector;
-  /** Another API server on the same store, which others can reach at `address`. It stops with the rest. */
+  /** Starts a second API server on the same store, which listens at `address` for external clients. It stops with the control plane. */
   serve(certificate: KeyPair): Promise<{ address: string }>;
   stop(): Promise<void>;
 }
@@ -32,7 +32,7 @@ function newPki(): PlanePki {
   };
 }
 
-/** @param dataDir the base of the spec's file paths; by default the working directory */
+/** @param dataDir the directory against which relative file paths in the spec are resolved; by default the working directory */
 export async function startControlPlane(
   spec: ClusterSpec,
   clock: OffsetClock,

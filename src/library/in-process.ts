@@ -32,7 +32,7 @@ class InProcessBackend implements Backend {
   }
 
   transport(user: string, ...groups: string[]): ApiTransport {
-    // These requests do not pass the API server's port, which applies the same rules.
+    // Apply the fault rules here, because in-process requests bypass the API server's HTTP handler, which normally applies them.
     const { faults } = this.#controlPlane;
     const requestOf = (verb: Verb, target: Target, options: ListOptions = {}): FaultTarget => ({
       ...target,

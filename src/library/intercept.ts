@@ -1,4 +1,4 @@
-// A transport whose requests can be delayed, refused and ended from outside.
+// Wraps a transport with hooks that can delay or fail its requests and terminate its watches.
 import type { FollowedWatch } from "../apiserver/faults/injector.ts";
 import type { ApiTransport, ListOptions, Target, WatchEvent, WatchOptions } from "../client/transport.ts";
 
@@ -9,7 +9,7 @@ export interface Interceptor {
   before(verb: Verb, target: Target, options?: ListOptions): Promise<void> | void;
   /** Runs after a write has succeeded. If it throws, the caller gets that error instead of the response. */
   after?(verb: Verb, target: Target): Promise<void>;
-  /** Gets a function that reads a watch, and one that ends it, with or without an error. */
+  /** Intercepts a watch. `next` reads the watch's next event, and `end` terminates the watch, optionally with an error. */
   follow?<T>(
     target: Target,
     options: WatchOptions,

@@ -19,15 +19,15 @@ import { MemoryStore } from "../store/memory.ts";
 
 export interface Origin {
   spec: ClusterSpec;
-  /** The base of the spec's file paths. */
+  /** The directory against which relative file paths in the spec are resolved. */
   dataDir?: string | undefined;
   store: MemoryStore;
   simulatedNodes: number;
-  /** Whether some of its nodes ran containers in the source. They are simulated here. */
+  /** Whether the source cluster had nodes with a real container runtime. The clone simulates those nodes. */
   hadRealNodes: boolean;
 }
 
-/** The stored bytes are never changed, so the two stores can share them. */
+/** Builds a store from a snapshot. Stored values are immutable, so the clone shares their buffers with the source. */
 const storeOf = ({ objects, prefix, revision }: Snapshot): MemoryStore =>
   new MemoryStore(undefined, stateOfObjects(withoutIdentity(objects, prefix, new Set()), revision));
 

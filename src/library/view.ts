@@ -39,7 +39,7 @@ async function start(objects: ReadonlyMap<string, Buffer>): Promise<ApiServer> {
     tls: { cert: "", key: "", clientCa: "" },
     serviceAccount: {
       issuer: "https://kubernetes.default.svc",
-      // workerd cannot read the SEC 1 form.
+      // Use PKCS #8, because workerd (Cloudflare Workers) cannot parse SEC 1 private keys.
       signingKeyPem: String(keys.privateKey.export({ type: "pkcs8", format: "pem" })),
       publicKeysPem: [publicPem(keys.publicKey)],
     },
@@ -69,7 +69,7 @@ export async function view(objects: readonly KubeObject[]): Promise<(request: Re
     try {
       if (method !== "GET" && method !== "HEAD") throw readOnlyError(method);
       const { pathname, search } = new URL(url);
-      // workerd allows no timers and no random numbers before the first request.
+      // Start lazily, because workerd allows no timers and no random numbers before the first request.
       started ??= start(stored);
       const api = await started;
       return await api.fetchAs(viewer, `http://apiserver${pathname}${search}`, { method, headers, signal });

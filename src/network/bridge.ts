@@ -10,10 +10,10 @@ import { routeCommand, type Wiring } from "./kernel/links.ts";
 import { OVERLAY_PORT, overlayLink, overlayOverhead, removeOverlay, syncOverlay } from "./machine-overlay.ts";
 import { type NetworkNode, overUdp, type PodNetwork, type Uplink } from "./pod-network.ts";
 
-/** Each node has this bridge. On the machine it also holds the first node's address, and exists before any pod. */
+/** The name of each node's pod bridge. In the host's namespace, the bridge also has the first node's IP and is created before any pod. */
 export const bridgeName = (clusterId: string) => `kb-${clusterId}`;
 
-/** Identifies kubun's routes, and lets any other route to the same CIDR win. */
+/** The metric that marks kubun's unreachable routes. It is very high, so that any other route to the same CIDR takes precedence. */
 const METRIC = 4278198272;
 
 interface Route {

@@ -34,7 +34,7 @@ export interface CniResult {
 export interface CniCall {
   command: "ADD" | "DEL" | "CHECK";
   containerId: string;
-  /** Path of the namespace; empty for DEL when it is gone. */
+  /** The path of the network namespace. Empty in a DEL call if the namespace no longer exists. */
   netns: string;
   ifName: string;
   /** The CNI_ARGS, such as K8S_POD_NAME. */

@@ -26,7 +26,7 @@ export interface Change {
 export interface Changes {
   sets: readonly Change[];
   chains: readonly Change[];
-  /** Named "SET KEY". */
+  /** Element changes, whose `name` is the set's name and the element's key, separated by a space. */
   elements: readonly Change[];
 }
 
@@ -47,7 +47,7 @@ export interface NftStages {
   fresh: boolean;
   /** Creates sets and chains that nothing refers to yet. */
   before: string;
-  /** The elements of those sets, which may be added in several batches. */
+  /** The elements of the sets that `before` creates, which may be added in several batches. */
   filling: readonly SetChange[];
   /** The element changes that affect traffic, which must be atomic. */
   elements: readonly SetChange[];

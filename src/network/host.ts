@@ -13,7 +13,7 @@ export async function runCommands(ip: IpRoute, program: Program, commands: reado
 export const tryDevice = async (type: string): Promise<string | undefined> =>
   (await new IpRoute(["unshare", "--net", "--"]).apply("ip", [`link add name probe type ${type}`]))[0]!.failed;
 
-/** For each address that is reached without a gateway, the device that leads there. */
+/** Maps each directly connected address to its outgoing interface. Addresses that are routed through a gateway are omitted. */
 export async function linksTo(ip: IpRoute, addresses: readonly string[]): Promise<Map<string, string>> {
   const hosts = [...new Set(addresses.map(canonical))];
   const answers =

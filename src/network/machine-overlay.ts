@@ -1,5 +1,5 @@
-// Carries the bridge network between machines in VXLAN. Plain routes would need one subnet, and
-// most clouds drop packets with pod addresses even there.
+// Carries the bridge network between machines in VXLAN. Plain routes would require all machines to be on one subnet,
+// and even then most clouds drop packets with pod IPs.
 import { familyOf, formatAddress, type Network, parseNetwork } from "../api/rules/ip.ts";
 import { runCommands } from "./host.ts";
 import { IpRoute } from "./iproute.ts";
@@ -10,7 +10,7 @@ import { type ListedRoute, type Route, routeChanges } from "./kernel/routes.ts";
 import { deviceChanges, type ListedDevice } from "./kernel/vxlan.ts";
 import type { NetworkNode, PeerMachine, Uplink } from "./pod-network.ts";
 
-/** Linux's default, which Flannel uses too. */
+/** Linux's default VXLAN UDP port, which Flannel uses too. */
 export const OVERLAY_PORT = 8472;
 /** Bytes of the Ethernet, VXLAN, UDP and IP headers. */
 export const overlayOverhead = ({ podCidr }: Pick<NetworkNode, "podCidr">): number => (familyOf(podCidr) === "IPv4" ? 50 : 70);

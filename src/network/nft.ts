@@ -129,7 +129,7 @@ export class Nft {
   }
 }
 
-/** A listing without the elements that rules have put into sets. */
+/** Removes the elements of dynamic sets from an nft listing. Rules add those elements as packets pass, so they are not drift. */
 export const withoutDynamic = (listing: string): string =>
   listing.replace(
     /(\n\t(?:set|map) [^\n]*\{\n(?:\t\t[^\n]*\n)*?\t\tflags [^\n]*dynamic[^\n]*\n(?:\t\t[^\n]*\n)*?)\t\telements = \{[^}]*\}\n/g,

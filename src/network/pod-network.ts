@@ -27,7 +27,7 @@ export interface NetworkNode {
   name: string;
   /** Eight hex digits, which are in the name of everything that the cluster creates on the machine. */
   clusterId: string;
-  /** This node's share of the cluster's pod network; IPv6 in an IPv6-only cluster. */
+  /** This node's pod CIDR; IPv6 in an IPv6-only cluster. */
   podCidr: string;
   /** The IPv6 pod CIDR of a dual-stack node. */
   podCidrV6?: string | undefined;
@@ -35,7 +35,7 @@ export interface NetworkNode {
   clusterPodCidrV6?: string | undefined;
   /** The data directory of the host-local IPAM plugin. */
   ipamDir: string;
-  /** The private key is created on first use. */
+  /** The path of the WireGuard private key, which is created on first use. */
   wireguardKeyFile: string;
   /** A directory for state that need not survive a reboot. */
   runDir: string;
@@ -45,7 +45,7 @@ export interface NetworkNode {
   address: string;
   /** Whether the node's machine joined a cluster that was started on another machine. */
   hasJoined: boolean;
-  /** The underlay's MTU. Pods get it, minus any tunnel's overhead. */
+  /** The underlay's MTU. The pod MTU is this value minus any tunnel overhead. */
   mtu: number;
   /** Returns an API transport with the permissions of the node's agent. */
   transport(): ApiTransport;
@@ -59,7 +59,7 @@ export interface NodeNetwork {
   connect?(uplink: Uplink, peers: readonly PeerMachine[]): Promise<void>;
   /** The CNI plugin chain. Valid once the daemon has started. Called again when the uplink changes. */
   plugins(uplink?: Uplink): readonly CniPlugin[];
-  /** The kernel state that `join` has added, which the node must restore. */
+  /** The links and routes that `join` has added. The node restores them if another program removes them. */
   readonly wiring?: Wiring;
   /** The plugins that run in the runtime's process. */
   readonly programs?: CniPrograms;
@@ -126,7 +126,7 @@ export interface NetworkCluster {
 }
 
 export interface PodNetwork {
-  /** Absent where the user's own plugin connects machines. */
+  /** The traffic that this network needs between machines. Undefined if a user-installed CNI plugin connects the machines. */
   readonly betweenMachines?: BetweenMachines;
   /** Whether pods get their addresses without regard to the pod CIDR of their Node. */
   readonly hasOwnIpam?: true;
@@ -134,7 +134,7 @@ export interface PodNetwork {
   readonly sysctls: Readonly<Record<string, string>>;
   /** Describes a missing kernel feature and its remedy, or returns undefined. */
   checkKernel(): Promise<string | undefined>;
-  /** The links of a host, besides the bridge of its pods and its uplink, that a firewall has to let through. */
+  /** The interfaces, other than the pod bridge and the uplink, whose traffic the host firewall must accept. */
   links(clusterId: string): readonly string[];
   /** The static routes to other hosts, for a network without a daemon. */
   routes(others: readonly PodHost[]): readonly PodRoute[];

@@ -11,7 +11,7 @@ import { readJson, writeAtomic } from "../platform/files.ts";
 export interface PortClaim {
   protocol: string;
   port: number;
-  /** Absent for every address of the machine. */
+  /** If omitted, the claim covers all of the machine's addresses. */
   address?: string;
 }
 
@@ -25,7 +25,7 @@ const isLocal = (address: string): boolean =>
 const overlap = (a: PortClaim, b: PortClaim): boolean =>
   a.address === b.address || (!(a.address && b.address) && isLocal(a.address ?? b.address!));
 
-/** A directory that `kubun down` has just removed is empty. */
+/** Lists a directory. Returns no entries if it is missing, because `kubun down` may have just removed it. */
 function entries(dir: string): string[] {
   try {
     return readdirSync(dir);
@@ -68,7 +68,7 @@ export class PortClaims {
     mkdirSync(this.#dirOf(this.#clusterId), { recursive: true });
     refuseTaken();
     write();
-    // This check replaces a lock: of two clusters that claim a port at the same moment, at least one now sees the other.
+    // Check again after writing, instead of locking: if two clusters claim a port concurrently, at least one sees the other's claim.
     const refusedBefore = refused.size;
     refuseTaken();
     if (refused.size > refusedBefore) write();
@@ -90,7 +90,7 @@ export class PortClaims {
     });
   }
 
-  /** Each network namespace has ports of its own. */
+  /** Returns a cluster's claims directory for the current network namespace, because ports conflict only within a namespace. */
   #dirOf(clusterId: string): string {
     return join(this.#root, clusterId, `ports-${readlinkSync("/proc/self/ns/net").replace(/\D/g, "")}`);
   }

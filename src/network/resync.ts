@@ -12,9 +12,9 @@ export interface ResyncOptions {
 }
 
 const POLL_INTERVAL = 1000;
-/** Unless it is requested, the next sync waits this many times as long as the last took. Syncing thousands of routes is slow. */
+/** Automatic syncs are spaced by at least this multiple of the last sync's duration, because syncing thousands of routes is slow. */
 const DELAY_FACTOR = 9;
-/** The limit of that delay, and the delay after a failure. Drift has to be repaired within five seconds. */
+/** Caps the DELAY_FACTOR delay, and is the retry delay after a failure, in milliseconds. Drift has to be repaired within five seconds. */
 const MAX_DELAY = 3000;
 
 /** Calls `sync` at the start, after each `now()`, and after possible changes, one call at a time, until the signal aborts. */

@@ -9,7 +9,7 @@ interface Field {
 
 export interface SetType {
   readonly key: readonly Field[];
-  /** The family of intervals; undefined where each element is one key. */
+  /** The IP family of a set with `flags interval`; undefined for a set of exact keys. */
   readonly interval: Family | undefined;
   /** Undefined for a set. */
   readonly value: "verdict" | readonly Field[] | undefined;
@@ -79,7 +79,7 @@ const count: Field = {
   },
 };
 
-/** Data types, and expressions that have them. */
+/** The field encoder for each nft data type (`type ipv4_addr`) and expression (`typeof ip saddr`). */
 const fieldTypes: Readonly<Record<string, Field>> = {
   ipv4_addr: addressField("IPv4"),
   "ip saddr": addressField("IPv4"),

@@ -16,12 +16,12 @@ export class StaticTables {
     this.#tables = tables.map(({ id, base }) => ({ table: new NftTable(id, base) }));
   }
 
-  /** Whether any program's table has changed since that check. */
+  /** Whether any nftables table on the host has changed since the last check that found no drift. */
   changed(): boolean {
     return this.#tables.length > 0 && this.#generation() !== this.#checkedGeneration;
   }
 
-  /** Recreates the tables that have drifted, and names them. */
+  /** Recreates the tables that have drifted, and returns their names. */
   async ensure(): Promise<string[]> {
     const before = this.#generation();
     const recreated: string[] = [];

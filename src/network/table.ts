@@ -41,10 +41,10 @@ type PerKind<T> = Record<Kind, T>;
 
 const perKind = <T>(make: () => T): PerKind<T> => ({ sets: make(), chains: make(), elements: make() });
 
-/** nft reads this many elements in the time that starting another process takes. */
+/** The break-even table size for staging: nft takes as long to read this many elements as it takes to spawn one more nft process. */
 const STAGING_THRESHOLD = 1000;
 
-/** The text by which two versions are compared. */
+/** Returns a set's definition, a chain's rules or an element's value as text, for comparing the desired and applied states. */
 function textOf(piece: NftPiece, kind: Kind, name: string): string {
   return kind === "chains" ? piece.chains!.get(name)!.join("\n") : piece[kind]!.get(name)!;
 }
@@ -67,7 +67,7 @@ export class NftTable {
   readonly #owners = perKind(() => new Map<string, string[]>());
   /** The kernel's state, or undefined if it is unknown. */
   #applied: PerKind<Map<string, string>> | undefined;
-  /** Names that may have to change, since the last script. */
+  /** The names of the sets, chains and elements that were modified since the last script was generated. */
   #touched = perKind(() => new Set<string>());
   /** The script in flight. */
   #pending: NftScript | undefined;
@@ -98,7 +98,7 @@ export class NftTable {
     else this.#pieces.delete(owner);
   }
 
-  /** Updates some of an owner's elements, for owners with very many. Undefined deletes one. */
+  /** Updates an owner's elements incrementally, which is cheaper than `set` for a large piece. An undefined value deletes the element. */
   change(owner: string, elements: ReadonlyMap<string, string | undefined>): void {
     const before = this.#pieces.get(owner);
     const ownerElements = this.#mutableElements.get(owner) ?? new Map(before?.elements);
@@ -122,7 +122,7 @@ export class NftTable {
     else this.#owners[kind].delete(name);
   }
 
-  /** The base chains that the kernel must have. None while its state is unknown or changing. */
+  /** The base chains that are expected to exist in the kernel. Empty while the kernel's state is unknown or a script is in flight. */
   get appliedHooks(): NftBase["chains"] {
     return this.#applied && !this.#pending ? this.#base.chains.filter(({ hook }) => hook !== undefined) : [];
   }

@@ -77,7 +77,7 @@ export const keepWiring = (wiring: () => Wiring): (() => Promise<void>) =>
     const desired = wiring();
     if (wiringChanges(desired, state).length === 0) return;
     const errors: string[] = [];
-    // The shared state may be older than the wiring, or than an earlier listener's repair.
+    // Read the network again, because `state` may predate the current wiring or a repair by an earlier listener.
     const done = await runCommands(new IpRoute(), "ip", wiringChanges(desired, await readNetwork()), errors);
     if (done.length > 0) log.info("Restored links and routes that another program changed", { commands: done.join("; ") });
     if (errors.length > 0) throw new Error(errors.join("; "));

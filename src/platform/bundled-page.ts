@@ -25,7 +25,7 @@ export async function filesOf(bundle: HTMLBundle, source: string): Promise<PageF
         file,
       }));
   const names = new Set(outputs.map(({ path }) => basename(path)));
-  // In an executable, the page and its scripts refer to each other from the server's root.
+  // In an executable, the page and its scripts refer to each other by absolute paths such as "/app.js". Make those paths relative.
   const withRelativePaths = (text: string): string =>
     text.replace(/"\/([\w.-]+)"/g, (all, name: string) => (names.has(name) ? `"./${name}"` : all));
   return Promise.all(

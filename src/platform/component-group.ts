@@ -40,8 +40,8 @@ export class ComponentGroup<M extends Member = Component> {
   }
 
   /**
-   * Starts a member, which stops before those that were started earlier.
-   * @param note is reported with its name once it runs
+   * Starts a member and adds it to the group. Members are stopped in reverse start order.
+   * @param note returns extra text that the reporter shows next to the member's name once it has started
    */
   async start<T extends M>(member: T, note?: (member: T) => string): Promise<T> {
     this.#addStage([member]);
@@ -74,7 +74,7 @@ export class ComponentGroup<M extends Member = Component> {
     return undefined;
   }
 
-  /** Stops every member, also those that are still starting. A failure is logged and does not keep the rest running. Idempotent. */
+  /** Stops every member, even one that is still starting. If a member fails to stop, logs the error and continues. Idempotent. */
   stop(): Promise<void> {
     this.#stopped ??= this.#stopStages();
     return this.#stopped;

@@ -12,13 +12,13 @@ export interface Component {
   readonly externalVersion?: string;
   /** Updates the cached state that notReady reports. */
   refresh?(): Promise<void>;
-  /** For a component that supervises other processes: their rows, which `status` shows instead of its own. */
+  /** For a component that supervises other processes: returns their statuses, which `kubun status` shows in place of this component. */
   rows?(): Promise<ComponentStatus[]>;
   /** Stops gracefully. Containers keep running. Idempotent. */
   stop(): Promise<void>;
 }
 
-/** A row of `status`. */
+/** One row of the `kubun status` table. */
 export interface ComponentStatus {
   name: string;
   /** The component's node; "" for the control plane. */
@@ -34,7 +34,7 @@ export interface ComponentStatus {
   memory: number;
   /** The PSS of its process, in bytes. */
   proportionalMemory?: number | undefined;
-  /** Set on the first component of a process that keeps exiting: how often it did, and why. */
+  /** Describes how often and why a crash-looping process has exited. Set only on the first component of that process. */
   crashLoop?: string;
 }
 

@@ -6,7 +6,7 @@ export interface DiffLine {
   text: string;
 }
 
-/** Cells of the largest table that is computed. A CRD can have tens of thousands of lines. */
+/** The maximum number of cells in the LCS table. Larger inputs are split first, because a CRD can have tens of thousands of lines. */
 const MAX_TABLE = 2 ** 22;
 
 /** Diffs two texts by line. An undefined text has no lines. */

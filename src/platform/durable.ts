@@ -1,5 +1,5 @@
 // fsync and fdatasync after which the data survives a power cut. Use these instead of those of node:fs:
-// on macOS, Bun calls the system calls of these names, which leave the data in the drive's cache.
+// on macOS, the node:fs versions in Bun do not use F_FULLFSYNC, so they leave the data in the drive's cache.
 import { fdatasync as nodeFdatasync, fdatasyncSync as nodeFdatasyncSync, fsyncSync as nodeFsyncSync } from "node:fs";
 import type { FileHandle } from "node:fs/promises";
 import { flushDrive } from "./darwin/flush.ts";
@@ -25,7 +25,7 @@ export async function fdatasync(fd: number): Promise<void> {
   flush(fd);
 }
 
-/** As `fdatasync`, with the file's metadata. */
+/** Like `fdatasync`, but also flushes the file's metadata. */
 export async function fsync(file: FileHandle): Promise<void> {
   await file.sync();
   flush(file.fd);

@@ -6,12 +6,13 @@ import { isLinux } from "./system.ts";
 
 const { dlopen, ptr: rawPointer, read, FFIType: T } = ffi();
 
-/** The buffers of the latest pointers. It has more slots than any call has arguments. */
+/** A ring that keeps the buffers most recently passed to `ptr` alive. It has more slots than any libc call has arguments. */
 const retained: unknown[] = new Array(8).fill(undefined);
 let nextSlot = 0;
 
 /**
- * A buffer's address, for the next call. An address does not keep its buffer alive, and neither does a variable that is not
+ * Returns a buffer's address, and retains the buffer for the next FFI call.
+ * An address does not keep its buffer alive, and neither does a variable that is not
  * read again, so a garbage collection could otherwise free the buffer while the other arguments are evaluated.
  */
 export const ptr: typeof rawPointer = (buffer, offset = 0) => {
@@ -173,7 +174,7 @@ const S_IFBLK = 0o060000;
 
 /** Makes a device file. `mode` holds the permission bits. */
 export function mknod(path: Path, kind: "char" | "block", mode: number, major: number, minor: number): void {
-  // glibc's makedev: 12 bits of major, then 20 of minor around it.
+  // glibc's makedev layout, from the lowest bit: 8 bits of minor, 12 bits of major, the rest of minor, and the rest of major.
   const device =
     (BigInt(minor) & 0xffn) | ((BigInt(major) & 0xfffn) << 8n) | ((BigInt(minor) & ~0xffn) << 12n) | ((BigInt(major) & ~0xfffn) << 32n);
   check(libc().mknod(ptr(cstring(path)), (kind === "char" ? S_IFCHR : S_IFBLK) | mode, device), `mknod ${pathText(path)}`);

@@ -12,8 +12,8 @@ export const O_PATH = 0o10000000;
 export const pathOnly = isLinux ? O_PATH : 0;
 
 /**
- * A path that refers to an open file even if it is renamed. macOS has no such path for directories, so it gets the
- * original one; no containers run there that could swap it.
+ * A path that refers to an open file even if it is renamed. macOS has no such path for directories, so the original
+ * path is returned there. That is safe, because macOS runs no containers that could replace the directory.
  */
 export const pathOfOpen = <P extends string | Buffer>(fd: number, openedBy: P): P | string => (isLinux ? `/proc/self/fd/${fd}` : openedBy);
 

@@ -33,7 +33,7 @@ export function healthEndpoints(component: Monitored): (path: string) => Respons
     if (metricsForbidden) return new Response(`${metricsForbidden}\n`, { status: 403 });
     if (path === "/metrics" && component.metrics) return metricsResponse(component.metrics());
     if (path === "/metrics/slis" && component.metrics) {
-      // Upstream has results only because the kubelet probes its pods. Nothing may be probing this process, so the checks run here.
+      // Run the check now so that the metrics are not empty. Upstream relies on kubelet probes, but this process may never be probed.
       check("/healthz");
       return metricsResponse(results.text());
     }

@@ -40,7 +40,7 @@ interface Metric {
   delete(labels: Labels): void;
 }
 
-/** Deletes the entries whose keys, which are label texts, have all of these labels. */
+/** Deletes every series that has all of the given labels. The map's keys are formatted by `labelText`. */
 export function deleteSeries(series: Map<string, unknown>, labels: Labels): void {
   const pairs = Object.entries(labels).map(([name, value]) => `,${labelText({ [name]: value })}`);
   for (const key of series.keys()) if (pairs.every((pair) => `,${key}`.includes(pair))) series.delete(key);
@@ -53,7 +53,7 @@ export class Value implements Metric {
   constructor(name: string) {
     this.#name = name;
   }
-  /** @param labels or their text */
+  /** @param labels a label object, or a string from `labelText` */
   inc(by = 1, labels: Labels | string = {}): void {
     const key = keyOf(labels);
     this.#values.set(key, (this.#values.get(key) ?? 0) + by);
@@ -78,7 +78,7 @@ export class Series {
   /** The count of each bucket, not cumulative. The last is for values above all bounds. */
   readonly counts: number[];
   sum = 0;
-  /** The same observations in native buckets, if its histogram has those. */
+  /** The same observations in native buckets, if native histograms are enabled. */
   native: NativeBuckets | undefined;
 
   constructor(bounds: readonly number[]) {
@@ -109,14 +109,14 @@ export class Histogram implements Metric {
     this.name = name;
     this.#bounds = bounds;
   }
-  /** Counts in native buckets too from now on, except in a series that has observations already. */
+  /** Enables native histogram buckets for new and empty series. A series that already has observations keeps only classic buckets. */
   enableNative(): void {
     this.#isNative = true;
     for (const series of this.#series.values()) if (series.counts.every((count) => count === 0)) series.native ??= new NativeBuckets();
   }
   /**
    * Returns the series with these labels. Hot paths keep the result, which saves formatting the labels for each observation.
-   * @param labels or their text
+   * @param labels a label object, or a string from `labelText`
    */
   series(labels: Labels | string = {}): Series {
     const key = keyOf(labels);
@@ -130,7 +130,7 @@ export class Histogram implements Metric {
   }
   /**
    * Counts the value `times` times.
-   * @param labels or their text
+   * @param labels a label object, or a string from `labelText`
    */
   observe(value: number, labels: Labels | string = {}, times = 1): void {
     this.series(labels).observe(value, times);

@@ -20,13 +20,13 @@ function mergedInPairs(counts: BucketCounts): BucketCounts {
 }
 
 export class NativeBuckets {
-  /** Bucket i ends at 2^(i / 2^schema), inclusive. It decreases whenever there are too many buckets. */
+  /** The inclusive upper bound of bucket i is 2^(i / 2^schema). The schema decreases whenever there are too many buckets. */
   schema = FIRST_SCHEMA;
   zero = 0;
   positive: BucketCounts = new Map();
   /** The buckets of negative observations, by absolute value. Few histograms have any. */
   negative: BucketCounts | undefined;
-  #perDoubling = 2 ** FIRST_SCHEMA;
+  #bucketsPerDoubling = 2 ** FIRST_SCHEMA;
 
   /** Counts a value `times` times. NaN is not counted in any bucket. */
   observe(value: number, times: number): void {
@@ -39,7 +39,7 @@ export class NativeBuckets {
 
   #count(counts: BucketCounts, magnitude: number, times: number): void {
     // Infinity has the bucket after that of the largest finite number.
-    const index = Math.min(Math.ceil(Math.log2(magnitude) * this.#perDoubling), 1024 * this.#perDoubling + 1) | 0;
+    const index = Math.min(Math.ceil(Math.log2(magnitude) * this.#bucketsPerDoubling), 1024 * this.#bucketsPerDoubling + 1) | 0;
     const before = counts.get(index);
     counts.set(index, (before ?? 0) + times);
     if (before === undefined) this.#limit();
@@ -48,7 +48,7 @@ export class NativeBuckets {
   #limit(): void {
     while (this.positive.size + (this.negative?.size ?? 0) > MAX_BUCKETS && this.schema > MIN_SCHEMA) {
       this.schema--;
-      this.#perDoubling /= 2;
+      this.#bucketsPerDoubling /= 2;
       this.positive = mergedInPairs(this.positive);
       this.negative &&= mergedInPairs(this.negative);
     }

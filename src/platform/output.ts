@@ -5,17 +5,17 @@ type Callback = (error?: Error | null) => void;
 
 const escapeCharacter = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
 
-/** Escapes control characters other than tabs and line ends. The notation is JSON's, so JSON keeps its value. */
+/** Escapes control characters other than tabs and line ends. It uses \uXXXX escapes, so JSON output still parses to the same value. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what it finds
 export const escapeControls = (text: string): string => text.replace(/(?!\r\n)[\x00-\x08\x0b-\x1f\x7f-\x9f]/g, escapeCharacter);
 
-/** Also escapes tabs, line ends and changes of direction, with which a value could pose as another row or column. */
+/** Like `escapeControls`, but also escapes tabs, newlines and Unicode bidi controls, which could forge table rows or columns. */
 export const singleLine = (text: string): string => text.replace(/[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu, escapeCharacter);
 
-/** Lets kubun's own colors and cursor movements through: bytes are written unchanged. The caller escapes the text between them. */
+/** Converts text to bytes, which the guard does not escape, for kubun's own ANSI sequences. The caller must escape untrusted text. */
 export const withControls = (text: string): Uint8Array => Buffer.from(text);
 
-/** A parent that is a Node.js or Bun program reads from a socket, which fails in more ways than a pipe. */
+/** Whether the reader has closed the stream. A Node.js or Bun parent reads from a socket, so EPIPE is not the only such error. */
 const isReaderGone = (error: NodeJS.ErrnoException): boolean => ["EPIPE", "ECONNRESET", "ENOTCONN"].includes(error.code ?? "");
 
 class GuardedStream {
@@ -51,13 +51,13 @@ class GuardedStream {
 /**
  * Installs the guards. A command whose reader has exited still finishes its work: `down | head -1` must not stop half-way.
  *
- * @returns a function that waits until all output is written, and turns the command's exit code into the process's
+ * @returns a function that waits until all output is written, and returns the exit code, which is nonzero if writing stdout failed
  */
 export function guardOutput(): (code: number) => Promise<number> {
   const stdout = new GuardedStream(process.stdout);
   const stderr = new GuardedStream(process.stderr);
   return async (code) => {
-    // The command's own handlers would keep a signal from ending the wait for a reader that is stuck.
+    // Exit on SIGINT or SIGTERM while flushing. The command's handlers may swallow them, and a stuck reader would block forever.
     if (stdout.pending + stderr.pending > 0)
       for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(code || 1));
     await stdout.flush();

@@ -61,7 +61,7 @@ function inNetwork(network: string, bits: number, host: string): boolean {
 }
 
 const redirectCodes = new Set([301, 302, 303, 307, 308]);
-/** As many as Go's client follows. */
+/** The same redirect limit as Go's http.Client. */
 const MAX_REDIRECTS = 10;
 
 const connectErrors = new Set(["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "EHOSTUNREACH", "ENETUNREACH", "ETIMEDOUT"]);
@@ -122,7 +122,7 @@ export async function outsideFetch(url: string | URL, request: OutsideRequest = 
     await response.body?.cancel();
     if (redirects === MAX_REDIRECTS) throw new Error(`stopped after ${MAX_REDIRECTS} redirects`);
     const next = new URL(location, at);
-    // Bun's fetch also reads file: and s3: URLs.
+    // Allow only HTTP and HTTPS redirects, because Bun's fetch would also read file: and s3: URLs.
     if (!(next.protocol in defaultPort)) throw new Error(`redirect to unsupported protocol scheme ${JSON.stringify(next.protocol)}`);
     if (next.origin !== at.origin) for (const name of ["authorization", "cookie"]) common.delete(name);
     if (method === "POST" && response.status < 307) [method, body] = ["GET", undefined];

@@ -33,7 +33,7 @@ export function parentOf(pid: number): number | undefined {
 export const argumentsOf = (pid: number): string[] | undefined =>
   isLinux ? procFile(pid, "cmdline")?.split("\0") : darwin.startOf(pid)?.args;
 
-/** The value that a variable had when a process started. On Linux, throws EACCES for another user's. */
+/** Reads a variable from a process's initial environment. On Linux, throws EACCES if the process belongs to another user. */
 export function variableOf(pid: number, name: string): string | undefined {
   const env = isLinux ? procFile(pid, "environ")?.split("\0") : darwin.startOf(pid)?.env;
   return env?.find((entry) => entry.startsWith(`${name}=`))?.slice(name.length + 1);

@@ -30,7 +30,7 @@ export function identify(pid: number): ProcessId | undefined {
  */
 const hasEnded = ({ 0: state, 17: threads }: string[]) => state === "X" || (state === "Z" && Number(threads) <= 1);
 
-/** Whether exactly this process still runs. */
+/** Whether the process is still running. False if its PID has been reused by another process. */
 export function alive(id: ProcessId): boolean {
   return identify(id.pid)?.start === id.start;
 }
@@ -78,7 +78,7 @@ export function reactsToSignal(pid: number, signal: number): boolean {
     return ((mask >> BigInt(signal - 1)) & 1n) === 1n;
   };
   const isInit = /^NSpid:.*\s1$/m.test(status);
-  // A process that explicitly ignores the signal has work to finish.
+  // SigIgn also counts: a process that explicitly ignores the signal is assumed to need its grace period to finish work.
   return !isInit || has("SigCgt") || has("SigIgn");
 }
 

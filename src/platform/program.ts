@@ -15,17 +15,17 @@ export const isExecutable = import.meta.dirname.startsWith("/$bunfs");
 export const libraryDirectory: string | undefined = globalThis.kubunLibraryDirectory;
 /** Whether the modules are bundled, and so cannot be loaded by path. */
 export const isBundled = isExecutable || libraryDirectory !== undefined;
-/** Deno gives the sources no `require`. In compiled code, the bundler has resolved each call of it. */
+/** Whether `require` is unavailable, as when Deno runs the sources. In a bundle, the bundler has already resolved all `require` calls. */
 export const lacksRequire = isDeno && !isBundled;
 
 /** The path of a file below src/. It does not exist in the executable. */
 export const sourceFile = (name: string): string =>
   join(libraryDirectory ? join(libraryDirectory, "../../src") : join(import.meta.dirname, ".."), name);
 
-/** The link, beside the executable that bin/kubun runs, to the Bun that compiled it. */
+/** The name of a link next to the compiled executable (dist/kubun). It points to the Bun binary that compiled the executable. */
 export const BUN_LINK = ".bun";
 
-/** Whether this is an executable without a package around it, as in a release or after `kubun install`. */
+/** Whether this is an executable outside of the npm package's directory, as in a release or after `kubun install`. */
 export const isStandalone: boolean =
   isExecutable && ![`../${BUN_LINK}`, "../../src/main.ts"].every((path) => existsSync(join(process.execPath, path)));
 
@@ -35,7 +35,7 @@ export const launcher = (): string => {
   return isExecutable ? join(process.execPath, "../../bin/kubun") : sourceFile("../bin/kubun");
 };
 
-/** Bun's executable. A standalone kubun has only itself, which is Bun where BUN_BE_BUN is set. */
+/** Returns the path of a Bun binary. For a standalone executable this is kubun itself, which acts as Bun if BUN_BE_BUN is set. */
 export function bunProgram(): { path: string; isKubun: boolean } {
   const link = join(process.execPath, "..", BUN_LINK);
   return isExecutable && !isStandalone && existsSync(link)

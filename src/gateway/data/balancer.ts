@@ -40,13 +40,13 @@ let maglev: Maglev | undefined;
 
 const ids = new WeakMap<Origin, string>();
 
-/** Names an endpoint in a cookie. */
+/** Returns the opaque ID that identifies an endpoint in a session affinity cookie. */
 export function idOf(origin: Origin): string {
   if (!ids.has(origin)) ids.set(origin, createHash("sha256").update(origin.address).digest("hex").slice(0, 32));
   return ids.get(origin)!;
 }
 
-/** One port of a Service. */
+/** The endpoints behind one Service port, with their connections. */
 export class Pool {
   readonly #backend: Backend;
   /** Sorted by address. */
@@ -123,7 +123,7 @@ export class Pool {
 
 const keyOf = ({ port, protocol, family, connectTimeout }: Backend) => `${port} ${protocol} ${family} ${connectTimeout}`;
 
-/** The pools of the Services that have had a request. A change of endpoints needs no new routing table. */
+/** Creates a pool for each Service port on its first request. Endpoint changes update the pools, not the routing table. */
 export class Balancer {
   readonly #slicesOf: (service: string) => readonly discovery.EndpointSlice[];
   readonly #services = new Map<string, Map<string, Pool>>();
@@ -171,7 +171,7 @@ export class Balancer {
     return pool;
   }
 
-  /** The EndpointSlices of a Service have changed. */
+  /** Updates a Service's pools after its EndpointSlices have changed. */
   refresh(service: string): void {
     const pools = this.#services.get(service);
     if (!pools) return;

@@ -5,15 +5,15 @@ import { passwordCheck } from "../model/passwords.ts";
 
 const MAX_CREDENTIALS_BYTES = 512;
 const MAX_WAITING = 64;
-const MAX_REMEMBERED = 1000;
+const MAX_CACHED_RESULTS = 1000;
 
 type Users = ReadonlyMap<string, string>;
 
 class Verifier {
   readonly #users: Users;
-  /** Correct and pending credentials, by their digest. A browser sends the same ones with many requests at once. */
-  readonly #results = new LruCache<Promise<boolean>>(MAX_REMEMBERED);
-  #last: Promise<unknown> = Promise.resolve();
+  /** Caches successful and pending checks by credential digest. A browser sends the same credentials with many concurrent requests. */
+  readonly #results = new LruCache<Promise<boolean>>(MAX_CACHED_RESULTS);
+  #lastCheck: Promise<unknown> = Promise.resolve();
   #waiting = 0;
 
   constructor(users: Users) {
@@ -29,8 +29,8 @@ class Verifier {
     if (known) return known;
     if (this.#waiting >= MAX_WAITING) return "busy";
     this.#waiting++;
-    const result = this.#last.then(() => check(credentials.subarray(colon + 1))).catch(() => false);
-    this.#last = this.#results.set(key, result);
+    const result = this.#lastCheck.then(() => check(credentials.subarray(colon + 1))).catch(() => false);
+    this.#lastCheck = this.#results.set(key, result);
     const isCorrect = await result;
     this.#waiting--;
     if (!isCorrect) this.#results.delete(key);

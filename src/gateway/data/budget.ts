@@ -11,7 +11,7 @@ export interface Budget {
   steps: number;
 }
 
-/** Returns the pattern, after counting its cost for the text. Throws BadRequest if the request cannot afford that. */
+/** Adds the cost of matching `text` to the request's budget and returns the pattern. Throws BadRequest if a step limit is exceeded. */
 export function charge(budget: Budget, pattern: Pattern, text: string): Pattern {
   const cost = pattern.cost(text);
   budget.steps += cost;

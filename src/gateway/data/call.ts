@@ -1,4 +1,4 @@
-// One request on its way through the gateway: routed, filtered, and forwarded or answered here.
+// Handles one request: routes it, applies filters, and then forwards it to a backend or responds directly.
 import type { Network } from "../../api/rules/ip.ts";
 import { reasons } from "../../rpc/http1/exchange.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
@@ -23,7 +23,7 @@ import { type Arrival, attributesOf, withForwarded } from "./request.ts";
 import type { RequestAttributes, Router } from "./router.ts";
 import type { Outcome, Telemetry } from "./telemetry.ts";
 
-/** What the requests on one port share. */
+/** State shared by all requests on one listening port. */
 export interface PortContext {
   readonly router: Router;
   readonly balancer: Balancer;
@@ -228,7 +228,7 @@ export class Call implements Destination, Outcome {
   }
 
   fail(status: number, error: Error): void {
-    // The cause names addresses within the cluster, which are for the log only.
+    // The error contains cluster-internal addresses, so it is logged but not sent to the client.
     this.#refuse(status, status === 503 ? "the Service has no ready endpoints" : undefined, error);
   }
 

@@ -50,7 +50,7 @@ export class FilterContext implements StepContext {
     return this.subject;
   }
 
-  /** Describes the request as it was before any filter. Only annotations need this. */
+  /** The nginx variables of the request, before any filter ran. Computed lazily, because only Ingress annotations use them. */
   get variables(): Variables {
     this.#variables ??= this.#describe();
     return this.#variables;
@@ -66,8 +66,8 @@ export interface Filtered {
 }
 
 /**
- * Changes the context's request.
- * @param match the match that routed it
+ * Applies the filters in order, modifying `context.request` in place.
+ * @param match the path match of the rule that the request was routed by
  * @throws {BadRequest}
  */
 export function applyFilters(steps: readonly Step[], match: PathMatch, context: FilterContext): Filtered {

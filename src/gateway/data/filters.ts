@@ -57,7 +57,7 @@ function allowsOrigin(pattern: string, origin: string): boolean {
 export const isPreflight = ({ method, headers }: RequestAttributes): boolean =>
   method === "OPTIONS" && fieldValue(headers, "origin") !== undefined && fieldValue(headers, "access-control-request-method") !== undefined;
 
-/** The CORS headers of the response. Wildcards echo the request, which browsers accept with credentials too. */
+/** The CORS response headers. For a wildcard, the request's value is echoed, because browsers reject "*" in credentialed requests. */
 export function corsChange(cors: Cors, subject: RequestAttributes): HeaderChange {
   const header = (name: string) => fieldValue(subject.headers, name);
   const origin = header("origin");

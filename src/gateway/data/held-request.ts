@@ -1,4 +1,4 @@
-// The rest of a request, kept until it is authorized. Flow control limits its size, because nothing consumes it meanwhile.
+// Buffers a request's body and trailers until the request is authorized. Flow control bounds the buffer, because no data is consumed.
 import type { StreamFailure, StreamListener } from "../../rpc/model/stream.ts";
 
 export class HeldRequest implements StreamListener {

@@ -16,7 +16,7 @@ import type { Telemetry } from "./telemetry.ts";
 
 const log = logger("gateway");
 
-/** What all ports share. */
+/** State and settings shared by all listening ports. */
 export interface DataPath {
   readonly balancer: Balancer;
   readonly telemetry: Telemetry;
@@ -28,7 +28,7 @@ export interface DataPath {
 
 export interface PortOptions {
   readonly tls: boolean;
-  /** The port that clients connect to, where a Service translates it. */
+  /** The Service port that clients connect to, if a Service forwards to this listening port. */
   readonly publicPort?: number;
   readonly ports?: PortContext["ports"];
 }
@@ -39,7 +39,7 @@ const HTTP_UPGRADE = /(^|,)\s*(h2|http\/|tls\b)/;
 const contexts = new WeakMap<KeyPair, SecureContext | undefined>();
 let selfSigned: KeyPair | undefined;
 
-/** A self-signed certificate for clients whose SNI name matches no other. */
+/** A self-signed certificate for clients whose SNI name matches no configured certificate. */
 function defaultCertificate(): KeyPair {
   const now = Date.now();
   selfSigned ??= issue({

@@ -1,4 +1,4 @@
-// The gateway's listening ports: one behind each port of its Services, and those of the machine.
+// The gateway's listening ports: a target port for each port of its Services, and the HTTP and HTTPS host ports.
 import type * as core from "../../api/gen/core/v1.ts";
 import { localhostService } from "../../api/rules/localhost-service.ts";
 import { logger } from "../../platform/log.ts";
@@ -9,8 +9,8 @@ import { Router } from "./router.ts";
 
 const log = logger("gateway");
 
-/** Milliseconds for the requests on a port that is no longer needed. */
-const DRAIN = 30_000;
+/** Milliseconds that in-flight requests get to finish when an unused port is closed. */
+const DRAIN_TIMEOUT = 30_000;
 
 const keyOf = (service: string, port: number) => `${service}:${port}`;
 
@@ -30,7 +30,7 @@ export class ServicePorts {
   }
 
   /**
-   * @param hostPorts the machine's ports for 80 and 443, which redirects through the Service for localhost must name
+   * @param hostPorts maps 80 and 443 to the bound host ports. Redirect URLs use these ports for requests through `localhostService`.
    * @param published returns the port that a frontend's Service currently targets, so that it is reused after a restart
    */
   async update(
@@ -42,7 +42,7 @@ export class ServicePorts {
     for (const [key, port] of this.#ports) {
       if (desired.get(key)?.[0]?.tls === port.tls) continue;
       this.#ports.delete(key);
-      void port.close(DRAIN);
+      void port.close(DRAIN_TIMEOUT);
     }
     for (const [key, shared] of desired) {
       const frontend = shared[0]!;
@@ -98,7 +98,7 @@ export class HostPorts {
         continue;
       }
       this.#ports.delete(scheme);
-      void existing?.close(DRAIN);
+      void existing?.close(DRAIN_TIMEOUT);
       if (candidates.length > 0) await this.#open(scheme, new Router(served), candidates);
     }
   }

@@ -12,10 +12,10 @@ const MAYBE_DOTS = /\.\.|\/\.|%2e/i;
 const AMBIGUOUS_DOTS = /(?:\/|\\|%2f|%5c)\.\.(?:\\|%2f|%5c|;)|(?:\\|%2f|%5c)\.\.(?:\/|$)/i;
 const INVALID_IN_PATH = /#|%(?![\da-f]{2})|%00/i;
 const GRPC = /^application\/grpc(?:$|[+;])/;
-/** Some servers read an underscore as a dash, and CGI takes Proxy for HTTP_PROXY. */
+/** Headers that untrusted clients must not set. Some servers treat "_" as "-", and CGI exposes the Proxy header as HTTP_PROXY. */
 const SPOOFABLE_HEADER = /^(?:x[-_]forwarded[-_]|x[-_]real[-_]ip$|forwarded$|proxy$)/;
 
-/** The first letter rules out most names without the expression. */
+/** Checks the first letter first, so that most header names skip the regular expression. */
 const isSpoofable = (name: string): boolean => (name[0] === "x" || name[0] === "f" || name[0] === "p") && SPOOFABLE_HEADER.test(name);
 
 /** Removes dot segments (RFC 3986, section 5.2.4), so that the path that is routed is the one that is served. */

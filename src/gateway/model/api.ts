@@ -154,5 +154,5 @@ export const gatewayClasses = collection<GatewayClass>(GROUP, "v1", "gatewayclas
 export const gateways = collection<Gateway>(GROUP, "v1", "gateways", "Gateway");
 export const httpRoutes = collection<Route<HttpMatch>>(GROUP, "v1", "httproutes", "HTTPRoute");
 export const grpcRoutes = collection<Route<GrpcMatch>>(GROUP, "v1", "grpcroutes", "GRPCRoute");
-/** Every release of the CRDs serves v1beta1, and only recent ones v1. */
+/** Uses v1beta1, which every Gateway API release serves. Only recent releases serve v1. */
 export const referenceGrants = collection<ReferenceGrant>(GROUP, "v1beta1", "referencegrants", "ReferenceGrant");

@@ -1,4 +1,4 @@
-/** What the GatewayClass reports in `status.supportedFeatures`, by the names of Gateway API's conformance tests. Sorted, as it must be. */
+/** The conformance feature names for the GatewayClass's `status.supportedFeatures`. Gateway API requires the list to be sorted. */
 export const supportedFeatures: readonly string[] = [
   "Gateway",
   "GatewayAddressEmpty",

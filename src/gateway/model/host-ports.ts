@@ -1,4 +1,4 @@
-// Which ports of the machine the gateway may take.
+// Chooses the host ports that the gateway listens on.
 import type * as core from "../../api/gen/core/v1.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
 
@@ -12,7 +12,7 @@ export const isOnLocalhost = ({ port, tls }: { port: number; tls: boolean }): bo
 const firstFallback: Readonly<Record<Scheme, number>> = { http: 8880, https: 8843 };
 const FALLBACKS = 32;
 
-/** A hostPort is a NAT rule, not a socket, so binding the port would succeed and disturb the pod's clients. */
+/** Returns a pod's TCP hostPorts. A hostPort is a NAT rule, not a socket, so binding the port would not reveal the conflict. */
 export function hostPortsOf({ spec, status }: core.Pod): number[] {
   if (status?.phase === "Succeeded" || status?.phase === "Failed") return [];
   const ports = [...spec.containers, ...(spec.initContainers ?? [])].flatMap((container) => container.ports ?? []);
@@ -45,7 +45,7 @@ export async function usableAddresses(addresses: readonly string[]): Promise<rea
   return addresses.includes("::1") && (await probe("::1", 0)) ? addresses.filter((address) => address !== "::1") : addresses;
 }
 
-/** "http://NAME.localhost:8880", for `status`. */
+/** Returns the URL that `kubun status` shows, such as "http://NAME.localhost:8880". */
 export function urlOf(scheme: Scheme, addresses: readonly string[], port: number): string {
   const [first = ""] = addresses;
   const isLocal = addresses.some((address) => ["127.0.0.1", "::1", "0.0.0.0", "::"].includes(address));

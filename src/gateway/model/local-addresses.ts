@@ -1,5 +1,5 @@
-// The gateway runs on the machine's network. A backend must not lead it to what only the machine may reach: programs on
-// loopback, and a cloud's metadata service. The API server refuses such addresses in EndpointSlices.
+// SSRF protection. The gateway runs in the host network, so a backend must not point to a host-only address, such as
+// loopback or a cloud metadata service. The API server refuses such addresses in EndpointSlices.
 import { contains, parseAddress, parseNetwork, unmapped } from "../../api/rules/ip.ts";
 
 const localNetworks = [
@@ -10,7 +10,7 @@ const localNetworks = [
   ["fd00:ec2::/32", "100.100.100.200/32"],
 ].flatMap((networks) => networks.map(parseNetwork));
 
-/** Also true for a text that is no plain IP address, such as one with a zone. */
+/** Whether an address is in `localNetworks`. Also true if the text is not a plain IP address, such as "fe80::1%eth0". */
 export function isLocalAddress(text: string): boolean {
   const address = parseAddress(text);
   return !address || localNetworks.some((network) => contains(network, unmapped(address)));

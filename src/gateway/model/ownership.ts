@@ -24,8 +24,8 @@ export const classNameOf = ({ metadata, spec }: networking.Ingress): string | un
  * Returns a predicate for the Ingresses to serve. kubun never marks its class as the default, because that would write
  * the class into new Ingresses permanently. Instead it serves Ingresses without a class as long as no other controller
  * has an IngressClass or has published an address.
- * @param adopted classes to serve while no IngressClass has their name. kubun creates none, because that would make the
- *   installation of their controller fail.
+ * @param adopted other class names to serve, such as nginx, while no IngressClass has that name. kubun does not create these
+ *   IngressClasses, because installing the real controller would then fail.
  */
 export function ingressFilter(
   classes: readonly networking.IngressClass[],

@@ -7,7 +7,7 @@ import { bcryptVerify } from "../../platform/crypto/bcrypt.ts";
 const MAX_BCRYPT_COST = 12;
 const MAX_SHA_ROUNDS = 50_000;
 const ROUNDS_PER_TURN = 250;
-/** bcrypt ignores the rest of a password, but Bun would hash it. */
+/** bcrypt uses only the first 72 bytes of a password. Bun would pre-hash a longer password, so it is truncated first. */
 const BCRYPT_BYTES = 72;
 const ALPHABET = "./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
@@ -59,7 +59,7 @@ function shaCrypt(algorithm: Algorithm, password: Buffer, salt: Buffer, rounds: 
   return stretch(algorithm, first, derived(password, password.length), derived(salt, 16 + first[0]!), rounds);
 }
 
-/** Each format, and its check unless the hash is too costly. */
+/** For each hash format, a pattern and a function that builds the password check, or returns undefined if the cost exceeds the limit. */
 const formats: readonly (readonly [RegExp, (...groups: string[]) => Check | undefined])[] = [
   [
     /^(\$(?:apr)?1\$)([^$]{0,8})\$(.{22})$/,

@@ -1,5 +1,5 @@
 // The form in which paths are compared. Many backends decode a path and merge its slashes, so rules do too, as in nginx:
-// otherwise "/%61dmin" and "//admin" would pass by the rule for "/admin". Backends still get the client's spelling.
+// otherwise "/%61dmin" and "//admin" would bypass the rule for "/admin". Backends still receive the undecoded path.
 
 /** Excludes escaped control characters, which "." in a regular expression may not match. */
 const ESCAPE = /%[2-9a-f][\da-f]/gi;
@@ -23,7 +23,7 @@ export const decodedPath = (path: string): string => path.replace(/%[\da-f]{2}/g
 export const escaped = (text: string, characters: RegExp): string =>
   text.replace(characters, (character) => `%${character.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`);
 
-/** What follows a canonical prefix in a path that matches it, in the client's spelling. */
+/** Strips a canonical prefix from a matching path without decoding the rest: "/%61pi/a%20b" with the prefix "/api" gives "/a%20b". */
 export function afterPrefix(path: string, prefix: string): string {
   let rest = path;
   for (let segments = prefix.split("/").length - 1; segments > 0; segments--) rest = rest.replace(SEGMENT, "");

@@ -39,14 +39,14 @@ export interface Pattern {
   groups(text: string): string[] | undefined;
 }
 
-/** A path is in the form of `canonicalPath`. */
+/** How a rule matches the request path. Paths are compared after normalization by `canonicalPath`. */
 export type PathMatch =
   | { readonly type: "exact"; readonly value: string }
   /** Whole segments. `value` has no slash at its end, so "" matches every path. */
   | { readonly type: "prefix"; readonly value: string }
-  /** Any characters may follow, as in a location of nginx. */
+  /** A plain string prefix, as in an nginx location: /foo also matches /foobar. */
   | { readonly type: "start"; readonly value: string }
-  /** "regex" also matches the client's spelling, because Gateway API does not say which form an expression is written for. */
+  /** "regex" is also tested against the undecoded path, because Gateway API does not say which form an expression is written for. */
   | { readonly type: "regex" | "canonicalRegex"; readonly value: Pattern };
 
 export interface ValueMatch {
@@ -83,7 +83,7 @@ export interface Action {
   /** At least one, each with a positive weight. */
   readonly targets: readonly Target[];
   readonly policy: ForwardPolicy;
-  /** If set, every request gets a 503 with this reason. The rule stays, or a wider one would serve its requests. */
+  /** If set, every request gets a 503 with this reason. The rule is kept so that its requests do not fall through to a broader rule. */
   readonly refusal?: string | undefined;
   /** Checked after the filters, unless one of them responds. */
   readonly access?: Access | undefined;
@@ -119,7 +119,7 @@ export interface ExternalAuth {
   readonly alwaysSetCookie: boolean;
 }
 
-/** A second target for the requests that ask for it, and for a share of the others. */
+/** An alternative target for requests that select it by header or cookie, and for a fraction (`share`) of the remaining requests. */
 export interface Canary {
   readonly target: Target;
   /** The canary-by-header rule. If no value is configured, the header's values "always" and "never" select the target. */
@@ -128,12 +128,12 @@ export interface Canary {
   readonly share: number;
 }
 
-/** Keeps a client with one endpoint. */
+/** The settings of a session affinity cookie, which pins a client to one endpoint. */
 export interface AffinityCookie {
   readonly name: string;
-  /** Identifies the target, so that a client also stays on its side of a canary. */
+  /** Identifies the target, so that a client also stays pinned to either the primary or the canary target. */
   readonly target: string;
-  /** The cookie names an endpoint, so that no client moves when others are added. */
+  /** Whether the cookie identifies a specific endpoint, so that sessions are not rebalanced when endpoints are added. */
   readonly persistent: boolean;
   /** The cookie's attributes, each starting with "; ". */
   readonly attributes: string;

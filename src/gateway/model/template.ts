@@ -25,7 +25,7 @@ export interface Variables {
 /** @param groups the escaped values of $0 to $9 */
 export type Template = (variables: Variables, groups?: readonly string[]) => string;
 
-/** Each variable can be as long as a request's head. */
+/** Bounds the output size, because each variable can expand to the size of the request headers. */
 const MAX_VARIABLES = 16;
 const MAX_LENGTH = 4096;
 const VARIABLE = /\$(?:\{(\w+)\}|(\d|\w+))/;
@@ -81,7 +81,7 @@ function variable(name: string): Template {
 export function compileTemplate(text: string): Template {
   if (INVALID_VALUE.test(text)) throw new UnsupportedValue("it has a control character");
   if (text.length > MAX_LENGTH) throw new UnsupportedValue(`it is longer than ${MAX_LENGTH} bytes`);
-  // The text before each variable, followed by the two groups of the expression.
+  // split() yields triples: the literal text before a variable, then the two capture groups of VARIABLE.
   const pieces: (string | undefined)[] = text.split(VARIABLE);
   if (pieces.length > 3 * MAX_VARIABLES + 1) throw new UnsupportedValue(`it has more than ${MAX_VARIABLES} variables`);
   const parts = pieces.flatMap((piece, i): Template[] => (!piece ? [] : [i % 3 === 0 ? () => piece : variable(piece)]));

@@ -1,5 +1,5 @@
-// The kubelet's client certificate. The first is requested with bootstrap credentials (TLS bootstrapping), and each
-// renewal with the current certificate.
+// The kubelet's client certificate. The initial certificate is requested with bootstrap credentials (TLS bootstrapping).
+// Renewal requests authenticate with the current certificate.
 
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
@@ -103,7 +103,7 @@ export class ClientCertificate {
     return runRotation(waitAndRenew, failed, { interval: 0, signal });
   }
 
-  /** Loads the kubeconfig, with the newer of its certificate and the stored one. */
+  /** Loads the kubeconfig. The certificate in `certDir` replaces the kubeconfig's certificate unless it is older. */
   async #loadConfig(): Promise<RestConfig> {
     const config = await defaultConfig(this.#o.kubeconfig || undefined);
     const stored = this.#store.load();

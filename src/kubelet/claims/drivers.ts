@@ -39,7 +39,7 @@ const V1 = "v1.DRAPlugin";
 const V1BETA1 = "v1beta1.DRAPlugin";
 /** The default of `wipingDelay`, which is long enough to replace a driver's pod. */
 const WIPING_DELAY = 30_000;
-const RETRY = 10_000;
+const RETRY_DELAY = 10_000;
 /** Milliseconds between checks of the drivers' connections. */
 const CONNECTION_CHECK_PERIOD = 5000;
 
@@ -122,7 +122,7 @@ export class DeviceDrivers implements PluginHandler {
     [...this.#plugins.values()].flat().forEach(close);
   }
 
-  /** Schedules a wipe for each driver that does not respond. A killed driver leaves its sockets behind, so they prove nothing. */
+  /** Schedules a wipe for each driver that does not respond. Checking the socket file is not enough: a killed driver leaves it behind. */
   async #checkConnections(): Promise<void> {
     const isConnected = ({ channel }: Plugin) =>
       channel.ready(AbortSignal.timeout(CONNECTION_CHECK_PERIOD / 2)).then(
@@ -159,7 +159,7 @@ export class DeviceDrivers implements PluginHandler {
         // The API server does not serve ResourceSlices.
         if (isNotFound(error)) return;
         log.warn("Failed to delete the ResourceSlices of an unregistered DRA driver; will retry", { driver: driver ?? "any", err: error });
-        await new Promise((resolve) => setTimeout(resolve, RETRY).unref?.());
+        await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY).unref?.());
       }
     }
   }

@@ -9,7 +9,7 @@ import { isUnimplemented } from "../cri/client.ts";
 export type Health = Required<Pick<coreV1.ResourceHealth, "health" | "message">>;
 
 const DEFAULT_TIMEOUT_SECONDS = 30;
-const RETRY = 5000;
+const RETRY_DELAY = 5000;
 const MAX_MESSAGE_BYTES = 1024;
 const names: Readonly<Record<number, Health["health"]>> = { [HealthStatus.HEALTHY]: "Healthy", [HealthStatus.UNHEALTHY]: "Unhealthy" };
 
@@ -50,7 +50,7 @@ export class DriverHealth {
       if (isUnimplemented(error)) return;
     }
     this.#clear();
-    if (!signal.aborted) this.#retry = this.#clock.after(RETRY, () => void this.watch(channel, services));
+    if (!signal.aborted) this.#retry = this.#clock.after(RETRY_DELAY, () => void this.watch(channel, services));
   }
 
   report(devices: readonly DeviceHealth[]): void {

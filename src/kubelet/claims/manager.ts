@@ -1,4 +1,4 @@
-// Prepares a pod's ResourceClaims before its containers start, and unprepares each after its last pod (upstream's
+// Prepares a pod's ResourceClaims before its containers start, and unprepares a claim when no pod uses it any more (upstream's
 // pkg/kubelet/cm/dra).
 
 import type * as core from "../../api/gen/core/v1.ts";
@@ -83,7 +83,7 @@ export class ClaimManager {
 
   /** Returns the CDI device names for a container of a prepared pod. */
   devicesOf(pod: core.Pod, container: core.Container): string[] {
-    const ids = usesOf(pod, container).flatMap(({ name, request }) => {
+    const ids = claimReferencesOf(pod, container).flatMap(({ name, request }) => {
       const claim = claimsOf(pod).find((c) => c.pod === name);
       if (!claim) return [];
       const prepared = this.#claims.get(keyOf(pod.metadata.namespace, claim.name));
@@ -99,8 +99,8 @@ export class ClaimManager {
   /** The claims of a container that have been prepared for its pod. */
   preparedFor(pod: core.Pod, container: core.Container): PreparedClaim[] {
     const { metadata, spec, status } = pod;
-    const names = usesOf(pod, container).map(({ name }) => {
-      if (name === EXTENDED) return status?.extendedResourceClaimStatus?.resourceClaimName;
+    const names = claimReferencesOf(pod, container).map(({ name }) => {
+      if (name === EXTENDED_RESOURCES_CLAIM) return status?.extendedResourceClaimStatus?.resourceClaimName;
       const named = (claim: { name: string }) => claim.name === name;
       return spec.resourceClaims?.find(named)?.resourceClaimName ?? status?.resourceClaimStatuses?.find(named)?.resourceClaimName;
     });
@@ -218,15 +218,18 @@ interface PodClaim {
   isOwn: boolean;
 }
 
-/** Stands for the claim that the scheduler made for extended resources. No claim in a pod's spec can have this name. */
-const EXTENDED = "<extended-resources>";
+/** A placeholder name for the ResourceClaim that the scheduler creates for extended resources. It is not a valid name in a pod spec. */
+const EXTENDED_RESOURCES_CLAIM = "<extended-resources>";
 
-/** The claims, or single requests of them, whose devices a container gets. */
-function usesOf({ status }: core.Pod, container: core.Container): core.ResourceClaim[] {
+/** Returns a container's claim references, including those for extended resources. A reference may select one request of its claim. */
+function claimReferencesOf({ status }: core.Pod, container: core.Container): core.ResourceClaim[] {
   const mappings = (status?.extendedResourceClaimStatus?.requestMappings ?? []).filter(
     ({ containerName }) => containerName === container.name,
   );
-  return [...(container.resources?.claims ?? []), ...mappings.map(({ requestName }) => ({ name: EXTENDED, request: requestName }))];
+  return [
+    ...(container.resources?.claims ?? []),
+    ...mappings.map(({ requestName }) => ({ name: EXTENDED_RESOURCES_CLAIM, request: requestName })),
+  ];
 }
 
 /** Throws if a claim has not been created yet. */
@@ -238,7 +241,7 @@ function claimsOf({ metadata, spec, status }: core.Pod): PodClaim[] {
     return generated.resourceClaimName === undefined ? [] : [{ pod, name: generated.resourceClaimName, isOwn: true }];
   });
   const extended = status?.extendedResourceClaimStatus?.resourceClaimName;
-  return extended ? [...named, { pod: EXTENDED, name: extended, isOwn: true }] : named;
+  return extended ? [...named, { pod: EXTENDED_RESOURCES_CLAIM, name: extended, isOwn: true }] : named;
 }
 
 const operations = ["NodePrepareResources", "NodeUnprepareResources"] as const;
@@ -257,7 +260,7 @@ function driverStates({ status }: resource.ResourceClaim): PreparedClaim["Driver
   return Object.fromEntries(states);
 }
 
-/** Groups the claims that need this call by driver. */
+/** Groups the claims by driver, leaving out a claim if its driver skips `operation` for it. */
 function byDriver(claims: readonly PreparedClaim[], operation: Operation): Map<string, PreparedClaim[]> {
   const found = new Map<string, PreparedClaim[]>();
   for (const claim of claims)

@@ -42,7 +42,7 @@ export class ObjectCache {
     return (await this.#watch(clusterTrustBundles, pod, {})).list();
   }
 
-  /** Returns the pod's PodCertificateRequests. A node may watch them only with a selector for itself. */
+  /** Returns the pod's PodCertificateRequests. A node may watch them only with a field selector on its own node name. */
   certificateRequests(pod: coreV1.Pod, nodeName: string): Promise<Lister<certificatesV1.PodCertificateRequest>> {
     const { namespace, name } = pod.metadata;
     return this.#watch(podCertificateRequests, pod, { namespace, fieldSelector: `spec.nodeName=${nodeName},spec.podName=${name}` });
@@ -51,7 +51,7 @@ export class ObjectCache {
   async #get<T extends KubeObject>(collection: Collection<T>, pod: coreV1.Pod, name: string): Promise<T> {
     const namespace = pod.metadata.namespace ?? "";
     const object = (await this.#watch(collection, pod, { namespace, fieldSelector: `metadata.name=${name}` })).get(`${namespace}/${name}`);
-    // Upstream's kubelet uses the singular in this message.
+    // Upstream's kubelet uses the singular resource name in this message: secret "foo" not found.
     if (!object) throw notFound({ group: collection.group, resource: collection.resource.replace(/s$/, "") }, name);
     return object;
   }

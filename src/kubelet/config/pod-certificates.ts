@@ -33,11 +33,11 @@ interface State {
 }
 
 const MINUTE = 60_000;
-const RETRY = 10_000;
+const RETRY_DELAY = 10_000;
 /** A request that the watch has not shown after this many milliseconds counts as deleted. */
 const ABANDON_AFTER = 10 * MINUTE;
 const OVERDUE_AFTER = 10 * MINUTE;
-/** Pods that started together should not all renew together. */
+/** The maximum random delay added to the refresh time, so that pods that started together do not all renew at once. */
 const MAX_JITTER = 5 * MINUTE;
 
 const refusals: Readonly<Record<string, { event: string; error: string }>> = {
@@ -57,7 +57,8 @@ export class PodCertificates {
   }
 
   /**
-   * The current credentials; requests new ones when they are due. Throws until the first are issued, and after a refusal.
+   * Returns the current credentials, and requests a new certificate when renewal is due.
+   * Throws until the first certificate is issued, and after a request is denied or has failed.
    * @param id identifies the projection within its pod
    */
   async get(pod: coreV1.Pod, id: string, projection: coreV1.PodCertificateProjection): Promise<Credentials> {
@@ -69,7 +70,7 @@ export class PodCertificates {
     } catch (error) {
       // If a renewal fails, the pod keeps its current certificate.
       if (!state.issued) throw error;
-      state.dueAt = this.#clock.now() + RETRY;
+      state.dueAt = this.#clock.now() + RETRY_DELAY;
     }
     if (state.refusal) throw new Error(state.refusal);
     if (!state.issued) throw new Error("credential bundle is not issued yet");
@@ -88,7 +89,7 @@ export class PodCertificates {
   }
 
   async #advance(pod: coreV1.Pod, projection: coreV1.PodCertificateProjection, state: State): Promise<void> {
-    state.dueAt = this.#clock.now() + RETRY;
+    state.dueAt = this.#clock.now() + RETRY_DELAY;
     const requests = await this.#o.objects.certificateRequests(pod, this.#o.nodeName);
     const { pending } = state;
     if (pending) {

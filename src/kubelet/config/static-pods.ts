@@ -21,7 +21,7 @@ import { decodeText } from "../../platform/text-file.ts";
 import { watchDirectory } from "../../platform/watch-directory.ts";
 import { CONFIG_HASH_ANNOTATION, CONFIG_SOURCE_ANNOTATION } from "../../pod/labels.ts";
 
-/** The file is read this often even when no change was noticed, in milliseconds. */
+/** Milliseconds between periodic rereads of the manifests, in case the file watcher misses a change. */
 const REREAD_PERIOD = 20_000;
 /** Milliseconds to wait after a change, because editors write a file in several steps. */
 const DEBOUNCE_DELAY = 20;

@@ -1,12 +1,12 @@
-// The file of a clusterTrustBundle projection (KEP-3257).
+// Builds the file content of a clusterTrustBundle projection (KEP-3257).
 import type * as certificatesV1 from "../../api/gen/certificates/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { labelSelectorAsSelector } from "../../api/rules/selectors.ts";
 import { encodePem, pemBlocks } from "../../platform/crypto/x509/pem.ts";
 
 /**
- * The certificates of the selected bundles in PEM, each once and without comments. They are sorted, so that
- * the file changes only with them. Throws if nothing is selected and the projection is not optional.
+ * The certificates of the selected bundles in PEM, deduplicated and without comments. They are sorted, so that
+ * the file changes only when the set of certificates does. Throws if nothing is selected and the projection is not optional.
  */
 export function trustAnchors(
   bundles: Iterable<certificatesV1.ClusterTrustBundle>,

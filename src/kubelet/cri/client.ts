@@ -36,7 +36,7 @@ const operations: Record<string, string> = { updateContainerResources: "update_c
 const operationOf = (method: string): string =>
   operations[method] ?? method.replace("Sandbox", "sandbox").replace(/[A-Z]/g, (capital) => `_${capital.toLowerCase()}`);
 
-/** Counts a call when it has ended. Streams are not counted. */
+/** Records the count, error and latency metrics of a CRI call when it completes. Streaming calls are not recorded. */
 function recordMetrics(labels: string, response: unknown): unknown {
   if (!(response instanceof Promise)) return response;
   const startedAt = performance.now();
@@ -52,7 +52,7 @@ function recordMetrics(labels: string, response: unknown): unknown {
   return response;
 }
 
-/** Measures each call of a client, and gives it a timeout if it has none. */
+/** Wraps each method of a CRI client to record metrics and apply a default timeout. */
 function instrumentClient<C extends object>(client: C): C {
   const calls = Object.entries(client as Record<string, (request: object, options?: CallOptions) => unknown>).map(([name, call]) => {
     const timeoutOf = timeouts[name] ?? (() => CALL_TIMEOUT);

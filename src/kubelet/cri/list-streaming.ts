@@ -8,7 +8,7 @@ import { metrics } from "../model/metrics.ts";
 type Runtime = Client<typeof pb.RuntimeService>;
 type Images = Client<typeof pb.ImageService>;
 
-/** Creates the list function of one service. As upstream, once a streaming call is unimplemented, none is tried again. */
+/** Creates the list function of one service. As upstream, after one Unimplemented error all of its lists use the unary calls. */
 function lister() {
   let isSupported = true;
   return async <Batch, Response>(

@@ -1,7 +1,7 @@
 import { constants } from "node:fs";
 import { type FileHandle, open, realpath } from "node:fs/promises";
 
-/** cri-dockerd's logs are links to Docker's own. */
+/** The only permitted symlink target. cri-dockerd creates container logs as symlinks to Docker's JSON log files. */
 const DOCKER_LOG_PATH = /\/containers\/([0-9a-f]{64})\/\1-json\.log$/;
 
 /**

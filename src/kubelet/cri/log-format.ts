@@ -1,5 +1,5 @@
 // The log format of the CRI: a line is `time stream tags content`, where the
-// tag P means that the line goes on in the next (kubernetes/design-proposals,
+// tag P marks a partial line that continues in the next entry (kubernetes/design-proposals,
 // kubelet-cri-logging).
 
 export interface LogLine {
@@ -23,7 +23,7 @@ export function parseLogLine(line: Buffer): LogLine | undefined {
   const c = line.indexOf(SPACE, b + 1);
   const tags = line.toString("latin1", b + 1, c < 0 ? line.length : c);
   return {
-    // conmon writes UTC as an offset, containerd as Go does.
+    // conmon writes the UTC time zone as "+00:00", and containerd as "Z".
     time: line.toString("latin1", 0, a).replace("+00:00", "Z"),
     stream,
     partial: tags.split(":").includes("P"),

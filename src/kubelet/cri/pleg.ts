@@ -17,8 +17,8 @@ const LIST_PERIOD_WITH_EVENTS = 60_000;
 const RETRY_PERIOD = 1000;
 const FIRST_POLL_DELAY = 15;
 /** Milliseconds for which the first list is retried, because a runtime that has just started may answer some calls before others. */
-const START_TIME = 20_000;
-const START_PERIOD = 50;
+const STARTUP_TIMEOUT = 20_000;
+const STARTUP_RETRY_PERIOD = 50;
 /** Consecutive failures that indicate a problem with the runtime rather than with one pod. */
 const FAILURE_THRESHOLD = 3;
 
@@ -89,7 +89,7 @@ export class Pleg {
 
   /** Reads all pods once, then follows the runtime. Rejects when the first list keeps failing. */
   async start(): Promise<void> {
-    await retry(() => this.relist(), { interval: START_PERIOD, timeout: START_TIME, signal: this.#stop.signal });
+    await retry(() => this.relist(), { interval: STARTUP_RETRY_PERIOD, timeout: STARTUP_TIMEOUT, signal: this.#stop.signal });
     void this.#follow();
     this.#schedule();
   }
@@ -170,7 +170,7 @@ export class Pleg {
     return running.next;
   }
 
-  /** Queues later reads of the pod behind this one. */
+  /** Records a read of the pod as in flight, so that later `refresh` calls wait for it. */
   #trackRead(uid: string, now: Promise<RuntimePod>): Promise<RuntimePod> {
     const first = { now, next: undefined as Promise<RuntimePod> | undefined };
     this.#reads.set(uid, first);
@@ -218,8 +218,8 @@ export class Pleg {
       this.#fingerprints.delete(pod.uid);
       return;
     }
-    const labelSource = new Set(pod.containers.map((c) => c.id));
-    for (const c of this.#pods.get(pod.uid)?.containers ?? []) if (!labelSource.has(c.id)) this.#exited.delete(c.id);
+    const containerIds = new Set(pod.containers.map((c) => c.id));
+    for (const c of this.#pods.get(pod.uid)?.containers ?? []) if (!containerIds.has(c.id)) this.#exited.delete(c.id);
     this.#pods.set(pod.uid, pod);
     this.#fingerprints.set(pod.uid, fingerprint(pod));
   }
@@ -299,7 +299,7 @@ export class Pleg {
         for await (const event of this.#options.cri.runtime.getContainerEvents({}, { signal })) {
           this.#hasEventStream = true;
           const uid = event.podSandboxStatus?.metadata?.uid;
-          if (uid) void this.#event(uid, event);
+          if (uid) void this.#handleEvent(uid, event);
         }
       } catch (error) {
         this.#hasEventStream = false;
@@ -327,9 +327,9 @@ export class Pleg {
     return pod;
   }
 
-  async #event(uid: string, event: pb.ContainerEventResponse): Promise<void> {
+  async #handleEvent(uid: string, event: pb.ContainerEventResponse): Promise<void> {
     try {
-      // A read in flight may be older or newer than the event.
+      // A read in flight may be older or newer than the event, so query the runtime again instead of using the event's status.
       if (this.#reads.has(uid) || !hasFullPodStatus(event)) await this.refresh(uid);
       else await this.#trackRead(uid, this.#podFromEvent(uid, event));
       this.#options.changed(uid);

@@ -36,7 +36,7 @@ export function exceededStorageLimit(
   gates: FeatureGates = defaultGates,
 ): ExceededLimit | undefined {
   for (const { name, emptyDir } of spec.volumes ?? []) {
-    // The kernel enforces this limit, and a volume that is being resized may hold more than the new one.
+    // The kernel enforces the size limit of a tmpfs, and a volume that is being shrunk may temporarily exceed its new limit.
     if (emptyDir?.medium === "Memory" && gates.enabled("InPlacePodVerticalScalingMemoryBackedVolumes")) continue;
     const limit = emptyDir?.sizeLimit;
     if (limit !== undefined && toBytes(limit) > 0 && (usage.volumes.get(name) ?? 0) > toBytes(limit))

@@ -30,7 +30,7 @@ export interface EvictionOptions {
   reclaimDisk(): Promise<void>;
   /** Called when the node's conditions change. */
   changed(): void;
-  /** Writes a warning about the node. */
+  /** Records a Warning event for the Node. */
   warn(reason: string, message: string): void;
   log: Logger;
 }
@@ -55,7 +55,7 @@ export class EvictionManager {
   #evictedAt = 0;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #stopped = false;
-  /** When pods may be measured again. */
+  /** The earliest time of the next disk usage scan, from performance.now(). */
   #nextScanAt = 0;
   /** Eviction counts by signal. */
   readonly evictions = new Map<string, number>();
@@ -71,7 +71,7 @@ export class EvictionManager {
   }
 
   start(): void {
-    this.#next(PERIOD);
+    this.#scheduleTick(PERIOD);
   }
 
   stop(): void {
@@ -79,7 +79,7 @@ export class EvictionManager {
     clearTimeout(this.#timer);
   }
 
-  #next(ms: number): void {
+  #scheduleTick(ms: number): void {
     if (this.#stopped) return;
     this.#timer = setTimeout(() => void this.#tick(), ms);
     this.#timer.unref?.();
@@ -88,7 +88,7 @@ export class EvictionManager {
   async #tick(): Promise<void> {
     const active = new Set(this.#o.active().map((pod) => pod.metadata.uid!));
     if (this.#evictedPods.some((uid) => active.has(uid)) && performance.now() - this.#evictedAt < POD_CLEANUP_TIMEOUT)
-      return this.#next(POD_CLEANUP_POLL_PERIOD);
+      return this.#scheduleTick(POD_CLEANUP_POLL_PERIOD);
     const hadEvictedPods = this.#evictedPods.length > 0;
     this.#evictedPods = [];
     try {
@@ -97,7 +97,7 @@ export class EvictionManager {
     } catch (error) {
       this.#o.log.warn("Eviction manager: failed to synchronize", { err: rpcMessage(error) });
     }
-    this.#next(this.#evictedPods.length > 0 || hadEvictedPods ? POD_CLEANUP_POLL_PERIOD : PERIOD);
+    this.#scheduleTick(this.#evictedPods.length > 0 || hadEvictedPods ? POD_CLEANUP_POLL_PERIOD : PERIOD);
   }
 
   /** Checks limits and thresholds once, and evicts pods as needed. */

@@ -41,7 +41,7 @@ export function observe({ node }: Pick<PodContext, "node">, imageFs: string, mem
   };
 }
 
-const none: DiskUsage = { bytes: 0, inodes: 0 };
+const zeroUsage: DiskUsage = { bytes: 0, inodes: 0 };
 
 const isSameDisk = (a: string, b: string) => statSync(a).dev === statSync(b).dev;
 
@@ -55,7 +55,7 @@ export async function storageUsageOf(
   return Promise.all(
     pods.map(async (pod) => {
       const [storage, containers] = await Promise.all([podStorage(context, pod), containerUsages(context, pod.metadata.uid)]);
-      const layers = new Map(containers.map((c) => [c.container, c.rootfs ?? none]));
+      const layers = new Map(containers.map((c) => [c.container, c.rootfs ?? zeroUsage]));
       const names = new Set([...layers.keys(), ...storage.logs.keys()]);
       const containerBytes = (name: string) =>
         (storage.logs.get(name)?.bytes ?? 0) + (countsWritableLayers ? (layers.get(name)?.bytes ?? 0) : 0);

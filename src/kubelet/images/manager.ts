@@ -15,7 +15,7 @@ import type { PullRecords, SecretUse } from "./pull-records.ts";
 export class WaitError extends Error {
   override name = "WaitError";
   readonly reason: string;
-  /** Milliseconds until another try is due, if the time is known. */
+  /** Milliseconds until the next retry, if known. */
   readonly retryAfter?: number;
   constructor(reason: string, message: string, options: { retryAfter?: number; cause?: unknown } = {}) {
     super(message, { cause: options.cause });
@@ -132,20 +132,20 @@ export class ImageManager {
     const { pod, container, record, signal } = request;
     const quoted = JSON.stringify(container.image);
     const key = `${pod.metadata.uid}_${container.image}`;
-    const left = this.#backoff.remainingSinceUpdate(key, performance.now());
-    if (left > 0) {
+    const remainingBackoff = this.#backoff.remainingSinceUpdate(key, performance.now());
+    if (remainingBackoff > 0) {
       const message = `Back-off pulling image ${quoted}`;
       record("Normal", "BackOff", message);
       const error = this.#errors.get(key);
-      throw new WaitError("ImagePullBackOff", error ? `${message}: ErrImagePull: ${error}` : message, { retryAfter: left });
+      throw new WaitError("ImagePullBackOff", error ? `${message}: ErrImagePull: ${error}` : message, { retryAfter: remainingBackoff });
     }
     record("Normal", "Pulling", `Pulling image ${quoted}`);
-    const begun = performance.now();
+    const startedAt = performance.now();
     try {
       const ref = await this.#pullOnce(name, credentials, request);
       const found = (await this.#status(ref, request)) ?? (await this.#status(name, request));
       if (!found) throw new Error(`image ${quoted} not found after it was pulled`);
-      const took = goDuration(performance.now() - begun);
+      const took = goDuration(performance.now() - startedAt);
       record(
         "Normal",
         "Pulled",

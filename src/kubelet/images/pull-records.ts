@@ -11,7 +11,7 @@ export interface SecretUse {
   uid: string;
   namespace: string;
   name: string;
-  /** The hash of the credential at that time. */
+  /** The hash of the credential that the Secret held when it was recorded. */
   credentialHash: string;
 }
 
@@ -32,7 +32,7 @@ interface PulledRecord {
 }
 
 const API_VERSION = "kubelet.config.k8s.io/v1beta1";
-/** Up to this many Secrets are added to a record without a pull. */
+/** Once a record lists this many Secrets for a repository, only an actual pull adds more. */
 const MAX_SECRETS = 100;
 
 const fileName = (key: string) => `sha256-${hash("sha256", key)}`;
@@ -51,7 +51,7 @@ function remove(directory: string, name: string): void {
   }
 }
 
-const isSame = (a: SecretUse, b: SecretUse) => a.uid === b.uid && a.namespace === b.namespace && a.name === b.name;
+const isSameSecret = (a: SecretUse, b: SecretUse) => a.uid === b.uid && a.namespace === b.namespace && a.name === b.name;
 
 /** The directory of the records, relative to the kubelet's root. The name is upstream's. */
 export const IMAGE_MANAGER_DIR = "image_manager";
@@ -71,22 +71,22 @@ function isExempt(settings: VerificationSettings, image: string, repository: str
 
 export class PullRecords {
   readonly #settings: VerificationSettings;
-  readonly #pulling: string;
-  readonly #pulled: string;
-  /** Pulls under way, by image. */
+  readonly #pullingDir: string;
+  readonly #pulledDir: string;
+  /** The number of pulls in progress for each image. */
   readonly #running = new Map<string, number>();
 
-  /** `dir` is the directory "image_manager" of a kubelet. It is made at the first pull. */
+  /** @param dir the kubelet's "image_manager" directory, which is created on the first pull */
   constructor(dir: string, settings: VerificationSettings = {}) {
     this.#settings = settings;
-    this.#pulling = join(dir, "pulling");
-    this.#pulled = join(dir, "pulled");
+    this.#pullingDir = join(dir, "pulling");
+    this.#pulledDir = join(dir, "pulled");
   }
 
   /** Records the intent before a pull, so that the image counts as pulled even if the kubelet crashes. */
   begin(image: string): void {
     this.#running.set(image, (this.#running.get(image) ?? 0) + 1);
-    write(this.#pulling, image, { kind: "ImagePullIntent", apiVersion: API_VERSION, image });
+    write(this.#pullingDir, image, { kind: "ImagePullIntent", apiVersion: API_VERSION, image });
   }
 
   /** Records the result of a pull: the image `ref` and the Secret that was used, if any. */
@@ -97,7 +97,7 @@ export class PullRecords {
     if (left > 0) this.#running.set(image, left);
     else {
       this.#running.delete(image);
-      remove(this.#pulling, fileName(image));
+      remove(this.#pullingDir, fileName(image));
     }
   }
 
@@ -106,12 +106,12 @@ export class PullRecords {
     if (this.#settings.imagePullCredentialsVerificationPolicy === "NeverVerify") return true;
     const record = this.#record(ref);
     if (record === undefined)
-      return isExempt(this.#settings, image, repository) && readText(join(this.#pulling, fileName(image))) === undefined;
+      return isExempt(this.#settings, image, repository) && readText(join(this.#pullingDir, fileName(image))) === undefined;
     const access = record.credentialMapping?.[repository];
     if (access?.nodePodsAccessible) return true;
     const known = access?.kubernetesSecrets ?? [];
     // Matches a copied Secret by hash, or a rotated Secret by identity.
-    const matching = secrets.find((s) => known.some((k) => k.credentialHash === s.credentialHash || isSame(k, s)));
+    const matching = secrets.find((s) => known.some((k) => k.credentialHash === s.credentialHash || isSameSecret(k, s)));
     if (matching !== undefined && known.length < MAX_SECRETS) this.#grant(repository, ref, { kubernetesSecrets: [matching] });
     return matching !== undefined;
   }
@@ -119,21 +119,21 @@ export class PullRecords {
   /** Whether an image was, or may have been, pulled from this repository. */
   wasPulled(image: string, repository: string, ref: string): boolean {
     const record = this.#record(ref);
-    const isPulling = existsSync(join(this.#pulling, fileName(image)));
+    const isPulling = existsSync(join(this.#pullingDir, fileName(image)));
     return isPulling || (record !== undefined && (record.credentialMapping === undefined || repository in record.credentialMapping));
   }
 
-  /** Forgets images that were absent at the given time (milliseconds since the epoch), unless they were pulled since. */
+  /** Deletes the records of images that are not in `presentImages`, except records written after `at` (milliseconds since the epoch). */
   prune(presentImages: ReadonlySet<string>, at: number): void {
     const kept = new Set([...presentImages].map(fileName));
-    for (const name of existsSync(this.#pulled) ? readdirSync(this.#pulled) : []) {
-      if (!kept.has(name) && statSync(join(this.#pulled, name)).mtimeMs < at) remove(this.#pulled, name);
+    for (const name of existsSync(this.#pulledDir) ? readdirSync(this.#pulledDir) : []) {
+      if (!kept.has(name) && statSync(join(this.#pulledDir, name)).mtimeMs < at) remove(this.#pulledDir, name);
     }
   }
 
   #record(ref: string): PulledRecord | undefined {
     try {
-      return readJson<PulledRecord>(join(this.#pulled, fileName(ref)));
+      return readJson<PulledRecord>(join(this.#pulledDir, fileName(ref)));
     } catch {
       // A corrupt record still shows that the image was pulled, so credentials must be verified again.
       return { kind: "ImagePulledRecord", apiVersion: API_VERSION, lastUpdatedTime: "", imageRef: ref };
@@ -146,8 +146,8 @@ export class PullRecords {
     if (before?.nodePodsAccessible) return;
     const added = access.kubernetesSecrets ?? [];
     const known = before?.kubernetesSecrets ?? [];
-    if (added.length > 0 && added.every((s) => known.some((k) => isSame(k, s) && k.credentialHash === s.credentialHash))) return;
-    const kubernetesSecrets = [...known.filter((k) => !added.some((s) => isSame(k, s))), ...added];
+    if (added.length > 0 && added.every((s) => known.some((k) => isSameSecret(k, s) && k.credentialHash === s.credentialHash))) return;
+    const kubernetesSecrets = [...known.filter((k) => !added.some((s) => isSameSecret(k, s))), ...added];
     const next: PulledRecord = {
       kind: "ImagePulledRecord",
       apiVersion: API_VERSION,
@@ -155,6 +155,6 @@ export class PullRecords {
       imageRef: ref,
       credentialMapping: { ...record?.credentialMapping, [repository]: access.nodePodsAccessible ? access : { kubernetesSecrets } },
     };
-    write(this.#pulled, ref, next);
+    write(this.#pulledDir, ref, next);
   }
 }

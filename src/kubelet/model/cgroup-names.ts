@@ -13,7 +13,7 @@ export interface CgroupLayout {
   cgroupDriver?: CgroupDriver;
 }
 
-/** The name of a slice repeats those of its ancestors, joined by dashes (systemd.slice(5)). */
+/** Returns the path of a child slice, whose name includes its ancestors' names: /a.slice/a-b.slice (systemd.slice(5)). */
 function childSlice(parent: string, name: string): string {
   if (name.endsWith(".slice")) return `${parent}/${name}`;
   const prefix = parent === "" ? "" : `${basename(parent, ".slice")}-`;
@@ -40,10 +40,10 @@ export const qosCgroup = (layout: CgroupLayout, qos: coreV1.PodQOSClass): string
 export const podCgroup = (layout: CgroupLayout, pod: coreV1.Pod): string =>
   pathUnderRoot(layout, ...qosComponents(podQos(pod)), `pod${pod.metadata.uid}`);
 
-/** Where the cgroup of a pod can be when its spec is no longer known. */
+/** Returns a pod's candidate cgroup paths, one per QoS class, for use when the pod's spec is no longer available. */
 export const possibleCgroups = (layout: CgroupLayout, uid: string): string[] =>
   (["Guaranteed", "Burstable", "BestEffort"] as const).map((qos) => pathUnderRoot(layout, ...qosComponents(qos), `pod${uid}`));
 
-/** Where containerd and the embedded runtime put a container of the pod with this cgroup. */
+/** Returns a container's cgroup path under the pod cgroup `pod`, as containerd and the embedded runtime name it. */
 export const containerCgroup = (pod: string, id: string): string =>
   pod.endsWith(".slice") ? `${pod}/cri-containerd-${id}.scope` : `${pod}/${id}`;

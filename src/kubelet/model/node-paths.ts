@@ -13,37 +13,37 @@ export const isWithin = (path: string, dir: string): boolean => path === dir || 
 
 export class NodePaths {
   readonly #mappings: readonly PathMapping[];
-  /** Creates an empty host directory at a usual path, as a mount point for the node's directory in containers. Returns false on failure. */
+  /** Creates an empty host directory at a well-known path, on which containers mount the per-node directory. Returns false on failure. */
   readonly ensureMountPoint: (usual: string) => boolean;
 
-  /** Without mappings, every path is the machine's. */
+  /** With no mappings, all paths are used unchanged. */
   constructor(mappings: readonly PathMapping[] = [], ensureMountPoint: (usual: string) => boolean = () => false) {
     this.#mappings = mappings;
     this.ensureMountPoint = ensureMountPoint;
   }
 
-  /** The mapping that covers a path that a pod has named. */
+  /** Returns the mapping whose well-known directory contains `path`, a host path from a pod spec. */
   mappingOf(path: string): PathMapping | undefined {
     const clean = resolve("/", path);
-    // The data directory itself may be below a usual path.
+    // Do not translate a path twice: a per-node directory may itself be inside a well-known directory.
     if (this.#mappings.some(({ actual }) => isWithin(clean, actual))) return undefined;
     return this.#mappings.find(({ usual }) => isWithin(clean, usual));
   }
 
-  /** Translates a path as pods name it to its location on the host. */
+  /** Translates a well-known path from a pod spec to its per-node location on the host. */
   actual(path: string): string {
     const mapping = this.mappingOf(path);
     return mapping ? join(mapping.actual, relative(mapping.usual, resolve("/", path))) : path;
   }
 
-  /** Translates a host path to the path by which pods know it. */
+  /** Translates a per-node host path back to the well-known path that pods use. */
   usual(path: string): string {
     // Sort the longest first, because the pod logs are inside the kubelet's directory.
     const [mapping] = this.#mappings.filter(({ actual }) => isWithin(path, actual)).sort((a, b) => b.actual.length - a.actual.length);
     return mapping ? join(mapping.usual, relative(mapping.actual, path)) : path;
   }
 
-  /** Returns the mappings whose usual path is below a host directory, such as /var/log. */
+  /** Returns the mappings whose well-known path is below a host directory, such as /var/log. */
   below(dir: string): PathMapping[] {
     const clean = resolve("/", dir);
     return this.#mappings.filter(({ usual }) => usual !== clean && isWithin(usual, clean));

@@ -40,7 +40,7 @@ export interface ThresholdSettings {
   evictionMinimumReclaim: Readonly<Record<string, string>>;
 }
 
-/** Upstream derives the containerfs signals from the others. They are not separate signals here. */
+/** Validates a signal name. The containerfs.* signals, which upstream derives from nodefs and imagefs, are not supported. */
 function signalOf(name: string): Signal {
   if (Object.hasOwn(signals, name)) return name as Signal;
   throw new Error(`unsupported eviction signal ${name}; supported signals are ${Object.keys(signals).join(", ")}`);
@@ -141,7 +141,7 @@ export class Pressure {
   #due: Threshold[] = [];
   readonly #lastSeen = new Map<coreV1.NodeConditionType, number>();
 
-  /** A condition stays for `transition` milliseconds after it last held. */
+  /** @param transition milliseconds for which a pressure condition stays true after its threshold was last met */
   constructor(thresholds: readonly Threshold[], transition: number) {
     this.#thresholds = thresholds;
     this.#transition = transition;

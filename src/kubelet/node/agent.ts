@@ -19,10 +19,10 @@ const LEASE_PERIOD = 10_000;
 const STATUS_PERIOD = 10_000;
 /** Milliseconds between reports of an unchanged status. */
 const REPORT_PERIOD = 300_000;
-/** As upstream, a slow runtime keeps its last status this long, because a NotReady node loses its endpoints. */
+/** Milliseconds to reuse the runtime's last status while Status calls time out, as upstream. A NotReady node loses its endpoints. */
 const MAX_RUNTIME_SILENCE = 30_000;
-const RETRY_FIRST = 20;
-const RETRY_MAX = 2000;
+const INITIAL_RETRY_DELAY = 20;
+const MAX_RETRY_DELAY = 2000;
 const MAX_IMAGES = 50;
 
 export interface NodeAgentOptions {
@@ -134,12 +134,12 @@ export class NodeAgent {
 
   /** Updates the status until the node is ready. The runtime's network may become ready a little later than the runtime. */
   async #untilReady(): Promise<void> {
-    let wait = RETRY_FIRST;
+    let wait = INITIAL_RETRY_DELAY;
     while (!this.#stop.signal.aborted) {
       await this.update();
       if (this.#ready) return;
       await delay(wait);
-      wait = Math.min(RETRY_MAX, wait * 1.5);
+      wait = Math.min(MAX_RETRY_DELAY, wait * 1.5);
     }
   }
 
@@ -212,7 +212,7 @@ export class NodeAgent {
   }
 
   async #register(): Promise<void> {
-    let wait = RETRY_FIRST;
+    let wait = INITIAL_RETRY_DELAY;
     while (!this.#stop.signal.aborted) {
       try {
         this.#node = this.#o.register ? await this.#createOrUpdate() : await this.#get();
@@ -223,7 +223,7 @@ export class NodeAgent {
       } catch (error) {
         this.#o.log.warn("Unable to register node with API server", { node: this.#o.name, err: error });
         await delay(wait);
-        wait = Math.min(RETRY_MAX, wait * 1.5);
+        wait = Math.min(MAX_RETRY_DELAY, wait * 1.5);
       }
     }
   }
@@ -235,7 +235,7 @@ export class NodeAgent {
   async #createOrUpdate(): Promise<coreV1.Node> {
     let existing: coreV1.Node;
     try {
-      // Read first: admission sees a create even if the Node exists, and its webhook may run in a pod of this node.
+      // Get before create. A create calls admission webhooks even if the Node exists, and a webhook's pod may be waiting for this kubelet.
       existing = await this.#get();
     } catch (error) {
       if (!isNotFound(error)) throw error;
@@ -268,7 +268,7 @@ export class NodeAgent {
 
   async #update(): Promise<void> {
     try {
-      // The Node has other writers: the node lifecycle controller sets conditions to Unknown after missed heartbeats.
+      // Fetch the Node each time, because the node lifecycle controller sets conditions to Unknown after missed heartbeats.
       const node = this.#get();
       await Promise.allSettled([node, this.#checkRuntime(), this.#listImages(), this.#listVolumes()]);
       this.#node = await node;

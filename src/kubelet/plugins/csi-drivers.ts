@@ -9,7 +9,7 @@ import type { Channel } from "../../rpc/client.ts";
 import type { CsiDriver } from "../model/csi-driver.ts";
 import type { PluginHandler, PluginInfo } from "./registry.ts";
 
-const NODE_IDS = "csi.volume.kubernetes.io/nodeid";
+const NODE_ID_ANNOTATION = "csi.volume.kubernetes.io/nodeid";
 /** Timeout of driver calls, in milliseconds (upstream's csiTimeout). */
 const TIMEOUT = 120_000;
 
@@ -41,7 +41,7 @@ export class CsiDrivers implements PluginHandler {
     this.#nodeName = nodeName;
   }
 
-  /** Every node has a CSINode, even without drivers. After a failure, the next call tries again. */
+  /** Creates the CSINode, which every node has even without drivers. After a failure, the next call tries again. */
   ensureCsiNode(): Promise<void> {
     this.#csiNode ??= this.#updateCsiNode("", undefined).catch((error: unknown) => {
       this.#csiNode = undefined;
@@ -152,13 +152,13 @@ export class CsiDrivers implements PluginHandler {
           `detected topology value collision: driver reported "${key}":"${value}" but existing label is "${key}":"${existing}"`,
         );
     }
-    const ids = JSON.parse(metadata.annotations?.[NODE_IDS] ?? "{}") as Record<string, string>;
+    const ids = JSON.parse(metadata.annotations?.[NODE_ID_ANNOTATION] ?? "{}") as Record<string, string>;
     const { [driver]: before, ...others } = ids;
     const isUpToDate = before === id && Object.keys(topology).every((key) => metadata.labels?.[key] !== undefined);
     if (isUpToDate) return;
     const after = id === undefined ? others : { ...others, [driver]: id };
     await this.#transport.patch(target, "merge", {
-      metadata: { annotations: { [NODE_IDS]: Object.keys(after).length > 0 ? JSON.stringify(after) : null }, labels: topology },
+      metadata: { annotations: { [NODE_ID_ANNOTATION]: Object.keys(after).length > 0 ? JSON.stringify(after) : null }, labels: topology },
     });
   }
 
@@ -171,7 +171,7 @@ export class CsiDrivers implements PluginHandler {
     const drivers = (entry ? [...others, entry] : others).sort((a, b) => (a.name < b.name ? -1 : 1));
     const node = await this.#transport.get<coreV1.Node>({ ...nodes, name: this.#nodeName });
     const owner = { apiVersion: "v1", kind: "Node", name: this.#nodeName, uid: node.metadata.uid! };
-    // A CSINode owned by an earlier Node of this name would be garbage collected.
+    // Always reset the owner: a CSINode that is still owned by a deleted Node of the same name would be garbage collected.
     const metadata = { name: this.#nodeName, ...existing?.metadata, ownerReferences: [owner] };
     if (existing) await this.#transport.update(target, { ...existing, metadata, spec: { drivers } });
     else await this.#transport.create(csiNodes, { metadata, spec: { drivers } });

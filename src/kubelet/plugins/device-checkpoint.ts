@@ -1,5 +1,5 @@
 // The device manager's checkpoint, which survives restarts and reboots. Without it, the resource of a plugin that has not registered yet
-// would look like one without devices, and containers would start without them.
+// would look like a plain extended resource, and containers would start without their devices.
 import { join } from "node:path";
 import { readJson, writeDurable } from "../../platform/files.ts";
 

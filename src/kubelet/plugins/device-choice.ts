@@ -1,4 +1,4 @@
-// Which devices a container can get (upstream's devicesToAllocate). Pure.
+// Computes the devices that can be allocated to a container (upstream's devicesToAllocate). Pure.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isSidecar } from "../../api/rules/pods.ts";
 import type { Allocation } from "./device-checkpoint.ts";
@@ -10,7 +10,7 @@ function runSequentially({ initContainers = [] }: coreV1.PodSpec, a: string, b: 
 }
 
 export interface Candidates {
-  /** Devices that the pod has already, the container's own first. The scheduler counts on their reuse. */
+  /** Devices already allocated to the pod, this container's first. The scheduler assumes that init containers' devices are reused. */
   reusable: string[];
   free: string[];
 }

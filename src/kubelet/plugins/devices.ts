@@ -91,7 +91,7 @@ export class Devices implements PluginHandler {
     this.#dir = devicesDir(options.rootDir);
   }
 
-  /** Reads the checkpoint. Earlier releases wrote none, so the annotations of containers count too. */
+  /** Restores allocations from the checkpoint, and also from container annotations, because earlier releases wrote no checkpoint. */
   restore(pods: Iterable<RuntimePod>): void {
     const { resources, allocations } = readCheckpoint(this.#o.rootDir);
     this.#allocations = [...allocations];
@@ -259,7 +259,7 @@ export class Devices implements PluginHandler {
     return { resource, id, node: this.#plugins.get(resource)?.nodes.get(id) };
   }
 
-  /** Whether a device plugin provides this resource. Any other is only a number in the node's status. */
+  /** Whether a device plugin provides this resource. Other extended resources are only counted, and have no devices to allocate. */
   manages(resource: string): boolean {
     return this.#plugins.has(resource) || this.#stoppedPlugins.has(resource) || this.#allocations.some((a) => a.resource === resource);
   }
@@ -283,7 +283,7 @@ export class Devices implements PluginHandler {
   /**
    * Allocates the devices of a new pod. If a plugin has not registered yet, `allocate` allocates its devices later.
    * @param nodesOf the NUMA nodes that a container prefers
-   * @returns undefined if the pod needs none; rejects if it cannot have them
+   * @returns undefined if the pod requests no devices; otherwise a promise that rejects if the allocation fails
    */
   admit(pod: coreV1.Pod, nodesOf: (container: string) => readonly number[] | undefined): Promise<void> | undefined {
     const requests = initAndRegularContainers(pod.spec).flatMap((c) => this.#requestsOf(pod, c));
@@ -327,7 +327,7 @@ export class Devices implements PluginHandler {
     return responses.length > 0 ? { responses, ids } : undefined;
   }
 
-  /** Plugins expect one Allocate call per container, so it is repeated only if the devices change. */
+  /** Chooses devices and calls Allocate. Plugins expect one call per container, so the call is repeated only if the devices change. */
   async #assign(request: Request, plugin: Plugin, nodes: readonly number[]): Promise<void> {
     const { allocation } = request;
     const devicesIds = await this.#choose(request, plugin, nodes);

@@ -23,22 +23,22 @@ export interface PluginHandler {
   /** Throws to reject the plugin. */
   register(plugin: PluginInfo): Promise<void>;
   unregister(name: string): Promise<void>;
-  /** Called when one instance of a plugin is gone. `unregister` follows the last. */
+  /** Called when one instance of a plugin is gone. `unregister` is called after the last instance is gone. */
   gone?(name: string, endpoint: string): void;
 }
 
 export interface PluginRegistryOptions {
   rootDir: string;
   paths?: NodePaths;
-  /** By type: "CSIPlugin". */
+  /** The handler for each plugin type, such as "CSIPlugin". */
   handlers: Readonly<Record<string, PluginHandler>>;
   log: Logger;
 }
 
 const REGISTRATION_TIMEOUT = 10_000;
 /** Milliseconds between registration retries. */
-const RETRY = 10_000;
-/** Milliseconds for which a plugin that hangs delays the registration of the next. */
+const RETRY_DELAY = 10_000;
+/** Milliseconds to wait for one plugin's registration before moving on to the next plugin. */
 const MAX_DELAY = 5000;
 
 interface RegisteredSocket {
@@ -126,7 +126,7 @@ export class PluginRegistry {
     }
     clearTimeout(this.#timer);
     if ((!needsRetry && this.#watcher) || this.#stopped) return;
-    this.#timer = setTimeout(() => void this.rescan(), RETRY);
+    this.#timer = setTimeout(() => void this.rescan(), RETRY_DELAY);
     this.#timer.unref?.();
   }
 
@@ -150,7 +150,7 @@ export class PluginRegistry {
       } = await client.getInfo({}, { timeout: REGISTRATION_TIMEOUT });
       const { paths } = this.#o;
       const endpoint = (paths?.actual(reportedEndpoint) ?? reportedEndpoint) || path;
-      // A plugin that registers a socket below /var/lib/kubelet has the rest of that directory mounted there too.
+      // A plugin that reports a socket under /var/lib/kubelet sees the kubelet's root at that path, so translate the paths sent to it.
       const pathFor = paths?.mappingOf(reportedEndpoint) && ((actual: string) => paths.usual(actual));
       const handler = Object.hasOwn(this.#o.handlers, type) ? this.#o.handlers[type]! : undefined;
       let failure: string | undefined;

@@ -5,18 +5,18 @@ import type { WaitReason } from "../../pod/container-status.ts";
 import { rpcMessage } from "../cri/client.ts";
 import { type ImageFound, WaitError } from "../images/manager.ts";
 
-/** Backoff in milliseconds for failures that no event would retry. */
+/** The retry backoff, in milliseconds, for start failures that do not specify their own retry delay. */
 const retryBackoff = { initial: 500, max: 10_000 };
-/** After ErrImagePull the status soon says ImagePullBackOff. */
+/** Milliseconds from an ErrImagePull to the next sync, which changes the waiting reason to ImagePullBackOff. */
 const SHOW_BACKOFF_AFTER = 1000;
 /** Milliseconds between repeated BackOff events, plus up to 50% jitter (upstream's backOffPeriod). */
 const REPEAT_BACKOFF = 10_000;
 const isBackoff = (reason: string) => reason === "CrashLoopBackOff" || reason === "ImagePullBackOff";
 
 export class StartAttempts {
-  /** Why containers wait, by name. */
+  /** The waiting reason of each container, by container name. */
   readonly reasons = new Map<string, WaitReason>();
-  readonly #due = new Map<string, number>();
+  readonly #retryAt = new Map<string, number>();
   readonly #images = new Map<string, { image: string; found: Promise<ImageFound> }>();
   #retries = 0;
 
@@ -33,7 +33,7 @@ export class StartAttempts {
 
   started(container: coreV1.Container): void {
     this.#images.delete(container.name);
-    this.#due.delete(container.name);
+    this.#retryAt.delete(container.name);
     this.reasons.delete(container.name);
     this.#retries = 0;
   }
@@ -48,24 +48,24 @@ export class StartAttempts {
     if (reason === "ErrImagePull") after = Math.min(SHOW_BACKOFF_AFTER, after);
     else if (isBackoff(reason)) after = Math.min(after, REPEAT_BACKOFF * (1 + Math.random() / 2));
     else if (wait?.retryAfter === undefined) this.#retries++;
-    this.#due.set(container.name, performance.now() + after);
+    this.#retryAt.set(container.name, performance.now() + after);
     return { reason, after };
   }
 
   /** Milliseconds until a container may be tried again. 0 or less means now. */
   left(container: coreV1.Container): number {
-    return (this.#due.get(container.name) ?? 0) - performance.now();
+    return (this.#retryAt.get(container.name) ?? 0) - performance.now();
   }
 
   /** Resets the retry delays after the pod changed. */
   resetDelays(): void {
-    this.#due.clear();
+    this.#retryAt.clear();
     this.#retries = 0;
   }
 
   /** Resets the retry delays of config errors, after a referenced object changed. */
   resetConfigErrors(): void {
-    for (const [name, { reason }] of this.reasons) if (reason === "CreateContainerConfigError") this.#due.delete(name);
+    for (const [name, { reason }] of this.reasons) if (reason === "CreateContainerConfigError") this.#retryAt.delete(name);
     this.#retries = 0;
   }
 }

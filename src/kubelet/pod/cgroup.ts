@@ -18,7 +18,7 @@ export interface PodLimits {
   pids: number;
   /** The CFS quota period, in microseconds. */
   cpuPeriod?: number;
-  /** Milli-CPUs that are not reserved, which set the weight of all pods against the rest of the machine. */
+  /** The node's unreserved CPU in millicores, which determines the CPU shares of the kubepods cgroup. */
   cpu: number;
   /** The memory limit for all pods together, in bytes; undefined for unlimited. */
   memory: number | undefined;
@@ -77,14 +77,14 @@ export class PodCgroups {
     return this.#sharesUpdates;
   }
 
-  /** Creates the cgroup of a pod. If the kernel refuses, only the limits of its containers apply. */
+  /** Creates the cgroup of a pod. If that fails, the pod still runs, with only its container-level limits. */
   create(pod: coreV1.Pod): Promise<void> {
     return this.#set(podCgroup(this.#layout, pod), () => this.#limitsOf(pod), "create");
   }
 
   /**
    * Updates the cgroup of a resized pod.
-   * @param which "more" applies only increases, which must precede those of the containers
+   * @param which "more" applies only the increases, because a pod's limits must be raised before its containers' limits
    */
   resize(pod: coreV1.Pod, which: "more" | "all"): Promise<void> {
     const path = podCgroup(this.#layout, pod);

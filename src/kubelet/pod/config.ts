@@ -60,7 +60,7 @@ function sandboxResources(requests: Amounts, limits: Amounts, period = DEFAULT_C
 
 export function sandboxConfig(pod: coreV1.Pod, attempt: number, dns: DnsConfig, node: NodeFacts): SandboxConfig {
   const ports = longRunningContainers(pod.spec).flatMap((c) => c.ports ?? []);
-  // A runtime that sizes a virtual machine by these adds the overhead itself.
+  // The sandbox's resources exclude the pod overhead, because a VM-based runtime adds the overhead itself when it sizes the VM.
   const { overhead: overheadSpec, ...spec } = pod.spec;
   const overhead = overheadSpec && podRequests({ containers: [], overhead: overheadSpec });
   return {

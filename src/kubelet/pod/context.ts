@@ -56,7 +56,7 @@ export interface PodContext {
   /** "containerd" or "kubun": the scheme of container IDs. */
   runtimeName: string;
   runtimeVersion: string;
-  /** Resolves once the services are known, if the pod came from the apiserver. */
+  /** Lists the Services. Waits for the Service informer to sync first, except for a static pod. */
   services(pod: coreV1.Pod): Promise<Iterable<coreV1.Service>>;
   runtimeClass(name: string): Promise<nodeV1.RuntimeClass>;
   secret(pod: coreV1.Pod, name: string): Promise<coreV1.Secret>;

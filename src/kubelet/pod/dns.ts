@@ -1,4 +1,4 @@
-// The name resolution of a pod: its resolv.conf by policy (Kubernetes
+// Builds a pod's resolv.conf from its dnsPolicy and dnsConfig (Kubernetes
 // documentation, "DNS for Services and Pods").
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 
@@ -100,7 +100,7 @@ export function withinDnsLimits(config: DnsConfig): { config: DnsConfig; warning
 /** The host name of a pod, and its domain where it has one. */
 export function podHostname(pod: coreV1.Pod, clusterDomain: string): { hostname: string; domain: string } {
   const name = pod.spec.hostname || (pod.metadata.name ?? "");
-  // The kernel takes 63 characters; a name must not end with a dash or dot.
+  // A hostname is limited to 63 characters, and must not end with a dash or dot.
   const hostname = name.length > 63 ? name.slice(0, 63).replace(/[-.]+$/, "") : name;
   if (pod.spec.hostnameOverride) return { hostname: pod.spec.hostnameOverride, domain: "" };
   const domain = pod.spec.subdomain ? `${pod.spec.subdomain}.${pod.metadata.namespace}.svc.${clusterDomain}` : "";

@@ -2,8 +2,8 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { podHostname } from "./dns.ts";
 
 /**
- * The text of a pod's /etc/hosts. On the host's network it is the node's own
- * file with the aliases added.
+ * The text of a pod's /etc/hosts. A hostNetwork pod gets the node's /etc/hosts
+ * with the pod's hostAliases appended.
  */
 export function hostsFile(pod: coreV1.Pod, ips: readonly string[], clusterDomain: string, nodeHosts: string): string {
   let text: string;

@@ -36,7 +36,7 @@ export interface Kill {
   before?: Promise<unknown>;
 }
 
-/** Like Promise.all, but fails only when all have settled, so that a retry overlaps none of them. */
+/** Like Promise.all, but rejects only after all operations have settled, so that a retry never overlaps a running operation. */
 export async function allDone(operations: readonly Promise<unknown>[]): Promise<void> {
   await Promise.allSettled(operations);
   await Promise.all(operations);
@@ -65,7 +65,7 @@ export async function killContainer(ctx: KillContext, kill: Kill): Promise<void>
       const run = runHook(hook, input).catch((error: unknown) => {
         if (!(error instanceof HookError)) throw error;
         if (ended.signal.aborted) return;
-        // The hook's output may contain secrets.
+        // The event omits the error, because the hook's output may contain secrets.
         record("Warning", "FailedPreStopHook", "PreStopHook failed");
         ctx.log.warn("PreStop hook failed", { pod: `${pod.metadata.namespace}/${pod.metadata.name}`, container: spec.name, err: error });
       });
@@ -98,7 +98,7 @@ async function stopWithin(ctx: KillContext, containerId: string, grace: GracePer
   }
 }
 
-/** Stops all of a pod's containers, sidecars last and in reverse. */
+/** Stops all of a pod's containers, with the sidecars last and in reverse start order. */
 export async function killContainers(ctx: KillContext, pod: coreV1.Pod, rt: RuntimePod, grace: GracePeriod): Promise<void> {
   const sidecars = sidecarsOf(pod.spec).map((c) => c.name);
   const live = rt.containers.filter(isLive);
@@ -113,7 +113,7 @@ export async function killContainers(ctx: KillContext, pod: coreV1.Pod, rt: Runt
   await allDone(kills);
 }
 
-/** Stops all of a pod's containers, then all its sandboxes: one that is not ready, as after a reboot, may still hold its IP. */
+/** Stops all of a pod's containers, then all its sandboxes. Even a NotReady sandbox, such as after a reboot, may still hold its IP. */
 export async function killPod(ctx: KillContext, pod: coreV1.Pod, rt: RuntimePod, grace: GracePeriod): Promise<void> {
   try {
     await killContainers(ctx, pod, rt, grace);

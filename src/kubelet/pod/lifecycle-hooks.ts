@@ -9,7 +9,7 @@ import type { RecordEvent } from "../images/manager.ts";
 import { resolvePort } from "../probes/actions.ts";
 import { BrokenAnswer, hostPort, httpGet, NoAnswer } from "../probes/http-get.ts";
 
-/** A hook failed; the message is the event's. */
+/** Thrown when a lifecycle hook fails. The message names the hook and the cause. */
 export class HookError extends Error {
   override name = "HookError";
 }

@@ -37,7 +37,7 @@ export class PodManager {
   readonly #pendingResizes = new Map<string, coreV1.Pod>();
   #synced = false;
   /** Pods that await admission. */
-  #waiting: PodWorker[] = [];
+  #awaitingAdmission: PodWorker[] = [];
   #timer: ReturnType<typeof setInterval> | undefined;
 
   constructor(options: PodManagerOptions) {
@@ -65,12 +65,12 @@ export class PodManager {
 
   /** The pods that hold node resources. */
   get active(): coreV1.Pod[] {
-    return [...this.#workers.values()].filter((w) => w.active && !this.#waiting.includes(w)).map((w) => w.pod);
+    return [...this.#workers.values()].filter((w) => w.active && !this.#awaitingAdmission.includes(w)).map((w) => w.pod);
   }
 
   isActive(uid: string): boolean {
     const worker = this.#workers.get(uid);
-    return worker?.active === true && !this.#waiting.includes(worker);
+    return worker?.active === true && !this.#awaitingAdmission.includes(worker);
   }
 
   /** Terminates a pod on the kubelet's initiative, as for an eviction. */
@@ -131,7 +131,7 @@ export class PodManager {
       pod: allocatedPod,
       pending,
       resized,
-    } = this.#allocations.allocate(pod, this.#others(worker), { ...admission, node: node.known });
+    } = this.#allocations.allocate(pod, this.#otherActivePods(worker), { ...admission, node: node.known });
     worker.pendingResize = pending;
     if (pending) {
       const pendingGeneration = this.#pendingResizes.get(worker.uid)?.metadata.generation;
@@ -169,8 +169,8 @@ export class PodManager {
   }
 
   /** Returns the other active pods. */
-  #others(worker: PodWorker): coreV1.Pod[] {
-    return [...this.#workers.values()].filter((w) => w !== worker && w.active && !this.#waiting.includes(w)).map((w) => w.pod);
+  #otherActivePods(worker: PodWorker): coreV1.Pod[] {
+    return [...this.#workers.values()].filter((w) => w !== worker && w.active && !this.#awaitingAdmission.includes(w)).map((w) => w.pod);
   }
 
   /** Whether the pod was admitted before the kubelet restarted. */
@@ -180,16 +180,16 @@ export class PodManager {
 
   #deferAdmission(worker: PodWorker): void {
     worker.hold();
-    this.#waiting.push(worker);
+    this.#awaitingAdmission.push(worker);
   }
 
   #admit(worker: PodWorker, node?: coreV1.Node): void {
     const failure = this.#admissionFailure(worker, node ?? this.#o.node.known);
-    // The cached Node may be older than the one that the scheduler saw.
+    // Retry admission with a freshly fetched Node, because the cached Node may be older than the version that the scheduler saw.
     if (failure && dependsOnNode(failure) && !node) {
       this.#deferAdmission(worker);
       void this.#o.node.fresh().then((fresh) => {
-        this.#waiting = this.#waiting.filter((w) => w !== worker);
+        this.#awaitingAdmission = this.#awaitingAdmission.filter((w) => w !== worker);
         this.#admit(worker, fresh);
       });
       return;
@@ -222,7 +222,8 @@ export class PodManager {
     const { pod } = worker;
     const { topology } = this.#o.context;
     if (pod.metadata.deletionTimestamp) return undefined;
-    if (!this.#wasAdmitted(pod)) return admissionFailure(pod, this.#others(worker), { ...this.#o.admission, node }) ?? topology?.admit(pod);
+    if (!this.#wasAdmitted(pod))
+      return admissionFailure(pod, this.#otherActivePods(worker), { ...this.#o.admission, node }) ?? topology?.admit(pod);
     // An admitted pod keeps running even if it lost its CPU and NUMA assignment, as after a reboot.
     if (worker.active) topology?.admit(pod);
     return undefined;
@@ -260,7 +261,7 @@ export class PodManager {
     if (this.#synced) return;
     this.#synced = true;
     const created = (w: PodWorker) => Date.parse(w.pod.metadata.creationTimestamp ?? "") || 0;
-    const waiting = this.#waiting.sort((a, b) => created(a) - created(b));
+    const waiting = this.#awaitingAdmission.sort((a, b) => created(a) - created(b));
     while (waiting.length > 0) this.#admit(waiting.shift()!);
     this.#retryResizes();
     void this.#removeOrphans();

@@ -84,7 +84,7 @@ export class Resizes extends ActuatedResources {
     if (!isResize && !this.isPodDue(pod)) return false;
     this.#isApplying = due.length > 0;
     await this.#checkMemory(ctx, pod, due);
-    // This order keeps a volume from ever holding more than the pod may use.
+    // Shrink volumes before the cgroups are resized and grow them afterwards, so that a volume never exceeds the pod's memory limit.
     for (const volume of volumes) if (volume.to < volume.from) this.#volumes!.resize(pod, volume);
     await ctx.cgroups.resize(pod, "more");
     for (const { container, spec } of due) {

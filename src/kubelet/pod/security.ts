@@ -121,7 +121,7 @@ export function containerSecurity(
   // Without a user namespace, root could reconfigure the host through /proc.
   if (containerContext?.procMount === "Unmasked" && !containerContext.privileged && pod.spec.hostUsers !== false)
     throw new ConfigError("`hostUsers` must be false to use `Unmasked`");
-  // Runtimes mask nothing in a privileged container, whatever they are sent.
+  // Privileged containers need no special case: runtimes ignore maskedPaths for them.
   const unmasked = containerContext?.procMount === "Unmasked";
   const profile = apparmor(containerContext?.appArmorProfile ?? podContext?.appArmorProfile);
   const podNamespaces = namespaces(pod.spec, users);

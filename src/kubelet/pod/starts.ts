@@ -55,7 +55,7 @@ export class PodStarter {
     const sandbox = await this.#sandbox(pod, actions, config, rt);
     if (signal.aborted) return true;
     if (actions.createSandbox) this.#o.publish();
-    // Record the restart only now, so that a failure of the steps above does not lengthen the backoff.
+    // checkCrashLoop advances the restart backoff, so it runs only now: a volume or sandbox failure must not lengthen the backoff.
     const due = candidates.filter((c) => this.#try(pod, c, () => checkCrashLoop(ctx, pod, c, rt, Date.now())));
     for (const c of due) if (!images.has(c.name)) images.set(c.name, pull(c));
     if (due.length > 0) await writeHosts(ctx, pod, sandbox.ips);

@@ -20,7 +20,7 @@ interface Entry {
   /** The status that the API server is known to have. */
   sent: coreV1.PodStatus;
   wanted?: coreV1.PodStatus;
-  /** The next patch removes the scheduler's evaluation of a deferred resize. */
+  /** Whether the next patch removes the pod condition in which the scheduler recorded its evaluation of a deferred resize. */
   dropsEvaluation?: boolean;
   writing?: Promise<void>;
   gone: boolean;
@@ -65,7 +65,7 @@ export class StatusManager {
     return { uid, namespace: pod.metadata.namespace!, name: pod.metadata.name!, spec: pod.spec, sent: pod.status ?? {}, gone: false };
   }
 
-  /** Records the status that the API server now has for a pod. One that another client overwrote is written again. */
+  /** Records the status that the API server now has for a pod. If another client overwrote the kubelet's status, writes it again. */
   observed(pod: coreV1.Pod): void {
     const entry = this.#entries.get(pod.metadata.uid!);
     if (!entry || entry.writing) return;
@@ -97,13 +97,13 @@ export class StatusManager {
       const pod = await this.#transport.get<coreV1.Pod>({ ...pods, namespace: entry.namespace, name: entry.name });
       return pod.metadata.uid !== entry.uid;
     } catch (error) {
-      // A node may not read the pods of other nodes.
+      // Forbidden also means replaced: the Node authorizer denies reading a pod that is bound to another node.
       return isNotFound(error) || isForbidden(error);
     }
   }
 
   async #write(entry: Entry): Promise<void> {
-    // Statuses set within one turn of the event loop go out as one.
+    // Yield once, so that consecutive synchronous `set` calls are coalesced into one patch.
     await Promise.resolve();
     const backoff = new Backoff({ initial: 50, max: 10_000, factor: 2, jitter: 0.5 });
     try {

@@ -23,9 +23,9 @@ interface UsernsRecord {
 }
 
 /** IDs per pod, and the bounds of the range index. Ranges are random, because other kubelets may share the machine. */
-const LENGTH = 65_536;
-const FIRST = 16;
-const LAST = 32_768;
+const IDS_PER_POD = 65_536;
+const MIN_RANGE_INDEX = 16;
+const MAX_RANGE_INDEX = 32_768;
 
 export class PodUsers {
   readonly #rootDir: string;
@@ -55,9 +55,9 @@ export class PodUsers {
     const others = existsSync(pods) ? readdirSync(pods) : [];
     const taken = new Set(others.flatMap((other) => this.#readRecord(other)?.uidMappings.map((m) => m.hostId) ?? []));
     let hostId: number;
-    do hostId = randomInt(FIRST, LAST) * LENGTH;
+    do hostId = randomInt(MIN_RANGE_INDEX, MAX_RANGE_INDEX) * IDS_PER_POD;
     while (taken.has(hostId));
-    const mappings = [{ hostId, containerId: 0, length: LENGTH }];
+    const mappings = [{ hostId, containerId: 0, length: IDS_PER_POD }];
     const record = { uidMappings: mappings, gidMappings: mappings };
     mkdirSync(podDir(this.#rootDir, uid), { recursive: true, mode: 0o750 });
     writeAtomic(this.#file(uid), JSON.stringify(record));

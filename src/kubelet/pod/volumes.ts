@@ -5,7 +5,7 @@ import { usedVolumes } from "../../pod/volumes.ts";
 import { AttachLimitError, MissingSourceError } from "../volumes/plugin.ts";
 import { type PodContext, recorder } from "./context.ts";
 
-/** The volumes can't be set up yet; each failure has its event. */
+/** Thrown when some volumes cannot be set up yet. A FailedMount event has already been recorded for each failure. */
 export class VolumesNotReady extends Error {
   override name = "VolumesNotReady";
 }
@@ -14,7 +14,7 @@ export class PodVolumes {
   readonly #ctx: PodContext;
   /** The names of the volumes that this kubelet has set up. */
   readonly #mounted = new Set<string>();
-  /** A pod found running at start has volumes that may be out of date. */
+  /** Initially true, because a pod that was already running when the kubelet started may have outdated volume content. */
   #stale = true;
 
   constructor(ctx: PodContext) {
@@ -26,7 +26,7 @@ export class PodVolumes {
     this.#stale = true;
   }
 
-  /** Whether a refresh is due, as after one that failed. */
+  /** Whether the volumes need a refresh, for example because the last refresh failed. */
   get isStale(): boolean {
     return this.#stale;
   }
@@ -38,7 +38,7 @@ export class PodVolumes {
     );
     await this.refresh(pod, mounted);
     if (signal.aborted) return;
-    const failed = await this.#each(pod, missing, async (volume) => {
+    const failed = await this.#forEachVolume(pod, missing, async (volume) => {
       await this.#ctx.volumes.setUp(pod, volume);
       this.#mounted.add(volume.name);
     });
@@ -53,7 +53,7 @@ export class PodVolumes {
   async refresh(pod: coreV1.Pod, volumes: readonly coreV1.Volume[] = usedVolumes(pod)): Promise<void> {
     if (!this.#stale) return;
     this.#stale = false;
-    const failed = await this.#each(pod, volumes, (volume) => this.#ctx.volumes.refresh(pod, volume));
+    const failed = await this.#forEachVolume(pod, volumes, (volume) => this.#ctx.volumes.refresh(pod, volume));
     // Running containers keep the old content.
     for (const [volume, error] of failed) {
       const fields = { pod: `${pod.metadata.namespace}/${pod.metadata.name}`, volume, err: (error as Error).message };
@@ -67,8 +67,8 @@ export class PodVolumes {
     }
   }
 
-  /** Returns the errors, by the names of their volumes. */
-  async #each(
+  /** Runs `work` on all volumes concurrently. Records a FailedMount event for each failure, and returns the errors by volume name. */
+  async #forEachVolume(
     pod: coreV1.Pod,
     volumes: readonly coreV1.Volume[],
     work: (volume: coreV1.Volume) => Promise<void>,

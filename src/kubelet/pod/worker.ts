@@ -29,10 +29,10 @@ import { supportsRecursiveReadOnly } from "./starter.ts";
 import { PodStarter } from "./starts.ts";
 import { PodVolumes, VolumesNotReady } from "./volumes.ts";
 
-/** Backoff in milliseconds for failures that no event would retry. */
+/** The retry backoff after a failed sync, in milliseconds. There is no periodic sync that would retry it. */
 const retryBackoff = { initial: 500, max: 10_000 };
 /** Milliseconds to delay the status while a container is replaced. This matches upstream's relist period. */
-const REPLACED_WITHIN = 1000;
+const REPLACEMENT_STATUS_DELAY = 1000;
 /** The minimum milliseconds between restarts of all containers, which have no backoff. Upstream's relist period has the same effect. */
 const MIN_RESET_INTERVAL = 1000;
 /** Milliseconds between checks of wall-clock deadlines, like upstream's sync period. */
@@ -78,7 +78,7 @@ export class PodWorker {
   /** Why the next sync runs, for metrics. */
   #syncType: "create" | "update" | "sync" = "create";
   #isReplacing = false;
-  /** Unlike #isReplacing, this stays set until the sync that starts the new containers has finished. */
+  /** The names of the containers being killed and restarted. Unlike #isReplacing, this stays set until the whole sync has finished. */
   #replacingContainers: readonly string[] = [];
   #supportsRecursiveReadOnly: boolean | undefined;
   #lastReset = Number.NEGATIVE_INFINITY;
@@ -86,7 +86,7 @@ export class PodWorker {
 
   /** Why a resize is pending. */
   pendingResize: PendingResize | undefined;
-  /** The next status asks the scheduler to evaluate the deferred resize again. */
+  /** If true, the next status update asks the scheduler to evaluate the deferred resize again. */
   disputesEvaluation = false;
 
   /** `done` is called when the pod is completely removed, and `published` when it has a new status. */
@@ -207,9 +207,9 @@ export class PodWorker {
 
   /** Publishes a runtime change immediately, even during a long sync. */
   runtimeChanged(): void {
-    // A status would make the pod look admitted.
+    // Publish no status while the pod awaits admission, because a startTime in the status marks a pod as admitted.
     if (this.#onHold) return;
-    if (this.#isReplacing) this.#replacingTimer ??= setTimeout(() => this.#replaced(), REPLACED_WITHIN);
+    if (this.#isReplacing) this.#replacingTimer ??= setTimeout(() => this.#replaced(), REPLACEMENT_STATUS_DELAY);
     else this.publish();
     this.wake();
   }
@@ -313,7 +313,7 @@ export class PodWorker {
     this.#timer = setTimeout(() => this.wake(), ms);
   }
 
-  /** @param left wall-clock milliseconds. Timers miss suspends and clock changes, so the wait is capped. */
+  /** Schedules a sync for a wall-clock deadline in `left` ms. The wait is capped, because timers ignore suspends and clock changes. */
   #wakeByClock(left: number): void {
     this.#wakeIn(Math.min(left, CLOCK_PERIOD));
   }
@@ -324,7 +324,7 @@ export class PodWorker {
 
   /** Advances the state machine until it has to wait. */
   async #sync(): Promise<void> {
-    // Every status needs this, also that of a pod that has ended. An error is ignored, because starting the pod reports it.
+    // The status reports recursiveReadOnly even for a terminated pod. Errors are ignored here, because starting the pod reports them.
     if (initAndRegularContainers(this.#pod.spec).some((c) => c.volumeMounts?.some(asksRecursiveReadOnly)))
       this.#supportsRecursiveReadOnly ??= await supportsRecursiveReadOnly(this.#ctx, this.#pod).catch(() => undefined);
     if (this.#stage === "running" || this.#stage === "terminating") {

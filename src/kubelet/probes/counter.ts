@@ -9,7 +9,7 @@ export interface Thresholds {
 export class ProbeCounter {
   readonly #thresholds: Thresholds;
   #last: ProbeResult | undefined;
-  #run = 0;
+  #consecutiveCount = 0;
   #result: ProbeResult;
 
   constructor(thresholds: Thresholds, initial: ProbeResult) {
@@ -23,9 +23,9 @@ export class ProbeCounter {
 
   /** Records an outcome. Returns true if its threshold is reached, even if the result is unchanged. */
   record(outcome: ProbeResult): boolean {
-    this.#run = this.#last === outcome ? this.#run + 1 : 1;
+    this.#consecutiveCount = this.#last === outcome ? this.#consecutiveCount + 1 : 1;
     this.#last = outcome;
-    if (this.#run < this.#thresholds[outcome]) return false;
+    if (this.#consecutiveCount < this.#thresholds[outcome]) return false;
     this.#result = outcome;
     return true;
   }

@@ -3,7 +3,7 @@ import { Readable } from "node:stream";
 import { dial } from "../../rpc/transport/client.ts";
 import { fieldOf } from "../../rpc/web/base.ts";
 
-/** HTTP/2 forbids these (RFC 9113, section 8.2.2), and has the host in :authority. */
+/** Headers that are not sent: HTTP/2 forbids connection-specific headers (RFC 9113, section 8.2.2), and :authority replaces Host. */
 const omitted = new Set(["connection", "host", "keep-alive", "proxy-connection", "upgrade"]);
 
 export interface H2cRequest {
@@ -16,7 +16,7 @@ export interface H2cRequest {
   signal: AbortSignal | undefined;
 }
 
-/** The body. The connection is closed when it has been read or is destroyed. */
+/** The response, as a stream of its body. The connection is closed when the stream is fully read or destroyed. */
 export type H2cResponse = Readable & { statusCode: number; headers: { location: string | undefined } };
 
 function fieldsOf({ authority, path, headers }: H2cRequest): string[] {

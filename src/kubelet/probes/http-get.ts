@@ -26,7 +26,7 @@ export class NoAnswer extends Error {
   override name = "NoAnswer";
   /** The connection was refused. */
   readonly refused: boolean;
-  /** An HTTPS request met a server without TLS. */
+  /** Whether the server answered an HTTPS request in plain text. */
   readonly withoutTls: boolean;
   constructor(message: string, cause?: unknown) {
     super(message, { cause });

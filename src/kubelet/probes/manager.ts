@@ -16,11 +16,11 @@ export type ProbeType = "Startup" | "Readiness" | "Liveness";
 
 export interface ProbeManagerOptions {
   run(probe: coreV1.Probe, target: Omit<ProbeTarget, "cri">): Promise<Outcome>;
-  /** A result changed. */
+  /** Called when a probe result of the pod changes. */
   changed(podUid: string): void;
-  /** Writes a warning about a container. */
+  /** Records a Warning event for a container. */
   warn(pod: coreV1.Pod, container: coreV1.Container, reason: "Unhealthy" | "ProbeWarning", message: string): void;
-  /** Counts durations in native buckets too. */
+  /** Whether probe durations are also recorded as Prometheus native histograms. */
   nativeHistograms?: boolean;
 }
 
@@ -43,7 +43,7 @@ interface Subject {
   podIP: string;
 }
 
-/** One probe of one container, from its start to its end. */
+/** Runs one probe of one container periodically, while the container is running. */
 class Worker {
   readonly counter: ProbeCounter;
   readonly type: ProbeType;
@@ -183,7 +183,7 @@ export class ProbeManager implements ProbeResults {
     return this.#entries.get(id)?.workers.get("Startup")?.failed ?? false;
   }
 
-  /** The probes of containers that run. */
+  /** The probe workers of all running containers. */
   get all(): Pick<Worker, "type" | "results" | "subject" | "duration">[] {
     return [...this.#entries.values()].flatMap(({ workers }) => [...workers.values()]);
   }
@@ -232,12 +232,12 @@ export class ProbeManager implements ProbeResults {
       const probe = specs[type](container);
       if (!probe || (type === "Startup" && initial.Startup === "success")) continue;
       const mayRun = () => type === "Startup" || this.started(runtime.id);
-      entry.workers.set(type, new Worker(type, probe, subject, initial[type], this.#notify(runtime.id), mayRun));
+      entry.workers.set(type, new Worker(type, probe, subject, initial[type], this.#workerOptions(runtime.id), mayRun));
     }
   }
 
-  /** Reports a changed result. A successful startup probe triggers the other probes. */
-  #notify(id: string): ProbeManagerOptions {
+  /** Returns worker options whose `changed` also wakes the container's workers, so that they run once the startup probe succeeds. */
+  #workerOptions(id: string): ProbeManagerOptions {
     return {
       ...this.#options,
       run: (probe, target) => this.#options.run(probe, target),

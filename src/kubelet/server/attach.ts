@@ -11,12 +11,12 @@ import { AttachedOutput } from "./attached-output.ts";
 import { HttpError } from "./http.ts";
 import { logLines } from "./log-reader.ts";
 
-/** Milliseconds after which a pending newline is sent without confirmation, because its line predates the attach. */
+/** Milliseconds to wait for the attach stream to confirm a held-back newline. A line written before the attach is never confirmed. */
 const NEWLINE_DELAY = 30;
 /** Milliseconds for an exited container's log to catch up with the attach stream. */
 const DRAIN_TIME = 500;
 
-/** Whether attaching to a container begins with what it has already written. */
+/** Whether an attach first replays the output that the container has already written. */
 export function attachesFromStart(pod: coreV1.Pod, name: string): boolean {
   const c = [...pod.spec.containers, ...(pod.spec.initContainers ?? [])].find((x) => x.name === name);
   return Boolean(c?.stdin && c.stdinOnce && !c.tty);
@@ -30,7 +30,7 @@ export interface AttachInput {
   upgrade: Upgrade;
 }
 
-/** Serves an attach from the container's beginning to its end. Throws HttpError before the upgrade is accepted. */
+/** Serves an attach with all of the container's output, until it exits. Throws HttpError before the upgrade is accepted. */
 export async function attachFromStart(input: AttachInput): Promise<void> {
   const { acceptExec, execStreams, failureStatus, success } = await import("../../rpc/remotecommand/mod.ts");
   const streams = execStreams(new URL(input.upgrade.request.url ?? "/", "http://localhost").searchParams);
@@ -135,7 +135,7 @@ class Attachment {
     }
   }
 
-  /** Sends the trailing newlines that are confirmed. */
+  /** Sends each held-back trailing newline that the attach stream has confirmed. Unconfirmed newlines are sent after NEWLINE_DELAY. */
   #flushNewlines(): void {
     if (!this.#idle) return;
     let hasUnconfirmedNewline = false;

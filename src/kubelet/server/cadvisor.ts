@@ -12,7 +12,7 @@ import { type Interface, type InterfaceCounters, interfacesOf, podNetwork } from
 import { type Pressure, pressureOf } from "../stats/pressure.ts";
 import { type ContainerUsage, containerUsages, groupUsage, nodeUsage, type Usage } from "../stats/usage.ts";
 
-/** The machine, all pods, a pod or a container. */
+/** The stats of one cgroup: the root, kubepods, a pod's or a container's. */
 interface Group {
   labels: Labels;
   usage: Usage & Partial<Pick<ContainerUsage, "rootfs" | "startedAt" | "pressure">>;
@@ -26,7 +26,7 @@ interface Group {
 
 type Link = Interface & Partial<InterfaceCounters>;
 
-/** cAdvisor reports a pod's network on its pause container, and queries select that by `image!=""`. A sandbox need not have an image here. */
+/** A placeholder image label. cAdvisor reports pod network metrics on the pause container, which queries select with `image!=""`. */
 const SANDBOX_IMAGE = "pod-sandbox";
 
 type Row<T> = [name: string, type: "gauge" | "counter", help: string, read: (of: T) => number | bigint | undefined, more?: Labels];
@@ -135,7 +135,8 @@ async function networkOf(context: PodContext, pod: coreV1.Pod, labels: Labels): 
   const [sandbox] = context.pleg.get(pod.metadata.uid!).sandboxes;
   const reported = (await podNetwork(context, pod))?.interfaces;
   if (!reported || !sandbox) return undefined;
-  // The CRI has no packet counters. The last process is one of a container itself, not of a cgroup nested in it.
+  // The CRI has no packet counters, so read them from /proc of one of the pod's processes.
+  // The last PID is used because it is directly in a container's cgroup, not in a cgroup nested inside the container.
   const pid = cgroupPids(podCgroup(context.node, pod)).at(-1);
   const counters = pid === undefined ? [] : interfacesOf(pid);
   const links = reported.map((link) => ({ ...counters.find(({ name }) => name === link.name), ...link }));

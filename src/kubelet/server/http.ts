@@ -12,12 +12,12 @@ export class HttpError extends Error {
   }
 }
 
-/** The head of a request, as node:http has it. */
+/** A request's method, URL and headers, with the same fields as node:http's IncomingMessage. */
 export interface RequestHead {
   readonly method: string;
   /** The path and the query string. */
   readonly url: string;
-  /** Values of one name joined by ", ". */
+  /** The values of a repeated header are joined with ", ". */
   readonly headers: Readonly<Record<string, string>>;
   /** Alternating names and values, as received. */
   readonly rawHeaders: readonly string[];

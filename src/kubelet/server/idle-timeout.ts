@@ -1,7 +1,7 @@
 import { Duplex } from "node:stream";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
 
-/** The same connection, which is closed after `timeout` milliseconds without a byte in either direction. */
+/** Wraps a socket so that it is closed after `timeout` milliseconds without traffic in either direction. */
 export function withIdleTimeout(socket: Duplex, timeout: number, clock: Clock = realClock): Duplex {
   let lastActivity = clock.elapsed();
   const check = (): void => {

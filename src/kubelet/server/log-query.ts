@@ -14,7 +14,7 @@ export interface LogQuery {
   readonly services: readonly string[];
   /** The path of a log file, relative to /var/log. */
   readonly file: string | undefined;
-  /** Arguments of journalctl. Each is one word with its flag, so that no value can be taken for a flag. */
+  /** Arguments of journalctl. Each has the form --flag=value, so that a client's value cannot be parsed as a flag. */
   readonly options: readonly string[];
 }
 
@@ -84,7 +84,7 @@ async function* journalctl(args: readonly string[], signal: AbortSignal): AsyncG
 
 type LogReply = Parameters<typeof systemLogs>[1];
 
-/** Appends the first of the service's usual files that exists. */
+/** Appends a service's log file to the response. Tries NAME, NAME.log and NAME/NAME.log, in that order. */
 async function serviceFile(service: string, reply: LogReply, directory: string): Promise<void> {
   // The response has already begun, and other services may follow, so only a file's content is passed on.
   let isFile = false;

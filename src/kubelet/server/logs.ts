@@ -62,7 +62,7 @@ export function containerForLogs(pod: coreV1.Pod, name: string, previous: boolea
   return id!.replace(/^.*:\/\//, "");
 }
 
-/** Returns the log of a mirror pod that stands for a process of the node, or undefined for any other pod. */
+/** Returns the log of a kubun component that runs as a host process and is represented by a mirror pod, or undefined for any other pod. */
 export type ComponentLogs = (
   namespace: string,
   name: string,

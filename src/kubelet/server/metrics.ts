@@ -1,4 +1,4 @@
-// GET /metrics, /metrics/resource and /metrics/probes, in the names that upstream gives.
+// GET /metrics, /metrics/resource and /metrics/probes, with upstream's metric names.
 import { componentMetrics } from "../../api/features/component-metrics.ts";
 import { defaultBounds, family, type Labels, MetricSet, type Sample } from "../../platform/metrics.ts";
 import type { MetricSource } from "../../rpc/prometheus/scrape.ts";
@@ -11,7 +11,7 @@ const counter = (name: string, help: string, value: number) => family(name, help
 
 export interface NodeMetrics {
   evictions: ReadonlyMap<string, number>;
-  /** When pods were last ended for a shutdown of the machine, in seconds since the epoch. */
+  /** The start and end times of the last graceful node shutdown, in seconds since the epoch. */
   shutdown: { start: number; end: number };
 }
 
@@ -141,7 +141,7 @@ export async function resourceMetrics(context: PodContext, pods: PodManager): Pr
 export function probeMetrics({ probes, node }: PodContext): MetricSource {
   const set = new MetricSet();
   const durations = set.histogram("prober_probe_duration_seconds", "Seconds that a container probe took.", defaultBounds);
-  // The native buckets are shared with the probes, so the classic ones must not be read earlier.
+  // Read the classic buckets lazily, at scrape time, so that they agree with the native buckets, which the probe workers keep updating.
   const read = () =>
     probes.all.flatMap(({ type, results, duration, subject: { pod, container } }) => {
       const { namespace = "", name = "", uid = "" } = pod.metadata;

@@ -130,7 +130,7 @@ const routes: Record<string, Handler> = {
 };
 
 const streams = new Set(["exec", "attach", "portForward"]);
-/** What --enable-debugging-handlers=false turns off. */
+/** The routes that --enable-debugging-handlers=false disables. */
 const debugging = new Set([...streams, "run", "containerLogs", "runningpods", "logs", "configz", "flagz"]);
 /** The supported Upgrade protocols. */
 const protocols = new Set(["websocket", "spdy/3.1"]);

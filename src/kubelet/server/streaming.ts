@@ -37,7 +37,7 @@ export async function runningContainer(context: PodContext, pods: PodManager, pa
   return found;
 }
 
-/** Serves an upgrade request for a verb. Throws HttpError before it is accepted. */
+/** Serves an exec, attach or portForward upgrade request. May throw HttpError before the upgrade is accepted. */
 export async function serveStream(
   context: PodContext,
   pods: PodManager,
@@ -86,7 +86,7 @@ async function streamUrl(context: PodContext, pods: PodManager, verb: string, pa
   }
 }
 
-/** Passes an upgrade request and all that follows through to a URL. */
+/** Forwards an upgrade request to the runtime's streaming URL, then pipes the connection in both directions. */
 function passThrough({ request, socket: client, head }: Upgrade<RequestHead>, url: URL): void {
   const upstream = connect({ host: url.hostname.replace(/^\[|\]$/g, ""), port: Number(url.port) || 80 });
   const end = () => {

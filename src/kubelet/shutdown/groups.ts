@@ -2,7 +2,7 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { SYSTEM_CLUSTER_CRITICAL } from "../../api/rules/well-known.ts";
 
-/** Pods from this priority up to the next group's, and the seconds that they get. */
+/** The shutdown grace period, in seconds, for pods whose priority is at least `priority` and below the next group's priority. */
 export interface ShutdownGroup {
   readonly priority: number;
   readonly seconds: number;
@@ -36,7 +36,7 @@ export function shutdownGroups(settings: ShutdownSettings): ShutdownGroup[] {
   ];
 }
 
-/** Puts each pod in the highest group whose priority it reaches, or in the first group if it reaches none. */
+/** Puts each pod in the highest group whose priority is at most the pod's. Pods below all groups go in the lowest group. */
 export function groupByPriority(groups: readonly ShutdownGroup[], pods: readonly coreV1.Pod[]): [ShutdownGroup, coreV1.Pod[]][] {
   const found = groups.map((group): [ShutdownGroup, coreV1.Pod[]] => [group, []]);
   for (const pod of pods) {

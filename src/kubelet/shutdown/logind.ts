@@ -12,7 +12,7 @@ const login = { destination: SERVICE, path: PATH };
 /** Milliseconds between polls for a D-Bus signal. */
 const POLL_INTERVAL = 250;
 /** The initial delay in milliseconds, and the number of checks, while logind reloads its configuration. */
-const RELOAD = 100;
+const RELOAD_DELAY = 100;
 const RELOAD_TRIES = 5;
 
 export class Logind implements Disposable {
@@ -25,7 +25,7 @@ export class Logind implements Disposable {
     this.#configDir = configDir;
   }
 
-  /** Rejects where there is no message bus. */
+  /** Connects to the D-Bus system bus. Rejects if the machine has no bus. */
   static async connect(bus: string, configDir = "/etc/systemd/logind.conf.d"): Promise<Logind> {
     return new Logind(await Bus.connect(bus), configDir);
   }
@@ -37,7 +37,7 @@ export class Logind implements Disposable {
     return Number(microseconds) / 1000;
   }
 
-  /** Delays shutdowns by up to this long. Rejects if logind allows less. */
+  /** Takes an inhibitor lock that can delay a shutdown by `milliseconds`. Rejects if InhibitDelayMaxSec cannot be raised that far. */
   async inhibit(milliseconds: number): Promise<void> {
     await this.#bus.subscribe(`type='signal',interface='${MANAGER}',member='PrepareForShutdown',path='${PATH}'`);
     if ((await this.#maxInhibitDelay()) < milliseconds) await this.#raiseMaxInhibitDelay(milliseconds);
@@ -54,7 +54,7 @@ export class Logind implements Disposable {
     await this.#bus.call({ ...kill, arguments: ["systemd-logind.service", "all", 1] });
     let granted = 0;
     for (let i = 0; i < RELOAD_TRIES; i++) {
-      await delay(RELOAD * 2 ** i);
+      await delay(RELOAD_DELAY * 2 ** i);
       granted = await this.#maxInhibitDelay();
       if (granted >= milliseconds) return;
     }

@@ -33,7 +33,7 @@ interface Times {
 /** The state file in the kubelet's root directory. */
 export const SHUTDOWN_FILE = "graceful_node_shutdown_state";
 
-const RECONNECT = 1000;
+const RECONNECT_DELAY = 1000;
 const MESSAGE = "Pod was terminated in response to imminent node shutdown.";
 const refusal: AdmissionFailure = { reason: "NodeShutdown", message: "Pod was rejected as the node is shutting down." };
 
@@ -103,7 +103,7 @@ export class NodeShutdown {
           });
         log.warn("Lost the connection to systemd-logind, which reports node shutdowns", { err: (error as Error).message });
       }
-      await delay(RECONNECT, undefined, { signal, ref: false }).catch(() => {});
+      await delay(RECONNECT_DELAY, undefined, { signal, ref: false }).catch(() => {});
     }
   }
 

@@ -27,7 +27,7 @@ export interface InterfaceCounters extends Interface {
 
 /** The interfaces of a process's network namespace; none if the process has exited. */
 export function interfacesOf(pid: number | "self"): InterfaceCounters[] {
-  const lines = (readOfProcess(`/proc/${pid}/net/dev`) ?? "").split("\n").slice(2);
+  const lines = (readProcFile(`/proc/${pid}/net/dev`) ?? "").split("\n").slice(2);
   return lines.flatMap((line) => {
     const [name, numbers] = line.split(":");
     if (numbers === undefined || name!.trim() === "lo") return [];
@@ -38,7 +38,7 @@ export function interfacesOf(pid: number | "self"): InterfaceCounters[] {
   });
 }
 
-function readOfProcess(file: string): string | undefined {
+function readProcFile(file: string): string | undefined {
   try {
     return readFileSync(file, "utf8");
   } catch (error) {
@@ -50,7 +50,7 @@ function readOfProcess(file: string): string | undefined {
 const nodeInterfaces = (): Interface[] =>
   interfacesOf("self").map(({ name, rxBytes, rxErrors, txBytes, txErrors }) => ({ name, rxBytes, rxErrors, txBytes, txErrors }));
 
-/** The node's interface with its default route. */
+/** Returns the name of the interface that has the node's default route. */
 const mainInterface = () => /^(\S+)\t00000000\t/m.exec(readFileSync("/proc/net/route", "utf8"))?.[1];
 
 export const nodeNetwork = () => network(nodeInterfaces(), mainInterface());

@@ -5,12 +5,12 @@ import { cgroupDir, cgroups } from "../../platform/linux/cgroup.ts";
 /** `total` is in microseconds, the averages are percentages. */
 export type Stall = Record<"total" | "avg10" | "avg60" | "avg300", number>;
 
-/** `some`: at least one task was waiting. `full`: all were. */
+/** `some`: time in which at least one task was stalled. `full`: time in which all non-idle tasks were stalled. */
 export type Stalls = Record<"some" | "full", Stall>;
 
 export type Pressure = Partial<Record<"cpu" | "memory" | "io", Stalls>>;
 
-/** Before Linux 5.13 the CPU has no line "full". */
+/** Parses a PSI file. A missing line gives zeros: before Linux 5.13, the CPU file has no "full" line. */
 export function parseStalls(text: string): Stalls {
   const stall = (kind: keyof Stalls): Stall => {
     const line = text.split("\n").find((l) => l.startsWith(kind)) ?? "";

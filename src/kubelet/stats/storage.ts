@@ -19,7 +19,7 @@ export interface PodStorage {
   ephemeral: DiskUsage;
 }
 
-/** Whether a volume lives and dies with its pod, on the node's disk (upstream's IsLocalEphemeralVolume). */
+/** Whether a volume is stored on the node's disk and deleted with its pod (upstream's IsLocalEphemeralVolume). */
 export const isLocalEphemeral = ({ emptyDir, configMap, downwardAPI }: coreV1.Volume): boolean =>
   Boolean((emptyDir && !emptyDir.medium) || configMap || downwardAPI);
 

@@ -25,7 +25,7 @@ function cpuRate(key: string, usage: Usage, samples: Map<string, Usage>): number
   return Math.round(((usage.cpu - before.cpu) * 1e9) / ((usage.time - before.time) / 1000));
 }
 
-/** @param reported the runtime's values, since it may name its cgroups differently */
+/** @param reported the PSI values from the CRI stats. They take precedence, because the runtime may use a different cgroup path. */
 const pressure = ({ node }: PodContext, cgroup: string, reported?: Pressure): Pressure =>
   node.gates.enabled("KubeletPSI") ? (reported ?? pressureOf(cgroup)) : {};
 

@@ -45,7 +45,7 @@ export interface ContainerUsage extends Usage {
   pressure?: Pressure;
 }
 
-/** The CRI counts nanoseconds. */
+/** Converts the CRI's PSI data, including its total from nanoseconds to microseconds. */
 const stallOf = (data: PsiData | undefined) => ({
   total: Number((data?.Total ?? 0n) / 1000n),
   avg10: data?.Avg10 ?? 0,

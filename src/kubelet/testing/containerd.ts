@@ -39,7 +39,7 @@ async function run(cmd: string[], input?: Buffer): Promise<void> {
 /** @param hostPorts enables host ports, at the cost of one more CNI plugin call per sandbox start and stop */
 export async function startContainerd({ hostPorts = true } = {}): Promise<TestRuntime & { pid: number }> {
   const dir = mkdtempSync(join(tmpdir(), "kl-"));
-  // Root of a user namespace has to reach the bundles.
+  // The root user of a pod's user namespace must be able to traverse this directory to reach the OCI bundles.
   chmodSync(dir, 0o711);
   const id = crypto.getRandomValues(new Uint8Array(4)).toHex();
   const socket = join(dir, "c.sock");

@@ -9,14 +9,14 @@ import { registryDir } from "../plugins/registry.ts";
 export const DRIVER = "gpu.example.com";
 
 export interface TestDriver {
-  /** "prepare NAME" and "unprepare NAME", in their order. */
+  /** The calls received so far, in order, as "prepare NAME" or "unprepare NAME". */
   readonly calls: string[];
   /** If set, preparation fails with this error. */
   fails: string | undefined;
   stop(): Promise<void>;
 }
 
-/** One device for each claim: "gpu.example.com/device=NAME". */
+/** Starts a driver that prepares one CDI device per ResourceClaim, named "gpu.example.com/device=NAME". */
 export async function testDriver(rootDir: string): Promise<TestDriver> {
   const directory = join(rootDir, "plugins", DRIVER);
   const [own, registration] = [join(directory, "dra.sock"), join(registryDir(rootDir), `${DRIVER}-reg.sock`)];

@@ -21,7 +21,7 @@ const applets =
     " ",
   );
 
-/** A docker-archive of busybox under some names. */
+/** Builds a busybox image with the given tags, in the `docker save` archive format. */
 export async function busyboxArchive(tags: string[], config: Record<string, unknown> = {}): Promise<Buffer> {
   const layer = await tar([
     ...["bin/", "tmp/", "etc/", "proc/", "sys/", "dev/", "var/"].map((name) => ({ name, mode: name === "tmp/" ? 0o1777 : 0o755 })),

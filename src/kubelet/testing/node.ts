@@ -10,7 +10,7 @@ import type { KubeletOptions } from "../options.ts";
 import { removeAllPods } from "../remove-all.ts";
 import { KubeletTestApi } from "./api.ts";
 
-/** A private runtime that has IMAGE. Disposal removes all its state. */
+/** A private container runtime with IMAGE preloaded. Disposal removes all its state. */
 export interface TestRuntime extends AsyncDisposable {
   dir: string;
   socket: string;
@@ -63,7 +63,7 @@ export class TestNode implements AsyncDisposable {
     return node;
   }
 
-  /** Starts a kubelet; the one before it is stopped first, as if its process had ended. */
+  /** Stops the current kubelet, if any, and starts a new kubelet. This simulates a process restart. */
   async restart(): Promise<void> {
     await this.kubelet?.stop();
     this.kubelet = new Kubelet({
@@ -117,7 +117,7 @@ export class TestNode implements AsyncDisposable {
     return this.api.create({ ...secrets, namespace: NAMESPACE }, { metadata: { name }, data: encoded });
   }
 
-  /** Binds a pod of one container, which runs a shell script, to the node. */
+  /** Creates a pod that is bound to this node and whose container runs a shell script. */
   async run(
     name: string,
     script: string,

@@ -16,7 +16,7 @@ export interface Share {
   memoryNodes: readonly number[];
   /** NUMA nodes for devices; empty for any. */
   deviceNodes: readonly number[];
-  /** The amounts unavailable to other pods. Excludes amounts that an init container borrows from later containers. */
+  /** The memory and devices reserved for this container. Excludes what an init container reuses from the pod's other containers. */
   holds: Amounts;
 }
 
@@ -107,12 +107,12 @@ class Assigner {
     return new Map(requested.filter((entry) => entry[1] > 0 && isManaged(entry)));
   }
 
-  /** The kernel allocates from any of a container's nodes, so the node sets of two containers must be equal or disjoint. */
+  /** Two containers' NUMA node sets must be equal or disjoint, because the kernel may allocate memory from any node in a set. */
   #isValidMemoryNodeSet(nodes: readonly number[]): boolean {
     return this.#shares.every(({ memoryNodes: theirs }) => theirs.join() === nodes.join() || !theirs.some((node) => nodes.includes(node)));
   }
 
-  /** The sets of NUMA nodes that have enough, the smallest first. */
+  /** Returns the sets of NUMA nodes on which `pool` can satisfy `demand`, smallest set first. */
   #feasibleNodeSets(demand: Demand, pool: Pool): number[][] {
     const needsMemory = [...demand.keys()].some(isMemory);
     return subsetsOf(this.#supply.nodes).filter(
@@ -151,7 +151,7 @@ class Assigner {
   }
 
   /**
-   * @param lenders containers that don't run at the same time, whose shares it may use
+   * @param lenders the containers that never run at the same time as `container`, so that it can reuse their resources
    * @param podNodes the pod's NUMA nodes, if the topology manager's scope is "pod"
    */
   assignContainer(container: coreV1.Container, lenders: readonly string[], podNodes: number[] | undefined): void {
@@ -194,7 +194,7 @@ export function assign(spec: coreV1.PodSpec, supply: Supply, others: readonly As
   const peak = combine([combine(demands(spec.containers), sum), ...demands(inits)], Math.max);
   const podNodes = policies.topologyManagerScope === "pod" ? assigner.align(combine([peak, ...demands(sidecars)], sum)) : undefined;
   for (const container of longRunning) assigner.assignContainer(container, [], podNodes);
-  // Init containers run one after the other, and before those whose shares they borrow.
+  // Init containers run sequentially and before the app containers, so they can reuse each other's and the app containers' resources.
   const lenders = [...spec.containers, ...inits].map(({ name }) => name);
   for (const container of inits) assigner.assignContainer(container, lenders, podNodes);
   return Object.fromEntries(assigner.given);

@@ -1,4 +1,4 @@
-// The machine's CPUs and memory by NUMA nodes, and lists of them as the kernel writes them: "0-3,8".
+// Reads the machine's CPUs and memory per NUMA node from sysfs, and parses the kernel's list format, such as "0-3,8".
 import { readdirSync } from "node:fs";
 import { totalmem } from "node:os";
 import { readText } from "../../platform/files.ts";
@@ -12,11 +12,11 @@ export interface Cpu {
   node: number;
 }
 
-/** Bytes or devices, by the resource and by the NUMA node that has them. */
+/** Maps resource name to NUMA node ID to an amount, which is a number of bytes or devices. */
 export type Amounts = Readonly<Record<string, Readonly<Record<number, number>>>>;
 
 const CPU_DIR = "/sys/devices/system/cpu";
-const NODES = "/sys/devices/system/node";
+const NUMA_NODES_DIR = "/sys/devices/system/node";
 
 /** Parses a CPU list. Throws if it is invalid. */
 export function parseCpus(text: string): number[] {
@@ -46,10 +46,10 @@ export function machineCpus(): Cpu[] {
 
 /** Returns regular memory and huge pages per NUMA node. A kernel without NUMA has one node. */
 export function machineMemory(): Amounts {
-  const online = readText(`${NODES}/online`);
+  const online = readText(`${NUMA_NODES_DIR}/online`);
   const amounts: Record<string, Record<number, number>> = {};
   for (const node of online === undefined ? [0] : parseCpus(online)) {
-    const directory = `${NODES}/node${node}`;
+    const directory = `${NUMA_NODES_DIR}/node${node}`;
     const kB = /MemTotal:\s+(\d+) kB/.exec(readText(`${directory}/meminfo`) ?? "")?.[1];
     const huge = hugePagesIn(online === undefined ? "/sys/kernel/mm/hugepages" : `${directory}/hugepages`);
     const memory = Object.values(huge).reduce((left, bytes) => left - bytes, kB === undefined ? totalmem() : Number(kB) * 1024);

@@ -11,7 +11,7 @@ import { ASSIGNMENTS_FILE } from "./checkpoint.ts";
 import { type Amounts, machineCpus, machineMemory } from "./machine.ts";
 import { type SupplySettings, supplyOf } from "./supply.ts";
 
-/** In milliseconds. kubeadm's configuration files set the period to 0s. */
+/** A lower bound for cpuManagerReconcilePeriod, in milliseconds, because kubeadm's configuration files set the period to 0s. */
 const MIN_RECONCILE_PERIOD = 1000;
 const cpuOptions = ["full-pcpus-only", "strict-cpu-reservation"];
 
@@ -37,7 +37,7 @@ export class TopologyManager {
   #reconciling = Promise.resolve();
   #timer: ReturnType<typeof setInterval> | undefined;
 
-  /** Throws a UsageError for settings that don't fit the machine or each other. */
+  /** Throws a UsageError if the settings conflict with each other or with the machine's CPUs and memory. */
   constructor(options: TopologyOptions) {
     this.#o = options;
     this.#file = join(options.rootDir, ASSIGNMENTS_FILE);
@@ -81,7 +81,7 @@ export class TopologyManager {
     }
   }
 
-  /** Whether any of a pod's containers has CPUs of its own. */
+  /** Whether any of a pod's containers has exclusive CPUs. */
   hasOwnCpus({ metadata }: coreV1.Pod): boolean {
     return Object.values(this.#assigned.get(metadata.uid!) ?? {}).some(({ cpus }) => cpus.length > 0);
   }
@@ -121,7 +121,7 @@ export class TopologyManager {
     return (this.#o.cpuManagerPolicyOptions["strict-cpu-reservation"] && unreserved.length > 0 ? unreserved : shared).join();
   }
 
-  /** Releases the assignments of terminated pods. The checkpoint may lag, because a restart releases them again. */
+  /** Releases the assignments of terminated pods. The checkpoint is not rewritten, because a restarted kubelet releases them again. */
   #release(): void {
     for (const uid of this.#assigned.keys())
       if (!this.#o.isActive(uid) && !this.#o.pleg.get(uid).containers.some(isLive)) this.#assigned.delete(uid);

@@ -5,7 +5,7 @@ import { toBytes } from "../../api/quantity.ts";
 import { isHugePages } from "../../api/validation/resource-names.ts";
 import { type Amounts, parseCpus } from "./machine.ts";
 
-/** Parses a policy name. Upstream capitalizes some and not others, and kubeadm's files leave them empty. */
+/** A policy option. Case is ignored, because upstream has both "static" and "Static". "", as in kubeadm's files, means the default. */
 function policy<const C extends string>(choices: readonly [C, ...C[]], help: string): Option<C> {
   const option = choice(choices, choices[0], help);
   return { ...option, parse: (s) => option.parse(s === "" ? choices[0] : (choices.find((c) => c.toLowerCase() === s.toLowerCase()) ?? s)) };

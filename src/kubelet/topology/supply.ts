@@ -45,7 +45,7 @@ function memoryForPods(memory: Amounts, nodes: readonly number[], { reservedMemo
   return plus(memory, reservedMemory, -1);
 }
 
-/** Throws a UsageError for settings that don't fit the machine or each other. */
+/** Throws a UsageError if the settings conflict with each other or with the machine's CPUs and memory. */
 export function supplyOf(cpus: readonly Cpu[], memory: Amounts, settings: SupplySettings): Supply {
   const nodes = Object.keys(memory.memory!).map(Number);
   const pinsMemory = settings.memoryManagerPolicy === "Static";

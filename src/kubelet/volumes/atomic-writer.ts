@@ -22,7 +22,7 @@ export type Payload = Map<string, FileContent>;
 /** The maximum total size of the files, in bytes. An object has at most 1 MiB, but `items` can name each key any number of times. */
 const MAX_PAYLOAD = 64 << 20;
 /** Milliseconds of writing before yielding to the event loop. */
-const SLICE = 4;
+const TIME_SLICE = 4;
 
 const DATA_LINK = "..data";
 /** Matches valid targets of `..data`. In earlier releases, containers could write to these volumes and change the link. */
@@ -81,7 +81,7 @@ async function syncVisibleLinks(dir: string, payload: Payload): Promise<boolean>
 }
 
 export interface Ownership {
-  /** Group of every file, with read permission for it. */
+  /** The group that owns every file. If it is set, the files are also made group-readable. */
   fsGroup?: number;
 }
 
@@ -116,7 +116,7 @@ export async function writeAtomically(dir: string, payload: Payload, ownership: 
     throw new RangeError(`the files of the volume exceed the limit of ${MAX_PAYLOAD >> 20} MiB`);
   using top = new PathHandle(dir);
   const before = await currentDataDir(dir);
-  // An earlier writer may have been killed between the swap and linking.
+  // Sync the visible links even if the content is unchanged: a kubelet may have been killed right after it swapped `..data`.
   if (before !== undefined && (await matchesPayload(join(dir, before), payload))) return await syncVisibleLinks(dir, payload);
 
   const name = timeName(new Date());
@@ -125,7 +125,7 @@ export async function writeAtomically(dir: string, payload: Payload, ownership: 
   let since = performance.now();
   for (const [path, content] of payload) {
     await writeInside(root, path.split("/"), content, ownership);
-    if (performance.now() - since < SLICE) continue;
+    if (performance.now() - since < TIME_SLICE) continue;
     await turn();
     since = performance.now();
   }

@@ -45,7 +45,7 @@ async function resolve(pod: coreV1.Pod, name: string, readOnly: boolean, host: V
   const namespace = pod.metadata.namespace!;
   const description = `PVC ${namespace}/${name}`;
   const claim = await host.claim(namespace, name);
-  // A protected PVC outlives its pods, which must be able to start again after a reboot.
+  // A terminating PVC stays usable while it has the pvc-protection finalizer, so that its pods can start again after a reboot.
   if (claim.metadata.deletionTimestamp && !claim.metadata.finalizers?.includes(storageFinalizers.persistentvolumeclaims))
     throw new VolumeError(`${description} is being deleted`);
   const { volumeName = "" } = claim.spec;

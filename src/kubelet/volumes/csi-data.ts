@@ -51,7 +51,7 @@ export async function staged(rootDir: string): Promise<VolumeData[]> {
   return (await Promise.all(volumes.map((dir) => readData(join(dir, "globalmount"))))).flatMap((data) => data ?? []);
 }
 
-/** Whether a pod has mounted the volume, or is mounting it, at another path than this one. */
+/** Whether a pod has mounted the volume, or is mounting it, at a path other than `exceptMount`. */
 export async function isUsed(rootDir: string, { driverName, volumeHandle }: VolumeData, exceptMount: string): Promise<boolean> {
   for (const pod of await subdirectories(join(rootDir, "pods")))
     for (const { mount, data } of await mountsOf(pod))

@@ -10,10 +10,10 @@ type Status = coreV1.PersistentVolumeClaimStatus;
 
 const ERROR = "NodeResizeError";
 const resizeConditions = ["FileSystemResizePending", "Resizing", "ControllerResizeError", ERROR];
-/** Older resizers set no resize status. */
+/** The PVC resize statuses in which the node may expand the volume. Older external-resizers leave the status undefined. */
 const nodeResizeStatuses = [undefined, "NodeResizePending", "NodeResizeInProgress"];
 
-const isDue = (status: Status, size: string) =>
+const needsExpansion = (status: Status, size: string) =>
   compareQuantity(size, status.capacity?.storage ?? size) > 0 && nodeResizeStatuses.includes(status.allocatedResourceStatuses?.storage);
 
 const resizedStatus = ({ conditions = [] }: Status, storage: string) => ({
@@ -45,7 +45,7 @@ export async function expandIfDue(
   const [volume, claim] = await Promise.all([host.persistentVolume(metadata.name!), host.claim(ref.namespace!, ref.name)]);
   const size = volume.spec.capacity?.storage ?? "0";
   const { status = {} } = claim;
-  if (!isDue(status, size)) return;
+  if (!needsExpansion(status, size)) return;
   if (status.allocatedResourceStatuses?.storage === "NodeResizePending")
     await host.csi.patchClaimStatus(claim, { allocatedResourceStatuses: { storage: "NodeResizeInProgress" } });
   try {

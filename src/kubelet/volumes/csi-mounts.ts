@@ -122,7 +122,7 @@ async function stage(csiVolume: CsiVolume, { pod, host }: VolumeTarget, publishC
   const { driver, handle, volume } = csiVolume;
   const path = stagingPath(host, driver.name, handle);
   await mkdir(path, { recursive: true, mode: 0o750 });
-  // Written even without staging, because the node's volumesInUse is derived from it.
+  // Write vol_data.json even if the driver does not support staging, because the Node's volumesInUse is derived from these files.
   const before = await readData(path);
   const data = { volumeHandle: handle, driverName: driver.name, seLinuxMountContext: csiVolume.label };
   writeData(path, data);
@@ -143,7 +143,7 @@ async function stage(csiVolume: CsiVolume, { pod, host }: VolumeTarget, publishC
   return path;
 }
 
-/** Throws while the volume is mounted with another label: all mounts of a file system share one. */
+/** Returns the SELinux mount label. Throws if the volume is staged with a different label, because all its mounts must share one label. */
 async function labelOf({ driver, object, handle, volume }: CsiVolume, { pod, name, host }: VolumeTarget): Promise<string | undefined> {
   if (!host.labelsMounts || !volume) return undefined;
   const label = mountLabel(pod, name, object);
@@ -250,7 +250,7 @@ export async function tearDown(path: string, host: VolumeHost): Promise<void> {
       await driver.node.nodeUnpublishVolume({ volumeId: data.volumeHandle, targetPath: driver.pathFor(path) }, { timeout: TIMEOUT });
     }
     if (data.volumeLifecycleMode !== "Ephemeral" && !(await isUsed(host.csi.rootDir, data, path))) await unstage(host, data);
-    // Delete the data file last, because a retry finds the volume by it.
+    // Delete the data file last, because a retried teardown needs that file to identify the volume.
     await removeTarget(path);
   });
 }

@@ -89,7 +89,7 @@ export const emptyDir: MountPlugin<"emptyDir"> = {
       if (error.code !== "ENOENT") throw error;
     });
     if (existing) return;
-    // This cannot collide with a volume, whose name has no dots.
+    // Prepare the directory under a temporary name. ".new" cannot collide with another volume, because volume names contain no dots.
     const fresh = `${path}.new`;
     await mkdir(fresh, { recursive: true });
     if (group !== undefined) await chown(fresh, 0, group);

@@ -101,7 +101,7 @@ async function measure(plugin: MountPlugin, operation: "volume_mount" | "volume_
 /** Operations in progress for a pod's volumes. */
 interface Work {
   readonly end: AbortController;
-  /** Calls of plugins that implement tearDown. Teardown waits for them, or it would miss their mounts. */
+  /** In-flight calls to plugins that implement tearDown. Teardown waits for these calls, so that it sees the mounts that they create. */
   readonly calls: Set<Promise<void>>;
   /** The plugin of each volume whose source has been found, mounted or not. */
   readonly desired: Map<string, MountPlugin>;
@@ -134,7 +134,7 @@ export class VolumeManager {
     return resolved;
   }
 
-  /** The supplemental groups that a pod's PersistentVolumes add to its own, once they are set up. */
+  /** Returns the extra supplemental groups from the pv.beta.kubernetes.io/gid annotations of the pod's mounted PersistentVolumes. */
   groupsOf({ metadata, spec }: coreV1.Pod): number[] {
     const resolved = [...(this.#volumes.get(metadata.uid!)?.values() ?? [])];
     const gids = resolved
@@ -345,7 +345,7 @@ export class VolumeManager {
   }
 }
 
-/** Unmounts all below a pod's directory, then deletes the directory. */
+/** Unmounts everything under a pod's directory, then deletes the directory. */
 export async function removePodDir(rootDir: string, uid: string): Promise<void> {
   const dir = podDir(rootDir, uid);
   const stats = await lstat(dir).catch(() => undefined);

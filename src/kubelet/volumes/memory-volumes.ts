@@ -1,5 +1,5 @@
-// Resizes the memory-backed emptyDir volumes of running pods. The kernel knows the size of
-// each, so nothing is recorded for a restart of the kubelet.
+// Resizes the memory-backed emptyDir volumes of running pods. Current sizes are read with statfs,
+// so no checkpoint is needed across kubelet restarts.
 import { statfsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -19,13 +19,13 @@ export class MemoryVolumes {
   readonly #rootDir: string;
   readonly #allocatable: string;
 
-  /** @param allocatable the node's memory for pods */
+  /** @param allocatable the node's allocatable memory, as a quantity */
   constructor(rootDir: string, allocatable: string) {
     this.#rootDir = rootDir;
     this.#allocatable = allocatable;
   }
 
-  /** The mounted volumes whose size is not what follows from their sizeLimit and the pod's memory limit. */
+  /** Returns the mounted volumes that need a resize to match their sizeLimit and the pod's memory limit. */
   due(pod: coreV1.Pod): VolumeResize[] {
     return memoryVolumesOf(pod.spec).flatMap(({ name, emptyDir: source }) => {
       const path = this.#path(pod, name);

@@ -44,7 +44,7 @@ export interface MountInput {
   recursiveReadOnly(): Promise<boolean>;
 }
 
-/** Logs the cause, but keeps it from the pod's author, who must not learn about the host's files. */
+/** Runs `work`. On failure, logs the cause and throws a generic error, so that the pod's status reveals nothing about host files. */
 async function withRedactedError<T>(input: MountInput, volume: string, what: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
@@ -96,7 +96,7 @@ async function subPathMount(input: MountInput, volume: string, requested: string
     String(index),
   );
   await withRedactedError(input, volume, "prepare subPath", async () => {
-    // At the container's previous start, the subPath may have been a file where it is now a directory.
+    // Recreate the mount point, because the subPath may have changed between file and directory since the container last started.
     detachAllUnder(target);
     await removeTree(target);
     await withPathInside(root, subPath, async (path) => {
@@ -131,7 +131,7 @@ export async function containerMounts(input: MountInput): Promise<ContainerMount
   const mounts: ContainerMount[] = [];
   /** The mounts of volumes that project API objects, which no container may change. */
   const projectedMounts: ContainerMount[] = [];
-  /** The mounts of the node's directories, with the path that the pod named. */
+  /** Maps each hostPath mount to its host path as written in the pod spec, including the subPath. */
   const hostPathMounts = new Map<ContainerMount, string>();
   for (const [index, m] of (container.volumeMounts ?? []).entries()) {
     if (!pod.spec.volumes?.some((v) => v.name === m.name))

@@ -18,7 +18,7 @@ export function nested(outer: MountPaths, mounts: readonly MountPaths[]): { path
     .map((mount) => ({ path: at(mount).slice(at(outer).length, -1), mount }));
 }
 
-/** Makes the mount points that a volume lacks: directories for directories, files for all else. */
+/** Creates the missing mount points inside a volume: a directory if the nested mount's source is a directory, otherwise an empty file. */
 export async function makeMountPoints(outer: MountPaths, mounts: readonly MountPaths[]): Promise<void> {
   for (const { path, mount } of nested(outer, mounts)) {
     if ((await stat(mount.hostPath)).isDirectory()) {

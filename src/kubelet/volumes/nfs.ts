@@ -5,7 +5,7 @@ import { mountAt, mountOptionsOf } from "./mount-program.ts";
 import { type MountPlugin, VolumeError } from "./plugin.ts";
 import { fileSystemUsage } from "./usage.ts";
 
-/** mount(8) hands the source to mount.nfs as an argument, where a leading dash would make it an option. */
+/** Matches valid NFS server names. A leading dash is rejected, because mount.nfs would parse the name as an option. */
 const HOST = /^(\w[\w.-]*|\[[\da-fA-F:.]+\])$/;
 
 export const nfs: MountPlugin<"nfs"> = {

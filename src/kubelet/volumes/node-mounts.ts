@@ -1,4 +1,5 @@
-// A hostPath such as /var/log or / is the machine's directory, with the node's own directories mounted inside it.
+// When a pod mounts a hostPath such as /var/log or /, adds nested mounts so that the per-node directories (see NodePaths)
+// appear at their well-known paths, such as /var/log/pods.
 
 import { lstatSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
@@ -24,7 +25,7 @@ export function mountsInside<M extends MountConfig & MountPaths>(
   all: readonly MountPaths[],
   paths: NodePaths,
 ): M[] {
-  // These mounts would propagate to the machine and hide its own directories.
+  // With Bidirectional propagation, the nested mounts would propagate to the host and hide the host's directories.
   if (mount.propagation === MountPropagation.PROPAGATION_BIDIRECTIONAL) return [];
   const outer = resolve("/", mount.containerPath);
   const inner = all.map((m) => resolve("/", m.containerPath)).filter((path) => path !== outer && isWithin(path, outer));

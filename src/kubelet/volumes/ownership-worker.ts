@@ -1,4 +1,4 @@
-// The thread that changes the group of a volume's files. There may be millions, on a slow server.
+// Applies fsGroup to a volume's files. This runs in a worker thread, because a volume may have millions of files on a slow file server.
 import { chmodSync, chownSync, closeSync, constants, fstatSync, lchownSync, openSync, readdirSync, type Stats, statSync } from "node:fs";
 import { O_PATH } from "../../platform/files.ts";
 
@@ -41,7 +41,7 @@ function changeOwnership(path: string | Buffer, flags: number, ownership: Owners
   }
 }
 
-/** Answers with the message of an error, or with null. */
+/** Replies with null on success, or with the error message. */
 self.onmessage = ({ data: { path, ...ownership } }: MessageEvent<Ownership & { path: string }>) => {
   try {
     if (ownership.policy !== "OnRootMismatch" || !rootMatches(statSync(path), ownership)) changeOwnership(path, 0, ownership);

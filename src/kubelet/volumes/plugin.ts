@@ -50,7 +50,7 @@ export interface VolumeHost {
   csi: CsiHost;
   /** Whether CSI volumes are mounted with the SELinux label of their pod. */
   labelsMounts?: boolean;
-  /** Translates the paths that pods name. If it is omitted, they are host paths. */
+  /** Maps well-known host paths in pod specs to per-node directories. If omitted, paths are used unchanged. */
   paths?: NodePaths | undefined;
   localVolumesDir?: string | undefined;
 }

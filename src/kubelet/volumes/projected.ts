@@ -8,14 +8,14 @@ import { VolumeError } from "./plugin.ts";
 import { type RenderInput, rendered } from "./rendered.ts";
 import { secretFiles } from "./secret.ts";
 
-/** The user of all containers, if they all have the same one. */
+/** Returns the effective runAsUser if it is the same for all containers. */
 function commonUser({ spec }: coreV1.Pod): number | undefined {
   const all = initAndRegularContainers(spec);
   const users = new Set(all.map((c) => c.securityContext?.runAsUser ?? spec.securityContext?.runAsUser));
   return users.size === 1 ? [...users][0] : undefined;
 }
 
-/** Creates files that only their owner or the fsGroup may read, if the pod has either. Entries without a path are skipped. */
+/** Builds credential files, with mode 0600 if they have an owner UID or the pod has an fsGroup. Entries without a path are skipped. */
 function privateFiles(
   { pod, mode, user }: RenderInput,
   owner: number | undefined,

@@ -4,7 +4,7 @@ import type * as storageV1 from "../../api/gen/storage/v1.ts";
 import { initAndRegularContainers } from "../../api/rules/pods.ts";
 import { VolumeError } from "./plugin.ts";
 
-/** The role and type of a process do not carry over to its files. Without a level, the runtime picks a random one later. */
+/** Builds the file label, which has a fixed role and type. Undefined without a level, because the runtime then picks a random level. */
 const fileLabel = ({ user, level }: coreV1.SELinuxOptions = {}): string | undefined =>
   level ? `${user || "system_u"}:object_r:container_file_t:${level}` : undefined;
 
@@ -21,5 +21,5 @@ export function mountLabel({ spec }: coreV1.Pod, name: string, driver: storageV1
   return [...labels][0];
 }
 
-/** Quoted, because a level can have commas. */
+/** Returns the `context=` mount option. The label is quoted, because a level such as s0:c1,c2 contains commas. */
 export const contextOptions = (label: string | undefined): string[] => (label ? [`context=${JSON.stringify(label)}`] : []);

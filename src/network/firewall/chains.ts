@@ -29,8 +29,8 @@ export type Hook = (typeof hooks)[number];
 export type Verdict = "stops" | "leaves" | { chain: string };
 
 /**
- * Whether a rule blocks all packets, following jumps. `verdicts` returns those of a chain's rules, and `callers` has the
- * calling chains.
+ * Whether a rule blocks all packets, following jumps. `verdicts` returns the verdict of each rule in a chain.
+ * `callers` lists the chains that led to this rule, to detect loops.
  */
 export function blocksAll(
   verdict: Verdict | undefined,
@@ -52,7 +52,7 @@ export interface Match {
   peer: string;
 }
 
-/** Packets for the machine itself, from an address or a network. */
+/** Matches packets addressed to the host itself (the input hook), from a source IP or CIDR. */
 export interface Incoming {
   source: string;
   destination?: string | undefined;
@@ -70,10 +70,10 @@ export function incomingOf(peer: string): Incoming | undefined {
   return source === undefined ? undefined : { source, destination, protocol, port: port === undefined ? undefined : Number(port) };
 }
 
-/** Tools print ports in many ways, so a rule for incoming traffic keeps its match in its comment. */
+/** Builds a rule's comment. For incoming traffic it includes the match, because nft and iptables print port matches inconsistently. */
 export const commentOf = (tag: string, { peer }: Match): string => (incomingOf(peer) ? `${tag} ${peer}` : tag);
 
-/** Recovers the match from such a comment. */
+/** Recovers the match text from a comment that `commentOf` built. */
 export const textIn = (comment: string | undefined, tag: string): string | undefined =>
   comment?.startsWith(`${tag} from `) ? `in ${comment.slice(tag.length + 1)}` : undefined;
 

@@ -28,7 +28,7 @@ export class Firewall {
     this.#prefix = prefix;
   }
 
-  /** Changes whenever the firewall does. Undefined if changes cannot be detected this way, as with legacy iptables. */
+  /** Returns the nftables ruleset generation, for change detection. Undefined with legacy iptables or a command prefix. */
   generation(): number | undefined {
     return this.#prefix.length > 0 || hasLegacy() ? undefined : nftablesGeneration();
   }
@@ -103,7 +103,7 @@ export class Firewall {
     } catch (error) {
       if (!/Operation not permitted/.test((error as Error).message)) throw error;
       const peers = [...new Set(changes.flatMap(({ change }) => change.add.map((m) => sourceOf(m.peer))))];
-      // If the table already names the peers, the user has followed the advice.
+      // The table belongs to another program. If it already mentions all peers, assume that the user has allowed them manually.
       if (peers.every((peer) => JSON.stringify(listing).includes(`"${peer.split("/")[0]}"`))) return [];
       throw new Error(ownedTableMessage(id, peers), { cause: error });
     }
@@ -133,7 +133,7 @@ export class Firewall {
   }
 }
 
-/** The link or the network that a peer's packets come from. */
+/** Returns a peer's source interface name or CIDR. A single IP becomes a /32 or /128. */
 function sourceOf(peer: string): string {
   const source = incomingOf(peer)?.source;
   return source === undefined || isNetwork(source) ? (source ?? peer) : `${source}/${source.includes(":") ? 128 : 32}`;
@@ -150,5 +150,5 @@ function ownedTableMessage({ family, table }: TableId, peers: readonly string[])
 
 const nameOf = ({ family, table }: TableId, chain: FirewallChain) => `${family} ${table} ${chain.name}`;
 
-/** Chains of this machine's firewall that would stop a cluster's traffic without its rules. */
+/** Lists the host firewall chains that would block a cluster's traffic unless kubun adds accept rules. */
 export const closedChains = (): Promise<string[]> => new Firewall("").closed();

@@ -23,7 +23,7 @@ const CONDITION = /^(!|-[sdiopf]|--(source|destination|in-interface|out-interfac
 
 /** Whether the rule matches only some packets. */
 function hasCondition(words: readonly string[], hook: Hook): boolean {
-  // Every packet in the input hook has a local destination, so that match is no condition.
+  // Every packet in the input hook has a local destination, so `--dst-type LOCAL` always matches and is ignored.
   const localMatchIndex = words.findIndex((_, i) => words.slice(i, i + 4).join(" ") === "-m addrtype --dst-type LOCAL");
   const args = hook === "input" && localMatchIndex >= 0 ? words.toSpliced(localMatchIndex, 4) : words;
   return args.some((word, i) => CONDITION.test(word) || (word === "-m" && args[i + 1] !== "comment"));
@@ -80,7 +80,7 @@ function options({ direction, peer }: Match): string[] {
   return isNetwork(peer) ? [direction === "in" ? "-s" : "-d", peer] : [direction === "in" ? "-i" : "-o", peer.replace(/\*$/, "+")];
 }
 
-/** The arguments of each iptables call. Positions account for the preceding calls. */
+/** The arguments of each iptables call. Rule numbers are adjusted for the deletions and insertions of earlier calls. */
 export function callsOf(chain: string, change: Change, tag: string): string[][] {
   const removed = change.remove.map((r) => r.at).sort((a, b) => b - a);
   const { before } = change;

@@ -9,13 +9,13 @@ import { keepWiring } from "../watcher.ts";
 import { Firewall } from "./firewall.ts";
 
 const log = logger("firewall");
-/** Milliseconds between checks for changes, which start no process. */
+/** Milliseconds between checks for firewall changes. A check is cheap, because it spawns no process. */
 const CHECK_PERIOD = 2000;
 /** Milliseconds between syncs after a failure, and with legacy iptables, whose changes cannot be detected. */
 const SYNC_PERIOD = 10_000;
 
 export interface FirewallReconcilerOptions {
-  /** Restores network settings that other programs have changed, and names them. Called in every sync but the first. */
+  /** Restores network settings that other programs have changed, and returns their names. Called in every sync but the first. */
   repair?: () => string[] | Promise<string[]>;
   /** The links and routes to restore. */
   wiring?: Wiring | undefined;
@@ -72,7 +72,7 @@ export class FirewallReconciler implements Component {
 
   async #sync(): Promise<void> {
     try {
-      // The cluster has just set up the network before the first sync.
+      // Skip the repair in the first sync (no timer yet), because the cluster has only just set up the network.
       const undone = this.#timer ? await this.#repair() : [];
       if (undone.length > 0) log.info("Restored network settings that another program changed", { undone: undone.join(", ") });
       // Read the generation first, so that a change during the sync triggers another.

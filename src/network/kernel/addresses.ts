@@ -7,7 +7,8 @@ export interface ListedAddresses {
 }
 
 /**
- * Returns the commands that make the subnet's first address the device's only one of that family. It is the host's source toward pods.
+ * Returns the commands that assign the subnet's first address to the device and delete its other addresses of that IP family.
+ * The host uses this address as the source IP of its traffic to remote pods.
  * @param found Undefined if the device is new.
  */
 export function addressChanges(device: string, subnet: Network, found: ListedAddresses | undefined): string[] {

@@ -32,7 +32,7 @@ export interface StaticRoute {
 export interface Wiring {
   /** An address without a prefix length gets no route. */
   bridges?: readonly { name: string; mac: string; addresses: readonly string[] }[];
-  /** The host's ends of veth pairs. One that is gone cannot be restored. */
+  /** The host-side interfaces of veth pairs. They are reattached and brought up, but a deleted veth is not recreated. */
   ports?: readonly { name: string; bridge?: string | undefined }[];
   routes?: readonly StaticRoute[];
   rules?: readonly { priority: number; to: string; table: string }[];

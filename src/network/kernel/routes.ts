@@ -1,4 +1,4 @@
-// Computes the commands that turn the kernel's routes to other hosts' subnets into the desired ones.
+// Computes the `ip route` commands that reconcile the kernel's routes to other hosts' pod subnets.
 import { contains, formatAddress, formatNetwork, type Network, networkOf, parseAddress } from "../../api/rules/ip.ts";
 
 export interface Route {
@@ -6,7 +6,7 @@ export interface Route {
   /** The gateway. Absent for a device route. */
   via?: string;
   dev: string;
-  /** The gateway counts as reachable on the device, whatever its addresses. */
+  /** The route's onlink flag: treat the gateway as directly reachable, even if it is outside the device's subnets. */
   onlink: boolean;
 }
 
@@ -92,7 +92,7 @@ export function canonical(address: string): string {
   return formatAddress(parsed);
 }
 
-/** Any other route to the subnet, such as a bridge's, takes precedence. */
+/** Blackhole routes use the highest metric, so that any other route to the subnet, such as a bridge's, takes precedence. */
 const MAX_METRIC = 4_294_967_295;
 
 /** Adds missing blackhole routes, so that packets for unassigned addresses do not follow the default route. */

@@ -1,4 +1,4 @@
-// Consistent hashing tables, built by the kernel of wasm/proxy.
+// Maglev consistent hashing tables, built by the WebAssembly module in wasm/proxy.
 import { firstSupported } from "../../platform/wasm-kernel.ts";
 import builds from "./gen/kernel.ts";
 
@@ -11,7 +11,7 @@ export function tableSize(backends: number): number {
 }
 
 type Build = (ends: number, names: number, count: number, scratch: number, table: number, size: number) => void;
-/** The first byte that the kernel does not use itself. */
+/** The first free offset in linear memory. The WebAssembly module reserves the bytes below it. */
 const START = 1024;
 
 export class Maglev {

@@ -6,7 +6,7 @@ import { readText, writeDurable } from "../../platform/files.ts";
 
 export const KEY: RegExp = /^[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]=$/;
 
-/** What precedes an X25519 key in PKCS #8 (RFC 8410). */
+/** The fixed DER header that precedes a raw X25519 private key in PKCS #8 (RFC 8410). */
 const pkcs8Prefix = Buffer.from("302e020100300506032b656e04220420", "hex");
 
 export function publicKeyOf(privateKey: string): string {
@@ -14,7 +14,7 @@ export function publicKeyOf(privateKey: string): string {
   return createPublicKey(key).export({ format: "der", type: "spki" }).subarray(-32).toString("base64");
 }
 
-/** Reads the private key in a file, or creates the file for its owner only. Throws if the file has other content. */
+/** Reads the private key in a file, or generates a key and saves it with mode 0400. Throws if the file is not a valid key. */
 export function loadPrivateKey(path: string): string {
   const stored = readText(path)?.trim();
   if (stored !== undefined) {

@@ -99,7 +99,7 @@ const peerMessage = (name: string, publicKey: string, flags: number, ...rest: Bu
 
 export const getDevice = (name: string): Buffer => message(Command.get, name);
 
-/** Decodes the answers to `getDevice`. A peer may continue in the next answer, with more of its allowed IPs. */
+/** Decodes the responses to `getDevice`. The kernel may split one peer's allowed IPs across several messages. */
 export function decodeDevice(answers: readonly Buffer[]): DeviceState {
   const [first, ...more] = answers.map(attributesOf);
   const peers: DeviceState["peers"] = new Map();
@@ -131,6 +131,8 @@ export interface Change {
 const sameEndpoint = (a: Endpoint | undefined, b: Endpoint | undefined): boolean => a?.host === b?.host && a?.port === b?.port;
 
 /**
+ * Returns the netlink messages that bring a device's key, port and peers to the desired state.
+ *
  * The kernel learns the endpoint of a peer behind NAT from its packets. That endpoint is kept while the
  * session is valid, unless the peer has published another one.
  *

@@ -81,7 +81,7 @@ const keyGenerators: Readonly<Record<string, () => Promise<{ publicKey: KeyObjec
   ED25519: () => generate("ed25519", {}),
 };
 
-/** A new key in PKCS #8 PEM, and a request in DER that only proves its possession. */
+/** Generates a private key (PKCS #8 PEM) and a CSR (DER) with an empty subject, which only proves possession of the key. */
 export async function newStubRequest(keyType: string): Promise<{ key: string; request: Buffer }> {
   if (!Object.hasOwn(keyGenerators, keyType)) throw new Error(`unknown key type ${JSON.stringify(keyType)}`);
   const { publicKey, privateKey } = await keyGenerators[keyType]!();

@@ -5,7 +5,7 @@ import { join } from "node:path";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** The locations of Go's crypto/x509. Only the first readable bundle counts, and every directory. */
+/** The trust store paths that Go's crypto/x509 searches. Only the first readable bundle file is used, but all directories are read. */
 const bundles = [
   "/etc/ssl/certs/ca-certificates.crt",
   "/etc/pki/tls/certs/ca-bundle.crt",
@@ -30,7 +30,7 @@ function attempt<T>(read: () => T): T | undefined {
 const textOf = (file: string): string | undefined => attempt(() => (statSync(file).isFile() ? readFileSync(file, "latin1") : undefined));
 const filesIn = (directory: string): string[] => attempt(() => readdirSync(directory).map((name) => join(directory, name))) ?? [];
 
-/** The distinct valid certificates of PEM texts. Given a single malformed one, Bun opens no connection at all. */
+/** Extracts the distinct, valid certificates from PEM texts. One malformed CA certificate would make every connection fail in Bun. */
 export function certificatesIn(texts: readonly (string | undefined)[]): string[] {
   const { X509Certificate } = process.getBuiltinModule("node:crypto");
   const blocks = new Set(texts.flatMap((text) => text?.match(CERTIFICATE) ?? []));

@@ -6,7 +6,7 @@ function bind() {
   return dlopen("/usr/lib/libSystem.B.dylib", {
     clock_gettime: { args: [T.i32, T.ptr], returns: T.i32 },
     dup2: { args: [T.i32, T.i32], returns: T.i32 },
-    // fcntl is variadic, and arm64 passes such arguments on the stack, so this binding works only for commands that take none.
+    // fcntl is variadic, and arm64 passes variadic arguments on the stack, so this binding supports only commands without an argument.
     fcntl: { args: [T.i32, T.i32], returns: T.i32 },
     flock: { args: [T.i32, T.i32], returns: T.i32 },
     proc_listallpids: { args: [T.ptr, T.i32], returns: T.i32 },

@@ -1,4 +1,4 @@
-// Linux's C library on macOS, as far as the control plane uses it. Constants and errno are Linux's.
+// Emulates on macOS the Linux libc functions that the control plane calls. Callers pass Linux constants and get Linux errno values.
 import type { Pointer } from "bun:ffi";
 import { flushDrive } from "./flush.ts";
 import { DarwinErrno, darwinErrno, libSystem } from "./lib-system.ts";
@@ -20,7 +20,7 @@ const AT_SYMLINK_NOFOLLOW = 0x20;
 
 let lastErrno = 0;
 
-/** errno of the last of these calls that failed. */
+/** The Linux errno of the last emulated call that failed. */
 export const emulatedErrno = (): number => lastErrno;
 
 function fail(errno: number): number {
@@ -37,9 +37,9 @@ function withLinuxErrno(result: number): number {
 const calls = {
   dup2: (from: number, to: number) => withLinuxErrno(libSystem().dup2(from, to)),
   flock: (fd: number, operation: number) => withLinuxErrno(libSystem().flock(fd, operation)),
-  // Only for CLOCK_BOOTTIME.
+  // The clock argument is ignored, because callers only request CLOCK_BOOTTIME.
   clock_gettime: (_clock: number, time: Pointer) => withLinuxErrno(libSystem().clock_gettime(CLOCK_MONOTONIC, time)),
-  // Only relative to the working directory, and without following a link.
+  // The dirfd and flags arguments are ignored, because callers always pass AT_FDCWD and AT_SYMLINK_NOFOLLOW.
   utimensat: (_dir: number, path: Pointer, times: Pointer) =>
     withLinuxErrno(libSystem().utimensat(AT_FDCWD, path, times, AT_SYMLINK_NOFOLLOW)),
   syncfs(fd: number) {
@@ -47,14 +47,14 @@ const calls = {
     flushDrive(fd);
     return 0;
   },
-  // Only the files of containers have attributes that matter.
+  // Extended attributes matter only for container files, and no containers run on macOS.
   llistxattr: () => fail(ENOTSUP),
   // These two return an errno instead of -1.
   posix_fadvise: () => ENOSYS,
   posix_fallocate: () => ENOSYS,
 };
 
-/** A function for each name. Those that macOS lacks fail with ENOSYS, as on a kernel without them. */
+/** Returns an implementation of each named libc function. Functions that are not emulated fail with ENOSYS. */
 export const linuxCalls = (names: readonly string[]): object => ({
   ...Object.fromEntries(names.map((name) => [name, () => fail(ENOSYS)])),
   ...calls,

@@ -9,7 +9,7 @@ export interface DarwinProcess {
   group: number;
   /** The foreground process group of the process's terminal. */
   foregroundGroup: number;
-  /** Microseconds since the epoch. It stays the same when the clock is set. */
+  /** The process's start time, in microseconds since the epoch. It does not change when the system clock is set. */
   start: string;
 }
 
@@ -53,7 +53,7 @@ export function startOf(pid: number): { args: string[]; env: string[] } | undefi
   strings ??= Buffer.alloc(MAX_ARGUMENT_BYTES);
   const [name, length] = [Int32Array.of(CTL_KERN, KERN_PROCARGS2, pid), BigUint64Array.of(BigInt(strings.length))];
   if (libSystem().sysctl(ptr(name), name.length, ptr(strings), ptr(length), null, 0n) !== 0) return undefined;
-  // argc, the executable's path, NULs for alignment, the arguments, and the environment.
+  // The buffer contains argc, the executable's path, NULs for alignment, the arguments, and the environment.
   const all = strings
     .toString("utf8", 4, Number(length[0]))
     .replace(/^[^\0]*\0+/, "")

@@ -1,4 +1,4 @@
-// Gives one more user access to a file, and nobody else (acl(5)).
+// Uses POSIX ACLs to share a file with exactly one user besides its owner (acl(5)).
 import { chmodSync, chownSync, statSync } from "node:fs";
 import { check, cstring, Errno, errno, getXattr, libc, listXattrs, ptr } from "../ffi.ts";
 
@@ -32,7 +32,7 @@ function setAttribute(handle: string, attribute: string, value: Uint8Array): num
   return libc().setxattr(ptr(path), ptr(name), ptr(bytes), BigInt(value.length), 0);
 }
 
-/** Gives an open file, /proc/self/fd/N, the ACL, SELinux label and other extended attributes of another on the same file system. */
+/** Copies all extended attributes, including the ACL and SELinux label, to an open file (/proc/self/fd/N) on the same file system. */
 export function copyXattrs(from: string, handle: string): void {
   for (const name of listXattrs(from)) {
     const value = getXattr(from, name);
@@ -43,7 +43,7 @@ export function copyXattrs(from: string, handle: string): void {
 /**
  * Restricts a file to its owner and one more user. On a file system without ACLs, that user becomes its owner.
  *
- * @param handle /proc/self/fd/N of the open file: a name could be replaced by a link meanwhile
+ * @param handle /proc/self/fd/N of the open file, because a regular path could be swapped for a symbolic link concurrently
  * @param permissions the user's rwx bits, from 0 to 7
  */
 export function allowUser(handle: string, uid: number, permissions: number): void {

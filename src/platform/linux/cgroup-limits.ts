@@ -23,7 +23,7 @@ export interface CgroupLimits {
 /** cpu.weight of cgroup v2 for cpu.shares of v1 (KEP-2254). */
 export const cpuWeight = (shares: number): number => Math.max(1, Math.floor(1 + ((shares - 2) * 9999) / 262_142));
 
-/** The interface files that hold the limits. The name of each begins with that of its controller. */
+/** Converts limits to cgroup interface file names and values. Each file name starts with its controller, as in "memory.max". */
 export function limitFiles(
   { cpuShares, cpuQuota, cpuPeriod, memory, pids, hugePages = [] }: CgroupLimits,
   version: 1 | 2,
@@ -79,7 +79,7 @@ async function setSlice(path: string, limits: CgroupLimits): Promise<void> {
   const unit = basename(path);
   const properties = sliceProperties(limits, cgroups().version).map(([name, value]) => [name, "t", value]);
   const list = [String(properties.length), ...properties.flat()];
-  // A transient unit leaves no file behind when it stops. It cannot be started twice.
+  // Create the slice as a transient unit, which leaves no unit file behind. That fails if it exists, so then update its properties.
   if ((await callSystemd("StartTransientUnit", "ssa(sv)a(sa(sv))", unit, "replace", ...list, "0")) === undefined) return;
   const error = await callSystemd("SetUnitProperties", "sba(sv)", unit, "true", ...list);
   if (error !== undefined) throw new Error(error);
@@ -96,7 +96,7 @@ export function enableControllers(path: string): void {
   }
 }
 
-/** The files of a group for these limits, without those that this kernel lacks. */
+/** Returns the path and value of each cgroup file to write for these limits, skipping files that this kernel does not have. */
 function filesOf(path: string, limits: CgroupLimits): [file: string, value: string][] {
   return [...limitFiles(limits, cgroups().version)].flatMap(([name, value]) => {
     const controller = name.split(".")[0]!;

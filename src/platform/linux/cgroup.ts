@@ -209,7 +209,7 @@ function usageV1(path: string): CgroupUsage {
   };
 }
 
-/** Sums over the processes of a group, for a kernel without the memory controller. Shared pages count once per process. */
+/** Sums the processes' RSS, for a kernel without the memory controller. Shared pages count once per process. */
 export function memoryOfProcesses(pids: readonly number[]): Pick<CgroupUsage, "memory" | "workingSet" | "rss"> {
   const statuses = pids.map((pid) => unlessGone(() => readFileSync(`/proc/${pid}/status`, "utf8"), ""));
   const sum = (field: RegExp) => statuses.reduce((bytes, status) => bytes + BigInt(field.exec(status)?.[1] ?? 0) * 1024n, 0n);

@@ -2,11 +2,11 @@
 import { Errno, errno, libc, ptr } from "../ffi.ts";
 
 /** The size of struct mmsghdr, and the offset of its msg_len. */
-const HEADER = 64;
-const LENGTH = 56;
-const ADDRESS = 28;
+const MMSGHDR_SIZE = 64;
+const MSG_LEN_OFFSET = 56;
+const SOCKADDR_SIZE = 28;
 /** The size of a sockaddr_in. */
-const IPV4_ADDRESS = 16;
+const SOCKADDR_IN_SIZE = 16;
 const mappedPrefix = Buffer.from("00000000000000000000ffff", "hex");
 const MSG_DONTWAIT = 0x40;
 /** A send can fail with an earlier datagram's ICMP error, so it is retried. */
@@ -23,35 +23,35 @@ class MessageVector {
   constructor(count: number, size: number) {
     this.#size = size;
     this.bytes = Buffer.alloc(count * size);
-    this.addresses = Buffer.alloc(count * ADDRESS);
-    this.#headers = Buffer.alloc(count * HEADER);
+    this.addresses = Buffer.alloc(count * SOCKADDR_SIZE);
+    this.#headers = Buffer.alloc(count * MMSGHDR_SIZE);
     this.#vectors = new BigUint64Array(count * 2);
     const at = (buffer: Uint8Array | BigUint64Array, offset: number) => BigInt(ptr(buffer)) + BigInt(offset);
     for (let i = 0; i < count; i++) {
       this.#vectors[2 * i] = at(this.bytes, i * size);
-      this.#headers.writeBigUInt64LE(at(this.addresses, i * ADDRESS), i * HEADER);
-      this.#headers.writeBigUInt64LE(at(this.#vectors, i * 16), i * HEADER + 16);
-      this.#headers.writeBigUInt64LE(1n, i * HEADER + 24);
-      this.setLengths(i, size, ADDRESS);
+      this.#headers.writeBigUInt64LE(at(this.addresses, i * SOCKADDR_SIZE), i * MMSGHDR_SIZE);
+      this.#headers.writeBigUInt64LE(at(this.#vectors, i * 16), i * MMSGHDR_SIZE + 16);
+      this.#headers.writeBigUInt64LE(1n, i * MMSGHDR_SIZE + 24);
+      this.setLengths(i, size, SOCKADDR_SIZE);
     }
   }
 
   /** Sets a slot's iov_len and msg_namelen. */
   setLengths(i: number, length: number, address: number): void {
     this.#vectors[2 * i + 1] = BigInt(length);
-    this.#headers.writeUInt32LE(address, i * HEADER + 8);
+    this.#headers.writeUInt32LE(address, i * MMSGHDR_SIZE + 8);
   }
 
   lengthOf(i: number): number {
-    return this.#headers.readUInt32LE(i * HEADER + LENGTH);
+    return this.#headers.readUInt32LE(i * MMSGHDR_SIZE + MSG_LEN_OFFSET);
   }
   addressOf(i: number): Buffer {
-    return this.addresses.subarray(i * ADDRESS, i * ADDRESS + this.#headers.readUInt32LE(i * HEADER + 8));
+    return this.addresses.subarray(i * SOCKADDR_SIZE, i * SOCKADDR_SIZE + this.#headers.readUInt32LE(i * MMSGHDR_SIZE + 8));
   }
   /** Reads the sockaddr in place, because it is called for every datagram. */
   isIPv6(i: number): boolean {
-    if (this.#headers.readUInt32LE(i * HEADER + 8) === IPV4_ADDRESS) return false;
-    const at = i * ADDRESS + 8;
+    if (this.#headers.readUInt32LE(i * MMSGHDR_SIZE + 8) === SOCKADDR_IN_SIZE) return false;
+    const at = i * SOCKADDR_SIZE + 8;
     return this.addresses.compare(mappedPrefix, 0, mappedPrefix.length, at, at + mappedPrefix.length) !== 0;
   }
   startOf(i: number): number {
@@ -60,7 +60,7 @@ class MessageVector {
 
   /** A pointer to the header of slot `i`. */
   from(i: number) {
-    return ptr(i === 0 ? this.#headers : this.#headers.subarray(i * HEADER));
+    return ptr(i === 0 ? this.#headers : this.#headers.subarray(i * MMSGHDR_SIZE));
   }
 }
 
@@ -107,7 +107,7 @@ export class DatagramBatch {
     const sender = this.#in.addressOf(i);
     const start = this.#out.startOf(to);
     this.#out.bytes.set(bytes, start);
-    this.#out.addresses.set(sender, to * ADDRESS);
+    this.#out.addresses.set(sender, to * SOCKADDR_SIZE);
     this.#out.setLengths(to, bytes.length, sender.length);
     return this.#out.bytes.subarray(start, start + bytes.length);
   }

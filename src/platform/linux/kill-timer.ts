@@ -1,4 +1,4 @@
-// timer_create(2) as a system call, because glibc before 2.34 has it in another library.
+// A watchdog timer. It calls timer_create(2) through syscall(2), because glibc before 2.34 has the wrapper in librt, not libc.
 import { addressOf, check, libc, ptr } from "../ffi.ts";
 
 const calls = process.arch === "arm64" ? { create: 107, settime: 110 } : { create: 222, settime: 223 };

@@ -8,7 +8,7 @@ const AF_INET = 2;
 const AF_INET6 = 10;
 const SHUT_RDWR = 2;
 
-/** One end of a socket; undefined if it has none, or is not an IP socket. */
+/** Returns a socket's local or peer address. Undefined if the call fails, as for an unconnected socket, or it is not an IP socket. */
 function socketAddressOf(fd: number, call: "getsockname" | "getpeername"): { ip: string; port: number } | undefined {
   const [address, length] = [Buffer.alloc(128), Uint32Array.of(128)];
   const ip = libc()[call](fd, ptr(address), ptr(length)) === 0 ? ipOf(address) : undefined;
@@ -33,7 +33,7 @@ function sockets(): number[] {
       try {
         return readlinkSync(`/proc/self/fd/${fd}`).startsWith("socket:");
       } catch (error) {
-        // The descriptor was closed in the meantime, as readdir's own always is.
+        // The descriptor was closed after it was listed. This always happens to the descriptor that readdir itself used.
         if ((error as NodeJS.ErrnoException).code === "ENOENT") return false;
         throw error;
       }

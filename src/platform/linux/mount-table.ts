@@ -32,7 +32,7 @@ export function mountTable(mountinfo: string = readFileSync("/proc/self/mountinf
     });
 }
 
-/** The mount that a path is on. @param path without links */
+/** Returns the mount that contains `path`, which must not include symbolic links. */
 export function mountOf(path: string, table: readonly MountInfo[] = mountTable()): MountInfo | undefined {
   const ancestors = table.filter(({ mountPoint: p }) => p === "/" || path === p || path.startsWith(`${p}/`));
   // A later mount on the same mount point hides earlier ones.

@@ -84,8 +84,8 @@ export function mountOverlay(target: string, lower: readonly string[], upper: st
       );
     const fdOptions = optionsWithFdPrefix("/proc/self/fd/");
     if (fdOptions.length <= MAX_OPTIONS_BYTES) return mount("overlay", target, "overlay", 0, fdOptions);
-    // Only relative names are short enough, and the working directory is shared by all threads: so a child process mounts.
-    // util-linux 2.39 and newer would use fsconfig(2), which takes 256 bytes per option.
+    // Only paths relative to /proc/PID/fd are short enough. A child process does the mount, because chdir would affect all our threads.
+    // LIBMOUNT_FORCE_MOUNT2 keeps util-linux 2.39 and newer from using fsconfig(2), which limits each option to 256 bytes.
     const script = 'cd "$0" && LIBMOUNT_FORCE_MOUNT2=always exec mount --no-canonicalize -t overlay -o "$1" overlay "$2"';
     const { code, stderr } = runSync([
       "sh",
@@ -147,7 +147,7 @@ function detachRemote(point: string): boolean {
 function detachTree(point: string): boolean {
   const target = Buffer.from(point, "latin1");
   const name = Buffer.concat([target, Buffer.alloc(1)]);
-  // With shared propagation (systemd's default), unmounting a submount would also unmount its peers.
+  // Make the tree private first. With shared propagation (systemd's default), unmounting a submount would also unmount its peers.
   if (libc().mount(null, ptr(name), null, BigInt(MountFlag.REC | MountFlag.PRIVATE), null) !== 0 && errno() !== Errno.EINVAL) {
     throw new SystemError(`mount --make-rprivate ${target}`, errno());
   }

@@ -10,8 +10,11 @@ const SOCK_NONBLOCK = 0o4000;
 const SOCK_CLOEXEC = 0o2000000;
 const NETLINK_NETFILTER = 12;
 
-/** Milliseconds after which an idle socket is closed, because it keeps its network namespace alive. Drift checks come more often. */
-const IDLE = 2500;
+/**
+ * Milliseconds after which an idle socket is closed, because it keeps its network namespace alive.
+ * This is longer than the interval of the nftables drift checks, so those checks reuse one socket.
+ */
+const IDLE_TIMEOUT = 2500;
 
 interface Socket {
   fd: number;
@@ -23,7 +26,7 @@ const sockets = new Map<string, Socket>();
 
 function open(namespace: string): Socket {
   const fd = check(libc().socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_NETFILTER), "socket");
-  const socket = { fd, idle: setTimeout(() => drop(namespace), IDLE) };
+  const socket = { fd, idle: setTimeout(() => drop(namespace), IDLE_TIMEOUT) };
   socket.idle.unref();
   sockets.set(namespace, socket);
   return socket;

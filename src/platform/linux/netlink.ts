@@ -19,13 +19,13 @@ const NLM_F_REQUEST = 1;
 const NLM_F_ACK = 4;
 const NLM_F_DUMP = 0x300;
 /** The length of a message's header. */
-const HEADER = 16;
-const BUFFER = 4 << 20;
+const HEADER_SIZE = 16;
+const SOCKET_BUFFER_SIZE = 4 << 20;
 
 export interface Request {
   type: number;
   flags: number;
-  /** What follows the header. */
+  /** The message payload, without the nlmsghdr. */
   body: Uint8Array;
 }
 
@@ -59,7 +59,7 @@ export class Netlink implements Disposable {
     const set = (level: number, option: number, value: number) => libc().setsockopt(this.#fd, level, option, ptr(Int32Array.of(value)), 4);
     // Older kernels ignore dump filters, so callers must filter too.
     set(SOL_NETLINK, NETLINK_GET_STRICT_CHK, 1);
-    for (const option of [SO_SNDBUFFORCE, SO_RCVBUFFORCE]) set(SOL_SOCKET, option, BUFFER);
+    for (const option of [SO_SNDBUFFORCE, SO_RCVBUFFORCE]) set(SOL_SOCKET, option, SOCKET_BUFFER_SIZE);
   }
 
   /** The netlink port ID, which identifies this socket's changes in notifications. */
@@ -113,16 +113,16 @@ export class Netlink implements Disposable {
   }
 
   #send(requests: readonly Request[]): void {
-    const messages = Buffer.alloc(requests.reduce((sum, { body }) => sum + ((HEADER + body.length + 3) & ~3), 0));
+    const messages = Buffer.alloc(requests.reduce((sum, { body }) => sum + ((HEADER_SIZE + body.length + 3) & ~3), 0));
     let at = 0;
     for (const { type, flags, body } of requests) {
-      messages.writeUInt32LE(HEADER + body.length, at);
+      messages.writeUInt32LE(HEADER_SIZE + body.length, at);
       messages.writeUInt16LE(type, at + 4);
       messages.writeUInt16LE(flags | NLM_F_REQUEST, at + 6);
       this.#sequence = (this.#sequence + 1) >>> 0;
       messages.writeUInt32LE(this.#sequence, at + 8);
-      messages.set(body, at + HEADER);
-      at += (HEADER + body.length + 3) & ~3;
+      messages.set(body, at + HEADER_SIZE);
+      at += (HEADER_SIZE + body.length + 3) & ~3;
     }
     check(libc().write(this.#fd, ptr(messages), BigInt(messages.length)), "write to rtnetlink");
   }
@@ -135,11 +135,11 @@ export class Netlink implements Disposable {
         if (errno() === Errno.EINTR) continue;
         throw new SystemError("read of rtnetlink", errno());
       }
-      for (let at = 0; at + HEADER <= length; ) {
+      for (let at = 0; at + HEADER_SIZE <= length; ) {
         const size = this.#buffer.readUInt32LE(at);
-        const body = this.#buffer.subarray(at + HEADER, at + size);
+        const body = this.#buffer.subarray(at + HEADER_SIZE, at + size);
         if (handle(this.#buffer.readUInt16LE(at + 4), this.#buffer.readUInt32LE(at + 8), body)) done = true;
-        at += Math.max(HEADER, (size + 3) & ~3);
+        at += Math.max(HEADER_SIZE, (size + 3) & ~3);
       }
     }
   }

@@ -21,8 +21,8 @@ function restoreNamespace(fd: number, kind: NamespaceKind): void {
 }
 
 /**
- * Creates namespaces and pins each to a new file. `inside` first runs in them, for example to set the host name. It
- * gets the kinds that are new; the others are still the host's.
+ * Creates namespaces and pins each to a new file. The `inside` callback runs in the new namespaces before they are pinned,
+ * for example to set the host name. Its argument lists the namespace kinds that were created; all other kinds are still the host's.
  */
 export function createNamespaces(pins: Partial<Record<NamespaceKind, string>>, inside?: (own: ReadonlySet<NamespaceKind>) => void): void {
   const kinds = (Object.keys(flags) as NamespaceKind[]).filter((k) => pins[k] !== undefined);
@@ -127,7 +127,7 @@ function loopbackAddress(family: 4 | 6, port: number): Buffer {
   return address;
 }
 
-/** The poll interval for a pending connect, in milliseconds. That is rare on loopback. */
+/** The poll interval for a pending connect, in milliseconds. A loopback connect usually completes without polling. */
 const CONNECT_POLL = 5;
 
 /**

@@ -1,4 +1,4 @@
-// Counts nftables rules over netlink, which takes microseconds. Listing a table takes a process, and seconds if it is large.
+// Counts nftables rules over netlink, which takes microseconds. `nft list table` spawns a process, and takes seconds for a large table.
 import { readSync, writeSync } from "node:fs";
 import { withNetfilter } from "./netfilter.ts";
 import { attribute } from "./netlink.ts";
@@ -13,7 +13,7 @@ const DUMP_INTERRUPTED = 0x10;
 const DONE = 3;
 const families = { inet: 1, ip: 2, arp: 3, netdev: 5, bridge: 7, ip6: 10 } as const;
 
-/** The rules of a chain in this network namespace: 0 if it does not exist. Undefined if a transaction interfered, or without root. */
+/** Counts a chain's rules, or returns 0 if the chain does not exist. Undefined without root, or if a transaction interrupted the dump. */
 export function countRules(family: keyof typeof families, table: string, chain: string): number | undefined {
   const names = [attribute(RULE_TABLE, Buffer.from(`${table}\0`)), attribute(RULE_CHAIN, Buffer.from(`${chain}\0`))];
   const request = Buffer.concat([Buffer.alloc(20), ...names]);

@@ -32,7 +32,7 @@ const reapOne = (pid: number): boolean => libc().waitpid(pid, null, WNOHANG) ===
 
 let reaping = false;
 
-/** Gives Bun time to reap the children that it started, because reaping consumes the exit code. */
+/** Reaps zombies. Waits a few event loop turns first, so that Bun can reap its own children and does not lose their exit codes. */
 async function reap(): Promise<void> {
   if (reaping) return;
   reaping = true;
@@ -43,7 +43,7 @@ async function reap(): Promise<void> {
   reaping = false;
 }
 
-/** Where there are no pidfds (before Linux 5.3), Bun needs SIGCHLD for itself. */
+/** Whether the kernel supports pidfds (Linux 5.3 or later). Without them Bun relies on SIGCHLD, so we must not install a handler. */
 function hasPidfds(): boolean {
   const fd = Number(libc().syscall(SYS_PIDFD_OPEN, process.pid, null, 0, null, 0));
   if (fd >= 0) closeSync(fd);

@@ -25,9 +25,9 @@ const NFULNL_CFG_F_SEQ = 1;
 /** Bytes of nlmsghdr and nfgenmsg. */
 const HEADERS = 20;
 
-/** Bytes of each packet: its IP and transport headers. */
+/** The number of bytes captured from each packet, which is enough for its IP and transport headers. */
 const SNAP_LENGTH = 128;
-/** Bytes that may wait in the socket, which the kernel doubles. */
+/** The socket's receive buffer size (SO_RCVBUF), in bytes. The kernel doubles this value. */
 const RECEIVE_BUFFER = 512 * 1024;
 /** Hundredths of a second for which the kernel batches packets. */
 const FLUSH_TIMEOUT = 5;
@@ -37,7 +37,7 @@ const GROUPS = 256;
 
 export class PacketLog implements Disposable {
   readonly group: number;
-  /** Packets that found the socket's buffer full. They are counted when the next one is read. */
+  /** The number of packets lost to a full receive buffer. A loss is detected from the sequence number of the next packet read. */
   dropped = 0;
   readonly #fd: number;
   readonly #buffer = Buffer.alloc(65_536);
@@ -74,7 +74,7 @@ export class PacketLog implements Disposable {
     message.writeUInt16LE(NLM_F_REQUEST_ACK, 6);
     message.writeUInt16BE(group, 18);
     if (libc().write(this.#fd, ptr(message), BigInt(message.length)) < 0) return errno();
-    // A rule that an earlier listener left may get a packet in before the acknowledgement.
+    // Skip messages until the ACK, because a log rule left over from an earlier listener may deliver packets first.
     do if (libc().read(this.#fd, ptr(this.#buffer), BigInt(this.#buffer.length)) < 0) return errno();
     while (this.#buffer.readUInt16LE(4) !== NLMSG_ERROR);
     return Math.abs(this.#buffer.readInt32LE(16));

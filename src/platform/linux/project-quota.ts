@@ -17,9 +17,9 @@ const BLOCK = 1024;
 
 const FS_IOC_FSGETXATTR = 0x801c_581fn;
 const FS_IOC_FSSETXATTR = 0x401c_5820n;
-/** struct fsxattr (linux/fs.h): flags first, the project fourth. */
+/** The size of struct fsxattr (linux/fs.h), and the offset of its fsx_projid. fsx_xflags is at offset 0. */
 const FSXATTR_SIZE = 28;
-const PROJECT = 12;
+const PROJECT_ID_OFFSET = 12;
 const FS_XFLAG_PROJINHERIT = 0x200;
 
 function quota(call: number, device: string, project: number, limits: Buffer): void {
@@ -41,7 +41,7 @@ function setProject(path: string, project: number): void {
     const attributes = Buffer.alloc(FSXATTR_SIZE);
     check(libc().ioctl(fd, FS_IOC_FSGETXATTR, ptr(attributes)), `read the project of ${path}`);
     attributes.writeUInt32LE(attributes.readUInt32LE(0) | FS_XFLAG_PROJINHERIT, 0);
-    attributes.writeUInt32LE(project, PROJECT);
+    attributes.writeUInt32LE(project, PROJECT_ID_OFFSET);
     check(libc().ioctl(fd, FS_IOC_FSSETXATTR, ptr(attributes)), `set the project of ${path}`);
   } finally {
     closeSync(fd);

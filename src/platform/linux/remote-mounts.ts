@@ -24,7 +24,7 @@ export function remoteMountPoints(): ReadonlySet<string> {
   if (watch !== undefined && libc().poll(ptr(watch), 1n, 0) === 0) return points;
   watch ??= Int32Array.of(openSync("/proc/self/mountinfo", "r"), POLLPRI);
   const remote = mountTable(readFileSync("/proc/self/mountinfo", "latin1")).filter(({ type }) => REMOTE.test(type));
-  // If the root file system hangs, so does this program.
+  // Exclude "/": if the root file system hangs, this program hangs regardless of any probe.
   points = new Set(remote.map(({ mountPoint }) => mountPoint).filter((point) => point !== "/"));
   return points;
 }
@@ -62,7 +62,7 @@ class UnresponsiveMountError extends Error {
   override name = "UnresponsiveMountError";
 }
 
-/** One probe per path until its process exits, because a blocked one may survive SIGKILL. */
+/** The running probe of each path. It is reused until its `stat` process exits, because a blocked process may survive SIGKILL. */
 const probes = new Map<string, Promise<FileSystemStats>>();
 
 function probe(path: string): Promise<FileSystemStats> {
@@ -89,7 +89,7 @@ function probe(path: string): Promise<FileSystemStats> {
   return promise;
 }
 
-/** statfs(2) for a path that may be on such a mount. Rejects if its server does not answer. */
+/** statfs(2) for a path that may be on a FUSE or network mount. Rejects if its server does not answer. */
 export const fileSystemStats = (path: string): Promise<FileSystemStats> => (isRemote(path) ? probe(path) : statfs(path));
 
 /** Rejects if a path is on a mount whose server does not answer. Call it before touching a path that a pod controls. */

@@ -20,7 +20,7 @@ const hopOptions = { 4: [IPPROTO_IP, 2, 21], 16: [IPPROTO_IPV6, 16, 73] } as con
 const MAX_TTL = 255;
 
 export interface PeerOptions {
-  /** Up to 80 bytes: every segment is signed with it. */
+  /** The TCP MD5 key that signs every segment, of up to 80 bytes. */
   password?: string;
   /** Hops to the peer: packets from farther away are dropped. */
   hops?: number;
@@ -64,7 +64,7 @@ export function sendWithMaxTtl({ fd }: Descriptor, width: 4 | 16): void {
 export interface ConnectOptions extends PeerOptions {
   to: Uint8Array;
   port: number;
-  /** This host's address; without it the kernel chooses. */
+  /** The source address. If omitted, the kernel chooses it. */
   from?: Uint8Array;
   signal: AbortSignal;
 }

@@ -7,7 +7,7 @@ import { bindMount } from "./mount.ts";
 import { type NamespaceKind, removeNamespace } from "./netns.ts";
 import { checkSysctls, sysctlFile } from "./sysctl.ts";
 
-/** The host IDs that a namespace maps to 0 and up. */
+/** The range of host UIDs and GIDs that appear as 0 to `length - 1` inside a user namespace. */
 export interface IdRange {
   hostId: number;
   length: number;
@@ -18,7 +18,7 @@ type Pins = Partial<Record<NamespaceKind, string>> & { user: string };
 /** A child holds the namespaces until they are pinned, because a multithreaded process cannot create a user namespace. */
 const HOLDER_SCRIPT = "echo $$; read _";
 
-/** Creates a user namespace and others that it owns, and pins each to a new file. */
+/** Creates a user namespace and the other namespaces in `pins`, which it owns. Pins each namespace to a new file. */
 export async function createUserNamespace({ hostId, length }: IdRange, pins: Pins): Promise<void> {
   const kinds = Object.keys(pins) as (keyof Pins)[];
   const child = spawnPiped(["unshare", ...kinds.map((kind) => `--${kind}`), "sh", "-c", HOLDER_SCRIPT], { stdin: true });
@@ -84,7 +84,7 @@ export function mountIdMapped(source: string, target: string, userNamespace: str
   const tree = check(Number(syscall(SYS_OPEN_TREE, AT_FDCWD, ptr(from), clone, null, 0)), `open_tree ${source}`);
   const userNsFd = openSync(userNamespace, "r");
   try {
-    // struct mount_attr: what to set, what to clear, propagation, the namespace.
+    // struct mount_attr: attr_set, attr_clr, propagation and userns_fd, of 8 bytes each.
     const attributes = Buffer.alloc(32);
     attributes.writeBigUInt64LE(MOUNT_ATTR_IDMAP, 0);
     attributes.writeBigUInt64LE(BigInt(userNsFd), 24);

@@ -6,7 +6,7 @@ export const MAX_DIALING = 32;
 
 const queues = new Map<string, { dialing: number; waiting: Set<() => void> }>();
 
-/** Waits for a turn to connect. Returns the function that ends it, to be called once. */
+/** Waits for a free connection slot for the server. Returns a function that releases the slot, which must be called exactly once. */
 export async function acquireDialSlot(server: string, signal: AbortSignal | null | undefined): Promise<() => void> {
   signal?.throwIfAborted();
   const queue = queues.get(server) ?? { dialing: 0, waiting: new Set() };

@@ -11,7 +11,7 @@ export const directFetch = (input: string | URL, init: BunFetchRequestInit = {})
 export const fetchWith = (input: string | URL, init: BunFetchRequestInit): Promise<Response> =>
   isBun ? fetchByAddress(input, init) : import("./node-fetch.ts").then(({ nodeFetch }) => nodeFetch(input, init));
 
-/** The runtime's `fetch`, without its lookup of the host name (see lookup.ts). */
+/** Resolves the host name with lookup.ts, then calls `fetch` with the IP address. This avoids Bun's blocking DNS lookup. */
 export async function fetchByAddress(input: string | URL, init: BunFetchRequestInit): Promise<Response> {
   const url = new URL(input);
   if (init.proxy || init.unix || !needsLookup(url.hostname)) return await fetchUnqueued(input, init);
@@ -28,7 +28,7 @@ export async function fetchByAddress(input: string | URL, init: BunFetchRequestI
   });
   const response = await unlessAborted(sent, signal);
   if (redirect !== "follow" || ![301, 302, 303, 307, 308].includes(response.status)) return response;
-  // The runtime would keep the Host header and the server name for the next host.
+  // To follow a redirect, repeat the request by host name. Otherwise the runtime would send our Host header and SNI name to the new host.
   await response.body?.cancel();
   return await fetchUnqueued(input, init);
 }

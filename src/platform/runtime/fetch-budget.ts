@@ -3,12 +3,12 @@
 // program that imports kubun, and further requests use node:http, which has no limit.
 import { unlessAborted } from "../time/wait.ts";
 
-/** The budget for long-running requests. All other requests share a second one of this size. */
+/** The maximum number of concurrent `fetch` calls in each of two pools: long-running requests, and all other requests. */
 export const FETCH_BUDGET = 100;
 
 const inFlight = { longRunning: 0, other: 0 };
 
-/** The same body, with a call of `ended` when it is read to its end, fails, is canceled or aborted. */
+/** Wraps a response body so that `ended` is called when the body is fully read, fails, or is canceled or aborted. */
 function withEndCallback(body: ReadableStream<Uint8Array>, ended: () => void, signal?: AbortSignal | null): ReadableStream<Uint8Array> {
   const reader = body.getReader();
   unlessAborted(reader.closed, signal).then(ended, ended);

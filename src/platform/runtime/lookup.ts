@@ -1,7 +1,7 @@
-// Host names, resolved outside of this process. On Linux, Bun calls getaddrinfo
+// Resolves host names in a child process. On Linux, Bun calls getaddrinfo
 // on the pool of one thread per CPU that also does fdatasync and file I/O, so
 // two lookups that a DNS server does not answer can stop every write. getent
-// makes the same call, with /etc/hosts and nsswitch.conf, and holds nothing up.
+// makes the same call, with /etc/hosts and nsswitch.conf, without blocking that pool.
 import type { LookupFunction } from "node:net";
 import { waitAtMost } from "../time/wait.ts";
 import { canConnect } from "./can-connect.ts";
@@ -13,14 +13,14 @@ const MAX_LOOKUPS = 256;
 const LOOKUP_TIMEOUT = 30_000;
 /** Milliseconds after which a lookup that failed is taken to have timed out. resolv.conf allows no shorter timeout. */
 const MIN_TIMEOUT = 1000;
-/** Milliseconds for which connections go to the same address, as with Bun's own cache. */
+/** Milliseconds for which a host's chosen IP address is cached. This matches Bun's own DNS cache. */
 const ADDRESS_LIFETIME = 30_000;
 /** Milliseconds until the next address is tried as well (RFC 8305). */
 const ATTEMPT_DELAY = 250;
 const CONNECT_TIMEOUT = 10_000;
 const GETENT_NOT_FOUND = 2;
 
-/** Whether the runtime could block on this host. */
+/** Whether to resolve this host with getent. True on Bun on Linux, except for IP addresses and "localhost". */
 export const needsLookup = (host: string): boolean =>
   isBun && process.platform === "linux" && host !== "localhost" && !/^[\d.]*$|:/.test(host);
 

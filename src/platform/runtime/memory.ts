@@ -20,9 +20,9 @@ const FIRST_PERIOD = 1000;
 const IDLE_SAMPLES = 2;
 /** The CPU share up to which a process is idle. It allows for lease renewals and probes. */
 const IDLE_CPU_SHARE = 0.05;
-/** Less growth is not worth recompiling the code. */
+/** The minimum RSS growth that triggers a release. A release drops JIT code, and smaller savings are not worth recompiling it. */
 const MIN_GROWTH = 16 * MIB;
-/** Above this RSS, code is a small part, and a collection would delay etcd's heartbeats. */
+/** No memory is released above this RSS: JIT code is then a small share, and a full garbage collection would delay etcd's heartbeats. */
 const MAX_RSS = 512 * MIB;
 
 /** Decides, for each sample, whether to release memory. */
@@ -45,7 +45,7 @@ export class IdleMemory {
 export function shrinkWhenIdle(): void {
   const memory = new IdleMemory();
   let before = process.cpuUsage();
-  // Release the startup code sooner.
+  // Sample more often until the first release, so that the JIT code from startup is dropped sooner.
   let period = FIRST_PERIOD;
   const sample = () => {
     const { user, system } = process.cpuUsage(before);

@@ -16,7 +16,7 @@ export function defaultsTests(subject: () => Subject): void {
       "busybox httpd -p 80 && echo listens",
       "cd /proc/sys/net/ipv4; cat ping_group_range conf/eth0/arp_ignore",
       "grep -c nameserver /etc/resolv.conf",
-      // The first process of the pod is not on the host's network, and not root.
+      // The pod's PID 1 (the pause process) must be in the pod's network namespace, not the host's, and must not run as root.
       "busybox cmp /proc/1/net/route /proc/self/net/route && echo same network",
     ].join("; ");
     const securityContext = { runAsUser: 1000, capabilities: { drop: ["ALL"] }, seLinuxOptions: { type: "spc_t" } };

@@ -1,4 +1,4 @@
-// How containers are probed, restarted and ended.
+// Tests of container probes, restarts and termination.
 import { expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -37,7 +37,7 @@ export function lifecycleTests(subject: () => Subject): void {
       { terminationGracePeriodSeconds: 30 },
     );
     await node.ready("hooked");
-    // A deletion does not wait for a postStart hook that still runs.
+    // Wait for the postStart hook's output first, because deleting the pod would interrupt the hook.
     await eventually("the hook has written", async () => (await node.logs("hooked")) === "post\n" || undefined);
     const log = (await node.get("/containerLogs/default/hooked/c?follow=true")).text();
     await node.delete("hooked");

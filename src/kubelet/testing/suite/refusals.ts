@@ -86,7 +86,7 @@ export function refusalTests(subject: () => Subject): void {
     await node.run("tuned", "cat /proc/sys/net/ipv4/ip_local_port_range", {}, sysctls("net/ipv4/ip_local_port_range", "40000 40100"));
     expect((await node.ended("tuned")).status?.phase).toBe("Succeeded");
     expect((await node.logs("tuned")).trim().split(/\s+/)).toEqual(["40000", "40100"]);
-    // No such parameter exists, so that nothing could be written.
+    // Use a nonexistent sysctl, so that the host is unchanged even if the kubelet wrongly admits the pod.
     await node.run("tuner", FOREVER, {}, sysctls("vm.kubun_test", "1"));
     const message = 'Pod was rejected: forbidden sysctl: "vm.kubun_test" not allowlisted';
     expect((await node.ended("tuner")).status).toMatchObject({ phase: "Failed", reason: "SysctlForbidden", message });

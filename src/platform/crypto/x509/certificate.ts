@@ -50,7 +50,7 @@ export const extensions = {
   subjectAlternativeName: (names: readonly Uint8Array[]) => extension(SUBJECT_ALTERNATIVE_NAME, sequence(...names)),
 };
 
-/** The value of an extension in a list of them. Throws if the list has it twice. */
+/** Returns the value of the extension with the OID `id`. Throws if the list contains that extension more than once. */
 export function extensionIn(list: Element | undefined, id: string): Uint8Array | undefined {
   const [found, duplicate] = list ? parts(list).filter((e) => oidOf(parts(e, 2)[0]!) === id) : [];
   if (duplicate) throw new Error(`duplicate extension ${id}`);

@@ -80,7 +80,7 @@ export function elements(bytes: Uint8Array): Element[] {
       const digits = bytes.subarray(at, at + (length & 0x7f));
       at += length & 0x7f;
       length = digits.reduce((sum, digit) => sum * 256 + digit, 0);
-      // Only BER has indefinite and padded lengths, which parsers read in different ways.
+      // Reject indefinite and non-minimal lengths. They are valid only in BER, and parsers interpret them inconsistently.
       if (length < 0x80 || digits[0] === 0) throw new Error("malformed DER");
     }
     // The length is NaN if the input is truncated. X.509 has no tags of several bytes.
@@ -99,7 +99,7 @@ export function parts({ content }: Element, min = 0): Element[] {
   return found;
 }
 
-/** An object identifier as text. Throws unless it has the one encoding that DER allows. */
+/** Decodes an object identifier to dotted notation. Throws if its encoding is not canonical DER. */
 export function oidOf({ tag, content }: Element): string {
   if (tag !== Tag.oid || !(content.at(-1)! < 0x80)) throw new Error("malformed object identifier");
   const numbers: number[] = [];

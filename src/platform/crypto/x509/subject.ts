@@ -88,7 +88,8 @@ export function readSubject(name: Element): Subject {
 
 /**
  * The subject that a signer issues for the name in a CSR: the standard attributes only, with one CN.
- * As in upstream's signer, nothing that the approver did not see reaches a verifier with other rules.
+ * As in upstream's signer, other attributes are dropped, so that a verifier that parses subjects differently
+ * cannot find an identity that the approver did not see.
  */
 export function issuedSubject(name: Element): Buffer {
   const attributes = attributesOf(name);
@@ -109,7 +110,7 @@ export function subjectField(certificate: Uint8Array): Element {
 }
 
 const noSubject: Subject = { commonName: "", organizations: [] };
-/** The requests of one connection share the certificate's bytes. */
+/** Caches subjects by certificate buffer. All requests on one connection use the same buffer, so it is parsed once. */
 const parsed = new WeakMap<Uint8Array, Subject>();
 
 /**
