@@ -13,22 +13,22 @@ import type { Checker } from "./registry/checks.ts";
 import type { Strategy } from "./registry/registry.ts";
 import type { TaskMessage, TaskResult } from "./registry/tasks.ts";
 
-/** Caps the collected warnings. Even this many do not fit in a response. */
+/** The maximum number of warnings that a task collects. It is already more than fit in a response. */
 const MAX_WARNINGS = 1000;
-/** A task that takes this many milliseconds leaves tens of MiB of garbage, so a collection follows it. */
+/** A task that takes this many milliseconds leaves tens of MiB of garbage, so the garbage collector runs after it. */
 const LONG_TASK = 50;
 
 type Rules = Pick<Checker, "info" | "strategy">;
 
 /** Caches the last CRD's kinds, so that the steps of one write compile its CEL rules only once. */
-let lastDefined: { definition: string; kinds: readonly Rules[] } | undefined;
+let cachedCrd: { definition: string; kinds: readonly Rules[] } | undefined;
 
 async function rulesOf({ kind, definition }: TaskMessage): Promise<Rules> {
   if (definition === undefined) {
     const strategies: Readonly<Record<string, Strategy | undefined>> = (await import("./gen/strategies.ts")).strategies;
     return { info: kindOf(kind)!, strategy: strategies[nameOfKind(kind)] ?? {} };
   }
-  if (lastDefined?.definition !== definition) {
+  if (cachedCrd?.definition !== definition) {
     const { kindsOf } = await import("./customresources/kind/kind.ts");
     // The host's feature gates matter only for OpenAPI, which no task builds.
     const host = {
@@ -36,9 +36,9 @@ async function rulesOf({ kind, definition }: TaskMessage): Promise<Rules> {
       isTerminating: () => false,
       sendReview: () => Promise.reject(new Error("tasks do not convert objects")),
     };
-    lastDefined = { definition, kinds: kindsOf(JSON.parse(definition), host) };
+    cachedCrd = { definition, kinds: kindsOf(JSON.parse(definition), host) };
   }
-  return lastDefined.kinds.find(({ info }) => info.version === kind.version)!;
+  return cachedCrd.kinds.find(({ info }) => info.version === kind.version)!;
 }
 
 async function runTask(message: TaskMessage): Promise<TaskResult> {
@@ -48,7 +48,7 @@ async function runTask(message: TaskMessage): Promise<TaskResult> {
   const scope: Checker = { ...rules, gates: gatesOf(message.features), context: { ...message.context, warn } };
   const input = message.definition === undefined ? JSON.parse(message.input) : parseExact(message.input);
   try {
-    return { warnings, value: bounded(await tasks[message.task](scope, input)) };
+    return { warnings, value: checkResultSize(await tasks[message.task](scope, input)) };
   } catch (error) {
     if (!(error instanceof StatusError)) throw error;
     return { warnings, status: error.status };
@@ -56,7 +56,7 @@ async function runTask(message: TaskMessage): Promise<TaskResult> {
 }
 
 /** Rejects a result that is too large, because the main thread has to deserialize it. */
-function bounded<T>(value: T): T {
+function checkResultSize<T>(value: T): T {
   const tooLarge = (limit: string) => entityTooLarge(`with its defaults and managed fields, an object may not exceed ${limit}`);
   if (jsonSize(value, MAX_OBJECT_BYTES) > MAX_OBJECT_BYTES) throw tooLarge(`${MAX_OBJECT_BYTES} bytes as JSON`);
   if (fieldCount(value) > MAX_OBJECT_FIELDS) throw tooLarge(`${MAX_OBJECT_FIELDS} fields`);
@@ -65,7 +65,7 @@ function bounded<T>(value: T): T {
 
 async function run(message: TaskMessage | CodecMessage): Promise<unknown> {
   if ("task" in message) return runTask(message);
-  return message.codec === "parse" ? bounded(await codecTasks.parse(...message.args)) : codecTasks.toYaml(...message.args);
+  return message.codec === "parse" ? checkResultSize(await codecTasks.parse(...message.args)) : codecTasks.toYaml(...message.args);
 }
 
 function failed(error: unknown): Outcome {

@@ -73,7 +73,7 @@ function ensureExists<T extends KubeObject>(api: ApiTransport, of: Collection<T>
 export const createControllersConfiguration = (api: ApiTransport): Promise<void> =>
   ensureExists(api, kubeControllersConfigurations, "default", { controllers: { node: {} } });
 
-/** Creates what is missing. Default pools are only created if there is no pool at all. */
+/** Installs the CRDs and any missing default objects. Default pools are only created if there is no pool at all. */
 export async function install(api: ApiTransport, { podNetworks, reserved }: Installation, clock = realClock): Promise<void> {
   await Promise.all(allDefinitions.map((definition) => applyCrd(api, definition)));
   const information = { clusterGUID: randomUUID().replaceAll("-", ""), clusterType: "k8s,bgp", datastoreReady: true };
@@ -90,7 +90,7 @@ export async function install(api: ApiTransport, { podNetworks, reserved }: Inst
   }
 }
 
-/** The annotation on the default FelixConfiguration while `up --wireguard` has set its fields. */
+/** This annotation on the default FelixConfiguration records that its WireGuard fields were set by `up --wireguard`. */
 const WIREGUARD_MARK = "kubun.dev/wireguard";
 
 /** Enables WireGuard for all nodes, or disables it if this function had enabled it. */

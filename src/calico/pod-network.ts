@@ -12,7 +12,7 @@ import { install, switchWireGuard } from "./install.ts";
 import { CalicoNode } from "./node/node.ts";
 import { removeWireGuard } from "./overlay/wireguard.ts";
 
-/** The prefix of host-side veth names. It leaves six characters for the pod. */
+/** The prefix of host-side veth names. Six of the 15 characters of an interface name remain for the hash of the pod's name. */
 const prefixOf = (clusterId: string) => `c${clusterId}`;
 
 const linksOf = (clusterId: string) => ({ IPv4: `cv-${clusterId}`, IPv6: `cv6-${clusterId}`, ipip: `ci-${clusterId}` });
@@ -22,7 +22,7 @@ const wireguardOf = (clusterId: string) => ({
   table: (Number.parseInt(clusterId, 16) & 0x0fff_ffff) | 0x2000_0000,
 });
 const tableOf = (clusterId: string) => `kubun-calico-${clusterId}`;
-/** The kernel allows one device per VNI and port. */
+/** Derives a VNI from the cluster ID, because the kernel allows only one VXLAN device per VNI and port. */
 const vniOf = (clusterId: string) => 1 + (Number.parseInt(clusterId, 16) % 0xfffffe);
 
 /** rtm_protocol numbers that are unassigned in iproute2's rt_protos. */
@@ -95,7 +95,8 @@ export const calicoNetwork: PodNetwork = {
           uplinkMtu: Math.min(node.mtu, mtu),
           wireguard: { ...wireguardOf(clusterId), keyFile: node.wireguardKeyFile },
         },
-        // Network namespaces reach the first node by their default route, but other machines need a route from Calico.
+        // Nodes in network namespaces on this machine reach the first node through their default route,
+        // but other machines need a route from Calico.
         announced: address && !node.hasJoined ? node.address : undefined,
       });
       return current;

@@ -13,7 +13,7 @@ export interface ConnectOptions extends KubeconfigOptions {
 
 /** The options of `Client.apply`. */
 export interface ApplyOptions {
-  /** Becomes the object's controller, so that deleting it deletes the object. It must be in the same namespace or cluster-scoped. */
+  /** Set as the controller ownerReference, so deleting the owner deletes the object. Must be in the same namespace or cluster-scoped. */
   owner?: KubeObject;
   /** A subresource to apply to, such as "status". */
   subresource?: string;
@@ -36,7 +36,7 @@ export class Client implements Disposable {
   }
 
   /**
-   * Loads the cluster's configuration. The first request connects.
+   * Loads the cluster's configuration. No connection is opened until the first request.
    * @param name the program's name, such as "website-operator"
    * @throws Error if the configuration is missing or incomplete
    */
@@ -46,7 +46,7 @@ export class Client implements Disposable {
     return new Client(transport, name, config.namespace, () => transport.close());
   }
 
-  /** The verbs of one collection: `client.in(pods, "default").list()`. Without a namespace, they cover all namespaces. */
+  /** Returns a client for one resource, as in `client.in(pods, "default").list()`. Without a namespace, it covers all namespaces. */
   in<T extends KubeObject>(of: GroupVersionResource & { item?: T }, namespace?: string): Resource<T> {
     return new Resource<T>(this.transport, of, namespace);
   }

@@ -64,7 +64,7 @@ export class DelegatedAuth {
     return user?.username ? { name: user.username, groups: user.groups ?? [] } : undefined;
   }
 
-  /** The 401 or 403 for a GET of a path; undefined if it is allowed. */
+  /** Authenticates and authorizes a GET of a non-resource path. Returns a 401 or 403 response, or undefined if the request is allowed. */
   async refusal(path: string, authorization: string | undefined, peer: Partial<Peer> = {}): Promise<Response | undefined> {
     const hasCredentials = authorization !== undefined || peer.certificateError !== undefined;
     const user = (await this.authenticate(peer.certificate, authorization)) ?? (hasCredentials ? undefined : anonymous);

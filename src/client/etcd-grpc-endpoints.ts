@@ -44,7 +44,7 @@ export class Endpoints {
       return connect(address, {
         tls: secure ? (tls ?? {}) : undefined,
         connectTimeout,
-        // An etcd that starts at the same time is listening within milliseconds.
+        // Retry quickly at first, because an etcd that was started together with this client listens within milliseconds.
         backoff: { initial: 5, max: 5000 },
         headers: this.#login?.headers,
         // A range response can be very large. etcd limits only requests.
@@ -74,7 +74,7 @@ export class Endpoints {
    * Makes a call, failing over from unreachable or unresponsive endpoints for up to `timeout` milliseconds.
    *
    * @param idempotent whether to retry a call that a server may have executed. A call that was never sent is always retried
-   * @param call gets the attempt's timeout
+   * @param call makes one attempt on the given channel, with the given timeout in milliseconds
    */
   async call<T>(idempotent: boolean, timeout: number, call: (channel: Channel, timeout: number) => Promise<T>): Promise<T> {
     const backoff = new Backoff({ initial: 5, max: 500, factor: 1.5, jitter: 0.5 });

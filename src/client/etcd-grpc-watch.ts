@@ -137,7 +137,7 @@ export class WatchMux {
     return this.#inOrder;
   }
 
-  /** The store's revision now. Throws StoreError. */
+  /** Returns the store's current revision. Throws StoreError. */
   revision(): Promise<number> {
     return currentRevision(this.#endpoints);
   }

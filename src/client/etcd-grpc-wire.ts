@@ -3,7 +3,7 @@
 import { leaveFastPath, type Reader, readCommon } from "../api/codec/wire.ts";
 import type { Compare, KeyValue, Op, OpResult, TxnResult, WatchEvent } from "./etcd.ts";
 
-/** Field numbers are those of rpc.proto and kv.proto, with the wire type in the last three bits. */
+/** Protobuf wire types, which form the low three bits of a tag. The field numbers in this file come from rpc.proto and kv.proto. */
 const VARINT = 0;
 const BYTES = 2;
 const tag = (field: number, type: number) => (field << 3) | type;
@@ -120,7 +120,7 @@ function readKeyValue(r: Reader): KeyValue {
   return kv;
 }
 
-/** Decodes the response to a transaction that has only puts. Returns undefined for others. */
+/** Decodes the response to a transaction that has only puts. Returns undefined for any other response. */
 export const decodeTxn = (bytes: Uint8Array): TxnResult | undefined => readCommon(bytes, 0, readTxn);
 
 function readTxn(r: Reader): TxnResult {
@@ -155,7 +155,7 @@ export interface WatchEvents {
   readonly events: WatchEvent[];
 }
 
-/** Decodes a watch response with events. Returns undefined for others. */
+/** Decodes a watch response with events. Returns undefined for any other response, such as a progress notification. */
 export const decodeEvents = (bytes: Uint8Array): WatchEvents | undefined => readCommon(bytes, 0, readEvents);
 
 function readEvents(r: Reader): WatchEvents | undefined {

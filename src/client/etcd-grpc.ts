@@ -32,11 +32,11 @@ import { compareMessage, opResult, rangeRequest, rangeResult, requestOp } from "
 import { WatchMux } from "./etcd-grpc-watch.ts";
 import { decodeTxn, encodeTxn } from "./etcd-grpc-wire.ts";
 
-/** Milliseconds. */
+/** The timeout of a Status request to one member, in milliseconds. */
 const STATUS_TIMEOUT = 2000;
 
 export interface EtcdClientOptions {
-  /** host:port, or URLs of http, https or unix. */
+  /** Each endpoint is host:port, or a URL with the scheme http, https or unix. */
   endpoints: readonly string[];
   /** For https endpoints. */
   tls?: TlsClientOptions;
@@ -173,7 +173,7 @@ const revisionOf = (r: { header?: { revision: bigint } }) => Number(r.header?.re
 
 type KeepAliveRequest = MessageInitShape<typeof LeaseKeepAliveRequestSchema>;
 
-interface Waiting {
+interface PendingKeepAlive {
   resolve(ttl: number): void;
   reject(error: Error): void;
 }
@@ -182,7 +182,7 @@ interface Waiting {
 class KeepAlives {
   readonly #endpoints: Endpoints;
   #requests: Requests<KeepAliveRequest> | undefined;
-  #waiting = new Map<bigint, Waiting[]>();
+  #waiting = new Map<bigint, PendingKeepAlive[]>();
 
   constructor(endpoints: Endpoints) {
     this.#endpoints = endpoints;
@@ -206,17 +206,17 @@ class KeepAlives {
 
   #open(): Requests<KeepAliveRequest> {
     const requests = new Requests<KeepAliveRequest>();
-    const waiting = new Map<bigint, Waiting[]>();
+    const waiting = new Map<bigint, PendingKeepAlive[]>();
     this.#requests = requests;
     this.#waiting = waiting;
     this.#read(requests, waiting).then(
-      () => this.#lost(requests, waiting, new StoreError("unavailable", "etcd closed the keep-alive stream")),
-      (error) => this.#lost(requests, waiting, storeError(error)),
+      () => this.#failStream(requests, waiting, new StoreError("unavailable", "etcd closed the keep-alive stream")),
+      (error) => this.#failStream(requests, waiting, storeError(error)),
     );
     return requests;
   }
 
-  async #read(requests: Requests<KeepAliveRequest>, waiting: Map<bigint, Waiting[]>): Promise<void> {
+  async #read(requests: Requests<KeepAliveRequest>, waiting: Map<bigint, PendingKeepAlive[]>): Promise<void> {
     const { channel } = this.#endpoints;
     try {
       for await (const { ID, TTL } of createClient(Lease, channel).leaseKeepAlive(requests, { headers: requireLeader })) {
@@ -230,7 +230,7 @@ class KeepAlives {
     }
   }
 
-  #lost(requests: Requests<KeepAliveRequest>, waiting: Map<bigint, Waiting[]>, error: Error): void {
+  #failStream(requests: Requests<KeepAliveRequest>, waiting: Map<bigint, PendingKeepAlive[]>, error: Error): void {
     requests.end();
     if (this.#requests === requests) this.#requests = undefined;
     for (const list of waiting.values()) for (const w of list) w.reject(error);

@@ -17,7 +17,7 @@ export interface KeyValue {
   decryptionError?: string;
 }
 
-/** A copy with another value. Spreading would lose the key, which the built-in store computes on demand. */
+/** Copies a KeyValue with a different value. Object spread would lose `key`, which the built-in store computes on demand. */
 export function withValue({ key, createRevision, modRevision, version, lease }: KeyValue, value: Uint8Array): KeyValue {
   return { key, value, createRevision, modRevision, version, lease };
 }
@@ -27,13 +27,13 @@ export interface RangeOptions {
   end?: Uint8Array;
   /** The maximum number of pairs; 0 or absent is no limit. */
   limit?: number;
-  /** Read as of this revision; 0 or absent is now. Throws Compacted or FutureRevision. */
+  /** The revision to read at. If it is 0 or absent, the latest revision is read. Throws Compacted or FutureRevision. */
   revision?: number;
   keysOnly?: boolean;
   countOnly?: boolean;
-  /** `count` is not needed, and may be too low. At a past revision, counting reads the whole range for every page. */
+  /** Lets the store skip counting, so `count` may be too low. Counting at a past revision would scan the whole range for every page. */
   skipCount?: boolean;
-  /** Allow a member's own, possibly stale, state. */
+  /** Reads from the member's local state, which may be stale, instead of doing a linearizable read. */
   serializable?: boolean;
   /** Omit pairs last modified before this revision. `count` still includes them. */
   minModRevision?: number;
@@ -43,7 +43,7 @@ export interface RangeResult {
   /** The store's revision, at least as new as the read. */
   revision: number;
   kvs: KeyValue[];
-  /** Pairs in the range, whatever the limit. */
+  /** The total number of keys in the range, regardless of `limit`. */
   count: number;
   more: boolean;
 }
@@ -79,7 +79,7 @@ export interface WatchEvent {
 
 export interface WatchOptions {
   end?: Uint8Array;
-  /** First revision to report; absent or 0: after now. */
+  /** The first revision to report. If it is 0 or absent, the watch starts after the current revision. */
   startRevision?: number;
   prevKv?: boolean;
   /** Request progress notifications while the watch is idle. */
@@ -98,9 +98,9 @@ export interface WatchHandler {
 }
 
 export interface Watch {
-  /** Asks for a progress call soon, whether idle or not. */
+  /** Requests a progress notification (WatchHandler.progress), even if the watch is not idle. */
   requestProgress(): void;
-  /** Whether progress requests are answered immediately. Emulating one takes up to 100 ms and adds load. */
+  /** Whether progress requests are answered immediately. Otherwise they are emulated, which takes up to 100 ms and adds load. */
   readonly hasImmediateProgress: boolean;
   cancel(): void;
 }

@@ -1,6 +1,6 @@
 // Event recorders: core v1 events as the kubelet and the controllers write
 // them (client-go/tools/record), and events.k8s.io/v1 as the scheduler does
-// (client-go/tools/events). Both count repetitions instead of writing them.
+// (client-go/tools/events). For a repeated event, both increment the count of the existing Event instead of creating a new Event.
 import { hostname } from "node:os";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as eventsV1 from "../api/gen/events/v1.ts";
@@ -19,7 +19,7 @@ import type { ApiTransport } from "./transport.ts";
 export type EventType = "Normal" | "Warning";
 
 export interface EventDetails {
-  /** What was done or tried: "Binding". Only in events.k8s.io/v1, where it is required. */
+  /** The action that was taken or attempted, such as "Binding". Only in events.k8s.io/v1, where it is required. */
   action?: string;
   related?: coreV1.ObjectReference;
   annotations?: Record<string, string>;
@@ -68,7 +68,7 @@ interface Lane {
   busy: Promise<void> | undefined;
 }
 
-/** Writes the events of one object in order, so that a count's patch never precedes its create. */
+/** Writes the events of one object in order, so that the patch that increments an Event's count is never sent before the Event exists. */
 abstract class Writer {
   protected readonly transport: ApiTransport;
   protected readonly options: RecorderOptions;
@@ -157,7 +157,7 @@ const CACHE_SIZE = 4096;
 /** The API server's default event TTL, in milliseconds. */
 const EVENT_LIFETIME = 3_600_000;
 
-interface Written {
+interface RecordedEvent {
   name: string;
   namespace: string;
   count: number;
@@ -168,7 +168,7 @@ interface Written {
 export class EventRecorder extends Writer implements EventSink {
   readonly #spam = new LruCache<TokenBucket>(CACHE_SIZE, () => this.clock.now());
   readonly #groups = new LruCache<Set<string>>(CACHE_SIZE, () => this.clock.now());
-  readonly #written = new LruCache<Written>(CACHE_SIZE, () => this.clock.now());
+  readonly #written = new LruCache<RecordedEvent>(CACHE_SIZE, () => this.clock.now());
   #sequence = 0n;
 
   event(regarding: coreV1.ObjectReference, type: EventType, reason: string, message: string, details: EventDetails = {}): void {
@@ -178,7 +178,7 @@ export class EventRecorder extends Writer implements EventSink {
       "\0",
     );
 
-    // After two hours a bucket is nearly full again, and can be dropped.
+    // The spam filter's token bucket expires from the cache after two idle hours, because it has almost refilled by then.
     const bucket = this.#spam.set(sourceKey, this.#spam.get(sourceKey) ?? new TokenBucket(1 / 300, 25), 2 * 3_600_000);
 
     const group = [sourceKey, type, reason].join("\0");

@@ -51,7 +51,7 @@ export async function waitForStore(store: StoreClient, ended: Promise<void>): Pr
 }
 
 /**
- * Reads its files again for each connection, so that renewed certificates need no restart.
+ * Returns TLS options that reread the CA, certificate and key files for each connection, so that renewed certificates need no restart.
  * Throws a UsageError for a file that cannot be read now.
  */
 export function etcdTls(files: { [K in "caFile" | "certFile" | "keyFile"]?: string | undefined }): TlsClientOptions {

@@ -9,7 +9,7 @@ const log = logger("failover");
 
 /** Milliseconds between health checks of the server in use. */
 const CHECK_INTERVAL = 2000;
-/** Milliseconds for a health check. A server without quorum takes 2 s to report that. */
+/** The health check timeout in milliseconds. An API server whose etcd has lost quorum takes 2 s to fail `/readyz`. */
 const CHECK_TIMEOUT = 3000;
 /** How long, in milliseconds, pending writes may continue on the previous server after a failover. That server may only be slow. */
 const WRITE_GRACE = 10_000;
@@ -20,27 +20,27 @@ export interface ServerPoolOptions {
   /** URLs without a path, such as "https://10.0.0.1:6443". The first is used until it fails. */
   servers: readonly string[];
   /**
-   * Whether the pool may use a server of this generation of the cluster. Called for every response, including health checks. By default,
-   * every generation is accepted.
+   * Whether the pool may use a server that reports this cluster generation, which changes when the cluster is restored or recovered.
+   * Called for every response, including health checks. By default, every generation is accepted.
    */
   accepts?: (generation: number, server: string) => boolean;
   clock?: Clock;
   fetch?: Fetch;
 }
 
-/** The period for which one server is in use. */
+/** The state of the server in use. A failover replaces the session and aborts its pending requests. */
 interface Session {
   readonly server: string;
   readonly reads: AbortController;
   readonly writes: AbortController;
-  /** Set while the server is known to be of a generation that is not accepted. It then gets only health checks. */
+  /** Set while `accepts` rejects the server's cluster generation. Only health checks are then sent to the server. */
   isRefused?: boolean;
 }
 
 const newSession = (server: string): Session => ({ server, reads: new AbortController(), writes: new AbortController() });
 
 /**
- * Sends requests to one API server, and moves to another when that one fails `/readyz` and the other passes it.
+ * Sends requests to one API server, and fails over when that server fails `/readyz` and another server is ready.
  *
  * Pending reads are then sent again, and watches fail so that their informers resume them.
  * A write is never sent twice: its caller gets the error, as it may have been applied.
@@ -180,7 +180,7 @@ export class ServerPool implements Disposable {
       const init = { ...this.#latest, method: "GET", body: undefined, timeout: true, signal: timeout.signal };
       const response = await this.#send(server, "/readyz", init);
       await response.arrayBuffer();
-      // Rejected credentials would be rejected by every server.
+      // Only a 5xx counts as unhealthy. A 401 or 403 is a credentials problem, which a failover would not fix.
       if (response.status >= 500) throw new Error(`/readyz returned ${response.status}`);
       return server;
     } finally {

@@ -6,18 +6,21 @@ export type FaultType = (typeof faultTypes)[number];
 export const faultVerbs = ["get", "list", "watch", "create", "update", "patch", "delete", "deletecollection"] as const;
 export type FaultVerb = (typeof faultVerbs)[number];
 
-/** Which requests for resources fail or wait, and how. A request matches if each list is absent, is empty or has its value. */
+/**
+ * Selects API requests and describes the fault to inject into them. A request must match each of `users`, `verbs`, `resources`,
+ * `namespaces` and `names` that is set and not empty.
+ */
 export interface FaultRule {
   /**
    * - `error` fails with the HTTP status `code`.
    * - `conflict` fails with 409 Conflict. Without `verbs`, it matches update and patch.
    * - `throttle` fails with 429 Too Many Requests and a Retry-After header.
-   * - `latency` waits for `delayMs`, and then goes on.
+   * - `latency` waits for `delayMs`, and then handles the request normally.
    * - `lost` applies a write, and then fails with 504 Timeout or the HTTP status `code`.
-   * - `drop` ends watches: those that are open, and each new one.
+   * - `drop` closes open watches and every new watch.
    * - `expire` ends open watches with 410 Expired, and refuses new watches and paginated lists that continue from a resource version.
    * - `lag` delivers the events of open and new watches `delayMs` late.
-   * - `hold` keeps their events back until the rule is removed, or for `delayMs`.
+   * - `hold` withholds the events of open and new watches until the rule is removed, or for `delayMs`.
    */
   readonly type: FaultType;
   /** User names. By default, all but the cluster's components: users named "system:...", other than service accounts. */
@@ -34,13 +37,13 @@ export interface FaultRule {
   readonly message?: string;
   /** For `throttle`. Default 1. */
   readonly retryAfterSeconds?: number;
-  /** Milliseconds of real time before the request fails or goes on, before the watch ends, or by which its events are late. */
+  /** Milliseconds of real time before the request fails or proceeds, before the watch is closed, or by which watch events are delayed. */
   readonly delayMs?: number;
   /** The rule stops after this many hits. The watches that are open when it is added count as one hit. */
   readonly times?: number;
   /** Hits only every Nth matching request. Default 1. */
   readonly every?: number;
-  /** Hits the Nth matching request from now, and with `times` also those after it. Open watches do not count. */
+  /** Affects the Nth matching request after the rule is added, and later requests too if `times` is set. Open watches do not count. */
   readonly nth?: number;
 }
 
@@ -55,7 +58,7 @@ export interface InjectedFault {
 const MAX_NUMBER = 2 ** 31 - 1;
 const RESOURCE = /^[a-z0-9]([-a-z0-9.]*[a-z0-9])?(\/([a-z]+|\*))?$/;
 
-/** The verbs of the fault types that do not apply to all. */
+/** The verbs to which each fault type can apply. A type that is not listed can apply to every verb. */
 export const verbsOf: Partial<Record<FaultType, readonly FaultVerb[]>> = {
   lost: ["create", "update", "patch", "delete", "deletecollection"],
   drop: ["watch"],

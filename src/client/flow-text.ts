@@ -28,7 +28,7 @@ export const endpointText = ({ ip = "", namespace, name }: Endpoint = {}): strin
 export const portText = ({ protocol = "", port }: { protocol?: string; port?: number }): string =>
   port ? `${protocol}/${port}` : protocol;
 
-/** The rules that allow a flow, or the first endpoint that denies it. */
+/** Describes the rules that allow a flow. For a denied flow, describes the first denial, checking egress before ingress. */
 export function reasonText({ allowed, egress, ingress }: Verdict = {}): string {
   const reasons = Object.entries({ egress, ingress }).flatMap(([direction, decision]) => {
     if (!decision || (!allowed && decision.allowed)) return [];

@@ -32,7 +32,7 @@ export interface RestConfig {
   username?: string;
   password?: string;
   insecureSkipTlsVerify?: boolean;
-  /** The only proxy that is used. HTTP_PROXY and its relatives are ignored. */
+  /** The URL of the proxy to use. Proxy environment variables such as HTTP_PROXY and HTTPS_PROXY are ignored. */
   proxyUrl?: string;
   /** Name to expect in the server's certificate instead of the host's. */
   tlsServerName?: string;

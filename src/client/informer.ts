@@ -34,7 +34,7 @@ export interface Transform<T> {
 export interface InformerOptions extends Selection {
   clock?: Clock;
   log?: Logger;
-  /** Get the first state through the watch (KEP-3157) instead of a list. */
+  /** Gets the initial objects from a streaming list (WatchList, KEP-3157) instead of a LIST request. */
   streamInitial?: boolean;
   /** Called with the error when a list or watch fails, and with undefined on recovery. */
   onTrouble?(trouble: string | undefined): void;
@@ -115,7 +115,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
     return () => void this.#handlers.delete(handler);
   }
 
-  /** Lists and watches from now on; returns at once. */
+  /** Starts listing and watching in the background. */
   start(): void {
     this.#running ??= this.#run();
   }
@@ -133,10 +133,10 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
     const { signal } = this.#stop;
     const backoff = new Backoff(reflectorBackoff);
     let listed = false;
-    let troubled = false;
+    let isFailing = false;
     const recovered = () => {
-      if (troubled) this.#options.onTrouble?.(undefined);
-      troubled = false;
+      if (isFailing) this.#options.onTrouble?.(undefined);
+      isFailing = false;
     };
     const settle = () => {
       backoff.reset();
@@ -151,17 +151,17 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
         }
         if (signal.aborted) return;
         const startedAt = this.#clock.now();
-        const onState = () => {
+        const onInitialEventsEnd = () => {
           listed = true;
           settle();
         };
-        const events = await this.#watch(!listed, onState, recovered);
+        const events = await this.#watch(!listed, onInitialEventsEnd, recovered);
         // Back off if the watch ended immediately without events, to avoid a busy loop.
         if (events === 0 && this.#clock.now() - startedAt < 1000) await waitToRetry(this.#clock, backoff.next(), signal);
         else settle();
       } catch (error) {
         if (signal.aborted) return;
-        // The server is back after a restart, so reset the backoff.
+        // A 410 Gone shows that the server is responding again, for example after a restart, so reset the backoff.
         if (isGone(error) && listed) backoff.reset();
         if (isGone(error)) listed = false;
         else if (!listed && this.#streamInitial && error instanceof StatusError && (error.code === 400 || error.code === 422)) {
@@ -174,7 +174,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
         const message = error instanceof Error ? error.message : String(error);
         if (this.#options.mayBeUnserved && isNotFound(error)) recovered();
         else if (!isGone(error)) {
-          troubled = true;
+          isFailing = true;
           this.#options.onTrouble?.(`${operation}: ${message}`);
         }
         const { onForbidden } = this.#options;
@@ -204,9 +204,9 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
     return { ...(labelSelector ? { labelSelector } : {}), ...(fieldSelector ? { fieldSelector } : {}) };
   }
 
-  /** Watches until the server ends it; returns how many events came. */
-  async #watch(withState: boolean, onState: () => void, opened: () => void): Promise<number> {
-    let initial: T[] | undefined = withState ? [] : undefined;
+  /** Runs one watch until the server closes it, and returns the number of events received. */
+  async #watch(withInitialEvents: boolean, onInitialEventsEnd: () => void, opened: () => void): Promise<number> {
+    let initial: T[] | undefined = withInitialEvents ? [] : undefined;
     let count = 0;
     const events = this.#transport.watch<T>(
       this.#target,
@@ -214,8 +214,8 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
         allowWatchBookmarks: true,
         timeoutSeconds: Math.floor(MIN_WATCH_SECONDS * (1 + Math.random())),
         // A resumed watch may have no events, so its opening counts as recovery.
-        ...(withState ? {} : { opened }),
-        ...(withState
+        ...(withInitialEvents ? {} : { opened }),
+        ...(withInitialEvents
           ? { sendInitialEvents: true, resourceVersionMatch: "NotOlderThan" as const }
           : { resourceVersion: this.#resourceVersion }),
         ...this.#selectors(),
@@ -231,7 +231,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
         else if (event.object.metadata.annotations?.["k8s.io/initial-events-end"] === "true") {
           this.#replace(initial, version);
           initial = undefined;
-          onState();
+          onInitialEventsEnd();
         }
         continue;
       }
@@ -391,7 +391,7 @@ export class InformerFactory implements AsyncDisposable {
   }
 }
 
-/** Whether a key of the factory names an informer of the collection. */
+/** Whether a key of the factory's informer map has this group, version and resource. */
 function isKeyOf(key: string, of: GroupVersionResource): boolean {
   const [group, version, name] = JSON.parse(key) as string[];
   return group === of.group && version === of.version && name === of.resource;

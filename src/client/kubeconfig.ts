@@ -202,7 +202,7 @@ export function inClusterConfig(env: Record<string, string | undefined> = proces
 
 /**
  * The configuration a component or tool should use: the given file, else the
- * first file of $KUBECONFIG, else the pod's, else ~/.kube/config.
+ * first file of $KUBECONFIG, else the in-cluster configuration, else ~/.kube/config.
  */
 export async function defaultConfig(file?: string, options?: KubeconfigOptions): Promise<RestConfig> {
   if (file) return loadKubeconfig(file, options);

@@ -18,7 +18,7 @@ const log = logger("informer");
 const STORED = "stored";
 /** Milliseconds between a change and its write. */
 const WRITE_DELAY = 500;
-/** Bytes per millisecond that one collection may write on average, so that large ones spare the CPU and flash memory. */
+/** The average write rate limit per collection, in bytes per millisecond. It limits CPU use and flash wear for large collections. */
 const WRITE_RATE = 20;
 
 /** Drops the spec of a CRD, because its schemas can take megabytes. The CRD informers drop them too. */
@@ -34,7 +34,7 @@ function readObjects(file: string): KubeObject[] | undefined {
   }
 }
 
-/** The copy of one collection. It refers to the objects that the informers already hold. */
+/** Mirrors one collection to a file. It shares its in-memory objects with the informers instead of copying them. */
 class Mirror {
   /** The abort signals of the informers that use the collection. */
   readonly users = new Set<AbortSignal>();
@@ -65,7 +65,7 @@ class Mirror {
       writeAtomic(this.#file, text, 0o600);
     } catch (error) {
       log.info("Failed to save a copy of API objects", { file: this.#file, err: error }, 1);
-      // Without a stored copy, the kernel keeps its current policies, whereas an outdated copy would replace them.
+      // Delete the stale file. Otherwise a restart during an outage would replace the kernel's current policies with outdated policies.
       void rm(this.#file, { force: true }).catch((cause: unknown) => log.error("Failed to delete an outdated copy of API objects", cause));
     }
   }

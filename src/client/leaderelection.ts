@@ -37,7 +37,7 @@ export class LeaderElector {
   readonly #leaseDuration: number;
   readonly #renewDeadline: number;
   readonly #retryPeriod: number;
-  /** The record last seen, and when this instance's own clock saw it change. */
+  /** The last observed Lease, its spec as JSON, and the local monotonic time at which the spec was seen to change. */
   #observed: { lease?: coordinationV1.Lease; text: string; at: number } = { text: "", at: 0 };
   #reported: string | undefined;
 
@@ -175,7 +175,7 @@ export class LeaderElector {
     this.#options.onNewLeader?.(holder);
   }
 
-  /** Lets others take over at once instead of after the lease's duration. */
+  /** Clears the Lease's holder, so that another candidate can take over without waiting for the Lease to expire. */
   async #release(): Promise<void> {
     const { lease } = this.#observed;
     if (!lease || !this.isLeader) return;

@@ -31,7 +31,7 @@ export async function objectsOf(manifests: Manifests): Promise<KubeObject[]> {
   return parseDocuments(dedented(manifests), { allowDuplicates: true, isExact: true }).flatMap(objectsIn);
 }
 
-/** Errors go to logs, so they quote no values: a manifest may be a Secret. */
+/** Validates and flattens parsed manifests. Error messages omit field values, because they are logged and a manifest may be a Secret. */
 function objectsIn(manifests: unknown): KubeObject[] {
   if (Array.isArray(manifests)) return manifests.flatMap(objectsIn);
   if (typeof manifests !== "object" || manifests === null)

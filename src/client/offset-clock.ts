@@ -19,7 +19,7 @@ export class OffsetClock implements Clock {
   readonly #busy: () => Promise<unknown> | undefined;
   #advancing: Promise<unknown> = Promise.resolve();
 
-  /** @param busy resolves when the I/O in progress is done; undefined if there is none */
+  /** @param busy returns a promise that resolves when the pending I/O is done, or undefined if no I/O is pending */
   constructor(busy: () => Promise<unknown> | undefined = () => undefined) {
     this.#busy = busy;
   }

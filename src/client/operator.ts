@@ -27,9 +27,9 @@ export interface Operator<T extends KubeObject> {
   owns?: readonly Collection[];
   /** Other kinds that the operator reads. */
   watches?: readonly Watched<T>[];
-  /** Only objects of this namespace. */
+  /** Restricts the operator to this namespace. */
   namespace?: string;
-  /** How many objects are reconciled concurrently. The same object never is. */
+  /** How many objects are reconciled concurrently. An object is never reconciled by two workers at once. */
   workers?: number;
   /** The leader election's durations, in milliseconds. */
   lease?: Partial<Settings<typeof electionOptions>>;

@@ -2,7 +2,7 @@
 // (https://kubernetes.io/docs/reference/using-api/api-concepts/).
 import type { Target } from "./transport.ts";
 
-/** "/apis/apps/v1/namespaces/default/deployments/web/status". */
+/** Returns a target's URL path, such as "/apis/apps/v1/namespaces/default/deployments/web/status". */
 export function pathOf(target: Target): string {
   let path = target.group === "" ? `/api/${target.version}` : `/apis/${target.group}/${target.version}`;
   if (target.namespace) path += `/namespaces/${encodeURIComponent(target.namespace)}`;

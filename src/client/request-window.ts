@@ -1,7 +1,8 @@
-// Keeps a burst of requests on one connection, without letting requests that hang hold up the others.
+// Limits the number of requests in flight, so that a burst stays on one connection. If the in-flight requests hang, the queued
+// requests are sent anyway.
 import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
 
-/** Milliseconds without any response after which the requests in flight no longer count. */
+/** After this many milliseconds without a response, in-flight requests stop counting against the limit and all queued requests start. */
 export const STALL_TIMEOUT = 500;
 
 export class RequestWindow {

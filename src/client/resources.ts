@@ -86,7 +86,7 @@ export function withType(of: GroupVersionResource & { kind?: string }, object: o
   return !kind || byName.has(nameOfKind({ group, version, kind })) ? object : { apiVersion: `${group}/${version}`, kind, ...object };
 }
 
-/** The verbs on one collection, in one namespace or over all. Every method throws StatusError when refused. */
+/** A typed client for one resource, in one namespace or all namespaces. Methods throw StatusError if the server rejects the request. */
 export class Resource<T = KubeObject> {
   readonly #transport: ApiTransport;
   readonly #collection: GroupVersionResource;
@@ -134,7 +134,7 @@ export function resource<T>(transport: ApiTransport, of: GroupVersionResource & 
   return new Resource<T>(transport, of, namespace);
 }
 
-/** "default/web-0", or the name alone of a cluster-scoped object: how caches and queues name an object. */
+/** Returns an object's key in caches and work queues: "namespace/name", or just the name for a cluster-scoped object. */
 export function keyOf(object: KubeObject): string {
   const { namespace, name } = object.metadata;
   return namespace ? `${namespace}/${name}` : (name ?? "");

@@ -1,4 +1,4 @@
-// Lets a process that learns that its API server is back skip the rest of its back-offs.
+// Interruptible retry delays. When the API server is reachable again, retryNow() ends all of the process's pending delays.
 import { type Clock, wait } from "../platform/time/clock.ts";
 
 const waiting = new Set<AbortController>();

@@ -42,7 +42,7 @@ export interface WatchOptions {
 /** The query parameters of a create, update or patch. */
 export interface WriteOptions {
   fieldManager?: string;
-  /** Apply only. */
+  /** For server-side apply only: takes ownership of fields that conflict with other field managers. */
   force?: boolean;
   dryRun?: boolean;
   /** "Strict" rejects unknown fields instead of dropping them. */
@@ -73,8 +73,8 @@ export interface ApiTransport {
   patch<T = KubeObject>(target: Target & { name: string }, type: PatchType, patch: unknown, options?: WriteOptions): Promise<T>;
   delete<T = KubeObject>(target: Target & { name: string }, options?: DeleteOptions): Promise<T>;
   deleteCollection(target: Target, options?: DeleteOptions & ListOptions): Promise<void>;
-  /** Ends when the signal aborts or the server closes; throws StatusError 410 when the version is gone. */
+  /** Ends when the signal aborts or the server closes; throws StatusError 410 when the resourceVersion has expired. */
   watch<T = KubeObject>(target: Target, options: WatchOptions, signal: AbortSignal): AsyncIterable<WatchEvent<T>>;
-  /** GET of a path outside the resources, such as /version; the parsed JSON, or text. */
+  /** Sends a GET for a non-resource path, such as /version. Returns the parsed JSON, or the text if the response is not JSON. */
   raw(path: string): Promise<unknown>;
 }

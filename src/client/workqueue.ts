@@ -50,7 +50,7 @@ export class BucketLimiter implements RateLimiter {
   }
 }
 
-/** The longest of several waits. */
+/** Combines several rate limiters by using the longest of their delays, like client-go's MaxOfRateLimiter. */
 export class MaxLimiter implements RateLimiter {
   readonly #limiters: readonly RateLimiter[];
   constructor(...limiters: RateLimiter[]) {
@@ -82,7 +82,7 @@ export interface QueueMetrics {
 }
 
 export interface QueueOptions {
-  /** Keys worked on at the same time. */
+  /** The maximum number of keys that are processed concurrently. */
   workers?: number;
   limiter?: RateLimiter;
   clock?: Clock;
@@ -101,7 +101,7 @@ export class WorkQueue {
   readonly #clock: Clock;
   readonly #metrics: QueueMetrics;
   readonly #log: Logger;
-  /** Keys that need work: those waiting, and those changed while being worked on. */
+  /** The keys that need processing: queued keys, and keys that were added again while they were being processed. */
   readonly #dirty = new Set<string>();
   readonly #active = new Set<string>();
   readonly #enqueuedAt = new Map<string, number>();
@@ -123,7 +123,7 @@ export class WorkQueue {
     this.#log = options.log ?? logger(name);
   }
 
-  /** Keys that wait to be worked on. */
+  /** The number of queued keys, excluding active and delayed keys. */
   get length(): number {
     return this.#queue.length;
   }

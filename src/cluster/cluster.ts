@@ -24,7 +24,7 @@ export interface RunningCluster {
   stop(): Promise<void>;
 }
 
-/** Starts the components; stops those that have started if one can't. */
+/** Starts all components. If a component fails to start, stops the components that are already running and rethrows the error. */
 export async function startComponents(dir: DataDir, stored: ClusterFile, plan: StartPlan, progress: Progress): Promise<RunningCluster> {
   const start = await beginStart(dir, stored, plan, progress);
   const stop = () => start.renewal.stop().then(() => start.group.stop());
@@ -45,7 +45,7 @@ async function runSteps(start: Start): Promise<StatusSources> {
   const addons = addonContext(start, machine, plane, await publishPorts(start, machine, plane));
   await prepareNodes(start, machine, plane, addons.setup);
   const first = Promise.all([startFirstNode(start, machine, plane), startAddons("withControlPlane", addons)]);
-  // Nodes that share the machine's mounts wait for the first one to prepare them.
+  // Nodes that are not isolated share the machine's mounts, so worker nodes must wait until the first node has set up the mounts.
   if (!start.cluster.isolateNodes) await first;
   const [[node], workers] = await Promise.all([first, startWorkerNodes(start, machine, plane)]);
   await addons.setup("secrets-encryption", () => rewriteSecrets(addons.api, start.dir));

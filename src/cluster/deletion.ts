@@ -1,4 +1,4 @@
-// The checks before a command deletes a machine's part of a cluster: the other machines' quorum, and volume data.
+// Safety checks before a command deletes a machine's cluster data. They protect the other machines' etcd quorum and local volume data.
 import { join } from "node:path";
 import { UsageError } from "../api/options/usage-error.ts";
 import { readMembership } from "./control-plane/machines/membership.ts";
@@ -18,9 +18,9 @@ export interface Loss {
 }
 
 /**
- * Throws UsageError for a loss that the user has not asked for.
+ * Throws UsageError if the deletion would remove a control plane member or volume data.
  *
- * @param advice the remedy to print for each kind of loss. A kind without one is not checked
+ * @param advice the remedy to print for each kind of loss. Omit a kind to skip its check.
  */
 export function checkDeletion({ machine, peers, volumes }: Loss, advice: Partial<Record<"peers" | "volumes", string>>): void {
   if (advice.peers && peers.length > 0)

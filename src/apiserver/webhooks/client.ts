@@ -59,7 +59,7 @@ export async function callWebhook(collections: Collections, address: WebhookAddr
     throw new Error(`${errorPrefix}: ${name === "TimeoutError" ? "context deadline exceeded" : message}`);
   }
   const text = await response.text();
-  if (!response.ok) throw new Error(refusal(response.status, text.trim() || "unknown"));
+  if (!response.ok) throw new Error(httpErrorMessage(response.status, text.trim() || "unknown"));
   return parseExact(text);
 }
 
@@ -76,7 +76,7 @@ const statusMessages: Readonly<Record<number, string>> = {
   504: "the server was unable to return a response in the time allotted, but may still be processing the request",
 };
 
-function refusal(code: number, responseText: string): string {
+function httpErrorMessage(code: number, responseText: string): string {
   if ([403, 406, 415].includes(code)) return responseText;
   if (statusMessages[code]) return statusMessages[code];
   if (code >= 500) return `an error on the server (${JSON.stringify(responseText)}) has prevented the request from succeeding`;

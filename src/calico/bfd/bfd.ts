@@ -10,8 +10,8 @@ export interface BfdEvents {
   found(address: string): void;
   /**
    * Called when a session goes down, other than by AdminDown.
-   * @param independent the peer's Control Plane Independent bit: if set, this is more than a restart of its routing
-   * daemon
+   * @param independent the peer's Control Plane Independent bit: if set, the forwarding path has failed, and the peer's
+   * routing daemon is not merely restarting
    */
   lost(address: string, independent: boolean): void;
 }
@@ -19,7 +19,7 @@ export interface BfdEvents {
 export interface BfdStatus {
   neighbor: BfdNeighbor;
   state: string;
-  /** A performance.now() timestamp. */
+  /** The time of the last state change, from performance.now(). */
   since: number;
   /** The transmit interval and the detection time in milliseconds. Both are 0 before the first packet. */
   interval: number;

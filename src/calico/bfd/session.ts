@@ -35,7 +35,7 @@ export class BfdSession {
   #remote: ControlPacket | undefined;
   /** Whether a Poll Sequence is in progress. */
   #isPolling = false;
-  /** The intervals in effect. Unsafe changes wait for the end of the Poll Sequence (section 6.8.3). */
+  /** The transmit and receive intervals in effect. A longer `tx` or shorter `rx` applies only after the Poll Sequence (section 6.8.3). */
   #tx: number;
   #rx: number;
   #sentAt: number;

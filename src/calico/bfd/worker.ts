@@ -33,7 +33,7 @@ const handler = (received: (address: string, data: Uint8Array) => void) => ({
 
 class BfdServer {
   #listener: UdpSocket | undefined;
-  /** A socket for each session, by the addresses of both ends. */
+  /** The sending socket of each session, keyed by source and neighbour address. */
   #senders = new Map<string, UdpSocket>();
   #timer: ReturnType<typeof setTimeout> | undefined;
   #lastError = "";
@@ -69,17 +69,17 @@ class BfdServer {
   }
 
   async #listen(): Promise<UdpSocket> {
-    const take = handler((address, data) => {
+    const onDatagram = handler((address, data) => {
       this.#sessions.received(address, data, performance.now());
       this.#scheduleTick();
     });
     try {
-      return await bindGtsmUdp({ host: IPV6_ANY, port: PORT }, take);
+      return await bindGtsmUdp({ host: IPV6_ANY, port: PORT }, onDatagram);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "EADDRINUSE")
         throw new Error(`UDP port ${PORT} is in use by another program`, { cause: error });
       // Fall back to IPv4 on a kernel without IPv6.
-      return await bindGtsmUdp({ host: IPV4_ANY, port: PORT }, take);
+      return await bindGtsmUdp({ host: IPV4_ANY, port: PORT }, onDatagram);
     }
   }
 

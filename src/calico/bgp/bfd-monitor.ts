@@ -57,7 +57,7 @@ export class BfdMonitor {
   /** Returns the interface of a directly connected neighbour, or undefined for one behind a router. */
   #linkTo(address: Uint8Array, text: string): string | undefined {
     const gateways = this.#resolve(address);
-    // Without any route, the link is down. Keep the session, so that BFD reports that.
+    // If there is no route to the neighbour, its link is down. Keep the session, so that BFD reports the failure.
     if (!gateways) return this.#links.get(text);
     const [first] = gateways;
     return first && Buffer.compare(first.gateway, address) === 0 ? first.name : undefined;

@@ -16,9 +16,9 @@ import { Speaker } from "./speaker/speaker.ts";
 
 export interface BgpConfig {
   speaker: SpeakerConfig;
-  /** How each neighbour is reached, by name. */
+  /** The TCP connection settings of each neighbour, keyed by neighbour name. */
   transports: ReadonlyMap<string, Transport>;
-  /** The IP pools. Local pods in them are advertised individually if they are outside this node's blocks. */
+  /** The IP pools. A local pod gets its own route if its address is in a pool but outside this node's IPAM blocks. */
   pools: readonly Network[];
 }
 
@@ -35,13 +35,13 @@ export interface BgpOptions {
 const POLL_INTERVAL = 250;
 /** Milliseconds between unconditional resyncs with the kernel. */
 const RESYNC_INTERVAL = 60_000;
-/** After a resync, wait this many times its duration before the next. */
+/** The minimum delay between resyncs, as a multiple of the last resync's duration. This limits resyncing to 5% of the time. */
 const RESYNC_BACKOFF_FACTOR = 19;
 /** After a restart, keep the old routes for at most this many milliseconds while waiting for End-of-RIB. */
 const SELECTION_DEFERRAL = 15_000;
 /** The number of rejected routes that are logged per resync. */
 const MAX_LOGGED_FAILURES = 5;
-/** If a timer fires more than LATE_THRESHOLD ms late, sockets get READ_GRACE ms to be read first. */
+/** If a timer fires more than LATE_THRESHOLD ms late, the tick is delayed by READ_GRACE ms so that pending messages are read first. */
 const LATE_THRESHOLD = 200;
 const READ_GRACE = 10;
 const MAX_TIMER_DELAY = 2 ** 31 - 1;
@@ -200,7 +200,7 @@ export class Bgp implements Component {
   }
 
   #routeTo(address: Uint8Array): ReturnType<Kernel["routeTo"]> {
-    // Without a kernel, every address counts as directly connected.
+    // If kernel route programming is disabled, every address counts as directly connected.
     return this.#kernel ? this.#kernel.routeTo(address) : { gateways: [{ gateway: address, link: 0, name: "" }], cost: 0 };
   }
 

@@ -20,7 +20,7 @@ interface Connection {
   local?: Uint8Array | undefined;
 }
 
-/** Seconds for which a closed connection waits for the peer to do the same. */
+/** Seconds to wait for the peer's FIN after a graceful close, before the connection is reset. */
 const LINGER = 5;
 /** The bytes that are processed per connection and event loop turn: about 10 000 routes. */
 const READ_BUDGET = 65_536;
@@ -31,7 +31,7 @@ const IPV6_ANY = "::";
 /** Parses a socket address, without its zone. */
 const bytesOfText = (text: string) => bytesOf(parseAddress(text.split("%")[0]!)!);
 
-/** Returns the source address that the kernel chose. A link-local one gives undefined, because it cannot be a route's only next hop. */
+/** Returns the source address that the kernel chose, or undefined for a link-local address, which cannot be a route's only next hop. */
 function chosenSource(socket: TcpSocket<Connection>, transport: Transport | undefined): Uint8Array | undefined {
   const { localAddress } = socket as unknown as { localAddress?: string };
   return transport?.source || !localAddress || /^fe[89ab]/i.test(localAddress) ? undefined : bytesOfText(localAddress);
@@ -93,7 +93,7 @@ export class Connections {
     const options = { ...(from ? { from } : {}), ...(password ? { password } : {}), ...(hops ? { hops } : {}) };
     const handler = { ...this.#handler, open: (socket: TcpSocket<Connection>) => this.#opened(socket, connection, transport) };
     connectPeer({ to, port, ...options, signal: connection.attempt.signal }, handler).catch((error: Error) => {
-      if (connection.id !== 0) this.#ended(connection, error.message);
+      if (connection.id !== 0) this.#onClosed(connection, error.message);
     });
   }
 
@@ -133,15 +133,15 @@ export class Connections {
 
   readonly #handler: TcpHandler<Connection> = {
     open: (socket) => this.#accepted(socket),
-    data: (socket, data) => this.#arrived(socket.data, data),
+    data: (socket, data) => this.#onData(socket.data, data),
     drain: (socket) => this.#write(socket.data),
     timeout: (socket) => socket.terminate(),
     close: (socket) => {
-      // A rejected socket has no data.
-      if (socket.data) this.#ended(socket.data);
+      // `socket.data` is unset if the incoming connection was rejected.
+      if (socket.data) this.#onClosed(socket.data);
     },
     error: (socket, error) => {
-      if (socket.data) this.#ended(socket.data, error.message);
+      if (socket.data) this.#onClosed(socket.data, error.message);
     },
   };
 
@@ -177,7 +177,7 @@ export class Connections {
   }
 
   /** Large input is processed in steps, so that one peer cannot starve the other sessions. */
-  #arrived(connection: Connection, data: Buffer): void {
+  #onData(connection: Connection, data: Buffer): void {
     if (connection.id === 0) return;
     if (connection.inbox.length === 0 && data.length <= READ_BUDGET) this.#speaker.received(connection.id, data);
     else {
@@ -222,7 +222,7 @@ export class Connections {
     this.#changed();
   }
 
-  #ended(connection: Connection, reason?: string): void {
+  #onClosed(connection: Connection, reason?: string): void {
     // The remaining input may contain a NOTIFICATION.
     if (this.#waiting.has(connection)) this.#read(connection, connection.inbox.length);
     const { id } = connection;

@@ -16,7 +16,7 @@ export interface BgpNodeOptions extends Partial<Settings<typeof bgpOptions>>, Co
   /** This node's name. */
   node: string;
   source: ResourceSource;
-  /** Marks the kernel's routes as this speaker's, where several share a host. */
+  /** The rtm_protocol that identifies this speaker's kernel routes. Speakers that share a host need different values. */
   protocol?: number;
 }
 

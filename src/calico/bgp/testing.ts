@@ -92,7 +92,7 @@ export class Node {
   }
 }
 
-/** Speakers that reach each other, unless a link is cut. */
+/** A simulated network in which all speakers can reach each other, unless the link between two speakers is cut. */
 export class Simulation {
   now = 0;
   readonly random: () => number;
@@ -115,7 +115,7 @@ export class Simulation {
     return node;
   }
 
-  /** Ends a speaker's process: its connections break. */
+  /** Simulates the exit of a speaker's process, which closes its connections. */
   remove(node: Node): void {
     this.nodes.delete(node.ip);
     for (const [id, connection] of [...node.connections]) this.#break(node, id, connection);
@@ -241,7 +241,7 @@ export class Simulation {
     if (to?.connections.delete(peer)) this.#schedule(to, () => to.speaker.closed(peer));
   }
 
-  /** Every speaker is a neighbour on the link, whether it runs or not, until the link is cut. */
+  /** Resolves a node's next hops. A next hop is directly connected, even if its speaker is down, unless the link to it is cut. */
   #resolve(node: Node | undefined, again: boolean): void {
     if (!node) return;
     const { hops } = node.speaker.attributes;

@@ -4,7 +4,7 @@ import { toValue } from "../../api/quantity.ts";
 const PREFIX = "qos.projectcalico.org/";
 const directions = ["ingress", "egress"] as const;
 
-/** In bits per second, and bits. */
+/** A token bucket. `rate` is in bits per second, and `burst` is in bits. */
 export interface Limit {
   rate: number;
   burst: number;

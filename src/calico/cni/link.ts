@@ -8,7 +8,7 @@ import { type Limits, shape } from "./bandwidth.ts";
 
 /** The host side of every veth has this MAC address. */
 const HOST_MAC = "ee:ee:ee:ee:ee:ee";
-/** The pods' default gateways. The host answers the first by proxy ARP, and the second is derived from HOST_MAC. */
+/** The pods' default gateways. The host answers for the IPv4 gateway by proxy ARP. The IPv6 gateway is HOST_MAC's link-local address. */
 const GATEWAY = "169.254.1.1";
 const GATEWAY_V6 = "fe80::ecee:eeff:feee:eeee";
 const MAX_NAME_LENGTH = 15;
@@ -36,7 +36,7 @@ export interface PodLink {
 
 const hostCidr = (address: Address) => `${formatAddress(address)}/${widthOf(address.family)}`;
 
-/** A static entry is needed, because proxy ARP only answers if the host has a route to the gateway, such as a default route. */
+/** A static neighbour entry is needed, because proxy ARP only answers if the host has a route to the gateway, such as a default route. */
 const staticNeighbor = (gateway: string, ifName: string) => `neigh replace ${gateway} lladdr ${HOST_MAC} dev ${ifName} nud permanent`;
 
 /** Returns the `ip` commands that configure the pod's end of the veth pair. */

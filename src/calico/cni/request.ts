@@ -18,17 +18,17 @@ export interface IpamConfig {
 }
 
 export interface PodRequest {
-  /** Specific addresses. If it is empty, IPAM chooses. */
+  /** The addresses that the ipAddrs annotation requests. If the list is empty, IPAM chooses the addresses. */
   addresses: Address[];
   families: Family[];
-  /** Names or networks of pools; empty for those that select the pod. */
+  /** The names or CIDRs of the IPPools to allocate from. If a list is empty, IPAM uses the pools whose selectors match. */
   pools: Readonly<Record<Family, readonly string[]>>;
   mac?: string;
   limits?: Limits;
 }
 
 /** Parses a JSON list of strings, and throws an error that names the annotation. */
-function listIn(name: string, text: string): string[] {
+function parseListAnnotation(name: string, text: string): string[] {
   try {
     const value: unknown = JSON.parse(text);
     if (Array.isArray(value) && value.every((v) => typeof v === "string")) return value;
@@ -45,7 +45,7 @@ export function podRequest(pod: Annotations, namespace: Annotations, config: Cni
   if (unsupported) throw new Error(`annotation ${PREFIX}${unsupported} is not supported`);
   const listAnnotation = (name: string) => {
     const text = pod[PREFIX + name] || namespace[PREFIX + name];
-    return text ? listIn(name, text) : undefined;
+    return text ? parseListAnnotation(name, text) : undefined;
   };
   const families = listAnnotation("ipFamilies") ?? [
     ...(ipam.assign_ipv4 === "false" ? [] : ["IPv4"]),
@@ -53,7 +53,7 @@ export function podRequest(pod: Annotations, namespace: Annotations, config: Cni
   ];
   const unknown = families.find((family) => family !== "IPv4" && family !== "IPv6");
   if (unknown) throw new Error(`annotation ${PREFIX}ipFamilies: ${JSON.stringify(unknown)} is neither IPv4 nor IPv6`);
-  const texts = pod[`${PREFIX}ipAddrs`] ? listIn("ipAddrs", pod[`${PREFIX}ipAddrs`]!) : [];
+  const texts = pod[`${PREFIX}ipAddrs`] ? parseListAnnotation("ipAddrs", pod[`${PREFIX}ipAddrs`]!) : [];
   const addresses = texts.map((text) => {
     const address = parseAddress(text);
     if (!address) throw new Error(`annotation ${PREFIX}ipAddrs: ${JSON.stringify(text)} is not an IP address`);

@@ -18,7 +18,7 @@ const text = (value: unknown): string => {
   if (value === undefined || value === null) return "";
   return Array.isArray(value) ? value.join(",") : String(value);
 };
-/** A field of the specification. */
+/** Builds a column that shows a field of `spec`. */
 const field = (heading: string, name: string, otherwise = ""): Column => [
   heading,
   (object) => text((object as KubeObject & { spec?: Json }).spec?.[name]) || otherwise,
@@ -113,7 +113,7 @@ export const calicoKinds: readonly CalicoKind[] = [
   kind("Tier", "tiers", "", [field("ORDER", "order")]),
 ];
 
-/** Throws an error that lists the supported types. */
+/** Looks up a kind by name or alias. For an unknown name, throws an error that lists the supported types. */
 export function kindNamed(word: string): CalicoKind {
   const found = calicoKinds.find(({ names }) => names.includes(word.toLowerCase()));
   if (found) return found;

@@ -10,7 +10,7 @@ import type { Failsafe } from "./rules/hosts.ts";
 import { PolicyTable } from "./rules/policy-table.ts";
 
 export interface DataplaneOptions extends BaseOptions {
-  /** Name of the tables, of families ip and ip6. */
+  /** The name of both nftables tables, one in the ip family and one in ip6. */
   tableName: string;
   commandPrefix?: readonly string[] | undefined;
   log: Logger;
@@ -28,7 +28,7 @@ export class Dataplane {
   readonly #log: Logger;
   /** Drops the pods' IPv6 traffic until the IPv6 policy table is needed. */
   #noIPv6: NftTable | undefined;
-  /** The applied tables, with their listings from the first check after the last change. */
+  /** Maps each applied table to its baseline for drift detection: the `nft list` output at the first check after the last change. */
   readonly #listings = new Map<NftTable, string | undefined>();
   /** Incremented by every change. */
   #generation = 0;
@@ -113,7 +113,7 @@ export class Dataplane {
     const version = (): string => `${this.#generation} ${this.#nft.generation()}`;
     const before = version();
     const found = await Promise.all(tables.map((t) => this.#nft.list(t.id)));
-    // nft reads a table with several requests, so a listing that overlaps any transaction proves nothing.
+    // nft reads a table with several requests, so a listing that overlaps any transaction may be inconsistent and is ignored.
     if (version() !== before || tables.some((table) => table.appliedHooks.length === 0)) return undefined;
     for (const [i, table] of tables.entries()) {
       const listing = found[i];

@@ -16,7 +16,7 @@ export class Endpoints {
   readonly #changed: () => void;
   readonly #unsubscribers: (() => void)[] = [];
   readonly #namespaces = new Map<string, Readonly<Record<string, string>>>();
-  /** By namespace and name. */
+  /** The labels that pods inherit from each ServiceAccount, keyed by "namespace/name". */
   readonly #accounts = new Map<string, Readonly<Record<string, string>>>();
   readonly #networkSets = new Map<string, CalicoNetworkSet>();
   /** Addresses from the runtime that are not in the pod's status yet. */
@@ -36,8 +36,8 @@ export class Endpoints {
     const accountInformer = this.#informers.for(serviceAccounts);
     const podInformer = this.#informers.for(pods);
     await Promise.all([namespaceInformer.synced, accountInformer.synced]);
-    const isRelabelled = (before: KubeObject, now: KubeObject) =>
-      JSON.stringify(before.metadata.labels) !== JSON.stringify(now.metadata.labels);
+    const isRelabelled = (before: KubeObject, updated: KubeObject) =>
+      JSON.stringify(before.metadata.labels) !== JSON.stringify(updated.metadata.labels);
     const relabel = (namespace: coreV1.Namespace) => {
       const name = namespace.metadata.name!;
       this.#namespaces.set(name, namespaceLabels(name, namespace.metadata.labels));
@@ -54,12 +54,12 @@ export class Endpoints {
     this.#unsubscribers.push(
       namespaceInformer.on({
         add: relabel,
-        update: (before, now) => isRelabelled(before, now) && relabel(now),
+        update: (before, updated) => isRelabelled(before, updated) && relabel(updated),
         delete: (namespace) => void this.#namespaces.delete(namespace.metadata.name!),
       }),
       accountInformer.on({
         add: (account) => account.metadata.labels && relabelAccount(account),
-        update: (before, now) => isRelabelled(before, now) && relabelAccount(now),
+        update: (before, updated) => isRelabelled(before, updated) && relabelAccount(updated),
         delete: (account) => {
           if (account.metadata.labels) relabelAccount({ metadata: { ...account.metadata, labels: {} } });
           this.#accounts.delete(keyOf(account));
@@ -115,7 +115,7 @@ export class Endpoints {
     this.#changed();
   }
 
-  /** The label objects are shared between pods. */
+  /** Returns the labels that a pod inherits from its namespace and ServiceAccount. The objects are cached and shared between pods. */
   #inherited({ metadata, spec }: coreV1.Pod) {
     const namespace = metadata.namespace!;
     const account = spec.serviceAccountName || "default";

@@ -34,7 +34,7 @@ export interface EnforcementOptions extends DataplaneOptions {
   metrics: Metrics;
 }
 
-/** In milliseconds. */
+/** Milliseconds for which changes are batched before a sync. */
 const DEBOUNCE = 2;
 const retryBackoff = { initial: 100, max: 30_000 };
 /** The delay before conntrack is scanned, which batches several changes. */
@@ -54,7 +54,7 @@ export class Enforcement {
   /** The policies before host backends are added. */
   readonly #policies = new Map<string, Policy>();
   /** This node's host endpoints that name no interface. */
-  readonly #byAddress = new Map<string, CalicoHostEndpoint>();
+  readonly #hostEndpointsWithoutInterface = new Map<string, CalicoHostEndpoint>();
   #interfacePoll: Timer | undefined;
   #hostBackends: readonly HostBackend[] = [];
   /** False until all pods are known. Applying rules earlier would block the traffic of unknown pods. */
@@ -160,21 +160,21 @@ export class Enforcement {
   setHostEndpoint(key: string, endpoint: CalicoHostEndpoint | undefined): void {
     const isLocal = endpoint?.spec.node === this.#o.nodeName;
     if (isLocal && !endpoint.spec.interfaceName) {
-      this.#byAddress.set(key, endpoint);
+      this.#hostEndpointsWithoutInterface.set(key, endpoint);
       this.#followInterfaces();
       return;
     }
-    this.#byAddress.delete(key);
+    this.#hostEndpointsWithoutInterface.delete(key);
     this.#graph.setMember(key, endpoint && hostEndpointMember(endpoint), isLocal);
     this.#changed();
   }
 
-  /** An address can appear later, or move to another interface. */
+  /** Polls for the interfaces that have each host endpoint's expectedIPs, because an address can appear later or move. */
   #followInterfaces(): void {
     this.#interfacePoll?.cancel();
-    if (this.#byAddress.size === 0) return;
+    if (this.#hostEndpointsWithoutInterface.size === 0) return;
     const interfaces = this.#o.ownInterfaces();
-    for (const [key, endpoint] of this.#byAddress) {
+    for (const [key, endpoint] of this.#hostEndpointsWithoutInterface) {
       const member = hostEndpointMember(endpoint, interfaces);
       if (deepEqual(member, this.#graph.member(key))) continue;
       this.#graph.setMember(key, member, true);
@@ -262,9 +262,9 @@ export class Enforcement {
     const { clock, nftablesRefreshInterval, log, metrics, tableName } = this.#o;
     let generation = nftablesGeneration();
     const changed = () => {
-      const now = nftablesGeneration();
-      if (now === generation) return false;
-      generation = now;
+      const currentGeneration = nftablesGeneration();
+      if (currentGeneration === generation) return false;
+      generation = currentGeneration;
       return true;
     };
     const check = async () => {

@@ -24,15 +24,17 @@ type FelixSettings = Settings<typeof felixOptions>;
 export interface FelixOptions extends Partial<FelixSettings> {
   transport: ApiTransport;
   nodeName: string;
-  /** Name of the nftables tables, of families ip and ip6. */
+  /** The name of both nftables tables, one in the ip family and one in ip6. */
   tableName: string;
   /** This node's pod CIDRs. Addresses in them that belong to no known pod are blocked. */
   podNetworks: readonly string[];
   /** The pods' bridge, or the pattern of their interfaces ("cali*"). */
   bridge?: string;
-  /** True if the cluster gives pods no IPv6 addresses: their IPv6 packets are dropped, which needs less from the kernel. */
+  /**
+   * True if the cluster gives pods no IPv6 addresses. Their IPv6 packets are then dropped, which requires fewer nftables kernel modules.
+   */
   ipv4Only?: boolean;
-  /** Sets a kernel setting ("net/bridge/bridge-nf-call-ip6tables") so that the caller can put it back. */
+  /** Sets a sysctl, such as "net/bridge/bridge-nf-call-ip6tables". The caller provides this function so that it can restore the value. */
   setSysctl?: (key: string, value: string) => void;
   /** A command prefix for nft and conntrack, such as ["ip", "netns", "exec", NAME]. */
   commandPrefix?: readonly string[];
@@ -79,9 +81,9 @@ export class Felix implements Component {
   /** Resolves when all policies are known. */
   readonly #listed = Promise.withResolvers<void>();
   #enforcement: Enforcement | undefined;
-  /** Started with this node's first host endpoint. */
+  /** Watches for the tunnels that failsafe rules must allow. It starts when this node gets its first HostEndpoint. */
   #tunnels: TunnelWatch | undefined;
-  /** The previous Enforcement's teardown, for which the next must wait. */
+  /** The previous Enforcement's teardown, which must finish before a new Enforcement syncs. */
   #teardown: Promise<void> = Promise.resolve();
   #problem: string | undefined = "waiting for the policy caches to sync";
   #started = false;

@@ -14,7 +14,7 @@ import { Graph } from "./graph/graph.ts";
 import { type Verdict, verdicts } from "./graph/verdict.ts";
 import type { Direction, Member } from "./model/types.ts";
 
-/** The objects that affect the result. Calico's are absent if their CRDs are. */
+/** The objects that affect the result. The optional lists hold custom resources, whose CRDs may not be installed. */
 export interface PolicyObjects {
   namespaces: readonly coreV1.Namespace[];
   serviceAccounts: readonly coreV1.ServiceAccount[];
@@ -28,7 +28,7 @@ export interface PolicyObjects {
 
 export interface ReachQuery {
   from: coreV1.Pod;
-  /** A pod, or an address of something else. */
+  /** The destination: a pod, or an IP address. */
   to: coreV1.Pod | string;
   protocol: number;
   port: number;
@@ -36,7 +36,7 @@ export interface ReachQuery {
 
 export interface ReachResult {
   allowed: boolean;
-  /** The explanation for each end. */
+  /** Explanations of the source's egress verdict and of the destination's ingress verdict. */
   egress: string;
   ingress: string;
 }
@@ -51,7 +51,7 @@ function explainVerdict(verdict: Verdict | undefined): string {
   return allowed ? `no rule of ${names} matches, and tier ${end.tier.name} passes it` : `no rule of ${names} allows it`;
 }
 
-/** @throws {StatusError} where a pod has no address yet */
+/** @throws {StatusError} if a pod has no IP address yet */
 export function reach({ from, to, protocol, port }: ReachQuery, objects: PolicyObjects): ReachResult {
   const graph = new Graph();
   const inherited = (namespace: string, account?: string) => {

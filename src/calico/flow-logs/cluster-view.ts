@@ -35,7 +35,7 @@ function workloadOf({ metadata: { name, labels, ownerReferences } }: coreV1.Pod)
   return owner.endsWith(suffix) ? owner.slice(0, -suffix.length) : owner;
 }
 
-/** @param nameOf a policy's name as users know it */
+/** @param nameOf returns the name that flow logs show for a policy */
 function verdictOf(graph: Graph, connection: Connection, nameOf: (policy: Policy) => string) {
   const decisionOf = ({ allowed, by, end }: Verdict = { allowed: true }) => {
     const policies = by ? [by.policy] : end?.policies;
@@ -55,7 +55,7 @@ export class ClusterView {
   readonly #graphs = [this.#enforced, this.#pending];
   readonly #endpoints: readonly Endpoints[];
   readonly #policies = new Map<string, Policy>();
-  /** By the name of the policy that each replaces. */
+  /** The staged policies, keyed by the name of the enforced policy that each would replace. `policy` is null for a staged deletion. */
   readonly #staged = new Map<string, { name: string; policy: Policy | null }>();
   #hostBackends: readonly HostBackend[] = [];
 

@@ -22,7 +22,7 @@ function matches(flow: Flow, { namespace, name, port, verdict, since }: ListFlow
 
 export class FlowLog {
   evicted = 0;
-  /** Grows with each connection. It starts from the time, so that a cursor from before a restart hides nothing. */
+  /** Incremented for each connection. It starts at the current time, so that new flows sort after a cursor from before a restart. */
   cursor: bigint;
   /** The flows in LRU order, the least recently seen first. */
   readonly #entries = new Map<string, { flow: Flow; cursor: bigint }>();

@@ -5,8 +5,8 @@ import type { Flow } from "../felix/graph/verdict.ts";
 import { protocols, withPorts } from "../felix/model/types.ts";
 
 /**
- * A table that logs the first packet of each connection from or to a pod, and decides nothing. It comes after
- * Services have picked an endpoint, and before policies can drop the packet.
+ * A table that logs the first packet of each connection from or to a pod, and never drops a packet. Its chains run after
+ * Service DNAT, and before policies can drop the packet.
  * @param links the pods' bridge, or the pattern of their interfaces
  */
 export function loggingBase(links: string, group: number, prefix: string): NftBase {
@@ -28,7 +28,7 @@ function addressAt(packet: Buffer, at: number, family: Family): string {
   return formatAddress({ family, value: (packet.readBigUInt64BE(at) << 64n) | packet.readBigUInt64BE(at + 8) });
 }
 
-/** Undefined for a truncated packet, and for a TCP segment from the middle of a connection, whose direction is unknown. */
+/** Parses a logged packet. Returns undefined if it is truncated, or is TCP but not an initial SYN, because its direction is unknown. */
 export function connectionOf(packet: Buffer): Flow | undefined {
   const isV4 = packet[0]! >> 4 === 4;
   const family = isV4 ? "IPv4" : "IPv6";

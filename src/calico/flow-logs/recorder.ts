@@ -32,7 +32,7 @@ export interface RecorderOptions {
   log: Logger;
 }
 
-/** Milliseconds between reads, and packets in each: 5,000 connections a second. */
+/** Every READ_PERIOD milliseconds, up to MAX_PER_READ logged packets are read. That allows 5,000 connections per second. */
 const READ_PERIOD = 100;
 const MAX_PER_READ = 500;
 /** A connection with an unknown address is buffered for this many milliseconds, in case its pod is not in the cache yet. */
@@ -47,7 +47,7 @@ interface Observation {
 }
 
 export class FlowRecorder {
-  /** Resolves when connections are recorded. */
+  /** Resolves when recording has started. */
   readonly ready: Promise<void>;
   readonly #o: RecorderOptions;
   readonly #nft = new Nft();
@@ -120,7 +120,7 @@ export class FlowRecorder {
     for (const family of this.#families)
       for (const { protocol: name, source, sourcePort, backend, backendPort, established } of await conntrack.list(family)) {
         const protocol = protocols[name];
-        // The kernel keeps closed connections for minutes, by when their addresses can belong to other pods.
+        // Skip closed connections. Conntrack keeps them for minutes, so their addresses may have been reassigned to other pods.
         if (!established || protocol === undefined || localAddresses.has(source)) continue;
         const connection = { family, protocol, source, sourcePort, destination: backend, destinationPort: backendPort };
         this.#add({ connection, time: this.#started });

@@ -1,4 +1,4 @@
-// Calico's staged policies. Only flow logs read them, so nothing can enforce one.
+// Calico's staged policies. Only flow logs read them, so they are never enforced.
 import type * as networkingV1 from "../../api/gen/networking/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { type Collection, collection } from "../../client/resources.ts";

@@ -14,7 +14,7 @@ import type { Attribute, BlockSpec } from "./model/resources.ts";
 
 /** The handle of addresses that Windows keeps for itself in each block of a node. */
 const WINDOWS_HANDLE = "windows-reserved-ipam-handle";
-/** The increment above 2^53, where adding 1 would be lost to rounding. */
+/** The increment for sequence numbers above 2^53, where adding 1 would be lost to rounding. */
 const LARGE_INCREMENT = 1024;
 
 export interface BlockOptions {
@@ -53,8 +53,8 @@ export const freeAddresses = (block: BlockSpec, reserved: readonly Network[]): A
 
 const nextSequenceNumber = (sequence: number | undefined) => {
   // An in-process API server returns a bigint for the large values that upstream writes.
-  const now = Number(sequence ?? 0);
-  return now + (Number.isSafeInteger(now + 1) ? 1 : LARGE_INCREMENT);
+  const current = Number(sequence ?? 0);
+  return current + (Number.isSafeInteger(current + 1) ? 1 : LARGE_INCREMENT);
 };
 
 const sameAttribute = (a: Attribute, b: Attribute) =>

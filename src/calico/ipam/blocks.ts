@@ -1,5 +1,5 @@
-// Claims and releases block affinities. A process can die between the two writes, so the BlockAffinity is created first
-// and deleted last, and the IPAMBlock is authoritative.
+// Claims and releases block affinities. Each operation writes a BlockAffinity and an IPAMBlock, and the process can crash in between.
+// The BlockAffinity is therefore created first and deleted last, and the IPAMBlock is authoritative.
 import { type Family, formatNetwork, type Network, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import { isEmpty, newBlock } from "./block.ts";
@@ -88,8 +88,8 @@ export class Blocks {
         await this.#store.change(blockAffinities, name, inState("confirmed"));
         return false;
       }
-      await this.#store.change(ipamBlocks, blockId, ({ affinity: now, affinityClaimTime, ...existing }) =>
-        now === affinity ? existing : undefined,
+      await this.#store.change(ipamBlocks, blockId, ({ affinity: currentAffinity, affinityClaimTime, ...existing }) =>
+        currentAffinity === affinity ? existing : undefined,
       );
     }
     if (pendingDeletion) await this.#store.delete(blockAffinities, pendingDeletion);

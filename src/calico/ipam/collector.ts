@@ -50,7 +50,7 @@ export class Collector {
   }
 
   /**
-   * Releases the addresses that were already leaked in the previous run, and for at least `grace`. Returns their number.
+   * Releases the addresses that the previous call also found leaked, once they have been leaked for `grace`. Returns how many it released.
    * @param now monotonic milliseconds
    * @param grace milliseconds
    */

@@ -90,11 +90,11 @@ export class Datastore {
 
 /** Computes a JSON merge patch (RFC 7386). */
 function mergePatch(before: object, after: object): Record<string, unknown> {
-  const [old, now] = [before as Record<string, unknown>, after as Record<string, unknown>];
-  const gone = Object.keys(old).filter((key) => now[key] === undefined);
-  const changed = Object.entries(now).filter(([key, value]) => value !== undefined && value !== old[key]);
+  const [old, updated] = [before as Record<string, unknown>, after as Record<string, unknown>];
+  const removedKeys = Object.keys(old).filter((key) => updated[key] === undefined);
+  const changed = Object.entries(updated).filter(([key, value]) => value !== undefined && value !== old[key]);
   return Object.fromEntries([
-    ...gone.map((key) => [key, null]),
+    ...removedKeys.map((key) => [key, null]),
     ...changed.map(([key, value]) => [key, isObject(value) && isObject(old[key]) ? mergePatch(old[key], value) : value]),
   ]);
 }

@@ -133,7 +133,7 @@ export class Ipam {
     for (const affinity of await this.#blocks.affinitiesOf(node)) await this.#blocks.releaseAffinity(affinity);
   }
 
-  /** Deletes the empty blocks of LoadBalancer pools that are gone, which would be in the way of a new pool. */
+  /** Deletes the empty blocks of deleted LoadBalancer pools. Otherwise they would conflict with a new pool over the same addresses. */
   async releaseLoadBalancerBlocks(): Promise<void> {
     const affinities = await this.#virtualBlocks.affinitiesOf(LOAD_BALANCER);
     const pools = (await this.#store.list(ipPools)).filter(isForLoadBalancers).map(poolOf);
@@ -196,7 +196,7 @@ export class Ipam {
     );
   }
 
-  /** Returns the node's blocks in these pools, and releases empty ones in pools that no longer select it. */
+  /** Returns the node's blocks in these pools, and releases its empty blocks in pools whose nodeSelector no longer matches the node. */
   async #affineBlocks(request: Request, { pools: all, nodeLabels }: Cluster, pools: readonly Pool[]): Promise<Network[]> {
     const blocks = this.#blocksOf(request);
     const found: Network[] = [];

@@ -1,3 +1,4 @@
-// Calico IPAM, which keeps upstream's records in the API. Start at ipam.ts. blocks.ts handles affinities, and collector.ts leaks.
+// Calico IPAM, which stores its state in the same API objects as upstream. Start at ipam.ts. blocks.ts manages block affinities,
+// and collector.ts releases leaked addresses.
 export { Collector } from "./collector.ts";
 export { Ipam, LOAD_BALANCER, type Owner } from "./ipam.ts";

@@ -49,7 +49,7 @@ const enabledOf = (pools: readonly IpPool[], family: Family) =>
 
 export const isForLoadBalancers = (pool: IpPool): boolean => allows(pool, "LoadBalancer");
 
-/** The pools for a request that names none. */
+/** Returns the eligible pools for a request that does not specify any pools. */
 export const automaticPools = (pools: readonly IpPool[], { family, nodeLabels, namespaceLabels, use }: PoolRequest): Pool[] =>
   enabledOf(pools, family)
     .filter(
@@ -61,7 +61,7 @@ export const automaticPools = (pools: readonly IpPool[], { family, nodeLabels, n
     )
     .map(poolOf);
 
-/** Returns the pools for a request in order of preference. Throws an Error that says why there is none. */
+/** Returns the pools for a request in order of preference. Throws a descriptive error if no pool is usable. */
 export function choosePools(pools: readonly IpPool[], request: PoolRequest): Pool[] {
   const { family, requested = [], use } = request;
   if (requested.length > 0)

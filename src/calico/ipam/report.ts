@@ -13,7 +13,7 @@ export interface Use {
   reserved: bigint;
 }
 
-/** Counts a network's addresses that are covered by others, which may be nested. */
+/** Counts the addresses of `network` that are in any of the CIDRs in `others`. Nested CIDRs are not counted twice. */
 function coveredBy(network: Network, others: readonly Network[]): bigint {
   const inside = others.filter((o) => overlaps(o, network));
   if (inside.some((o) => o.prefix <= network.prefix)) return sizeOf(network);

@@ -1,5 +1,5 @@
 // Determines which Services Calico handles, so that kubun's own LoadBalancer controller does not assign them a second address.
-// It has its own watches, because the two controllers may lead in different processes.
+// It has its own watches, because the two controllers are leader-elected separately and may run in different processes.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import { namespaces } from "../../client/resources.ts";

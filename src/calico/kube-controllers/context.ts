@@ -12,7 +12,7 @@ export interface Context {
   events: EventSink;
   clock: Clock;
   log: Logger;
-  /** Takes the place of `controllers.node.hostEndpoint`, as upstream's AUTO_HOST_ENDPOINTS does. */
+  /** Overrides the KubeControllersConfiguration's `controllers.node.hostEndpoint`, as upstream's AUTO_HOST_ENDPOINTS does. */
   autoHostEndpoints?: "Enabled" | "Disabled" | undefined;
 }
 

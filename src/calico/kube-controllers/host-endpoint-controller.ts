@@ -20,7 +20,7 @@ export function hostEndpointController({ informers, events, clock, log, autoHost
   const create = async (endpoint: CalicoHostEndpoint): Promise<void> => {
     const name = endpoint.metadata.name!;
     if (endpoints.lister.get(name)) throw new Error(`HostEndpoint ${name} exists, and is not an automatic host endpoint of this node`);
-    // The cache may not have the last reconcile's endpoint yet. Its event queues the node again.
+    // Ignore AlreadyExists: the cache may lack an endpoint that the previous reconcile created. Its add event requeues the node.
     await api.create(endpoint).catch((error: unknown) => (isAlreadyExists(error) ? undefined : Promise.reject(error)));
   };
 
@@ -31,7 +31,7 @@ export function hostEndpointController({ informers, events, clock, log, autoHost
     for (const problem of plan.problems)
       events.event(referenceTo(configuration!, kubeControllersConfigurations), "Warning", "InvalidTemplate", problem);
     const writes = await Promise.allSettled([...plan.create.map(create), ...plan.update.map((endpoint) => api.update(endpoint))]);
-    // Old endpoints stay until those that replace them exist.
+    // Stop if a write failed, so that old endpoints are deleted only after their replacements exist.
     for (const write of writes) if (write.status === "rejected") throw write.reason;
     for (const { metadata } of plan.remove) await api.delete(metadata.name!, { preconditions: { uid: metadata.uid } });
   };

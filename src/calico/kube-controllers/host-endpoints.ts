@@ -35,7 +35,7 @@ function nameOf(...parts: readonly (string | undefined)[]): string {
 const addressesIn = (texts: readonly unknown[]): Address[] =>
   texts.flatMap((text) => (typeof text === "string" && parseAddress(text.split("/")[0]!)) || []);
 
-/** The node writes this annotation, so one that cannot be read counts as absent. */
+/** Parses the Node's Interfaces annotation. The node itself writes the value, so a malformed value is treated as an empty list. */
 function interfacesOf({ metadata }: coreV1.Node): Interface[] {
   try {
     const listed = JSON.parse(metadata.annotations?.["projectcalico.org/Interfaces"] ?? "[]") as Record<string, unknown[]>[];
@@ -96,7 +96,7 @@ export interface HostEndpointPlan {
 }
 
 /**
- * @param node undefined once it is deleted
+ * @param node undefined if the Node has been deleted
  * @param existing the node's automatic host endpoints
  */
 export function planHostEndpoints(
@@ -122,7 +122,7 @@ export function planHostEndpoints(
     else if (!deepEqual(managedFieldsOf(found), managedFieldsOf(endpoint)))
       plan.update.push({ ...endpoint, metadata: { ...found.metadata, ...endpoint.metadata } });
   }
-  // A typo in a template must not take the firewall off its interfaces.
+  // Delete nothing while a template is invalid. Otherwise a typo would remove policy enforcement from the template's interfaces.
   if (plan.problems.length === 0) plan.remove = existing.filter(({ metadata }) => !wanted.has(metadata.name));
   return plan;
 }

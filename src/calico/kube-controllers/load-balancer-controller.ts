@@ -1,5 +1,6 @@
-// Assigns addresses to LoadBalancer Services as load-balancers.ts plans. IPAM records an address before a status lists it, and releases it
-// after the status drops it, so a crash never leaves two Services with the same address.
+// Assigns addresses to LoadBalancer Services by executing the plan from load-balancers.ts. An address is allocated in IPAM before it
+// is added to the Service's status, and released only after it is removed from the status. A crash therefore never leaves
+// two Services with the same address.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { type Address, formatAddress } from "../../api/rules/ip.ts";
 import { isNotFound } from "../../api/status.ts";
@@ -92,9 +93,9 @@ export function loadBalancerController({ informers, events, clock, log }: Contex
     for (const service of allServices.lister.list(namespace)) if (service.spec?.type === "LoadBalancer") queueService(service);
   };
   const queueHolders = (before: IpamBlock | undefined, after: IpamBlock | undefined): void => {
-    const [old, now] = [before, after].map((block) => new Set(block && holdersIn(block.spec).map((h) => `${h.service} ${h.address}`)));
-    for (const entry of old!.symmetricDifference(now!)) queue.add(entry.split(" ")[0]!);
-    if (old!.isSubsetOf(now!)) return;
+    const [old, current] = [before, after].map((block) => new Set(block && holdersIn(block.spec).map((h) => `${h.service} ${h.address}`)));
+    for (const entry of old!.symmetricDifference(current!)) queue.add(entry.split(" ")[0]!);
+    if (old!.isSubsetOf(current!)) return;
     for (const key of [...waiting, BLOCKS]) queue.add(key);
   };
   const changed = (): void => {

@@ -22,7 +22,7 @@ export interface AssignmentContext {
 export const handleOf = ({ metadata: { name, namespace, uid } }: coreV1.Service): string =>
   `lb-${digestOf(`${name}-${namespace}-${uid}`.toLowerCase())}`;
 
-/** The addresses of a block that Services have, each with its Service's "namespace/name". */
+/** Returns the addresses in a block that are allocated to Services, each with its Service's "namespace/name". */
 export const holdersIn = (block: BlockSpec): { service: string; handle: string; address: string }[] =>
   allocationsOf(block).flatMap(({ address, attribute: { handle_id: handle, secondary = {} } }) =>
     handle && secondary.service
@@ -47,7 +47,7 @@ function choiceOf({ metadata, spec }: coreV1.Service, assignIPs: AssignIps): "ca
   return assignIPs === "AllServices" ? "open" : "other";
 }
 
-/** Whether another controller has to leave the Service to Calico. */
+/** Whether Calico assigns this Service's addresses, so that other LoadBalancer controllers must skip the Service. */
 export function isClaimed(service: coreV1.Service, context: AssignmentContext): boolean {
   const choice = choiceOf(service, context.assignIPs);
   if (choice !== "open") return choice === "calico" && usablePools(context.pools).length > 0;
@@ -67,8 +67,8 @@ export interface LoadBalancerPlan {
   problem?: string;
 }
 
-/** Returns undefined without the annotation. Throws if it is not a list of strings. */
-function listIn({ metadata }: coreV1.Service, key: string): string[] | undefined {
+/** Parses an annotation as a JSON list of strings. Returns undefined if the annotation is missing, and throws if it is invalid. */
+function parseListAnnotation({ metadata }: coreV1.Service, key: string): string[] | undefined {
   const text = metadata.annotations?.[key];
   if (!text) return undefined;
   const invalid = `the annotation ${key} must be a JSON list of one or more strings, not ${text}`;
@@ -84,7 +84,7 @@ function listIn({ metadata }: coreV1.Service, key: string): string[] | undefined
 
 function requestedAddresses(service: coreV1.Service, pools: readonly IpPool[]): Address[] | undefined {
   const families = familiesOf(service);
-  const addresses = listIn(service, IPS_ANNOTATION)?.map((text) => {
+  const addresses = parseListAnnotation(service, IPS_ANNOTATION)?.map((text) => {
     const address = parseAddress(text);
     if (!address || !families.includes(address.family))
       throw new Error(`${IPS_ANNOTATION}: ${text} is not an ${families.join(" or ")} address`);
@@ -98,7 +98,7 @@ function requestedAddresses(service: coreV1.Service, pools: readonly IpPool[]): 
 }
 
 function requestedPools(service: coreV1.Service, family: Family, pools: readonly IpPool[]): IpPool[] | undefined {
-  return listIn(service, poolAnnotations[family])?.map((wanted) => {
+  return parseListAnnotation(service, poolAnnotations[family])?.map((wanted) => {
     const found = pools.find(({ metadata, spec }) => metadata.name === wanted || spec.cidr === wanted);
     if (!found || parseNetwork(found.spec.cidr).family !== family)
       throw new Error(`${poolAnnotations[family]}: ${wanted} is not an ${family} IPPool with allowedUses: [LoadBalancer]`);
@@ -107,7 +107,7 @@ function requestedPools(service: coreV1.Service, family: Family, pools: readonly
 }
 
 /**
- * Throws an Error for an invalid annotation, after which the Service stays as it is.
+ * Throws an Error for an invalid annotation. The caller then leaves the Service unchanged.
  * @param allocated the addresses that IPAM has allocated to the Service's handle
  */
 export function planLoadBalancer(service: coreV1.Service, allocated: readonly Address[], context: AssignmentContext): LoadBalancerPlan {
@@ -148,7 +148,7 @@ export function planLoadBalancer(service: coreV1.Service, allocated: readonly Ad
 /**
  * Returns the new ingress list, or undefined if the status is up-to-date.
  * @param addresses the Service's current addresses
- * @param released those that are about to be released
+ * @param released the addresses that are about to be released
  */
 export function nextIngress(
   service: coreV1.Service,
@@ -156,9 +156,9 @@ export function nextIngress(
   addresses: readonly Address[],
   released: readonly Address[],
 ): coreV1.LoadBalancerIngress[] | undefined {
-  const now = ingressOf(service);
+  const current = ingressOf(service);
   const next = isManaged
     ? familiesOf(service).flatMap((family) => addresses.filter((a) => a.family === family).map((a) => ({ ip: formatAddress(a) })))
-    : now.filter(({ ip }) => !released.some((address) => formatAddress(address) === ip));
-  return next.length === now.length && next.every(({ ip }) => now.some((entry) => entry.ip === ip)) ? undefined : next;
+    : current.filter(({ ip }) => !released.some((address) => formatAddress(address) === ip));
+  return next.length === current.length && next.every(({ ip }) => current.some((entry) => entry.ip === ip)) ? undefined : next;
 }

@@ -26,7 +26,7 @@ export async function addressesOf(link: string, preferred?: string): Promise<Hos
 const EXCLUDED_INTERFACES =
   /^(docker|cbr|dummy|podman|virbr|lxcbr|veth|lo|br-|cali|tunl|flannel|kube-ipvs|cni|vxlan(-v6)?\.calico|wireguard\.cali|wg-v6\.cali|nodelocaldns|c[viw]6?-[0-9a-f]{8}$)/;
 
-/** The value of the annotation `Interfaces`, from which templates make host endpoints: this host's interfaces that have an address. */
+/** Lists this host's interfaces that have an address, as JSON for the `Interfaces` annotation. HostEndpoint templates read it. */
 export async function listInterfaces(): Promise<string> {
   const [listed] = await new IpRoute().list<ListedAddresses & { ifname: string }>("ip", ["address show"]);
   const interfaces = listed!.rows
@@ -35,7 +35,7 @@ export async function listInterfaces(): Promise<string> {
   return JSON.stringify(interfaces.sort((a, b) => (a.name < b.name ? -1 : 1)));
 }
 
-/** Annotation values by name, without the "projectcalico.org/" prefix. Null removes one. */
+/** Annotation values by name, without the "projectcalico.org/" prefix. A null value removes the annotation. */
 export type Annotations = Readonly<Record<string, string | null>>;
 
 /** Sets or removes annotations. It sends no request if they are up-to-date. */
@@ -44,7 +44,7 @@ export async function annotate(transport: ApiTransport, node: coreV1.Node, desir
   const missing = Object.entries(desired).filter(([name, value]) => (current[PREFIX + name] ?? null) !== value);
   if (missing.length === 0) return;
   const annotations = Object.fromEntries(missing.map(([name, value]) => [PREFIX + name, value]));
-  // calico-node may only patch the status, which can also change annotations.
+  // calico-node's RBAC permissions only allow patching nodes/status, but a status patch can also change annotations.
   await resource(transport, nodes).patch(node.metadata.name!, "merge", { metadata: { annotations } }, { subresource: "status" });
 }
 

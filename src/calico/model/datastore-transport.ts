@@ -17,7 +17,10 @@ async function hasIpam(api: ApiTransport, groupVersion: string): Promise<boolean
   }
 }
 
-/** Calico's own API server serves v3 on top of v1, without IPAM's kinds. It is down (503) while the pod network is. */
+/**
+ * Whether the cluster stores Calico's objects only in crd.projectcalico.org/v1. Calico's aggregated API server may serve v3 on top of
+ * v1, but without the IPAM kinds, and it returns 503 while the pod network is down.
+ */
 async function storesInV1(api: ApiTransport): Promise<boolean> {
   if (!(await hasIpam(api, CRD_V1))) return false;
   return !(await hasIpam(api, V3).catch((error: unknown) => (isUnavailable(error) ? false : Promise.reject(error))));
@@ -25,7 +28,7 @@ async function storesInV1(api: ApiTransport): Promise<boolean> {
 
 const isUnavailable = (error: unknown): boolean => error instanceof StatusError && error.code === 503;
 
-/** How requests for a target and their answers change. */
+/** The translation of one request: the rewritten target, and converters for the request and response objects. */
 interface Route<T> {
   target: T;
   sent(object: object): object;
@@ -39,22 +42,22 @@ function fromV1<O>(received: O): O {
   return object.apiVersion === CRD_V1 ? (objectIn(V3_GROUP, { ...object, metadata: unpackMetadata(object.metadata) }) as O) : received;
 }
 
-/** Components find the kinds that they can watch by the names of CRDs, so the two groups' CRDs swap names. */
-function renamed<O>(received: O): O {
+/** Gives a v1 CRD the name of its v3 counterpart, and vice versa, because components detect a served kind by its v3 CRD name. */
+function swapCrdName<O>(received: O): O {
   const { metadata } = received as KubeObject;
   const name = twinOf(metadata.name ?? "");
   return name ? { ...received, metadata: { ...metadata, name } } : received;
 }
 
 function routeToV1<T extends Target>(target: T): Route<T> {
-  if (target.group !== V3_GROUP) return { target, sent: identity, received: renamed };
+  if (target.group !== V3_GROUP) return { target, sent: identity, received: swapCrdName };
   const next: T = { ...target, group: V1_GROUP, version: "v1", resource: nameIn(V1_GROUP, target.resource) };
   // The v1 CRD of CalicoNodeStatus has no status subresource.
   if (target.resource === "caliconodestatuses") delete next.subresource;
   return { target: next, sent: (object) => objectIn(V1_GROUP, object as KubeObject), received: fromV1 };
 }
 
-/** @param group upstream's CALICO_API_GROUP; without it, discovery decides at the first request */
+/** @param group upstream's CALICO_API_GROUP. If it is unset, the group is detected through API discovery on first use. */
 export function datastoreTransport(api: ApiTransport, group = process.env.CALICO_API_GROUP): ApiTransport {
   if (group && ![V3, CRD_V1].includes(group.toLowerCase())) throw new Error(`CALICO_API_GROUP must be ${V3} or ${CRD_V1}, not ${group}`);
   let isV1: boolean | undefined = group ? group.toLowerCase() === CRD_V1 : undefined;

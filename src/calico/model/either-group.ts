@@ -34,7 +34,7 @@ class KindFollower {
     this.#handler = handler;
   }
 
-  /** The old group's objects stay until the new group's are listed, so that no policy lapses in between. */
+  /** Switches to the preferred served API group. Old objects are kept until the new informer has synced, so policies stay enforced. */
   async choose(served: ReadonlySet<Collection>): Promise<void> {
     const [before, source] = [this.#source, this.candidates.find((of) => served.has(of))];
     if (source === before) return;
@@ -57,7 +57,7 @@ class KindFollower {
   }
 }
 
-/** Resolves, after `informers` have been started, when the handlers have all objects that exist. */
+/** Resolves when the handlers have received all existing objects. The caller must start `informers`. */
 export async function followObjects(
   informers: InformerFactory,
   kinds: readonly Collection[],

@@ -3,7 +3,7 @@ import { IpRoute } from "../../network/iproute.ts";
 import { Nft } from "../../network/nft.ts";
 
 interface CleanupOptions {
-  /** Marks the speaker's routes in the kernel. */
+  /** The rtm_protocol that identifies the BGP speaker's kernel routes. */
   protocol: number;
   /** The tunnel devices. */
   links: readonly string[];
@@ -18,11 +18,13 @@ export async function cleanup({ protocol, links, tables }: CleanupOptions): Prom
     "link show",
   ]);
   const calicoRoutes = routes!.rows.filter((route) => route.protocol === String(protocol));
-  const gone = devices!.rows.filter(({ ifname = "" }) => links.includes(ifname));
+  const devicesToRemove = devices!.rows.filter(({ ifname = "" }) => links.includes(ifname));
   await ip.must("ip", [
     ...calicoRoutes.map(({ type = "unicast", dst, table = "main" }) => `route del ${type} ${dst} protocol ${protocol} table ${table}`),
-    // The kernel's own tunnel can't be deleted.
-    ...gone.flatMap(({ ifname }) => (ifname === "tunl0" ? ["addr flush dev tunl0", "link set tunl0 down"] : [`link del ${ifname}`])),
+    // tunl0 is the ipip module's fallback device and cannot be deleted, so flush its addresses and set it down.
+    ...devicesToRemove.flatMap(({ ifname }) =>
+      ifname === "tunl0" ? ["addr flush dev tunl0", "link set tunl0 down"] : [`link del ${ifname}`],
+    ),
   ]);
   const nft = new Nft();
   for (const name of tables)

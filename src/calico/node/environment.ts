@@ -45,7 +45,10 @@ function parseValue(type: unknown, text: string): unknown {
   return text;
 }
 
-/** The FELIX_ variables as fields, and the names of those without effect. Throws an Error for an unsupported or invalid one. */
+/**
+ * Converts FELIX_* environment variables to FelixConfiguration fields. `ignored` lists the variables that have no effect.
+ * Throws if a variable has an unsupported or invalid value.
+ */
 export function felixEnvironment(env: Environment): { spec: FelixSpec; ignored: string[] } {
   const spec: Record<string, unknown> = {};
   const ignored: string[] = [];

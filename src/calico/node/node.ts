@@ -22,11 +22,11 @@ export interface CalicoNodeOptions {
   uplink: string;
   /** One of the uplink's IPv4 addresses. The first by default. */
   address?: string | undefined;
-  /** An address of the host in a pool. The node claims its block, so that other hosts have a route to it. */
+  /** A host address that is inside an IPPool. The node claims the address's IPAM block, so that other hosts get a route to it. */
   announced?: string | undefined;
   /** The control socket's path, or "" for none. */
   controlSocket: string;
-  /** Marks the speaker's routes in the kernel. */
+  /** The rtm_protocol that identifies the BGP speaker's kernel routes. */
   protocol: number;
   overlay: Pick<OverlayOptions, "links" | "tableName" | "vni" | "uplinkMtu" | "overrides" | "wireguard">;
   clock?: Clock;
@@ -63,7 +63,7 @@ export class CalicoNode implements Component {
     });
     this.#bgp = new BgpNode({
       ...{ node: nodeName, controlSocket, protocol, podCidrs: false },
-      // Several clusters may share a machine, each with addresses of its own.
+      // Listen only on the node's IPs, because several clusters with different node IPs may run BGP on one machine.
       defaults: { bindMode: "NodeIP" },
       source: new ClusterSource({ transport, namespace: NAMESPACE }),
     });

@@ -1,4 +1,4 @@
-// Keeps the host's addresses in the annotations of its Node, also if they are removed or the Node is created again.
+// Publishes the host's addresses in Node annotations, and restores the annotations if they are removed or the Node is recreated.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { Informer } from "../../client/informer.ts";
 import { nodes } from "../../client/resources.ts";
@@ -39,7 +39,7 @@ export class Publisher {
     return this.#problem;
   }
 
-  /** Resolves when the Node has the addresses, or this is stopped. Rejects if the uplink has none. */
+  /** Resolves when the addresses are published on the Node, or when stop() is called. Rejects if the uplink has no address. */
   async start(): Promise<void> {
     const { clock, uplink } = this.#o;
     await addressesOf(uplink);

@@ -28,7 +28,7 @@ export class Reporter {
     this.#informer.on({
       add: put,
       // Ignore this reporter's own status updates.
-      update: (before, now) => before.metadata.generation !== now.metadata.generation && put(now),
+      update: (before, current) => before.metadata.generation !== current.metadata.generation && put(current),
       delete: ({ metadata }) => this.#cancel(metadata.name!),
     });
   }
@@ -53,8 +53,8 @@ export class Reporter {
     this.#cancel(name);
     if (spec.node !== nodeName) return;
     const reportAgain = () => {
-      const now = this.#informer.lister.get(name);
-      if (now) void this.#updateStatus(now);
+      const current = this.#informer.lister.get(name);
+      if (current) void this.#updateStatus(current);
     };
     if (spec.updatePeriodSeconds > 0) this.#timers.set(name, clock.after(spec.updatePeriodSeconds * 1000, reportAgain));
     const found = report(spec.classes);

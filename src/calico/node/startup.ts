@@ -18,7 +18,7 @@ async function sourceFor(destination: string): Promise<string | undefined> {
   return route!.rows[0]?.prefsrc;
 }
 
-/** The address that IP and IP_AUTODETECTION_METHOD choose; undefined where neither is set. Throws an Error if the host lacks it. */
+/** Returns the host address that $IP or $IP_AUTODETECTION_METHOD selects, or undefined if both are unset. Throws if none matches. */
 export async function chosenAddress({ IP, IP_AUTODETECTION_METHOD }: Environment, node: coreV1.Node): Promise<HostAddress | undefined> {
   if (!IP && !IP_AUTODETECTION_METHOD) return undefined;
   const method = IP_AUTODETECTION_METHOD || "first-found";
@@ -29,7 +29,7 @@ export async function chosenAddress({ IP, IP_AUTODETECTION_METHOD }: Environment
   const withAddress = (wanted: string | undefined) => all.find(({ address }) => address === wanted?.split("/")[0]);
   const isGiven = IP && IP !== "autodetect";
   const internal = (node.status?.addresses ?? []).filter(({ type }) => type === "InternalIP").map(({ address }) => address);
-  // A node that has an address keeps it, so that its peers need not follow a change.
+  // Prefer the address that is already published on the Node, so that BGP peers need not be reconfigured.
   const publishedAddress =
     !IP || method === "first-found" ? withAddress(node.metadata.annotations?.["projectcalico.org/IPv4Address"]) : undefined;
   const found = isGiven
@@ -44,13 +44,13 @@ const modes: Readonly<Record<string, string>> = {
   ...{ always: "Always", crosssubnet: "CrossSubnet", "cross-subnet": "CrossSubnet", never: "Never", off: "Never" },
 };
 
-/** Creates the pools of CALICO_IPV4POOL_CIDR and CALICO_IPV6POOL_CIDR, for each family that has none. */
+/** Creates the pools of CALICO_IPV4POOL_CIDR and CALICO_IPV6POOL_CIDR, for each IP family that has no IPPool yet. */
 export async function createDefaultPools(api: ApiTransport, env: Environment): Promise<void> {
   if (env.NO_DEFAULT_POOLS?.toLowerCase() === "true") return;
   for (const version of [4, 6]) {
     const get = (name: string) => env[`CALICO_IPV${version}POOL_${name}`] || undefined;
     const flag = (name: string, otherwise: boolean) => (get(name) ? !/^(false|0|no|n|f)$/i.test(get(name)!) : otherwise);
-    // The API server rejects a mode that it does not know.
+    // An unknown mode is passed through unchanged, so that the API server rejects it.
     const mode = (name: string) => modes[get(name)?.toLowerCase() ?? "never"] ?? get(name);
     const cidr = get("CIDR");
     if (!cidr || cidr === "none") continue;

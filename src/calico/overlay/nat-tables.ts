@@ -14,7 +14,7 @@ export class NatTables {
   /** The current rules, serialized for comparison. */
   #rules = "";
 
-  /** @param name the name of the tables, of which each IP family has one */
+  /** @param name the nftables table name, which is used for both IP families */
   constructor(name: string) {
     this.#name = name;
   }

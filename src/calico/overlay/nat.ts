@@ -7,7 +7,7 @@ export interface NatOptions {
   pools: readonly { network: Network; natOutgoing: boolean }[];
   /** Further destinations that are not masqueraded, such as the hosts. */
   excluded?: readonly Network[];
-  /** "32768:65535"; any port without it. */
+  /** The source port range for SNAT, such as "32768:65535". By default, any port can be used. */
   portRange?: string;
   /** The SNAT address. By default, that of the outgoing interface is used. */
   address?: string;
@@ -15,7 +15,7 @@ export interface NatOptions {
 
 const setOf = (networks: readonly Network[]) => `{ ${networks.map(formatNetwork).join(", ")} }`;
 
-/** Undefined where nothing is to be translated. */
+/** Returns undefined if no pool of this IP family has natOutgoing enabled. */
 export function natBase({ family, pools, excluded = [], portRange, address }: NatOptions): NftBase | undefined {
   const familyPools = pools.filter(({ network }) => network.family === family);
   const translated = familyPools.filter(({ natOutgoing }) => natOutgoing).map(({ network }) => network);

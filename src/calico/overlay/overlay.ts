@@ -284,7 +284,7 @@ export class Overlay {
     const names = annotationsOf[family];
     const handle = `${names.handle}-${nodeName}`;
     const inVxlan = pools.filter(({ vxlan }) => isOn(vxlan)).map(({ network }) => network);
-    // While the API server is down, the device is repaired with the address that it had.
+    // If the API server is down, fall back to the tunnel address in the cached Node, so that the device can still be repaired.
     const assigned = await ipam
       .addressesOf(handle)
       .catch((error: unknown) => (localHost.vtep ? [localHost.vtep.address] : Promise.reject(error)));

@@ -24,7 +24,7 @@ export interface NodeNetwork {
   host: string;
 }
 
-/** The input for one family. */
+/** The input from which the overlay routes of one IP family are computed. */
 export interface Overlay {
   family: Family;
   /** This host, and the network that its address is in. */
@@ -32,13 +32,13 @@ export interface Overlay {
   hosts: readonly OverlayHost[];
   pools: readonly OverlayPool[];
   nodeNetworks: readonly NodeNetwork[];
-  /** Interface names. Without an IPIP device, such packets are not encapsulated. */
+  /** Interface names. Without an IPIP device, packets to IPIP pools are not encapsulated. */
   links: { uplink: string; vxlan: string; ipip?: string };
 }
 
 export const isOn = (mode: Encapsulation) => mode === "Always" || mode === "CrossSubnet";
 
-/** Returns the pools whose routes are computed here. BGP provides the others. */
+/** Returns the pools that use VXLAN or IPIP. Routes to unencapsulated pools come from BGP. */
 export const encapsulatedPools = (pools: readonly OverlayPool[]): OverlayPool[] =>
   pools.filter(({ vxlan, ipip }) => isOn(vxlan) || isOn(ipip));
 

@@ -13,19 +13,19 @@ export interface WireGuardHost {
   publicKey: string | undefined;
 }
 
-/** The input for one family. */
+/** The input from which the WireGuard peers and routes of one IP family are computed. */
 export interface WireGuardNetwork {
   self: string;
   hosts: readonly WireGuardHost[];
-  /** The pools of pods. */
+  /** The CIDRs of the IPPools that pods get their addresses from. */
   pools: readonly Network[];
   nodeNetworks: readonly NodeNetwork[];
   port: number;
-  /** Seconds. */
+  /** The persistent keepalive interval, in seconds. */
   keepalive: number;
 }
 
-/** The route type for each CIDR: through the WireGuard device, on to the main table, or unreachable. */
+/** The route type for each CIDR. "unicast" routes through the WireGuard device, and "throw" continues the lookup in the main table. */
 export type Table = Map<string, "unicast" | "throw" | "unreachable">;
 
 export interface WireGuardPlan {
@@ -34,7 +34,7 @@ export interface WireGuardPlan {
   problems: string[];
 }
 
-/** Upstream's Felix sends packets for a node without a key in clear text. Here they are rejected. */
+/** Computes the peers and routes. Pods on a node with no public key are unreachable, whereas upstream Felix sends to them unencrypted. */
 export function wireguardPlan({ self, hosts, pools, nodeNetworks, port, keepalive }: WireGuardNetwork): WireGuardPlan {
   const table: Table = new Map(pools.map((pool) => [formatNetwork(pool), "unreachable"]));
   const plan: WireGuardPlan = { peers: [], table, problems: [] };

@@ -34,7 +34,7 @@ export interface WireGuardOptions extends WireGuardNames {
 export interface WireGuardSettings {
   port: number;
   mtu: number;
-  /** Seconds. */
+  /** The persistent keepalive interval, in seconds. */
   keepalive: number;
   rulePriority: number;
 }
@@ -82,7 +82,7 @@ async function rulesFor(family: Family, table: number): Promise<number[]> {
   return (JSON.parse(stdout || "[]") as { priority?: number }[]).flatMap((rule) => rule.priority ?? []);
 }
 
-/** Leaves one rule for the table, or none without a priority. */
+/** Ensures that one `ip rule`, at `priority`, looks up the table. If `priority` is undefined, deletes all rules for the table. */
 async function syncRule(family: Family, table: number, priority: number | undefined): Promise<void> {
   const found = await rulesFor(family, table);
   const change = (verb: string, at: number) => mustRun([...ipOf(family), "rule", verb, "priority", String(at), "lookup", String(table)]);
@@ -106,7 +106,7 @@ async function syncTable(
 export async function removeWireGuard(family: Family, names: Omit<WireGuardNames, "keyFile">): Promise<void> {
   await syncTable(family, names, new Map(), []);
   await new IpRoute().apply("ip", [`link delete ${names.links[family]}`]);
-  // This comes last, so that a start after a crash sees that there is something to remove.
+  // Delete the rule last. After a crash, disable() finds the remaining rule and repeats the cleanup.
   await syncRule(family, names.table, undefined);
 }
 
@@ -164,7 +164,7 @@ export class WireGuard {
       );
     } catch (error) {
       problems.push((error as Error).message);
-      // An existing device keeps carrying traffic.
+      // If the device is already up, keep routing through it. Otherwise, make the remote pod CIDRs unreachable.
       const [link] = await new IpRoute().list<{ flags: string[] }>("ip", [`link show dev ${this.#device.name}`]);
       if (!link!.rows[0]?.flags.includes("UP"))
         for (const [cidr, type] of plan.table) if (type === "unicast") plan.table.set(cidr, "unreachable");
@@ -186,7 +186,7 @@ export class WireGuard {
     this.#isOff = true;
   }
 
-  /** Syncs the device. The host's packets to pods use its address as their source, which peers accept as part of this node's blocks. */
+  /** Syncs the device. Its address is the source of host-to-pod packets, and comes from IPAM so that peers have it in allowedIPs. */
   async #syncDevice(
     { port, mtu }: WireGuardSettings,
     peers: WireGuardPeer[],

@@ -38,7 +38,7 @@ export interface ClusterPolicyRule {
 export interface ClusterNetworkPolicy extends KubeObject {
   spec: {
     tier: "Admin" | "Baseline";
-    /** The lowest comes first. */
+    /** Policies with lower values are evaluated first. */
     priority: number;
     subject: Omit<ClusterPolicyPeer, "networks">;
     ingress?: (ClusterPolicyRule & { from: ClusterPolicyPeer[] })[];

@@ -4,7 +4,7 @@ import { definition, flag, ignored, integer, intOrText, list, mapOf, object, typ
 const words = (all: string): string[] => all.split(/\s+/);
 
 const port = integer(1, 65_535);
-/** A CIDR or one address. Older exports have "" for any. */
+/** A CIDR or a single IP address. Objects exported from older Calico versions use "" to match any address. */
 const network = text({ pattern: "^([0-9a-fA-F.:]+(/[0-9]{1,3})?)?$", maxLength: 49 });
 const ports = list(
   object({ protocol: text({ enum: ["TCP", "UDP", "tcp", "udp"], default: "TCP" }), port, net: network }, { required: ["port"] }),

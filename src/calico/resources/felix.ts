@@ -11,7 +11,7 @@ interface ProtoPort {
 }
 
 export interface FelixSpec {
-  /** Drop, Accept or Return, in any case. */
+  /** Drop, Accept or Return (case-insensitive). */
   defaultEndpointToHostAction?: string;
   allowIPIPPacketsFromWorkloads?: boolean;
   allowVXLANPacketsFromWorkloads?: boolean;
@@ -70,7 +70,7 @@ const validators: { readonly [K in keyof FelixSpec]?: (value: NonNullable<FelixS
   natPortRange: (range) => /^\d+(:\d+)?$/.test(range) && range.split(":").map(Number).every(isPort),
   ...{ vxlanPort: isPort, vxlanVNI: isWithin(1, 0xffffff), vxlanMTU: isMtu, vxlanMTUV6: isMtu, ipipMTU: isMtu },
   ...{ wireguardListeningPort: isPort, wireguardListeningPortV6: isPort, wireguardMTU: isMtu, wireguardMTUV6: isMtu },
-  // The main table is looked up at 32766.
+  // The rule must come before the kernel's rule for the main routing table, which has priority 32766.
   wireguardRoutingRulePriority: isWithin(1, 32_765),
   wireguardKeepAlive: (text) => /^(\d+(\.\d+)?(ms|s|m|h))+$/.test(text),
 };

@@ -1,4 +1,4 @@
-// KubeControllersConfiguration. Upstream's calicoctl asks for the one named "default".
+// KubeControllersConfiguration. Upstream's calicoctl reads the object named "default".
 import { parseDuration } from "../../api/codec/time.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { type Collection, collection } from "../../client/resources.ts";
@@ -7,7 +7,7 @@ import { definition, ignored, integer, list, mapOf, object, text } from "./schem
 export interface HostEndpointTemplate {
   generateName?: string;
   interfaceCIDRs?: string[];
-  /** In RE2's syntax. */
+  /** A regular expression for interface names, in RE2 syntax. */
   interfacePattern?: string;
   labels?: Record<string, string>;
   nodeSelector?: string;

@@ -146,7 +146,7 @@ interface Row {
   plural: string;
   scope: "Namespaced" | "Cluster";
   spec: Schema;
-  /** Rules about the whole object. */
+  /** CEL validation rules for the root of the object. */
   rules?: Schema;
   status?: Schema;
   shortNames?: readonly string[];

@@ -44,7 +44,7 @@ const supportedValues = new WeakMap<object, readonly Value[]>();
 
 /**
  * A field of a feature that kubun lacks. It stays in the schema, because pruning it would silently change what an object means.
- * @param values those that leave the feature off, in any case; without any, the field must be absent
+ * @param values the accepted values (case-insensitive), which leave the feature disabled. If none are given, the field must be absent.
  */
 export function unsupported(feature: string, schema: Schema, ...values: readonly Value[]): Schema {
   const isText = schema.type === "string";
@@ -72,7 +72,7 @@ export const isInert = (schema: object): boolean => isIgnored(schema) || support
 
 const GROUP = "projectcalico.org";
 
-/** Asks kubun's API server to serve a kind under Calico's other group too. */
+/** CRD annotations that make kubun's API server also serve the kind under crd.projectcalico.org/v1. */
 export const inBothGroups: Readonly<Record<string, string>> = { [ALSO_SERVED]: CRD_V1 };
 
 export interface Column {

@@ -16,7 +16,7 @@ const schemas = new Map(
   ]),
 );
 
-/** Returns unique paths in the spec, such as "ingress.http". Other kinds than Calico's have none. */
+/** Returns the unique paths of unsupported spec fields, such as "ingress.http". The list is empty for kinds that are not Calico's. */
 export function unsupportedFields({ apiVersion = "", kind = "", ...object }: KubeObject): string[] {
   const found = new Set<string>();
   const visit = (value: unknown, schema: Schema, path: string) => {

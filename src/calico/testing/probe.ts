@@ -1,4 +1,5 @@
-// A pod: answers on some ports, and for each line of targets on its standard input prints which of them it reaches.
+// A stand-in for a pod in tests. It listens on the TCP and UDP ports given as arguments. For each JSON request line on stdin,
+// it probes the targets and prints which of them are reachable.
 export type Target = readonly [protocol: "tcp" | "udp", address: string, port: number];
 
 /** The timeout is in milliseconds. */

@@ -1,4 +1,4 @@
-// Started by a test with `unshare --net`. One API server, and one node built twice with the same pods:
+// Started by a test with `unshare --net`. Runs one API server and two copies of the same node and its pods:
 // upstream's Felix runs in this network namespace and kubun's in another. Prints where their verdicts differ.
 import { createHash } from "node:crypto";
 import { join } from "node:path";
@@ -15,10 +15,10 @@ import type { Target } from "./probe.ts";
 const [programs, dir, seed, cases] = process.argv.slice(2) as [string, string, string, string];
 /** Milliseconds for a Felix to enforce a set of policies. */
 const SYNC_TIMEOUT = 120_000;
-/** Milliseconds. On a busy machine a late answer looks like a denial, so tables that differ are probed again with the next. */
+/** In milliseconds. A slow reply looks like a denial, so if the two truth tables differ, they are probed again with the next timeout. */
 const probeTimeouts = [700, 2000, 5000, 15_000] as const;
 const MAC = "ee:ee:ee:ee:ee:ee";
-/** Each set of policies opens the next of these ports between the first two pods, which shows that Felix has applied that set. */
+/** Marker ports. Successive policy sets alternate which port they allow, so probing both shows when Felix has applied the new set. */
 const markers = [9000, 9001];
 
 async function sh(prefix: readonly string[], script: string): Promise<void> {

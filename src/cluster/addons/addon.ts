@@ -8,9 +8,9 @@ export interface PlaneContext extends PlaneStart {
   plane: ControlPlane;
   /** The API, with administrator credentials. */
   api: ApiTransport;
-  /** The address of the node on this machine. Undefined for a control plane alone. */
+  /** The address of the node on this machine. Undefined if the control plane runs without a node. */
   nodeIp: string | undefined;
-  /** Opens ports on the machine for a rootless cluster. Undefined where the cluster's ports are the machine's own. */
+  /** Opens ports on the machine for a rootless cluster. Undefined if the cluster runs in the host's network namespace. */
   hostPorts?: HostPorts | undefined;
   /** The CRI socket of this machine's first node, unless its runtime is external. */
   runtimeSocket: string | undefined;

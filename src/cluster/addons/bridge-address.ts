@@ -1,4 +1,4 @@
-// Where pods reach the add-ons of a control plane machine that joined.
+// Finds the address at which pods reach the add-ons (DNS and gateway) on a joined control plane machine.
 import { addressIn } from "../../api/rules/ip.ts";
 import { nodes, resource } from "../../client/resources.ts";
 import { podNetwork } from "../model/network-choice.ts";

@@ -11,7 +11,7 @@ const DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class";
 
 /** An annotation of kube-system: "true" once the class was created, "false" once its add-on removed it. */
 const createdKey = (kind: Kind): string => `kubun.dev/${kind.toLowerCase()}-created`;
-/** Earlier versions recorded both classes on the DNS server's EndpointSlice. */
+/** Earlier versions recorded the creation of both classes in this annotation on the DNS server's EndpointSlice. */
 const BOTH_CREATED = "kubun.dev/classes-created";
 
 const runtimeClass: AddonObject = {
@@ -54,7 +54,7 @@ export async function createOnce(api: ApiTransport, kind: Kind): Promise<void> {
   await record(api, kind, true);
 }
 
-/** Deletes the class, unless it has another provisioner or handler and so is the user's. Volumes are not affected. */
+/** Deletes the class, unless a different provisioner or handler shows that the user created it. Volumes are not affected. */
 export async function removeClass(api: ApiTransport, kind: Kind): Promise<void> {
   if (!(await wasCreated(api, kind))) return;
   const { target, object } = kind === "RuntimeClass" ? runtimeClass : storageClass(false);

@@ -14,7 +14,7 @@ import { announce } from "./registry-hosting.ts";
 
 const FIRST_PORT = 5000;
 
-/** Whether this machine created the cluster. If admission rejected the published settings, no other machine can have joined. */
+/** Whether this machine created the cluster. Defaults to true if the published settings can't be read, because joining needs them. */
 const isFirstMachine = ({ api, cluster }: PlaneContext): Promise<boolean> =>
   fetchSettings(api).then(
     ({ firstNode }) => firstNode === nodeName(cluster, 0),
@@ -30,7 +30,7 @@ export async function startImageSync(context: PlaneContext): Promise<void> {
   await sync.start();
 }
 
-/** The port is part of the images' names, so it stays the same over restarts. */
+/** Chooses the registry's port. A saved port is reused after a restart, because image references such as localhost:5000/app contain it. */
 async function portOf({ dir, cluster, hostPorts }: PlaneContext): Promise<number> {
   const fixedPort = cluster.registryPort || Number(readText(dir.file("registry/port")) ?? 0);
   const portsInUse = new Set(listeners().map(({ port }) => port));

@@ -18,9 +18,9 @@ const log = logger("manifests");
 const FIELD_MANAGER = "kubun-manifests";
 /** Milliseconds between scans. Unlike inotify, a scan also follows links and a directory that is replaced. */
 const SCAN_INTERVAL = 1000;
-/** Scans between attempts to apply an object that was refused. */
+/** An object that the API server rejected is retried once in this many scans. */
 const RETRY_SCANS = 3;
-/** Milliseconds that the cluster's start waits for the first pass, which a webhook can hold up. */
+/** The maximum milliseconds that cluster startup waits for the first sync, which an admission webhook can block. */
 const START_TIMEOUT = 10_000;
 
 /** The apply order: dependencies first. Webhooks come last, because their pods may be among the objects. */

@@ -46,7 +46,7 @@ export async function once(api: ApiTransport, holder: NamedTarget, annotation: s
   await api.patch(holder, "merge", { metadata: { annotations: { [annotation]: "true" } } });
 }
 
-/** Reverses `once`, if that has run. */
+/** Reverses `once`: if `holder` has the annotation, runs `undo` and then removes the annotation. */
 export async function undoOnce(api: ApiTransport, holder: NamedTarget, annotation: string, undo: () => Promise<unknown>): Promise<void> {
   if ((await find(api, holder))?.metadata.annotations?.[annotation] !== "true") return;
   await undo();

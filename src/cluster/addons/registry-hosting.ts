@@ -4,7 +4,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { type AddonObject, type Body, createIfMissing, find, type NamedTarget } from "./objects.ts";
 
 const KEY = "localRegistryHosting.v1";
-/** Marks the ConfigMap as the cluster's own. Its value is the port. */
+/** Marks the ConfigMap as created by kubun rather than by the user. The value is the registry's port. */
 const PORT_ANNOTATION = "kubun.dev/registry-port";
 const RBAC = "rbac.authorization.k8s.io";
 

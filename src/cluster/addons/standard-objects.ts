@@ -26,7 +26,7 @@ export function labelControlPlane(api: ApiTransport, name: string): Promise<void
   });
 }
 
-/** Labels the Node again after it was deleted. A label that the user has removed stays removed. */
+/** Reapplies the role label if the Node is deleted and registers again. A label that the user has removed stays removed. */
 export function keepRoleLabel(api: ApiTransport, name: string): Component {
   const informer = new Informer<coreV1.Node>(api, nodes, { fieldSelector: `metadata.name=${name}` });
   const label = ({ metadata }: coreV1.Node): void => {
@@ -70,7 +70,7 @@ export function createDnsObjects(api: ApiTransport, domain: string): Promise<voi
   );
 }
 
-/** Frees the ConfigMap's name for another DNS server, unless a user has edited it. */
+/** Deletes the coredns ConfigMap so that another DNS server can use the name. A ConfigMap that the user has edited is kept. */
 export function removeCorefile(api: ApiTransport): Promise<void> {
   return undoOnce(api, kubeSystem, DNS_CREATED, async () => {
     const { data = {}, metadata } = ((await find(api, corefileTarget)) ?? { metadata: {} }) as coreV1.ConfigMap;

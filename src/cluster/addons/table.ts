@@ -40,7 +40,7 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
       nodeIp && setup("runtime-class", async () => (await classes()).createOnce(api, "RuntimeClass")),
     uninstall: async (api) => (await classes()).removeClass(api, "RuntimeClass"),
   },
-  // The control plane and each node's proxy open the ports.
+  // This add-on only creates the Services. The control plane and each node's kube-proxy open the metrics ports themselves.
   "metrics-endpoints": {
     withControlPlane: async ({ api, nodeIp, setup }) =>
       nodeIp && setup("metrics-services", async () => (await standard()).createMetricsServices(api)),
@@ -102,7 +102,7 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
   // These two run inside the controller manager and the API server. `controlPlane` checks whether they are enabled.
   "load-balancers": {},
   console: {},
-  // Each node checks whether it is enabled.
+  // No hooks are needed: each node checks at startup whether kube-proxy is enabled.
   "kube-proxy": {},
 };
 

@@ -56,7 +56,7 @@ export function copyOf(original: ClusterFile, name: string | undefined, note: (l
   return copy;
 }
 
-/** The same prefix length in a random unique local network (RFC 4193). */
+/** Moves an IPv6 CIDR into a random unique local /48 (RFC 4193), keeping its prefix length. */
 function randomUlaCidr(cidr: string): string {
   const network = parseNetwork(cidr);
   const global = BigInt(`0xfd${randomBytes(5).toString("hex")}`);
@@ -80,7 +80,7 @@ function freeNetworks(
     const isKept = (kind: (typeof kinds)[number]) =>
       fromFlags[kind] || !claims.some(({ cidr }) => overlaps(cidr, parseNetwork(preferred[kind])));
     const keptKinds = kinds.filter(isKept);
-    // A CIDR that the user chose may overlap another cluster's, since that one may be stopped before this one starts.
+    // A CIDR that the user chose may overlap another cluster's, because the user may stop the other cluster before starting the copy.
     const others = claims.filter(({ cidr }) => !keptKinds.some((kind) => overlaps(cidr, parseNetwork(preferred[kind]))));
     const { podCidr, serviceCidr } = chooseNetworks(
       Object.fromEntries(keptKinds.map((kind) => [kind, preferred[kind]])),
@@ -99,7 +99,7 @@ function freeNetworks(
 /**
  * @param flags the values of --pod-cidr and --service-cidr
  * @param reserved clusters whose networks are avoided even if they are stopped
- * @throws UsageError for networks that the cluster can't have
+ * @throws UsageError if the CIDRs are invalid or do not match the backup's IP families
  */
 export function networksFor(
   cluster: ClusterFile,
@@ -114,7 +114,7 @@ export function networksFor(
   if ((pods?.ipv6 || services?.ipv6) && !cluster.ipv6)
     throw new UsageError("the backup is of a cluster without IPv6: give only IPv4 CIDRs");
   const fromFlags = { podCidr: pods?.primary, serviceCidr: services?.primary };
-  // The machine does not route the CIDRs of a cluster with isolated nodes or none, so they cannot conflict.
+  // The machine does not route the CIDRs of a cluster that has isolated nodes or no nodes, so they cannot conflict.
   const preferred = {
     podCidr: fromFlags.podCidr ?? cluster.podCidr,
     serviceCidr: fromFlags.serviceCidr ?? cluster.serviceCidr,

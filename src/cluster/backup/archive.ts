@@ -4,8 +4,8 @@
 //   frame   body bytes u32 | checksum | body
 //   body    parts (state.ts) as a CBOR sequence, compressed with zstd
 //
-// A checksum is the SHA-256 of the one before it, or of the file's first 12 bytes, and the body. So a frame
-// is verified before it is used, and frames that are missing or out of order are noticed too.
+// The checksums form a hash chain: checksum = SHA-256(previous checksum + body). The first frame uses the 12-byte file header as its
+// previous checksum. Each frame is verified before use, and the chain also detects missing or reordered frames.
 
 import { createHash } from "node:crypto";
 import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
@@ -104,7 +104,7 @@ class ByteReader implements AsyncDisposable {
 /**
  * Decodes a backup file into its parts. The file is known to be complete only after the caller has read the last part.
  *
- * @param name of the file, for messages
+ * @param name the file's name, for error messages
  * @throws NotABackup, or an Error for a file that is damaged, truncated or of a newer format
  */
 export async function* decodeArchive(source: AsyncIterable<Uint8Array>, name: string): AsyncGenerator<Part> {

@@ -1,4 +1,4 @@
-// The encryption at rest of a cluster that is copied.
+// Decrypts and re-encrypts stored objects when a cluster with encryption at rest is restored or cloned.
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { Encryption } from "../../apiserver/encryption/mod.ts";
 import { locatePath } from "../components/model/paths.ts";

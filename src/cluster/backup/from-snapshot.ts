@@ -1,4 +1,4 @@
-// The state of a cluster from an etcd snapshot, and a copy of files from its data directory.
+// Builds a restorable cluster state from an etcd snapshot and, optionally, files copied from the cluster's data directory.
 
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -19,7 +19,7 @@ import { objectsOf } from "./read-objects.ts";
 import { headerOf, readFiles } from "./read-state.ts";
 import { type Part, prefixOf } from "./state.ts";
 
-/** bbolt's magic number, in its first page. */
+/** Detects an etcd snapshot by the bbolt magic number in the file's first page. */
 export const isSnapshot = (start: Uint8Array): boolean => start.length >= 20 && Buffer.from(start).readUInt32LE(16) === 0xed0cdaed;
 
 /** Reconstructs a missing cluster.json from the cluster's objects. */

@@ -44,7 +44,7 @@ function directory(dir: string): Location {
   };
 }
 
-/** The variables of the AWS CLI, from a file of NAME=VALUE lines or else from the environment. */
+/** Reads the S3 settings from the AWS CLI's environment variables. NAME=VALUE lines in `configFile` override the environment. */
 function s3Settings(configFile: string | undefined): S3Settings {
   const env = { ...process.env, ...(configFile ? parseEnv(readTextFile(configFile)) : {}) };
   if (!env.AWS_ACCESS_KEY_ID || !env.AWS_SECRET_ACCESS_KEY)
@@ -82,9 +82,9 @@ function s3(bucketName: string, prefix: string, configFile: string | undefined):
 }
 
 /**
- * Splits a path or an s3:// URL. There is no name if it is a directory, a bucket, or ends with a slash.
+ * Splits a path or an s3:// URL into a location and a file name. `name` is absent for a directory, a bucket or a trailing slash.
  *
- * @param creates a directory that ends with a slash is created if it is missing
+ * @param creates whether the caller will write a file. If so, a missing directory is created when `text` ends with a slash.
  */
 export function openLocation(text: string, s3Config: string | undefined, creates = false): { location: Location; name?: string } {
   parseBackupLocation(text);

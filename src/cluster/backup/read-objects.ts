@@ -1,4 +1,4 @@
-// All objects of a cluster at one revision, from wherever its store is.
+// Reads all objects of a cluster at one revision: from a running control plane, an external etcd, or a stopped cluster's etcd files.
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { prefixEnd } from "../../apiserver/storage/prefix.ts";
@@ -15,7 +15,7 @@ import { remedy } from "../model/remedy.ts";
 import { type StoreReader, storeReaders } from "../processes/store-socket.ts";
 import { type Objects, prefixOf, type StoredObject } from "./state.ts";
 
-/** Pages are small, because an API server that shares a thread with the store waits for each. */
+/** Pages are small, because an API server that shares a thread with the store is blocked while a page is read. */
 const PAGE_BYTES = 2 ** 20;
 const MAX_PAGE = 500;
 const FIRST_PAGE = 16;
@@ -34,8 +34,8 @@ export async function* readPages(store: StoreReader, prefix: string): AsyncGener
   const end = prefixEnd(prefix);
   let [key, limit, revision]: [Uint8Array, number, number] = [Buffer.from(prefix), FIRST_PAGE, 0];
   for (;;) {
-    const { kvs, more, revision: now } = await store.range(key, { end, limit, revision, skipCount: true });
-    revision ||= now;
+    const { kvs, more, revision: currentRevision } = await store.range(key, { end, limit, revision, skipCount: true });
+    revision ||= currentRevision;
     yield { type: "objects", revision, objects: kvs.map(toStoredObject) };
     const last = kvs.at(-1);
     if (!more || !last) return;

@@ -24,7 +24,7 @@ export const headerOf = (cluster: ClusterFile, hasVolumes: boolean): Header => (
   hasVolumes,
 });
 
-/** The keys, the files that the spec names, and the volumes in a directory laid out like a data directory. */
+/** Reads the PKI files, the files that the spec refers to, and optionally the volumes. `root` has the layout of a data directory. */
 export function* readFiles(root: string, volumes: boolean): Generator<Entry | Data> {
   const reader = new TreeReader((path) => isCopied(path) && (volumes || !isInVolume(path)));
   const names = readableNames(root).filter((name) => isCopied(name) && (!isNodeDir(name) || existsSync(`${root}/${name}/volumes`)));

@@ -1,4 +1,5 @@
-// Reads files as parts. Pods may change a volume meanwhile, so it is walked by descriptors and no link in it is followed.
+// Reads a directory tree as backup parts (state.ts). Running pods can modify a volume during the walk, so directories are read
+// through open file descriptors, and symlinks inside a volume are never followed.
 import { type BigIntStats, closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, readlinkSync, statSync } from "node:fs";
 import { Errno, errno, getXattr, libc, listXattrs } from "../../platform/ffi.ts";
 import { pathOfOpen } from "../../platform/files.ts";
@@ -16,7 +17,7 @@ const joinPath = (dir: Uint8Array | string, name: Uint8Array): Buffer => Buffer.
 const isGone = ({ code = "", syscall }: NodeJS.ErrnoException): boolean =>
   (["ENOENT", "ELOOP", "ENXIO"].includes(code) && syscall !== "read") || (code === "EINVAL" && syscall === "readlink");
 
-/** Finds the next data extent of a sparse file. If the file system cannot report holes, that is the rest of the file. */
+/** Finds the next data extent of a sparse file. If the file system cannot report holes, the extent is the rest of the file. */
 function nextExtent(fd: number, from: number, size: number): [start: number, end: number] {
   const start = Number(libc().lseek(fd, BigInt(from), SEEK_DATA));
   if (start < 0) return [errno() === Errno.ENXIO ? size : from, size];
@@ -80,7 +81,7 @@ export class TreeReader {
     if (!this.#includes(path.toString("latin1"))) return;
     let fd: number | undefined;
     try {
-      // Symbolic links above a volume were made by the administrator, for example to a larger disk, and are followed.
+      // Follow symlinks outside volumes and image layers. The administrator created them, for example to use a larger disk.
       const followSymlinks = !isInVolumeOrLayer(path.toString("latin1"));
       let stats = (followSymlinks ? statSync : lstatSync)(hostPath, { bigint: true });
       if (stats.isFile() || stats.isDirectory()) {

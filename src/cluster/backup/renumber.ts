@@ -21,12 +21,12 @@ const WITH_ADDRESSES =
   /^(services\/(specs|endpoints)|endpointslices|ipaddresses|servicecidrs|minions|pods|ingress(es)?|networkpolicies|((crd\.)?projectcalico\.org|gateway\.networking\.k8s\.io)\/[^/]+)\//;
 /** Calico's allocations are named after their addresses, and describe pods that no longer run. */
 const OBSOLETE = /^(crd\.)?projectcalico\.org\/(ipamblocks|ipamhandles|blockaffinities)\//;
-/** A JSON string that is an address or a CIDR, also within another string. */
+/** Matches a quoted IP address or CIDR in JSON, including in escaped JSON that is nested in a string. */
 const LITERAL = /(?<=")(\d+\.\d+\.\d+\.\d+|[0-9a-f]*:[0-9a-f:]+)(?:\/(\d+))?(?=\\?")/g;
 
 export class CannotRenumber extends Error {}
 
-/** An address keeps its offset in the network. If the new network is too small for that, it gets a free one. */
+/** Maps addresses from one CIDR to the same offset in another. If an offset does not fit in the new CIDR, an unused offset is chosen. */
 class Mapping {
   readonly from: Network;
   readonly to: Network;
@@ -48,7 +48,7 @@ class Mapping {
     if (isNetwork || this.#taken.size > size / 2n)
       throw new CannotRenumber(`${formatNetwork(this.to)} is too small for the addresses in ${formatNetwork(this.from)}`);
     if (!this.#moved.has(offset)) {
-      // The lowest addresses are for the API and for DNS.
+      // Search from the top, because the kubernetes and kube-dns Services use the lowest addresses.
       let free = size - 2n;
       while (this.#taken.has(free)) free--;
       this.#taken.add(free);
@@ -68,7 +68,7 @@ export function jsonOf(name: string, value: Uint8Array): string {
 }
 
 /**
- * @param prefix of all keys, with its last slash
+ * @param prefix the etcd key prefix, including the trailing slash
  * @throws CannotRenumber
  */
 export function renumber(objects: readonly StoredObject[], prefix: string, moves: readonly Move[]): StoredObject[] {
@@ -102,7 +102,7 @@ export function renumber(objects: readonly StoredObject[], prefix: string, moves
 }
 
 /**
- * Gives a node these pod CIDRs, and gives its previous ones to the node that had them.
+ * Assigns `newCidrs` to a node. If another node has these pod CIDRs, the two nodes swap CIDRs.
  * @throws CannotRenumber
  */
 export function swapPodCidrs(

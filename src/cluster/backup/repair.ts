@@ -22,7 +22,7 @@ export interface Repaired {
 }
 
 export interface RepairOptions {
-  /** Continues with this member alone, although its cluster had several. */
+  /** Makes this member a new single-member etcd cluster, even if its cluster had other members. */
   forceNewCluster: boolean;
   walDir?: string | undefined;
 }
@@ -61,13 +61,16 @@ async function repairMember(
   return { ...(await rebuild(path, salvaged, walDir)), losses, copies: [copy] };
 }
 
-/** Repairs members that are all on this machine. The first gets the most complete data, and the others rejoin it at the next start. */
+/**
+ * Repairs an etcd cluster whose members are all on this machine. The first member is rebuilt from the most recent data.
+ * The other members are wiped, and rejoin at the next start.
+ */
 async function repairReplicas(dir: DataDir, paths: readonly string[]): Promise<Repaired | undefined> {
   using _locks = lockMembers(paths);
   const members: Salvaged[] = [];
   for (const path of paths) members.push(await salvage(path));
   const intact = members.filter(isIntact);
-  // The members' data differs after an interrupted repair.
+  // After an interrupted repair, intact members can have different etcd cluster IDs.
   const clusterIds = new Set(intact.map(({ identity }) => identity!.clusterId));
   const toJoin = isGrowing(dir) ? members.filter(({ state, damage }) => state.index === 0 && damage.length === 0) : [];
   if (intact.length + toJoin.length === members.length && clusterIds.size === 1) return undefined;

@@ -28,7 +28,7 @@ const WRITES_PER_MILLISECOND = 10;
 export const restoredRevision = (revision: number, { takenAt }: Header): number =>
   revision + REVISION_BUMP + Math.max(0, Date.now() - Date.parse(takenAt) || 0) * WRITES_PER_MILLISECOND;
 
-/** The data directory of a control plane on this machine whose clients would accept the restored cluster as theirs. */
+/** Finds a cluster on this machine that has the same ID or CA as the restored cluster, and returns its data directory. */
 function findOriginal(dir: DataDir, { id }: ClusterFile): string | undefined {
   const caOf = (path: string): string | undefined => readText(join(path, "pki/ca.crt"));
   const ca = caOf(dir.path);

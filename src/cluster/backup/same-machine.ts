@@ -6,7 +6,7 @@ import { pickSpec, withSpec } from "../model/spec-values.ts";
 /** An argument that gives a component a fixed port. */
 const FIXED_PORT = /^([a-z-]+-)?(port|bind-address)=/;
 
-/** Undefined selects the default port, or a free one if that is taken. 0 disables the port. */
+/** Resets a port setting to undefined, which selects the default port or else a free port. A disabled port (0) stays disabled. */
 const freePort = (port: number | undefined): 0 | undefined => (port === 0 ? 0 : undefined);
 
 function ownAuditLog(argument: string, note: (line: string) => void): string {

@@ -1,4 +1,4 @@
-// Takes backups on a schedule. Each runs as a `kubun backup` process, so that the cluster's process does not grow.
+// Takes backups on a schedule. Each runs as a `kubun backup` process, so that the cluster process's memory use does not grow.
 import { join } from "node:path";
 import { withDefaults } from "../../api/options/settings.ts";
 import { parseSchedule, type Schedule } from "../../api/validation/cron.ts";
@@ -102,7 +102,7 @@ async function runBackup(args: readonly string[], signal: AbortSignal): Promise<
   log.info("Took a scheduled backup", { result: stdout.trim() });
 }
 
-/** Outside the data directory, so that backups outlive `down --purge`. */
+/** The default backup directory. It is outside the data directory, so that backups survive `down --purge`. */
 export const defaultBackupDir = (): string => join(stateDir(), StateSubdir.backups);
 
 export function backupScheduleOf(dir: DataDir, cluster: ClusterFile): BackupSchedule {

@@ -58,8 +58,8 @@ function withoutAddresses(node: core.Node): core.Node | undefined {
 }
 
 /**
- * Removes the addresses from the Nodes of other machines. They would lead `kubectl exec` and pod traffic of the copy
- * into the original's containers. A node that moves to the copy reports them again.
+ * Removes the addresses from the Nodes of other machines. Otherwise, the copy's `kubectl exec` and pod traffic would reach
+ * the original cluster's containers. A kubelet that later connects to the copy reports its addresses again.
  */
 export function disconnectMachines(objects: readonly StoredObject[], prefix: string, ownNode: string): StoredObject[] {
   const isOtherNode = (path: string): boolean => path.startsWith("minions/") && path !== `minions/${ownNode}`;

@@ -12,7 +12,7 @@ export interface Header {
   /** RFC 3339. */
   takenAt: string;
   cluster: ClusterFile;
-  /** Whether the contents of volumes follow. Their top directories always do. */
+  /** Whether the stream includes the contents of volumes. Each volume's top-level directory is always included. */
   hasVolumes: boolean;
 }
 
@@ -75,8 +75,8 @@ export const isInVolume = (path: string): boolean => inVolume.test(path);
 export const isInVolumeOrLayer = (path: string): boolean => isInVolume(path) || inLayer.test(path);
 
 /**
- * Whether a key, without its prefix, holds history or identifies the running control planes, which would lead a copy's
- * clients to the original.
+ * Whether a key, without its prefix, belongs to the object history or identifies the running control planes. Copies omit these
+ * keys, because the control plane addresses would direct the copy's clients to the original cluster.
  */
 export const isControlPlaneKey = (path: string): boolean =>
   path === AUTHOR_KEY ||
@@ -85,7 +85,7 @@ export const isControlPlaneKey = (path: string): boolean =>
     path,
   );
 
-/** The key below the prefix. */
+/** Returns an object's etcd key without the prefix, such as "pods/default/web". */
 export const pathOf = ({ key }: Pick<StoredObject, "key">, prefix: string): string => Buffer.from(key).toString().slice(prefix.length);
 
 export const prefixOf = ({ etcd, storePrefix = "/registry" }: Pick<ClusterFile, "etcd" | "storePrefix">): string =>

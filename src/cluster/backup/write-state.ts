@@ -1,4 +1,4 @@
-// Creates a stopped cluster from a state, in an empty directory.
+// Creates a stopped cluster in an empty directory, from the stream of parts that state.ts defines.
 
 import { existsSync, mkdirSync, readdirSync, rmdirSync } from "node:fs";
 import { dirname } from "node:path";
@@ -32,7 +32,7 @@ export interface WriteOptions {
   /** In the syntax of `up`'s flags. Defaults to the original's CIDRs, unless this machine uses them. */
   podCidr?: string | undefined;
   serviceCidr?: string | undefined;
-  /** Called before anything is read beyond the header; throws to refuse. */
+  /** Called with the header before the rest of the backup is read. It can throw to abort the restore. */
   accept?(header: Header): void;
   /** Receives progress messages for the user. */
   note(line: string): void;

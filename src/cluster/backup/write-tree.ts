@@ -1,4 +1,4 @@
-// Creates the files that entries describe, and nothing outside the directory that it is given.
+// Extracts a backup's file entries into a directory, and rejects entries that would escape the directory.
 import { chmodSync, closeSync, ftruncateSync, lchownSync, linkSync, mkdirSync, openSync, symlinkSync, writeSync } from "node:fs";
 import { cstring, libc, mkfifo, mknod, ptr, setTime, setXattr } from "../../platform/ffi.ts";
 import { isNodeDir } from "../model/layout.ts";
@@ -37,7 +37,7 @@ export class TreeWriter implements Disposable {
     const hostPath = this.#absolutePath(entry.path);
     switch (entry.kind) {
       case "directory":
-        // A clone writes a node's volumes and its images one after the other.
+        // A node's directory may already exist, because a clone copies volumes and images in two separate passes.
         mkdirSync(hostPath, { mode: 0o700, recursive: isNodeDir(path) });
         return void this.#directories.push(entry);
       case "file":
@@ -66,7 +66,7 @@ export class TreeWriter implements Disposable {
     for (let at = 0; at < bytes.length; ) at += writeSync(this.#file.fd, bytes, at, bytes.length - at, offset + at);
   }
 
-  /** Makes the last file a copy-on-write clone of an open one. Returns false if the file system cannot. */
+  /** Makes the current file a copy-on-write clone of the file descriptor `source`. Returns false if reflinks are not supported. */
   reflink(source: number): boolean {
     this.#hasReflinks &&= libc().ioctl(this.#file!.fd, FICLONE, source as never) === 0;
     return this.#hasReflinks;
@@ -102,7 +102,7 @@ export class TreeWriter implements Disposable {
   /** Sets the owner before the mode and extended attributes, because chown clears setuid bits and file capabilities. */
   #setMetadata({ path, kind, uid, gid, mode, modified, xattrs }: Entry): void {
     const hostPath = this.#absolutePath(path);
-    // Keys and settings belong to whoever restores them.
+    // Restore the owner only in volumes and image layers. Keys and settings are owned by the user who runs the restore.
     if (/\/(volumes|layers)\//.test(latin1(path))) lchownSync(hostPath, uid, gid);
     if (kind !== "symlink") chmodSync(hostPath, mode);
     for (const [name, value] of xattrs) {

@@ -1,4 +1,4 @@
-// Every cluster of this machine: named ones, those in the index, and running ones that an earlier version started.
+// Lists this machine's clusters: named clusters, clusters in the index, and running clusters that an older kubun version started.
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { realPath } from "../../platform/real-path.ts";
@@ -90,7 +90,7 @@ export function knownClusters(): KnownCluster[] {
 
 /**
  * Returns the clusters whose CIDRs and port a new one must avoid even if they are stopped, so that all can run later.
- * Unnamed clusters do not reserve these against each other, and keep getting the defaults.
+ * If the new cluster is unnamed, other unnamed clusters are omitted, so that unnamed clusters keep getting the default CIDRs and port.
  */
 export function reservedBy(newName: string | undefined): Neighbour[] {
   return knownClusters().flatMap(({ path, name, cluster }) => {

@@ -8,7 +8,7 @@ import { nodeHome } from "../model/node-layout.ts";
 import { readableNames } from "../model/state-dir.ts";
 import { fetchStatus } from "../processes/status-socket.ts";
 
-/** An earlier version left no copy of the cluster's record, so the cluster is identified from its process. */
+/** Fills in the PID, runtime and node counts from the running cluster. Older versions kept no cluster.json copy in the run directory. */
 async function withProcess(cluster: ClusterFile): Promise<ClusterFile> {
   if (cluster.pid !== undefined) return cluster;
   const { components = [], nodes = [] } = (await fetchStatus(cluster.runDir).catch(() => undefined)) ?? {};
@@ -26,7 +26,7 @@ export function hasData(dir: DataDir): boolean {
 }
 
 /**
- * Recreates what `takeDown` reads of a data directory. Processes and mounts are found by the directory's
+ * Recreates the parts of a data directory that `takeDown` reads. Processes and mounts are found by the directory's
  * path, so it is recreated there. If that path now holds another cluster, a temporary directory is used instead.
  *
  * Disposing of the result removes the parent directories that had to be created, if they are empty.

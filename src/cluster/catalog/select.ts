@@ -7,7 +7,7 @@ import { roleOf } from "../model/cluster-file.ts";
 import { startRemedy } from "../model/remedy.ts";
 import type { KnownCluster } from "./catalog.ts";
 
-/** The flag that selects a cluster from anywhere. */
+/** Returns the command-line flag that selects this cluster regardless of the working directory. */
 export const flagFor = ({ name, path, state, id }: KnownCluster): string =>
   name ? `--name ${name}` : state === "orphaned" ? `--name ${id}` : `--data-dir ${shellWord(path)}`;
 
@@ -35,9 +35,9 @@ export function byContext(known: readonly KnownCluster[], context: CurrentContex
 }
 
 /**
- * Infers the cluster for a command that names none, when the working directory has none either.
- * @param preferred is chosen before the only running one
- * @throws UsageError if several run and none is preferred
+ * Infers the cluster when no flag selects a cluster and the working directory does not contain one.
+ * @param preferred a data directory whose cluster is chosen if the kubeconfig context matches no cluster
+ * @throws UsageError if neither the context nor `preferred` matches and several clusters are running
  */
 export function infer(known: readonly KnownCluster[], context: CurrentContext | undefined, preferred?: string): KnownCluster | undefined {
   const found = byContext(known, context) ?? known.find((c) => c.path === preferred);
@@ -47,7 +47,7 @@ export function infer(known: readonly KnownCluster[], context: CurrentContext | 
   throw new UsageError(`${running.length} clusters are running; choose one with ${running.map(flagFor).join(" or ")}`);
 }
 
-/** As `infer`, for a command that stops the cluster. An unnamed project cluster is not chosen for being the only one running. */
+/** Like `infer`, for commands that stop a cluster. An unnamed project cluster is chosen only if the kubeconfig context points to it. */
 export function inferToStop(
   known: readonly KnownCluster[],
   context: CurrentContext | undefined,
@@ -57,7 +57,7 @@ export function inferToStop(
   return known.filter(isUp).some(belongsToMachine) ? infer(known, context) : byContext(known, context);
 }
 
-/** @param missing such as "no cluster in /tmp/x" */
+/** @param missing the start of the message, such as "no cluster in /tmp/x" */
 export function noClusterMessage(missing: string, known: readonly KnownCluster[]): string {
   if (known.length === 0) return `${missing}: ${startRemedy()} creates one`;
   return `${missing}: ${known.length > 3 ? "'kubun list' shows those that exist" : `select another with ${known.map(flagFor).join(" or ")}`}`;

@@ -15,7 +15,7 @@ export const adminSpec: LeafSpec = { name: "admin", commonName: "kubernetes-admi
 /** The front proxy has its own CA, because no other client certificate may assert a user's identity. */
 const frontProxyPki = (dir: DataDir): Pki => Pki.renewable(dir.file("pki/front-proxy"), "front-proxy-ca");
 
-/** @param addresses those of this machine and of the control plane replicas that clients connect to */
+/** @param addresses the IP addresses of this machine and of the control plane replicas, which become SANs */
 export function servingSpec(cluster: ClusterFile, addresses: readonly string[]): LeafSpec {
   const names = ["kubernetes", "kubernetes.default", "kubernetes.default.svc", `kubernetes.default.svc.${cluster.clusterDomain}`];
   const hosts = [

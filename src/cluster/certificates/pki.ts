@@ -26,7 +26,7 @@ export interface LeafSpec {
   name: string;
   commonName: string;
   organizations?: string[];
-  /** DNS names and addresses of a serving certificate; none for a client's. */
+  /** The SANs (DNS names and IP addresses) of a serving certificate. Absent for a client certificate. */
   hosts?: string[];
   /** Valid for both server and client authentication, as etcd peers need. */
   peer?: boolean;
@@ -84,7 +84,7 @@ export const caFingerprint = (dir: string): string => hash("sha256", ["ca.crt", 
 /** A CA and the certificates that it signed, in one directory. */
 export class Pki {
   readonly #dir: string;
-  /** The CA that signs. */
+  /** The CA that signs new certificates. */
   readonly ca: KeyPair;
   /** PEM of all CAs whose certificates are accepted. */
   readonly trusted: string;
@@ -153,12 +153,12 @@ export class Pki {
     return pair;
   }
 
-  /** Creates a missing RSA certificate with a key from another thread, so that `leaf` does not block. */
+  /** Issues a missing RSA certificate in advance. The key is generated off the main thread, so that `leaf` does not block later. */
   async prepare(spec: LeafSpec): Promise<void> {
     if (spec.rsa && !existsSync(this.certFile(spec.name))) this.leaf(spec, await promisify(generateKeyPair)("rsa", rsaOptions));
   }
 
-  /** Re-encodes a PKCS#8 key of an earlier version. The certificate stays valid. */
+  /** Re-encodes a private key that an older kubun version wrote as PKCS#8. The certificate stays valid. */
   #migrateKey({ cert, key }: KeyPair, keyFile: string): KeyPair {
     if (!key.includes("-----BEGIN PRIVATE KEY-----")) return { cert, key };
     const written = privatePem(createPrivateKey(key));

@@ -4,7 +4,7 @@ import { expiryOf, isPair, type KeyPair, type LeafSpec, type Pki, RENEW_BEFORE }
 
 const log = logger("kubun");
 
-/** Milliseconds between checks. One long timer would miss a clock that is set, and a machine that sleeps. */
+/** Milliseconds between expiry checks. A single long timer would fire too late after a clock change or a system suspend. */
 const INTERVAL = 2000;
 
 type Consumer = (pair: KeyPair) => unknown;
@@ -86,7 +86,7 @@ export class Renewal {
   readonly #timer = setInterval(() => void this.check(), INTERVAL).unref();
   #checking: Promise<unknown> | undefined;
 
-  /** A certificate that this process issues. */
+  /** Registers a certificate that this process issues and renews. */
   issue(pki: Pki, spec: LeafSpec): Certificate {
     const path = pki.certFile(spec.name);
     this.#specs.set(path, spec);
@@ -102,12 +102,12 @@ export class Renewal {
     await this.check();
   }
 
-  /** A certificate that the cluster's main process issues. */
+  /** Registers a certificate that the cluster's main process renews. This process only reloads it from disk. */
   follow(pki: Pki, name: string): Certificate {
     return this.#add(new Certificate(pki.certFile(name), () => pki.stored(name)));
   }
 
-  /** A certificate that another process issues, for one that has no access to the CA. */
+  /** Like `follow`, for a process that has no access to the CA. `read` loads the certificate and key. */
   followFiles(path: string, read: () => KeyPair): Certificate {
     return this.#add(new Certificate(path, read));
   }

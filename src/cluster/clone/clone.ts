@@ -29,7 +29,7 @@ function copySpecFiles(source: DataDir, clone: DataDir): void {
   if (existsSync(source.file(COPIES))) cpSync(source.file(COPIES), clone.file(COPIES), { recursive: true });
 }
 
-/** PersistentVolumes whose data is not in the clone's directory. */
+/** Warns the user about PersistentVolumes whose data was not copied into the clone's directory. */
 function noteOutsideVolumes({ objects, prefix }: Snapshot, clone: DataDir, cluster: ClusterFile, note: CloneOptions["note"]): void {
   const names = objects.flatMap((object) => /^persistentvolumes\/(.+)$/.exec(pathOf(object, prefix))?.[1] ?? []);
   const homes = nodeHomes(clone, cluster);

@@ -20,7 +20,7 @@ function withoutToken(secret: core.Secret): core.Secret | undefined {
   return { ...secret, data, immutable: undefined };
 }
 
-/** A cloned pod has no containers until the clone's kubelet starts them. */
+/** Marks a running pod as not ready, because a cloned pod has no containers until the clone's kubelet starts them. */
 function notReady(pod: core.Pod): core.Pod | undefined {
   if (pod.status?.phase !== "Running") return undefined;
   const conditions = pod.status.conditions?.map((c) => (/^(Containers)?Ready$/.test(c.type) ? { ...c, status: "False" as const } : c));
@@ -29,7 +29,7 @@ function notReady(pod: core.Pod): core.Pod | undefined {
 }
 
 /**
- * @param objects those that are still encrypted are left unchanged
+ * @param objects the source's objects. Encrypted values are not edited.
  * @param ownNodes the nodes whose containers will start again
  */
 export function withoutIdentity(objects: readonly StoredObject[], prefix: string, ownNodes: ReadonlySet<string>): StoredObject[] {

@@ -17,7 +17,7 @@ import { RUNTIME_FS } from "../model/node-layout.ts";
 
 const immutable = new RegExp(`^${NODE_DIR}/runtime/images/(layers/[^/]+|blobs/sha256)/`);
 
-/** Copies what `includes` accepts. Immutable files are hard-linked, and others reflinked, where the file system can. */
+/** Copies the paths that `includes` accepts. If the file system allows, image files are hard-linked and other files are reflinked. */
 function copyTree(from: string, to: string, includes: (path: string) => boolean): string[] {
   using writer = new TreeWriter(to, includes);
   const reader = new TreeReader(includes, {
@@ -32,7 +32,7 @@ function copyTree(from: string, to: string, includes: (path: string) => boolean)
   return [...writer.lostXattrs];
 }
 
-/** Returns how many volumes there are. */
+/** Copies the nodes' volumes, and returns the number of volumes. */
 export function copyVolumes(source: DataDir, clone: DataDir, note: (line: string) => void): number {
   // The spec's files are copied separately, because that must work on macOS too.
   const lost = copyTree(source.path, clone.path, (path) => isCarried("clone", path) && path !== COPIES);
@@ -77,7 +77,7 @@ async function shareStores(from: string, to: string): Promise<number> {
   return new Set(ids).size;
 }
 
-/** Returns how many images there are, if that is known. */
+/** Shares the source's images with the clone. Returns the image count, or undefined if the runtime's disk image was copied whole. */
 export async function shareImages(source: DataDir, clone: DataDir): Promise<number | undefined> {
   const mountPoint = source.file(RUNTIME_FS);
   if (!existsSync(mountPoint)) return shareStores(source.path, clone.path);
@@ -86,7 +86,7 @@ export async function shareImages(source: DataDir, clone: DataDir): Promise<numb
     await mountRuntimeFs(clone);
     return shareStores(mountPoint, clone.file(RUNTIME_FS));
   }
-  // The disk image of a stopped cluster has no containers.
+  // The source is stopped, so its runtime disk image holds no containers and can be copied as a whole.
   copyTree(source.path, clone.path, (path) => path === `${RUNTIME_FS}.img`);
   return undefined;
 }

@@ -8,7 +8,7 @@ import { pathOf, type StoredObject } from "../backup/state.ts";
 import { remedy } from "../model/remedy.ts";
 import { SpecError } from "../model/spec-error.ts";
 
-/** Milliseconds that a running control plane gets to write its last block. */
+/** Milliseconds to wait for a running control plane to write its latest history block to disk. */
 const CATCH_UP_TIMEOUT = 10_000;
 const POLL_INTERVAL = 50;
 
@@ -33,7 +33,7 @@ export async function undoSince(time: number, snapshot: Snapshot, blocks: AsyncI
   for await (const block of blocks) {
     if (oldest && (oldest.since <= time || block.through !== oldest.after)) break;
     oldest = block;
-    // The clocks of control planes differ, so the cut is made at a revision rather than at a time.
+    // The clocks of control planes differ, so find the first change after `time`, and undo every revision from there on.
     const first = block.since > time ? 0 : block.changes.findIndex((change) => change.time > time);
     for (let i = block.changes.length - 1; first >= 0 && i >= first; i--) {
       const change = block.changes[i]!;
@@ -45,7 +45,7 @@ export async function undoSince(time: number, snapshot: Snapshot, blocks: AsyncI
   }
   if (!oldest || oldest.since > time)
     throw new UsageError(`the history does not cover ${iso(time)}${oldest ? `: it is complete only since ${iso(oldest.since)}` : ""}`);
-  // Events and Leases have no history, so those that came later are left out.
+  // Events and Leases have no history, so they are dropped if they were created after the rewind point.
   const kept = snapshot.objects.filter((o) => !previousValues.has(pathOf(o, prefix)) && o.createRevision < firstUndone);
   const restoredMetadata = { createRevision: revision, modRevision: revision, version: 1, isLeased: false };
   const restored = [...previousValues].flatMap(([path, value]) =>
@@ -55,14 +55,14 @@ export async function undoSince(time: number, snapshot: Snapshot, blocks: AsyncI
 }
 
 /**
- * @param dirs the histories of this machine's control planes
+ * @param dirs the history directories of this machine's control planes
  * @throws UsageError if none covers the time
  */
 export async function rewind(snapshot: Snapshot, time: number, dirs: readonly string[], isRunning: boolean): Promise<StoredObject[]> {
   if (time > Date.now()) throw new UsageError(`${iso(time)} is in the future`);
   if (dirs.length === 0)
     throw new SpecError("the cluster has no history: it is recorded from the next start on, unless {apiServer.historySize} is 0");
-  // A delete leaves no object behind, but it writes the key that records its author at the same revision.
+  // Find the last revision that the history must contain. Deletes are covered too, because each delete also writes the author key.
   const lastRevision = snapshot.objects.reduce(
     (max, o) => (hasHistory(pathOf(o, snapshot.prefix)) ? Math.max(max, o.modRevision) : max),
     0,

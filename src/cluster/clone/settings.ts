@@ -1,4 +1,4 @@
-// The settings of a clone: the source's, except those that would make the two share a resource.
+// Derives a clone's settings from the source's, dropping settings that would make the two clusters share a port, file or runtime.
 
 import { copyOf } from "../backup/adapt.ts";
 import { sameMachineSettings } from "../backup/same-machine.ts";

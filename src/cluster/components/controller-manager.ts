@@ -45,7 +45,7 @@ export const managerFlags = {
   },
 } satisfies ComponentFlags;
 
-/** Throws a UsageError for a name that no controller has. */
+/** Throws a UsageError if --controllers contains an unknown controller name. */
 export function checkControllers(controllers: readonly string[], gates: FeatureGates, warn: Warn): void {
   unimplementedWarnings(controllers, gates).forEach(warn);
   try {

@@ -57,7 +57,7 @@ export function credentialProvidersOf(o: Settings<typeof flags>): CredentialProv
 
 /**
  * Converts --kubelet-arg to options. Throws a UsageError that names the argument.
- * @param args without `config`, as `expandConfig` returns them
+ * @param args the result of `expandConfig`, in which a `config` argument has been replaced by individual flags
  */
 export function configureKubelet(args: readonly string[], cluster: Features, warn: Warn) {
   return withFieldInErrors(kubeletFlags, async () => {

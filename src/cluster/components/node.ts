@@ -1,4 +1,4 @@
-// The options that a ClusterSpec's arguments give the kubelet and kube-proxy.
+// Converts a ClusterSpec's component arguments to options for the kubelet and kube-proxy.
 import type { Features } from "../../api/features/gates.ts";
 import type { ClusterSpec } from "../model/spec.ts";
 import { configureKubelet, kubeletFlags } from "./kubelet.ts";
@@ -8,7 +8,7 @@ import { configureProxy, proxyFlags } from "./proxy.ts";
 
 export type NodeArguments = Pick<ClusterSpec, "kubeletArgs" | "proxyArgs">;
 
-/** The arguments with the fields of configuration files in place of their names, which other machines could not read. */
+/** Expands kubelet and kube-proxy configuration files into individual arguments, because nodes on other machines cannot read the files. */
 export async function expandNodeArguments(
   spec: NodeArguments & Pick<ClusterSpec, "kubeletConfig" | "proxyConfig">,
   dataDir: string,
@@ -22,7 +22,7 @@ export async function expandNodeArguments(
   };
 }
 
-/** @param layers expanded arguments; those of a later layer take precedence */
+/** @param layers sets of arguments from `expandNodeArguments`. A later set overrides an earlier set. */
 export async function configureNode(layers: readonly NodeArguments[], cluster: Features, warn: Warn) {
   const all = (key: keyof NodeArguments) => layers.flatMap((layer) => layer[key] ?? []);
   return {

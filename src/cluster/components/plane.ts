@@ -1,4 +1,4 @@
-// The options that a ClusterSpec's arguments give the components of a control plane.
+// Converts a ClusterSpec's component arguments to options for the API server, the controller manager and the scheduler.
 import { extname } from "node:path";
 import { settingsOf } from "../../api/options/settings.ts";
 import type { ApiServerOptions } from "../../apiserver/mod.ts";
@@ -40,7 +40,7 @@ export async function portSettingsOf(
   spec: ClusterSpec,
   { dataDir = "." }: Files,
 ): Promise<Record<"kube-controller-manager" | "kube-scheduler", PortSettings>> {
-  // The components themselves have logged the warnings.
+  // Discard warnings here, because they are already logged when each component is configured.
   const of = async (flags: ComponentFlags, args: readonly string[] = []): Promise<PortSettings> =>
     settingsOf(portOptions, (await resolveArguments(flags, locatePaths(flags, args, dataDir), spec, () => {})).values);
   return {

@@ -8,7 +8,7 @@ import { type ComponentFlags, managed, resolveArguments, verbosityIsShared, type
 import { each } from "./model/unused-flags.ts";
 import { proxyConfig, unusedProxyFlags } from "./upstream/proxy.ts";
 
-/** "IP:PORT", or "" for none. */
+/** Defines a flag for a listen address, "IP:PORT". An empty string disables the listener. */
 const address = (fallback: string, help: string): Option<string> => ({
   ...text("IP:PORT", fallback, help),
   parse: (s) => {
@@ -48,7 +48,7 @@ export type ProxyOverrides = (base: ProxyOptions) => ProxyOptions;
 
 /**
  * Converts --proxy-arg to options. Throws a UsageError that names the argument.
- * @param args without `config`, as `expandConfig` returns them
+ * @param args the result of `expandConfig`, in which a `config` argument has been replaced by individual flags
  */
 export function configureProxy(args: readonly string[], cluster: Features, warn: Warn): Promise<ProxyOverrides> {
   return withFieldInErrors(proxyFlags, async () => {

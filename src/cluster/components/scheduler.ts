@@ -25,7 +25,7 @@ export const schedulerFlags = {
 /** Throws a UsageError for an invalid configuration. */
 export type SchedulerFactory = (options: SchedulerOptions) => Scheduler;
 
-/** @param config a KubeSchedulerConfiguration's file, or its fields */
+/** @param config the path of a KubeSchedulerConfiguration file, or the configuration as an object */
 export async function schedulerFactory(config: string | object | undefined, modules: readonly string[]): Promise<SchedulerFactory> {
   const fields = config && typeof config === "string" ? await parseConfig(config, schedulerConfig) : config || {};
   const configuration = Object.fromEntries(Object.entries(fields).filter(([name]) => schedulerConfig.own!.includes(name)));

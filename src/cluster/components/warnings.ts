@@ -9,7 +9,7 @@ import { locatePaths } from "./model/paths.ts";
 import { proxyFlags } from "./proxy.ts";
 import { schedulerFlags } from "./scheduler.ts";
 
-/** The warnings about a running cluster's flags and feature gates. It opens nothing but configuration files. */
+/** Returns the warnings about a running cluster's flags and feature gates. It only reads component configuration files. */
 export async function flagWarnings(spec: SpecSettings & Features, dataDir: string): Promise<string[]> {
   const components: [ComponentFlags, args: readonly string[] | undefined, config?: object | undefined][] = [
     [apiServerFlags, spec.apiServerArgs],

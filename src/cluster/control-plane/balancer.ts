@@ -20,11 +20,11 @@ const MAX_FAST_PROBES = 100;
  */
 const FAILURE_THRESHOLD = 2;
 /**
- * Weight of a probe timeout while the server still answers clients. Disconnecting them would leave the outcome of their
- * writes unknown.
+ * Weight of a probe timeout while the server still answers clients. It is low because disconnected clients cannot know whether
+ * their pending writes were applied.
  */
 const BUSY_WEIGHT = 0.25;
-/** Weight of a failed probe while the server waits for CPU or disk, which gives it about half a minute. */
+/** Weight of a failed probe while the server waits for CPU or disk, so its connections are closed only after about 30 s. */
 const STARVED_WEIGHT = 1 / 16;
 /** The timeout for connecting to a backend, in milliseconds. */
 const CONNECT_TIMEOUT = 2000;
@@ -42,7 +42,7 @@ export interface BalancerOptions {
   backends: readonly Backend[];
   /** The readiness probe. Rejects if the server is not ready, with the code ECONNREFUSED if it is not listening. */
   probe(backend: Backend, signal: AbortSignal): Promise<void>;
-  /** Whether a server's process has work to do right now. One that is frozen or partitioned has none. */
+  /** Whether a server's process is running or waiting for CPU or disk. This distinguishes overload from a freeze or a partition. */
   isBusy?(backend: Backend): boolean;
   /** The probe timeout in milliseconds. Default 1000. */
   probeTimeout?: number;
@@ -108,7 +108,7 @@ export class Balancer implements Component {
     await closed;
   }
 
-  /** The ready backends in round-robin order, then the others, which may have just started. */
+  /** Returns the ready backends in round-robin order, followed by the unready backends, which may have started since their last probe. */
   #order(): Target[] {
     const at = this.#next++ % this.#backends.length;
     const rotated = [...this.#backends.slice(at), ...this.#backends.slice(0, at)];
@@ -192,8 +192,8 @@ export class Balancer implements Component {
     backend.ready = false;
     // During a partition, the backend's clients would hang forever. Disconnecting them helps only if another server is ready.
     const hasReadyBackend = this.#backends.some((b) => b.ready);
-    // If all backends are failing, the cause is shared. Reset the count, or the first to recover would cause the connections to
-    // the others to be closed.
+    // If all backends are failing, the cause is shared. Reset the failure count. Otherwise, as soon as one backend recovered,
+    // the connections to all other backends would be closed.
     if (!hasReadyBackend && !refused && backend.connections.size > 0) backend.failures = 0;
     if (backend.failures < FAILURE_THRESHOLD || backend.connections.size === 0 || !hasReadyBackend) return;
     log.warn("Closing the connections to an unresponsive API server", { name: backend.name, connections: backend.connections.size });

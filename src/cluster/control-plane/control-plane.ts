@@ -1,5 +1,5 @@
-// The API server, controllers and scheduler of a ClusterSpec, joined by direct calls.
-// `up`, each high-availability replica, envtest and the library all start this one.
+// Starts the API server, controllers and scheduler of a ClusterSpec in one process, connected by in-process calls instead of HTTP.
+// `up`, each high-availability replica, envtest and the library all start their control plane through this file.
 
 import { featuresOf } from "../../api/features/gates.ts";
 import { familyOf } from "../../api/rules/ip.ts";
@@ -28,7 +28,7 @@ import { type MetricsProvider, Monitoring, monitoredComponents } from "./monitor
 
 /** Where and how one instance of the control plane runs. */
 export interface Placement extends Files {
-  /** Receives the components. The caller stops it, even after a failed start. */
+  /** The group to which started components are added. The caller stops the group, even after a failed start. */
   group: ComponentGroup;
   /** The addresses to listen on. Empty for an in-process API server. */
   listen: ApiServerOptions["listen"];
@@ -42,13 +42,13 @@ export interface Placement extends Files {
   historyDir?: string;
   /** Whether the controller manager and the scheduler serve their metrics on upstream's ports. */
   monitored?: boolean;
-  /** The issuer of service account tokens, where it is not the name of the Service `kubernetes`. */
+  /** The issuer of service account tokens. Defaults to https://kubernetes.default.svc.CLUSTER-DOMAIN. */
   issuer?: string;
   /** Whether each controller writes as its own service account, unless the spec says otherwise. */
   usesAccounts?: boolean;
-  /** An API server that is configured by its own flags, as envtest's is, instead of by the spec. Not started yet. */
+  /** An unstarted API server to use instead of creating one from the spec. envtest passes a server that it configured from flags. */
   apiServer?: ApiServer;
-  /** Overrides what the spec implies. With `controllers`, only those run, and no scheduler. */
+  /** Overrides the controller manager's options. If `controllers` is set, only those controllers run and the scheduler is not started. */
   controllerOptions?: Partial<ConstructorParameters<typeof ControllerManager>[0]>;
   /** Runs once the API server serves, before the controllers start. */
   serving?(api: ApiServer): Promise<void>;
@@ -62,7 +62,7 @@ export interface RunningPlane {
   enableLeaderElection(identity: string): Promise<void>;
 }
 
-/** Loaded only for a spec with arguments. */
+/** Lazily imports the flag parsing code, which is needed only if the spec has component arguments or configuration. */
 const configuration = () => import("../components/plane.ts");
 
 const warnAs = (component: string) => (warning: string) => logger(component).warn(warning);
@@ -105,7 +105,7 @@ const consoleFacts = ({ name, id, path }: ClusterSpec & { id?: string; path?: st
   ...(path && { ingressPorts: readIngressPorts(path) }),
 });
 
-/** An API server that is not started yet. It follows the renewals of its certificates. */
+/** Creates an API server without starting it. The server picks up renewed certificates without a restart. */
 export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: StoreClient, placement: Placement): Promise<ApiServer> {
   // Imported lazily, so that a cluster's start can generate keys before the whole API server has loaded.
   const { ApiServer, proxiedHeaders } = await import("../../apiserver/mod.ts");

@@ -5,7 +5,7 @@ import { etcdTls, pingStore } from "../../client/external-etcd.ts";
 import type { Component } from "../../platform/component.ts";
 import type { EtcdSettings } from "../model/spec.ts";
 
-/** Milliseconds. */
+/** The timeouts of the first health check and of later checks, in milliseconds. */
 const STARTUP_TIMEOUT = 4000;
 const PROBE_TIMEOUT = 2000;
 
@@ -63,7 +63,7 @@ export class ExternalEtcd implements Component {
     await this.#client?.close();
   }
 
-  /** Uses a new connection, since the certificates may have changed. Throws StoreError, or UsageError for a bad file. */
+  /** Checks etcd's health on a new connection, since the certificates may have changed. Throws StoreError, or UsageError for a bad file. */
   async #probe(requestTimeout: number): Promise<void> {
     const client = new EtcdClient({
       endpoints: this.#settings.servers,

@@ -112,7 +112,7 @@ export async function startControlPlanes(
   try {
     if (cluster.controlPlanes > (previous.controlPlanes ?? 1)) {
       if (!cluster.etcd) markGrowing(dir, planeDir(0));
-      // etcd keeps its new members even if this start fails.
+      // Save the new replica count now, because the added etcd members remain even if this start fails.
       dir.write({ ...dir.read()!, controlPlanes: cluster.controlPlanes, testing: cluster.testing });
     }
     if (!cluster.etcd) takeOver(dir, planeDir(0));

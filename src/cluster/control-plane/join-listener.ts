@@ -1,5 +1,6 @@
-// An API server that listens only on loopback and the cluster's links also listens on the machine's address once
-// `kubun token create` has published the cluster for other machines. Deleting that ConfigMap ends it at the next start.
+// Opens the API server to joining machines. A local API server listens only on loopback and the cluster's own interfaces. When
+// `kubun token create` publishes the cluster-info ConfigMap, this adds a listener on the machine's address. If the ConfigMap is
+// deleted, the listener stays open until the cluster restarts.
 
 import type * as core from "../../api/gen/core/v1.ts";
 import { MACHINE_ADDRESS } from "../../api/rules/node-join.ts";
@@ -57,7 +58,7 @@ export class JoinListener {
     clearInterval(this.#timer);
   }
 
-  /** Follows the machine's addresses. A listener on a lost address is closed, since it could not take a renewed certificate. */
+  /** Syncs the listeners with the machine's addresses. A listener on a removed address is closed, as its certificate can't be reloaded. */
   async sync(): Promise<void> {
     if (!this.#timer) return;
     for (const [host, close] of this.#added) {
@@ -67,7 +68,7 @@ export class JoinListener {
       await close();
     }
     const published = readClusterInfo(this.#informer.lister.list()[0])?.server;
-    // The route to the other machines need not be the default route.
+    // Also listen on the address that the Node publishes to other machines, which may differ from the default route's address.
     const toPeers = this.#node.lister.list()[0]?.metadata.annotations?.[MACHINE_ADDRESS]?.split(",")[0];
     for (const host of [this.#address(), published && URL.canParse(published) && hostOf(published), toPeers])
       if (host && !this.#listening.has(host) && isOwnAddress(host)) await this.#listenOn(host);

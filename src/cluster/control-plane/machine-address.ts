@@ -1,4 +1,4 @@
-// Makes a control plane follow the address of its machine.
+// Updates or restarts a control plane when its machine's IP address changes.
 import { familyOf } from "../../api/rules/ip.ts";
 import { watchAddresses } from "../../network/watcher.ts";
 import { ADMIN, servingSpec } from "../certificates/api-server.ts";
@@ -41,7 +41,8 @@ export function followAddress(
   const isFixed = (boundAddress(cluster) ?? cluster.nodeIp) !== undefined;
   let certificateIps = ips().join();
   const restartIfMoved = async (): Promise<void> => {
-    // The first machine starts with `nodeAddress`, so it restarts only when it loses that address.
+    // The machine that created the cluster takes its address from `nodeAddress` at startup, not from the route to its peers. Restart it
+    // only if the address is not fixed by a flag, no interface has the address any more, and a new address is available.
     if (!joinedAddress(cluster) && (isFixed || !nodeAddress(family) || (await uplinkWith(address)))) return;
     const current = await memberAddress(dir, cluster, address);
     if (current !== address) requestRestart(`the machine's address has changed from ${address} to ${current}`);

@@ -1,5 +1,5 @@
 // The HTTPS port of the scheduler or the controller manager. By default, the health
-// endpoints are open to everybody, and the API server decides who may read the others.
+// endpoints need no authentication. For all other paths, authentication and authorization are delegated to the API server.
 
 import { type ComponentInfo, zPaths, zResponse } from "../../api/features/z-pages.ts";
 import { withDefaults } from "../../api/options/settings.ts";

@@ -1,4 +1,4 @@
-// How the scheduler and the controller manager of `up` are scraped.
+// Sets up the metrics ports of the scheduler and the controller manager in a cluster from `kubun up`.
 
 import type { ComponentInfo } from "../../api/features/z-pages.ts";
 import { type MonitoredComponent, metricsPorts } from "../../api/rules/metrics-ports.ts";
@@ -34,7 +34,7 @@ export function monitoredComponents(spec: ClusterSpec, options: MonitoringOption
   return ["kube-dns", ...(isEnabled(spec, "metrics-endpoints") ? others : [])];
 }
 
-/** The instances of the two components. Under leader election, each term has a new one. */
+/** Tracks the current scheduler and controller manager instances. With leader election, each term as leader creates a new instance. */
 export class Monitoring {
   readonly #current = new Map<MetricsProvider["name"], MetricsProvider>();
 
@@ -47,8 +47,8 @@ export class Monitoring {
   }
 
   /**
-   * The ports, not yet started.
-   * @param members report each component's health, since a standby has no instance
+   * Creates a MetricsPort for each tracked component. The caller starts them.
+   * @param members the LeaderElected wrappers, which report health because a standby has no running instance
    */
   async ports(
     spec: ClusterSpec,

@@ -29,11 +29,11 @@ export interface ControlPlane {
   pki: Pki;
   server: string;
   components: Component[];
-  /** Absent for the machine's clock. */
+  /** The adjustable clock of a test cluster. Absent if the cluster uses real time. */
   clock?: Clock | undefined;
   /** Returns an in-process transport that acts as this user. */
   transport(name: string, ...groups: string[]): ApiTransport;
-  /** Not started yet. Absent for replicas in namespaces, which no other machine can join. */
+  /** Lets other control plane machines join. The caller starts it. Absent if the control plane runs as replicas in network namespaces. */
   machine?: ControlPlaneMachine;
   /** Makes the API server listen on one more address. Absent for replicas in namespaces. */
   listenAlso?(host: string): Promise<() => Promise<void>>;
@@ -60,7 +60,7 @@ async function openStore(cluster: ClusterFile, memberOptions: StoreMemberOptions
 export interface PlaneStart {
   dir: DataDir;
   cluster: ResolvedCluster;
-  /** The record from before this start. */
+  /** The content of cluster.json before this start. */
   previous: ClusterFile;
   /** The file that gets the admin kubeconfig. */
   kubeconfig: string;

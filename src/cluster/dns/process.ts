@@ -17,7 +17,7 @@ export class DnsProcess extends AddonProcess {
 
   override async stop(): Promise<void> {
     await super.stop();
-    // Another program may take the port before the next start.
+    // Delete the saved port, because another program may take that port before the next start.
     if (this.address !== "") rmSync(this.#portFile, { force: true });
   }
 }

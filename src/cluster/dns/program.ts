@@ -13,7 +13,7 @@ export interface DnsProgramSettings {
   /** The address to listen on. */
   ip: string;
   domain: string;
-  /** Holds the port, which is any free one at the first start. Restarts keep it, because the Service points to it. */
+  /** The file that stores the DNS port. The first start picks a free port. Restarts reuse it, because the kube-dns Service targets it. */
   portFile: string;
 }
 

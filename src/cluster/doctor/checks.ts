@@ -1,4 +1,4 @@
-// The checks of `kubun doctor`: those of a node, and advice about the rest of the machine.
+// The checks of `kubun doctor`: the node checks from node-checks.ts, plus checks of ports, firewall, DNS, kubectl and system limits.
 import { kubernetesVersions, minorOf } from "../../api/version.ts";
 import type { Facts } from "./facts.ts";
 import { applyRules, type Check, missing, ok, type Rule, warning } from "./finding.ts";

@@ -22,11 +22,11 @@ import { containerd, missingOf } from "./packages.ts";
 import { gatherRootlessFacts, rootlessProblems } from "./rootless.ts";
 
 export interface Facts extends NodeFacts {
-  /** Runs `doctor` as root. */
+  /** The command line that reruns `kubun doctor` as root. */
   sudoCommand: string;
   /** The reasons why an ordinary user cannot run a node. Undefined for root. */
   rootless?: readonly Check[] | undefined;
-  /** Server of the cluster in the data directory, if it is running. */
+  /** The API server URL of the cluster in the data directory, if that cluster is running. */
   running?: string;
   /** The state of the system's containerd. */
   containerd: "running" | "installed" | "absent";

@@ -2,7 +2,7 @@
 import { rowTitle } from "../model/component-names.ts";
 
 export interface Finding {
-  /** "missing" prevents a cluster from starting; "warning" costs a feature, or is worth knowing. */
+  /** "missing" prevents a cluster from starting; "warning" is informational or means that a feature will not work. */
   state: "ok" | "warning" | "missing";
   message: string;
   /** The command that fixes it. */
@@ -11,7 +11,7 @@ export interface Finding {
 
 export interface Check extends Finding {
   name: string;
-  /** For a problem of the cluster, its code in `status`. */
+  /** If the check reports a cluster problem, the problem's code as `kubun status` shows it. */
   code?: string;
 }
 
@@ -32,7 +32,7 @@ export const canStart = (checks: readonly Check[]): boolean => checks.every((c) 
 
 const marks: Record<Finding["state"], string> = { ok: "✓", warning: "!", missing: "✗" };
 
-/** A line for each check, and one for its fix. */
+/** Formats each check as one line, followed by a line with its fix command if it has one. */
 export function renderChecks(checks: readonly Check[]): string {
   const width = Math.max(0, ...checks.map((c) => rowTitle(c.name).length));
   return checks

@@ -1,4 +1,4 @@
-// Whether pods can start on a machine with these facts. `up` refuses what is "missing", and prints the warnings.
+// Preflight checks of whether pods can run on this machine. `up` fails if a check's state is "missing", and prints any warnings.
 
 import { formatFreeSpace, GIB, MIB } from "../../platform/byte-size.ts";
 import { missing, ok, type Rule, warning } from "./finding.ts";

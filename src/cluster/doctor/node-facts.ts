@@ -35,7 +35,7 @@ export interface NodeFacts {
   /** Whether the data directory holds a cluster already. */
   clusterExists: boolean;
   missingPackages: { name: string; why: string }[];
-  /** Installs the missing packages; undefined without a supported package manager. */
+  /** The command that installs the missing packages; undefined without a supported package manager. */
   installCommand?: string;
   cniPluginsError?: string;
   namespacesError?: string;

@@ -12,7 +12,7 @@ export interface PackageManager {
   readonly install: readonly string[];
   /** Extra arguments for a non-interactive run. */
   readonly unattended?: readonly string[];
-  /** Arguments that download the package index, where `install` does not. */
+  /** Arguments that download the package index, for package managers whose `install` does not update the index. */
   readonly refresh?: readonly string[];
 }
 
@@ -32,7 +32,7 @@ export const packageManagers: readonly PackageManager[] = [
   { name: "zypper", distributions: ["suse", "opensuse"], install: ["--non-interactive", "install", "--no-recommends"] },
 ];
 
-/** The distribution's own package manager, else any that is installed: Debian packages dnf, and Fedora packages apt. */
+/** Finds an installed package manager. The distribution's native one is preferred, because Debian can have dnf and Fedora can have apt. */
 export function findPackageManager(
   osRelease: string = readText("/etc/os-release") ?? "",
   isInstalled: (program: string) => boolean = (program) => which(program) !== undefined,

@@ -24,7 +24,7 @@ const DEBOUNCE = 50;
 
 export interface ClusterSourceOptions {
   transport: ApiTransport;
-  /** Where the Secrets with passwords are. */
+  /** The namespace of the Secrets that hold BGP passwords. */
   namespace: string;
   clock?: Clock;
 }
@@ -58,7 +58,7 @@ export class ClusterSource implements ResourceSource {
     });
     this.#informers.start();
     await crdsSynced;
-    // This includes the informers that the CRDs have just started.
+    // Wait for all informers, including the informers that were just started for the discovered CRDs.
     await this.#informers.synced();
     this.#watchOptional();
     await this.#informers.synced();

@@ -25,7 +25,7 @@ export interface Compiled {
 }
 
 export interface CompileOptions {
-  /** BGPConfigurations override these. */
+  /** Default settings, which BGPConfiguration objects override. */
   defaults?: BgpConfiguration["spec"];
   /** Whether to advertise the node's podCIDRs if there are no IPAM blocks. */
   podCidrs?: boolean;
@@ -38,8 +38,8 @@ const MAX_PATHS = 64;
 const SECOND = 1000;
 const HOLD_TIME = 90 * SECOND;
 /**
- * Sessions between nodes retry quickly, because pods are unreachable while one is down. The passive side also connects after a while: after
- * its power loss, the peer would keep its old session until a keepalive fails.
+ * Sessions between nodes retry quickly, because pods are unreachable while a session is down. The passive node also connects, after
+ * `passiveTime`. Otherwise, when the passive node reboots after a power loss, its peer would not reconnect until a keepalive failed.
  */
 const nodeTimers = { passiveTime: 5 * SECOND, idleHoldTime: [SECOND, 5 * SECOND] } as const;
 /** The default graceful restart time, in seconds. */

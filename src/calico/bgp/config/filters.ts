@@ -58,7 +58,7 @@ export const noDefaultRoute = (family: Family): Rule => {
   return { accept: false, network: { range, operator: "Equal", lengths: [0, 0] }, operations: [] };
 };
 
-/** By default, only pools and Service ranges are exported. Without any pools, everything is. */
+/** By default, only pools and Service ranges are exported. If there are no IP pools, all routes are exported. */
 export function defaultExport(family: Family, pools: readonly IpPool[], services: readonly Network[]): Rule[] {
   const familyPools = pools
     .flatMap(({ spec }) => (spec?.cidr ? [{ range: parseNetwork(spec.cidr), spec }] : []))

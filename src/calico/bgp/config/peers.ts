@@ -50,7 +50,7 @@ export interface Cluster {
   portOf(node: BgpNode): number;
 }
 
-/** A session carries its own family. An IPv6 session also carries IPv4 if either end has no IPv4 address (RFC 8950). */
+/** A session carries routes of its own address family. An IPv6 session also carries IPv4 if either end has no IPv4 address (RFC 8950). */
 const familiesOver = (family: Family, self: BgpNode, other?: BgpNode): readonly Family[] =>
   family === IPV6 && (!self.addresses[IPV4] || (other && !other.addresses[IPV4])) ? families : [family];
 
@@ -126,7 +126,7 @@ function fromPeer(peer: BgpPeer, cluster: Cluster): Peering[] {
   ];
 }
 
-/** Returns a node's peerings. If several have the same address, the most specific wins. */
+/** Returns a node's peerings. For one peer address, a node-specific BGPPeer overrides a global BGPPeer, which overrides the mesh. */
 export function peerings(cluster: Cluster): Peering[] {
   const byAddress = new Map<string, Peering>();
   const found = [

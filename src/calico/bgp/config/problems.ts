@@ -6,7 +6,7 @@ export class Problems {
     this.list.push(problem);
   }
 
-  /** Returns the result of `make`, or records its error and returns nothing. */
+  /** Returns `[make()]`. If `make` throws, records the error as a warning and returns an empty array. */
   orSkip<T>(what: string, make: () => T): T[] {
     try {
       return [make()];

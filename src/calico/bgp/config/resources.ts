@@ -101,7 +101,7 @@ export interface Resources {
   secrets: readonly coreV1.Secret[];
 }
 
-/** The list for each kind. */
+/** Maps each kind to the property of `Resources` that holds its objects. */
 export const listOf: Readonly<Record<string, keyof Resources>> = {
   Node: "nodes",
   BGPConfiguration: "configurations",

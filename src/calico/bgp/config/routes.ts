@@ -40,29 +40,29 @@ export const serviceNetworks = ({ spec = {} }: BgpConfiguration): ServiceNetwork
  * Whether a range is a single address. It is then only advertised while a Service has that address, and with externalTrafficPolicy Local
  * only by nodes with its endpoints.
  */
-const isSingle = ({ family, prefix }: Network): boolean => prefix === widthOf(family);
+const isSingleAddress = ({ family, prefix }: Network): boolean => prefix === widthOf(family);
 
 const keyOf = (namespace: string | undefined, name: string | undefined) => `${namespace}/${name}`;
 
 /** Returns the Services with a ready endpoint on the node. */
-const servedBy = (node: BgpNode, { endpointSlices }: Pick<Resources, "endpointSlices">): ReadonlySet<string> =>
+const servicesWithLocalEndpoints = (node: BgpNode, { endpointSlices }: Pick<Resources, "endpointSlices">): ReadonlySet<string> =>
   new Set(
     endpointSlices
       .filter(({ endpoints }) => (endpoints ?? []).some((e) => e.nodeName === node.name && e.conditions?.ready !== false))
       .map(({ metadata }) => keyOf(metadata?.namespace, metadata?.labels?.[SERVICE_NAME_LABEL])),
   );
 
-/** Returns the addresses that are advertised individually: those of Local Services, and those whose range is not aggregated. */
+/** Returns the addresses that are advertised as host routes, because externalTrafficPolicy is Local or their range is not aggregated. */
 function serviceAddresses(resources: Resources, node: BgpNode, ranges: ServiceNetworks, aggregates: boolean): string[] {
-  const served = servedBy(node, resources);
+  const served = servicesWithLocalEndpoints(node, resources);
   return resources.services.flatMap((service) => {
     const { spec = {}, status } = service;
     const isLocal = spec.externalTrafficPolicy === "Local";
     const found = [
       ...(isLocal ? [[ranges.cluster, spec.clusterIPs ?? [spec.clusterIP ?? ""]] as const] : []),
-      [isLocal ? ranges.external : ranges.external.filter(isSingle), spec.externalIPs ?? []] as const,
+      [isLocal ? ranges.external : ranges.external.filter(isSingleAddress), spec.externalIPs ?? []] as const,
       [
-        isLocal || !aggregates ? ranges.balancer : ranges.balancer.filter(isSingle),
+        isLocal || !aggregates ? ranges.balancer : ranges.balancer.filter(isSingleAddress),
         (status?.loadBalancer?.ingress ?? []).map(({ ip = "" }) => ip),
       ] as const,
     ];
@@ -81,7 +81,7 @@ export function ownRoutes(resources: Resources, node: BgpNode, configuration: Bg
   const aggregates = configuration.spec?.serviceLoadBalancerAggregation !== "Disabled";
   const rangeRoutes = [
     ...ranges.cluster,
-    ...[...ranges.external, ...(aggregates ? ranges.balancer : [])].filter((range) => !isSingle(range)),
+    ...[...ranges.external, ...(aggregates ? ranges.balancer : [])].filter((range) => !isSingleAddress(range)),
   ];
   const hostRoutes = serviceAddresses(resources, node, ranges, aggregates).map((ip) => {
     const address = parseAddress(ip)!;
@@ -104,7 +104,7 @@ export function ownRoutes(resources: Resources, node: BgpNode, configuration: Bg
     });
   };
   for (const network of services) add(network);
-  // These become blackhole routes, so that packets for unused pod addresses do not loop through the default route.
+  // Pod CIDRs become blackhole routes, so that packets for unused pod addresses do not loop through the default route.
   for (const cidr of podNetworks(resources, node)) add(parseNetwork(cidr), BLACKHOLE_PRIORITY);
   return [...found.values()];
 }

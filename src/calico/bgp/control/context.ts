@@ -19,7 +19,7 @@ export const Code = {
 
 export interface ControlContext {
   speaker: Speaker;
-  /** Milliseconds since the epoch at which the speaker's clock began. */
+  /** The Unix time, in milliseconds, that corresponds to 0 on the speaker's monotonic clock. */
   epoch: number;
   now(): number;
   /** Schedules the speaker's pending work. */
@@ -40,7 +40,7 @@ export class CommandError extends Error {
 export const tables = ["master4", "master6"] as const;
 export const channels = ["ipv4", "ipv6"] as const;
 
-/** Returns the named neighbour, or all. Throws CommandError. */
+/** Returns the named neighbour, or all neighbours if the name is empty or "all". Throws CommandError for an unknown name. */
 export function findNeighbors({ speaker }: ControlContext, name = ""): Neighbor[] {
   const all = [...speaker.neighbors];
   const pattern = name.replace(/^"|"$/g, "");

@@ -27,7 +27,7 @@ export function addressText(bytes: Uint8Array): string {
   return formatAddress({ family: bytes.length === 4 ? names[0]! : names[1]!, value });
 }
 
-/** 32 bits as an IPv4 address. */
+/** Formats a 32-bit identifier, such as a router ID, as an IPv4 address. */
 export const identifierText = (n: number): string => formatAddress({ family: "IPv4", value: BigInt(n) });
 
 export const pathText = (path: readonly AsSegment[]): string =>

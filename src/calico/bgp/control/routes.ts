@@ -133,7 +133,7 @@ class Writer {
     this.#now = context.now();
   }
 
-  /** @param prefix empty for all but the first of its routes */
+  /** @param prefix the text of the first column: the CIDR for a prefix's first route, and "" for its other routes */
   route(path: number, prefix: string, isBest: boolean): Line[] {
     const { speaker, epoch } = this.#context;
     const { paths } = speaker.ribs[this.#family];

@@ -58,7 +58,7 @@ export class Host {
     return path;
   }
 
-  /** Starts a program that ends with the lab. Its output goes to NAME.log. */
+  /** Starts a program, which is killed when the lab is disposed. Its output goes to NAME.log. */
   spawn(name: string, command: string[], env: Record<string, string> = {}): Bun.Subprocess {
     // Both streams append to the log of any earlier run.
     const log = openSync(join(this.dir, `${name}.log`), "a");
@@ -93,7 +93,7 @@ export class Host {
     return this.spawn("bird", ["bird", "-f", "-c", path, "-s", join(this.dir, "bird.ctl"), "-P", join(this.dir, "bird.pid"), ...flags]);
   }
 
-  /** Starts FRR's bgpd, without the daemon that would bring routes into the kernel. */
+  /** Starts FRR's bgpd, without zebra, so no routes are installed in the kernel. */
   frr(config: string): Bun.Subprocess {
     const path = this.write("bgpd.conf", config);
     const files = ["-i", join(this.dir, "bgpd.pid"), "--vty_socket", this.dir, "-P", "0"];
@@ -149,7 +149,7 @@ export class Host {
     };
   }
 
-  /** Ends a program as a crash would. */
+  /** Kills a program with SIGKILL to simulate a crash. */
   async kill(name: string): Promise<void> {
     const child = this.#children.get(name)!;
     child.kill("SIGKILL");
@@ -161,7 +161,7 @@ export class Host {
   }
 }
 
-/** Hosts on one link. */
+/** A test network of hosts, each in its own network namespace, connected by one bridge. */
 export class Lab implements AsyncDisposable {
   readonly hosts: readonly Host[];
   readonly #name = `kbgp-${randomBytes(3).toString("hex")}`;

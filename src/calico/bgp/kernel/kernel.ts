@@ -105,7 +105,7 @@ export class Kernel implements Disposable {
     });
   }
 
-  /** Reads the kernel's routes into the FIB, and deletes duplicates. Returns their number. */
+  /** Reads the kernel's routes into the FIB, and deletes duplicates. Returns the number of duplicates. */
   resync(fib: Fib, prefixes: Prefixes): number {
     const found: { prefix: number; target: Target }[] = [];
     this.#forEachRoute(prefixes.family, ({ address, length, priority, gateways, isBlackhole }) => {

@@ -32,7 +32,7 @@ function attribute(type: number, value: ArrayLike<number>): number[] {
   return bytes;
 }
 
-/** A gateway of the other family has an attribute of its own. */
+/** Encodes a gateway as RTA_GATEWAY, or as RTA_VIA if its address family differs from the route's. */
 const gateway = (family: Family, address: Uint8Array) =>
   address.length === widths[family] / 8
     ? attribute(Rta.gateway, address)
@@ -120,7 +120,7 @@ function* attributes(bytes: Buffer): Generator<{ type: number; value: Buffer }> 
   }
 }
 
-/** Undefined for a route of another family, such as multicast. */
+/** Returns undefined if the route's family is neither AF_INET nor AF_INET6, as for a multicast route. */
 export function decodeRoute(body: Buffer): KernelRoute | undefined {
   const family = families.find((f) => af[f] === body[0]);
   if (family === undefined) return undefined;

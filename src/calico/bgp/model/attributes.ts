@@ -26,7 +26,7 @@ export const Segment = { set: 1, sequence: 2 } as const;
 
 export interface AsSegment {
   type: number;
-  /** At least one, at most 255. */
+  /** The segment's AS numbers. There are between 1 and 255. */
   ases: readonly number[];
 }
 
@@ -62,7 +62,7 @@ export interface Attributes {
 /** Well-known communities (RFC 1997). */
 export const Community = { noExport: 0xffffff01, noAdvertise: 0xffffff02, noExportSubconfed: 0xffffff03 } as const;
 
-/** An AS_SET counts as one (RFC 4271 section 9.1.2.2). */
+/** Returns the AS_PATH length for best path selection. A whole AS_SET counts as one AS (RFC 4271 section 9.1.2.2). */
 export function pathLength(path: readonly AsSegment[]): number {
   let length = 0;
   for (const { type, ases } of path) length += type === Segment.sequence ? ases.length : 1;

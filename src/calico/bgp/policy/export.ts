@@ -10,7 +10,9 @@ export interface Recipient {
   client: boolean;
   as: number;
   identifier: number;
-  /** "self" always uses this host, "keep" only for local routes, and "auto" also for eBGP. */
+  /**
+   * When the next hop is set to this host: always ("self"), for local routes only ("keep"), or for local routes and eBGP peers ("auto").
+   */
   nextHop: "auto" | "self" | "keep";
 }
 
@@ -23,7 +25,7 @@ export interface LocalRouter {
   addresses: readonly [Uint8Array | undefined, Uint8Array | undefined];
 }
 
-/** iBGP routes only go to other iBGP peers by reflection. */
+/** A route learned over iBGP is exported to another iBGP peer only if one of the two peers is a route reflector client. */
 export function mayExport(source: Source, to: Recipient): boolean {
   return !to.internal || source.kind !== "internal" || source.client || to.client;
 }

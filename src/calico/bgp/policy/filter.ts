@@ -10,7 +10,7 @@ export type Operation = { addCommunity: CommunityValue } | { prependAsPath: read
 
 export interface Rule {
   accept: boolean;
-  /** The prefix, compared with a network. */
+  /** Matches the route's prefix against a CIDR. For In and NotIn, `lengths` bounds the prefix length. */
   network?: { range: Network; operator: "Equal" | "NotEqual" | "In" | "NotIn"; lengths: readonly [min: number, max: number] };
   /** Only routes that peers have sent. */
   fromPeers?: boolean;

@@ -1,5 +1,5 @@
-// A peer's Adj-RIB-Out: the attribute ID for each prefix, or for each path with ADD-PATH. It is paged, because most
-// peers get few prefixes.
+// A peer's Adj-RIB-Out: the attribute ID for each prefix, or for each path with ADD-PATH. The table is allocated in
+// pages on demand, because few prefixes are advertised to most peers.
 import { nonZeroIndexes } from "./non-zero.ts";
 import type { Prefixes } from "./prefixes.ts";
 import type { SharedAttributes } from "./shared-attributes.ts";
@@ -58,7 +58,7 @@ export class AdjOut {
     this.#updatePrefixRef(prefix, before.size > 0, paths.size > 0);
   }
 
-  /** An advertised prefix keeps its ID until it is withdrawn. */
+  /** Holds a reference to a prefix while it is advertised, so that its ID is not reused before the withdrawal. */
   #updatePrefixRef(prefix: number, had: boolean, has: boolean): void {
     if (has && !had) this.#prefixes.hold(prefix);
     if (had && !has) this.#prefixes.release(prefix);
@@ -69,7 +69,7 @@ export class AdjOut {
     yield* [...this.#paths.keys()];
   }
 
-  /** Makes every route differ from the Loc-RIB, so that it is sent again. */
+  /** Sets every advertised route's attributes to a sentinel, so that the route differs from the Loc-RIB and is sent again. */
   invalidate(): void {
     const { unknown } = this.#attributes;
     for (const prefix of this.prefixes()) {

@@ -52,15 +52,15 @@ const kinds = { local: 0, external: 1, internal: 2 } as const;
  */
 export function select<C extends Candidate>(candidates: C[]): C[] {
   if (candidates.length === 1) return candidates;
-  let left = keepLowest(candidates, (c) => (c.source.kind === "local" ? 0 : 1));
-  left = keepLowest(left, (c) => -(c.attributes.localPref ?? DEFAULT_LOCAL_PREF));
-  left = keepLowest(left, (c) => pathLength(c.attributes.asPath));
-  left = keepLowest(left, (c) => c.attributes.origin);
-  left = keepLowestMed(left);
-  left = keepLowest(left, (c) => kinds[c.source.kind]);
-  const equal = keepLowest(left, (c) => c.cost);
-  left = keepLowest(equal, (c) => c.attributes.originatorId ?? c.source.identifier);
-  left = keepLowest(left, (c) => c.attributes.clusterList?.length ?? 0);
-  const best = left.reduce((a, b) => (Buffer.compare(b.source.address, a.source.address) < 0 ? b : a));
+  let remaining = keepLowest(candidates, (c) => (c.source.kind === "local" ? 0 : 1));
+  remaining = keepLowest(remaining, (c) => -(c.attributes.localPref ?? DEFAULT_LOCAL_PREF));
+  remaining = keepLowest(remaining, (c) => pathLength(c.attributes.asPath));
+  remaining = keepLowest(remaining, (c) => c.attributes.origin);
+  remaining = keepLowestMed(remaining);
+  remaining = keepLowest(remaining, (c) => kinds[c.source.kind]);
+  const equal = keepLowest(remaining, (c) => c.cost);
+  remaining = keepLowest(equal, (c) => c.attributes.originatorId ?? c.source.identifier);
+  remaining = keepLowest(remaining, (c) => c.attributes.clusterList?.length ?? 0);
+  const best = remaining.reduce((a, b) => (Buffer.compare(b.source.address, a.source.address) < 0 ? b : a));
   return equal.length === 1 ? equal : [best, ...equal.filter((c) => c !== best)];
 }

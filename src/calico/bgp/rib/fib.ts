@@ -8,7 +8,7 @@ import { grown } from "./prefixes.ts";
 import type { Rib } from "./rib.ts";
 import type { SharedAttributes } from "./shared-attributes.ts";
 
-/** A target without gateways is a blackhole. */
+/** The metric and gateways of a kernel route. A target without gateways is a blackhole route. */
 export interface Target {
   /** The route's metric. The kernel prefers the lowest. */
   priority: number;
@@ -52,7 +52,7 @@ export class Fib {
     this.#settings = settings;
   }
 
-  /** Routes in the kernel. */
+  /** The number of routes installed in the kernel. */
   get count(): number {
     return this.#count;
   }
@@ -76,7 +76,7 @@ export class Fib {
   /** Returns up to `limit` changes. They count as applied unless failed() is called. */
   take(limit: number): RouteChange[] {
     const changes: RouteChange[] = [];
-    // Most routes have attributes in common, and with them the target.
+    // Cache the target by attribute ID, because many routes share the same attributes.
     const targetByAttributes = new Map<number, number>();
     this.#dirty.take((prefix) => {
       const [before, after] = [this.#installed[prefix] ?? 0, this.#desiredTarget(prefix, targetByAttributes)];

@@ -9,7 +9,7 @@ export interface Gateway {
 }
 
 export interface NextHop {
-  /** 4 or 16 bytes; none for this host itself. */
+  /** An address of 4 or 16 bytes. It is empty for a locally originated route. */
   readonly address: Uint8Array;
   /** Undefined if it is unresolved or unreachable. */
   gateways: readonly Gateway[] | undefined;
@@ -23,9 +23,9 @@ const keyOf = (address: Uint8Array) => Buffer.from(address).toString("latin1");
 export class NextHops {
   readonly #hops = new Map<string, NextHop>();
   /** New next hops that are not resolved yet. */
-  #fresh: NextHop[] = [];
+  #unresolved: NextHop[] = [];
 
-  /** @param nextHop the attribute's value. Of a global and a link-local address, the first is used. */
+  /** @param nextHop the attribute's value. If it holds both a global and a link-local IPv6 address, the global address is used. */
   hold(nextHop: Uint8Array): NextHop {
     const address = nextHop.length === 32 ? nextHop.subarray(0, 16) : nextHop;
     const key = keyOf(address);
@@ -33,7 +33,7 @@ export class NextHops {
     if (!hop) {
       hop = { address, gateways: address.length === 0 ? [] : undefined, cost: 0, users: 0 };
       this.#hops.set(key, hop);
-      if (address.length > 0) this.#fresh.push(hop);
+      if (address.length > 0) this.#unresolved.push(hop);
     }
     hop.users++;
     return hop;
@@ -45,8 +45,8 @@ export class NextHops {
 
   /** Returns the next hops that are new since the last call. */
   takeFresh(): NextHop[] {
-    const taken = this.#fresh.filter((hop) => hop.users > 0);
-    this.#fresh = [];
+    const taken = this.#unresolved.filter((hop) => hop.users > 0);
+    this.#unresolved = [];
     return taken;
   }
 

@@ -15,7 +15,7 @@ export class Paths {
   /** The attribute IDs before and after the import policy. `accepted` is 0 for a rejected route. */
   received = new Uint32Array(INITIAL_CAPACITY);
   accepted = new Uint32Array(INITIAL_CAPACITY);
-  /** In seconds on the speaker's clock. */
+  /** When the path was added or last replaced, in seconds on the speaker's clock. */
   since = new Uint32Array(INITIAL_CAPACITY);
   /** Set for routes that are retained during a graceful restart (RFC 4724). */
   stale = new Uint8Array(INITIAL_CAPACITY);

@@ -73,7 +73,7 @@ export class Prefixes {
     this.#refCounts[id]!++;
   }
 
-  /** Frees the ID with its last reference. It stays readable until the next add(). */
+  /** Decrements the reference count, and frees the ID at zero. A freed prefix stays readable until the next add(). */
   release(id: number): void {
     if (--this.#refCounts[id]! === 0) this.#remove(id);
   }
@@ -103,7 +103,7 @@ export class Prefixes {
     return this.#lengths[id]!;
   }
 
-  /** The first address, as its bytes. */
+  /** Returns the prefix's network address as bytes. */
   bytesOf(id: number): Uint8Array {
     const bytes = new Uint8Array(widths[this.family] / 8);
     const first = id * this.#words;
@@ -127,7 +127,7 @@ export class Prefixes {
     return this.#network(this.#key, length);
   }
 
-  /** "10.1.0.0/16" */
+  /** Formats a prefix as a CIDR, such as "10.1.0.0/16". */
   textOf(id: number): string {
     if (this.family === IPV4) {
       const a = this.#addresses[id]!;
@@ -137,7 +137,7 @@ export class Prefixes {
     return `${formatAddress({ family, value: base })}/${prefix}`;
   }
 
-  /** Puts the address into the key, and returns its bucket. */
+  /** Decodes the address into the scratch buffer `#key`, and returns its hash bucket. */
   #read(bytes: Uint8Array, at: number, length: number): number {
     const key = this.#key;
     for (let word = 0, bit = 0; word < this.#words; word++) {

@@ -24,10 +24,10 @@ export class Rib {
   readonly #attributes: SharedAttributes;
   /** Looks up a source by its ID, which is never 0. */
   readonly #sources: (number: number) => Source;
-  /** Each prefix's first path, and its best. */
+  /** Indexed by prefix ID: the head of the prefix's linked list of paths, and its best path. */
   #first = new Uint32Array(1024);
   #best = new Uint32Array(1024);
-  /** Whether the RIB holds a reference to the prefix. It does from the first path until decide() sees that none is left. */
+  /** Whether the RIB holds a reference to the prefix. announce() takes it, and decide() releases it when no path is left. */
   #held = new Uint8Array(1024);
   /** The ECMP paths of prefixes that have several, with the best first. */
   readonly #multipath = new Map<number, readonly number[]>();

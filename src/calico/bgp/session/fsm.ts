@@ -13,11 +13,11 @@ export interface FsmSettings {
   keepaliveTime?: number;
   /** Milliseconds between two attempts to connect. */
   connectRetryTime: number;
-  /** Milliseconds to wait for the peer's OPEN before sending one; 0: none. */
+  /** Milliseconds to wait for the peer's OPEN before sending the local OPEN. 0 disables the delay. */
   delayOpenTime: number;
   /** Waits for the peer to connect. */
   passive: boolean;
-  /** Milliseconds after which a passive session connects after all. */
+  /** Milliseconds after which a passive session stops waiting and connects to the peer itself. */
   passiveTime?: number;
 }
 

@@ -32,7 +32,7 @@ export interface PeerEffects {
   /** Starts connecting, and returns the connection's ID. */
   connect(): number;
   send(connection: number, bytes: Uint8Array): void;
-  /** Closes the connection after what was sent to it. */
+  /** Closes the connection after its pending writes have been flushed. */
   close(connection: number): void;
   /** Returns the capabilities for each OPEN. */
   capabilities(): Capabilities;
@@ -43,7 +43,7 @@ export interface PeerEffects {
   refresh(family: Family): void;
 }
 
-/** The milliseconds that a connection has to receive OPEN while the other is paused. */
+/** While one connection of a collision is paused, the other connection must receive OPEN within this many milliseconds. */
 const COLLISION_OPEN_TIMEOUT = 5000;
 /** A connection within this many milliseconds of a session's start counts as a collision, not as a restart. */
 const COLLISION_WINDOW = 1000;
@@ -55,7 +55,7 @@ interface Connection extends Omit<Contender, "state"> {
   id: number;
   fsm: Fsm;
   frames: Frames;
-  /** The buffered messages while it is paused. */
+  /** The messages that are buffered while the connection is paused during a collision. Undefined if it is not paused. */
   held?: Message[] | undefined;
   sent?: Capabilities | undefined;
   open?: OpenMessage | undefined;
@@ -78,7 +78,7 @@ export class Peer {
   #other: Connection | undefined;
   /** Why the last session or attempt failed. */
   lastError: string | undefined;
-  /** Messages, by direction. */
+  /** The number of BGP messages received and sent. */
   readonly counts = { received: 0, sent: 0 };
 
   constructor(settings: PeerSettings, effects: PeerEffects, random: () => number) {
@@ -146,7 +146,7 @@ export class Peer {
       main.fsm.handle({ type: "connected" }, now);
       return true;
     }
-    // The peer only knows its newest connection.
+    // Close any earlier second connection: the peer has opened a new connection, so it has abandoned the earlier one.
     this.#other?.fsm.handle({ type: "collisionDump", reason: collision }, now);
     const other = this.#connection();
     resetConnection(other, id, false);
@@ -189,7 +189,7 @@ export class Peer {
     this.#send(this.#main, bytes);
   }
 
-  /** Records an error, unless it is that of a second connection to an established peer. */
+  /** Sets `lastError`. Errors on the second connection are ignored while the main connection is established. */
   #recordError(connection: Connection, reason: string): void {
     if (connection === this.#main || this.state !== "Established") this.lastError = reason;
   }
@@ -209,7 +209,7 @@ export class Peer {
     return connection === this.#main ? this.#other : this.#main;
   }
 
-  /** Drops an ended second connection, and resumes one that was paused for it. */
+  /** Discards the second connection if it is Idle, and resumes a paused connection if the competing connection has failed. */
   #resumePaused(now: number): void {
     if (this.#other?.fsm.state === "Idle") this.#other = undefined;
     for (const connection of this.#connections()) {
@@ -347,7 +347,7 @@ export class Peer {
       },
       sendKeepalive: () => this.#send(connection, keepalive),
       sendNotification: (notification) => {
-        // Errors of a second connection are not the session's.
+        // Only errors on the main connection are reported as the session's last error.
         if (connection === this.#main) this.lastError = describe(notification);
         this.#send(connection, encodeNotification(notification));
       },

@@ -7,7 +7,7 @@ const JITTER = 0.25;
 export class Timers {
   readonly #due = new Map<TimerName, number>();
   readonly #random: () => number;
-  /** @param random from 0 up to 1 */
+  /** @param random returns a uniform random number in [0, 1) */
   constructor(random: () => number) {
     this.#random = random;
   }

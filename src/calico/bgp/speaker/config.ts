@@ -15,7 +15,7 @@ export interface NeighborConfig {
   localAs?: number;
   families: readonly Family[];
   passive: boolean;
-  /** Milliseconds after which a passive session connects after all. */
+  /** Milliseconds after which a passive session stops waiting and connects to the peer itself. */
   passiveTime?: number;
   /** This and the following timers are in milliseconds. */
   holdTime: number;
@@ -31,7 +31,7 @@ export interface NeighborConfig {
   allowedLocalAs: number;
   /** Exchange all paths to a prefix, not only the best. */
   addPaths: boolean;
-  /** The session ends if the peer sends more routes of one family. */
+  /** The session is reset if the peer advertises more than this many routes in one address family. */
   maxPrefixes?: number;
   /** The import and export filters, indexed by family. */
   import: readonly [Filter, Filter];
@@ -41,7 +41,7 @@ export interface NeighborConfig {
 export interface Transport {
   address: Uint8Array;
   port: number;
-  /** This host's address; without it the kernel chooses. */
+  /** The source address of the connection. If it is unset, the kernel chooses the address. */
   source?: Uint8Array;
   password?: string;
   /** The maximum hop count, for TTL security. */
@@ -61,7 +61,7 @@ export interface SpeakerConfig {
   /** The BGP Identifier, usually one of the host's IPv4 addresses. */
   identifier: number;
   clusterId: number;
-  /** This host as a next hop, by family. */
+  /** The addresses that this host advertises as the next hop, indexed by family. */
   addresses: readonly [Uint8Array | undefined, Uint8Array | undefined];
   /** The default kernel priority, by family. */
   priority: readonly [number, number];

@@ -15,7 +15,7 @@ export interface ImportSettings {
   priority: number;
 }
 
-/** The attribute IDs that it returns are referenced until release(). */
+/** The batch holds a reference to each attribute set that the filter produces, until release() is called. */
 export class ImportBatch {
   readonly #o: ImportSettings;
   readonly #refused = new Map<Attributes, boolean>();

@@ -23,7 +23,7 @@ export interface NeighborHost {
   /** The default kernel priority, by family. */
   priority: readonly [number, number];
   sourceOf(number: number): Source;
-  /** Milliseconds. */
+  /** Returns the time on a monotonic clock, in milliseconds. */
   now(): number;
   random(): number;
   localAddress?(connection: number): Uint8Array | undefined;
@@ -53,7 +53,7 @@ export class Neighbor implements Source {
   /** The time of the last state change, on the speaker's clock. */
   since: number;
   #outboxes: readonly (Outbox | undefined)[] = [undefined, undefined];
-  /** When the pending write started, or Infinity without one. */
+  /** When the pending write started, or Infinity if no write is pending. */
   #busySince = Number.POSITIVE_INFINITY;
   #isDisabled = false;
   /** The number of UPDATE errors that did not end the session. */
@@ -63,7 +63,7 @@ export class Neighbor implements Source {
   readonly #stale = new Set<Family>();
   #staleUntil = Number.POSITIVE_INFINITY;
   /** The families for which End-of-RIB was received. */
-  readonly #complete = new Set<Family>();
+  readonly #endOfRibReceived = new Set<Family>();
 
   constructor(config: NeighborConfig, number: number, host: NeighborHost) {
     this.config = config;
@@ -126,7 +126,7 @@ export class Neighbor implements Source {
     if (this.peer.state !== "Established" || !session) return false;
     // A peer that has also restarted is waiting for this speaker.
     const waits = session.theirs.gracefulRestart?.restarted ?? true;
-    return waits || [...session.families].every((family) => this.#complete.has(family));
+    return waits || [...session.families].every((family) => this.#endOfRibReceived.has(family));
   }
 
   next(): number {
@@ -265,7 +265,7 @@ export class Neighbor implements Source {
     this.since = now();
     this.#recipient = this.#asRecipient(session);
     this.#busySince = Number.POSITIVE_INFINITY;
-    this.#complete.clear();
+    this.#endOfRibReceived.clear();
     const forwardingState = session.theirs.gracefulRestart?.families;
     for (const family of [...this.#stale]) if (!session.families.has(family) || !forwardingState?.get(family)) this.#dropStale(family);
     if (this.#stale.size > 0) this.#staleUntil = now() + STALE_TIME;
@@ -286,7 +286,7 @@ export class Neighbor implements Source {
     this.#busySince = Number.POSITIVE_INFINITY;
     for (const outbox of this.#outboxes) outbox?.clear();
     this.#outboxes = [undefined, undefined];
-    this.#complete.clear();
+    this.#endOfRibReceived.clear();
     const restart = this.config.restartTime > 0 && !notified ? session.theirs.gracefulRestart : undefined;
     for (const family of session.families) {
       // Routes that are still stale from the previous restart are deleted.
@@ -329,7 +329,7 @@ export class Neighbor implements Source {
     }
     for (const { nlri, attributes } of announced) this.#announced(nlri, attributes);
     if (endOfRib === undefined) return;
-    this.#complete.add(endOfRib);
+    this.#endOfRibReceived.add(endOfRib);
     if (this.#stale.has(endOfRib)) this.#dropStale(endOfRib);
   }
 

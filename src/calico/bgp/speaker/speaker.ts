@@ -16,7 +16,7 @@ export type Effect =
   | { type: "connect"; connection: number; neighbor: NeighborConfig }
   /** The caller must call written() once all bytes are sent. */
   | { type: "send"; connection: number; bytes: Uint8Array }
-  /** Close after pending writes. No call follows. */
+  /** The caller must close the connection after its pending writes, and need not call closed(). */
   | { type: "close"; connection: number }
   | { type: "log"; neighbor: string; message: string };
 
@@ -28,15 +28,15 @@ export interface SpeakerOptions {
   /** Set after a restart: the maximum milliseconds to defer route selection while waiting for End-of-RIB. */
   restart?: number;
   /**
-   * Neighbours to which BGP only connects once BFD is up. After a restart, their old BFD session is yet to fail. That
-   * would end the new BGP session, and a second consecutive failure deletes the retained routes (RFC 4724 section 4.2).
+   * Neighbours to which BGP only connects once BFD is up. After a restart, the neighbour's old BFD session has yet to time out.
+   * The timeout would end the new BGP session, and a second consecutive failure deletes the retained routes (RFC 4724 section 4.2).
    */
   awaitingBfd?: readonly Uint8Array[];
   /** A connection's local address, if it replaces the configured address as the next hop. */
   localAddress?(connection: number): Uint8Array | undefined;
 }
 
-/** In milliseconds. The wait is limited, because the peer may not run BFD. */
+/** The maximum milliseconds to wait for BFD before connecting to a neighbour. There is a limit because the peer may not run BFD. */
 const BFD_WAIT = 10_000;
 
 /** The source ID of local routes. 0 is unused. */
@@ -106,7 +106,7 @@ export class Speaker {
     const retained = new Set<Neighbor>();
     const fresh: NeighborConfig[] = [];
     for (const config of neighbors) {
-      // A peer may get another name, such as when a node of the mesh becomes a reflector.
+      // Match by address, because a peer's name can change, for example when a mesh node becomes a route reflector.
       const neighbor = known.get(config.address.join("."));
       if (neighbor && isSameSession(neighbor.config, config)) {
         neighbor.reconfigure(config, clusterIdChanged);
@@ -171,7 +171,7 @@ export class Speaker {
     neighbor?.peer.closed(connection, this.#o.now(), reason);
   }
 
-  /** Also called for neighbours that BFD does not monitor. */
+  /** Starts the session of a neighbour that was waiting for BFD. Also called at startup for neighbours that BFD does not monitor. */
   bfdUp(address: Uint8Array): void {
     if (!this.#awaitingBfd.delete(address.join("."))) return;
     for (const neighbor of this.#neighbors)

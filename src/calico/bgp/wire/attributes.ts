@@ -139,12 +139,12 @@ const attributeSpecs: Readonly<Record<number, AttributeSpec>> = {
   },
 };
 
-/** A duplicate of these resets the session. For other attributes, the first is used. */
+/** Attribute types that reset the session if they appear twice in an UPDATE. For other types, the first occurrence is used. */
 const mustBeUnique: ReadonlySet<number> = new Set([Type.mpReach, Type.mpUnreach]);
 
 const mandatory = [Type.origin, Type.asPath] as const;
 
-/** Reads all attributes of a message. Throws a BgpError where the session has to end. */
+/** Reads all attributes of a message. Throws a BgpError for errors that require a session reset. */
 export function decodeAttributes(bytes: Uint8Array, session: Session): ReadAttributes {
   const draft: Draft = {};
   const others: OpaqueAttribute[] = [];

@@ -6,7 +6,7 @@ export const MessageType = { open: 1, update: 2, notification: 3, keepalive: 4, 
 export const HEADER = 19;
 export const MAX_MESSAGE_LENGTH = 4096;
 
-/** The minimum length of each message type. ROUTE-REFRESH checks its own. */
+/** The minimum length of each message type. The length of a ROUTE-REFRESH is checked in decodeRouteRefresh(). */
 const minLengths: Readonly<Record<number, number>> = {
   [MessageType.open]: 29,
   [MessageType.update]: 23,
@@ -55,7 +55,7 @@ function check(bytes: Uint8Array, at: number): number {
   return length;
 }
 
-/** A message with its header. */
+/** Prepends the BGP header to a message body. */
 export function frame(type: number, body: Uint8Array): Uint8Array {
   const message = new Uint8Array(HEADER + body.length);
   message.fill(0xff, 0, 16);

@@ -25,7 +25,7 @@ export interface GracefulRestart {
 }
 
 export interface Capabilities {
-  /** Only IPv4 if the peer announces none. */
+  /** The supported address families. Defaults to IPv4 if the peer sends no Multiprotocol capability. */
   families: ReadonlySet<Family>;
   fourOctetAs: boolean;
   routeRefresh: boolean;
@@ -45,7 +45,7 @@ export interface OpenMessage {
 }
 
 const VERSION = 4;
-/** The type of an optional parameter. */
+/** The type code of the Capabilities optional parameter. */
 const CAPABILITIES = 2;
 /** Marks extended, two-byte parameter lengths (RFC 9072). */
 const EXTENDED = 255;
@@ -55,7 +55,7 @@ const u32 = (b: Uint8Array, at: number) => ((b[at]! << 24) | (b[at + 1]! << 16) 
 const encodeU16 = (n: number) => [n >> 8, n & 0xff];
 const encodeU32 = (n: number) => [n >>> 24, (n >>> 16) & 0xff, (n >>> 8) & 0xff, n & 0xff];
 
-/** Decodes the body, and throws BgpError. The caller checks it against the peer's configuration. */
+/** Decodes an OPEN body, and throws BgpError if it is invalid. The caller checks the result against the peer's configuration. */
 export function decodeOpen(body: Uint8Array): OpenMessage {
   if (body[0] !== VERSION) throw new BgpError(Code.open, Open.unsupportedVersion, Uint8Array.from(encodeU16(VERSION)));
   const holdTime = u16(body, 3);
@@ -84,7 +84,7 @@ function parameters(body: Uint8Array): { type: number; value: Uint8Array }[] {
   const head = extended ? 3 : 2;
   for (let at = start; at < body.length; ) {
     const end = at + head + (extended ? u16(body, at + 1) : body[at + 1]!);
-    // A length that lies past the end is NaN or too large.
+    // If the parameter is truncated, `end` is NaN or too large. The negated comparison catches both cases.
     if (!(end <= body.length)) throw new BgpError(Code.open);
     found.push({ type: body[at]!, value: body.subarray(at + head, end) });
     at = end;
@@ -92,7 +92,7 @@ function parameters(body: Uint8Array): { type: number; value: Uint8Array }[] {
   return found;
 }
 
-/** Collects capabilities. One with an invalid length is ignored. */
+/** Collects capabilities. A capability with an invalid length is ignored. */
 class CapabilityParser {
   as: number | undefined;
   readonly #families = new Set<Family>();
@@ -142,7 +142,7 @@ class CapabilityParser {
   }
 }
 
-/** OPEN with its header. */
+/** Encodes an OPEN message, including the BGP header. */
 export function encodeOpen({ as, holdTime, identifier, capabilities: c }: OpenMessage): Uint8Array {
   const list: number[] = [];
   const add = (code: number, value: number[]) => list.push(code, value.length, ...value);

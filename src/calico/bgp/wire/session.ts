@@ -2,7 +2,7 @@
 import type { Family } from "../model/family.ts";
 
 export interface Session {
-  /** The peer is in this AS. */
+  /** Whether the peer is in the local AS (iBGP). */
   internal: boolean;
   /** AS numbers have four bytes. */
   fourOctetAs: boolean;

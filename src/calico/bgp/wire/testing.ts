@@ -25,7 +25,7 @@ export function prefixes(texts: readonly string[], path?: number): Prefixes {
   return { count: each.length, write };
 }
 
-/** Each prefix with its path's number: "10.0.0.0/8 0". */
+/** Formats each prefix as its significant bytes and length, followed by its ADD-PATH identifier if that is not 0: "10.1/16 7". */
 export function textsOf(nlri: Nlri): string[] {
   const found: string[] = [];
   eachPrefix(nlri, (path, length, at) => {

@@ -23,7 +23,7 @@ export interface UpdateMessage {
 
 const u16 = (b: Uint8Array, at: number) => (b[at]! << 8) | b[at + 1]!;
 
-function checked(nlri: Nlri, subcode: number): Nlri {
+function validateNlri(nlri: Nlri, subcode: number): Nlri {
   if (!isWellFormed(nlri)) throw new BgpError(Code.update, subcode);
   return nlri;
 }
@@ -38,7 +38,7 @@ export function decodeUpdate(body: Uint8Array, session: Session): UpdateMessage 
   if (body.length === 4) return { withdrawn: [], announced: [], endOfRib: IPV4, faults: [] };
 
   const ipv4Nlri = (bytes: Uint8Array): Nlri =>
-    checked({ family: IPV4, bytes, hasPaths: session.receivesPaths.has(IPV4) }, Update.invalidNetwork);
+    validateNlri({ family: IPV4, bytes, hasPaths: session.receivesPaths.has(IPV4) }, Update.invalidNetwork);
   const withdrawnNlri = [ipv4Nlri(body.subarray(2, 2 + withdrawnLength))];
   const announcedIpv4 = ipv4Nlri(body.subarray(nlriAt));
   const read = decodeAttributes(body.subarray(attributesAt, nlriAt), session);
@@ -90,7 +90,7 @@ function decodeUnreach(value: Uint8Array, session: Session): Nlri | undefined {
   if (value.length < 3) throw new BgpError(Code.update, Update.optionalAttribute);
   const family = familyOf(u16(value, 0), value[2]!);
   if (family === undefined) return undefined;
-  return checked({ family, bytes: value.subarray(3), hasPaths: session.receivesPaths.has(family) }, Update.optionalAttribute);
+  return validateNlri({ family, bytes: value.subarray(3), hasPaths: session.receivesPaths.has(family) }, Update.optionalAttribute);
 }
 
 function decodeReach(value: Uint8Array, session: Session): { nlri: Nlri; nextHop: Uint8Array } | undefined {
@@ -104,6 +104,6 @@ function decodeReach(value: Uint8Array, session: Session): { nlri: Nlri; nextHop
   // A reserved byte follows the next hop.
   const at = 5 + length;
   if (!isValidLength || at > value.length) throw attributeError();
-  const nlri = checked({ family, bytes: value.subarray(at), hasPaths: session.receivesPaths.has(family) }, Update.optionalAttribute);
+  const nlri = validateNlri({ family, bytes: value.subarray(at), hasPaths: session.receivesPaths.has(family) }, Update.optionalAttribute);
   return { nlri, nextHop: value.slice(4, 4 + length) };
 }

@@ -72,11 +72,11 @@ const [v4, v6] = one.result.ips.map(({ address }: { address: string }) => addres
 const reached = [await canPing("two", v4), await canPing(undefined, v6), await canPing("one", "10.7.9.9")];
 const checked = await plugin("calico", "CHECK", "one", { prevResult: one.result });
 const ended = await plugin("calico", "DEL", "one");
-const lacks = await plugin("calico", "CHECK", "one", { prevResult: one.result });
+const checkedAfterDelete = await plugin("calico", "CHECK", "one", { prevResult: one.result });
 const blocks = await transport.list<{ spec: { allocations: (number | null)[] } }>({ ...ipPools, resource: "ipamblocks" });
 const left = blocks.items.flatMap(({ spec }) => spec.allocations).filter((a) => a !== null).length;
 const ipam = await plugin("calico-ipam", "ADD", "alone");
 const version = await plugin("calico", "VERSION", "none");
 for (const pod of ["one", "two", "bad"]) removeNamespace(join(dir, pod));
-process.stdout.write(JSON.stringify({ one, two, bad, rates, reached, checked, ended, lacks, left, ipam, version }));
+process.stdout.write(JSON.stringify({ one, two, bad, rates, reached, checked, ended, lacks: checkedAfterDelete, left, ipam, version }));
 process.exit(0);

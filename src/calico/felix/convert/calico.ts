@@ -87,13 +87,13 @@ export interface CalicoTier extends KubeObject {
 
 const hasNamespace: Selector = { op: "has", key: NAMESPACE };
 
-/** In a namespace selector, all() matches all namespaced objects, and global() all others. */
+/** In a namespace selector, all() matches all namespaced objects, and global() matches all cluster-scoped objects. */
 const parseNamespaceSelector = (text: string): Selector =>
   parseSelector(text, { prefix: NAMESPACE_PREFIX, all: hasNamespace, global: { op: "not", term: hasNamespace } });
 
 const parseAccountSelector = (text: string): Selector => parseSelector(text, { prefix: SERVICE_ACCOUNT_PREFIX });
 
-/** "10.0.0.0/8", or one address. */
+/** Parses a CIDR such as "10.0.0.0/8", or a single IP address. */
 export function network(text: string): Network {
   const address = parseAddress(text);
   return address ? networkOf(address, widthOf(address.family)) : parseNetwork(text);
@@ -101,10 +101,10 @@ export function network(text: string): Network {
 
 const MAX_PORT = 65_535;
 
-/** 80, "80", "80:90", or a name. */
+/** Parses a port number (80 or "80"), a range ("80:90") or a named port. */
 function portMatch(port: number | string): PortMatch {
   const range = /^(\d+)(?::(\d+))?$/.exec(String(port));
-  // A name becomes part of the name of an nftables set.
+  // Restrict the characters of a named port, because it becomes part of an nftables set name.
   if (!range && /^[-\w.]{1,128}$/.test(String(port))) return String(port);
   if (!range) throw new RangeError(`invalid port ${JSON.stringify(port)}`);
   const [first, last] = [Number(range[1]), Number(range[2] ?? range[1])];
@@ -173,7 +173,7 @@ function ruleOf(r: CalicoRule, namespace: string | undefined, path: string): Rul
 export const calicoPolicyName = ({ metadata }: KubeObject): string =>
   metadata.namespace ? `NetworkPolicy.projectcalico.org ${metadata.namespace}/${metadata.name}` : `GlobalNetworkPolicy ${metadata.name}`;
 
-/** Throws a SelectorSyntaxError or RangeError where an expression or a network can't be read. */
+/** Throws a SelectorSyntaxError or RangeError if a selector, CIDR, port or protocol is invalid. */
 export function calicoPolicy(policy: CalicoPolicy): Policy {
   const { spec, metadata } = policy;
   const { namespace } = metadata;

@@ -14,7 +14,7 @@ export interface HostBackend {
   readonly port: number;
   /** The port on which the process listens. */
   readonly targetPort: number;
-  /** The pod that this backend stands in for. */
+  /** A synthetic pod with the Service's labels and the backend's address, against which rules are matched. */
   readonly member: Member;
 }
 

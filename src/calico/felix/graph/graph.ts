@@ -27,7 +27,7 @@ export interface EndpointPolicies extends Readonly<Record<Direction, readonly Ti
   readonly member: Member;
 }
 
-/** Keys of what has changed since the last call. */
+/** The keys of the objects that have changed since the last call of takeChanges(). */
 export interface Changes {
   /** Endpoints of this node. */
   readonly endpoints: ReadonlySet<string>;
@@ -85,7 +85,7 @@ function compare<T extends { order?: number; name: string; sortKey?: string }>(a
 
 const hasPassRule = (policy: Policy): boolean => rulesOf(policy).some((r) => r.action === "pass");
 
-/** Whether replacing a policy leaves its endpoints' chains unchanged. Rules only matter if they pass, because those are inlined. */
+/** Whether replacing a policy leaves its endpoints' chains unchanged. A policy with a Pass rule is inlined, so it always changes them. */
 const sameEndpointChains = (a: Policy, b: Policy): boolean =>
   a.tier === b.tier &&
   a.stage === b.stage &&
@@ -124,7 +124,7 @@ export class Graph {
     this.#changes.members.add(member);
     if (this.#members.get(member)?.nets) this.#changes.networks.add(selection);
   });
-  /** Policies that may have become active or ceased to be. */
+  /** The names of policies that may have become active or inactive since the last takeChanges(). */
   readonly #stale = new Set<string>();
 
   /** Adds, updates or (with undefined) removes a member. `local` marks this node's endpoints. */
@@ -172,7 +172,7 @@ export class Graph {
     return this.#byAddress.get(address) ?? [];
   }
 
-  /** The pod of this node that has the address. */
+  /** Returns the policies of the local pod that has this IP address. */
   endpointAt(address: string): EndpointPolicies | undefined {
     const key = this.#byAddress.get(address)?.find((k) => this.#local.has(k) && !this.#local.get(k)!.host);
     return key === undefined ? undefined : this.endpoint(key);
@@ -191,20 +191,20 @@ export class Graph {
       const selection = this.#policyIndex.addSelector(policy.selector);
       this.#policies.set(name, { policy, selection });
       const affectsEndpoints = before?.selection !== selection || !sameEndpointChains(before.policy, policy);
-      if (before) this.#forget(name, before.selection, affectsEndpoints ? undefined : selection);
+      if (before) this.#releaseSelection(name, before.selection, affectsEndpoints ? undefined : selection);
       const names = this.#bySelection.get(selection);
       if (names) names.add(name);
       else this.#bySelection.set(selection, new Set([name]));
       if (affectsEndpoints) for (const endpoint of selection.members) this.#changes.endpoints.add(endpoint);
     } else {
       this.#policies.delete(name);
-      this.#forget(name, before!.selection);
+      this.#releaseSelection(name, before!.selection);
     }
     this.#stale.add(name);
   }
 
-  /** If the selection equals `kept`, its endpoints are not marked as changed. */
-  #forget(name: string, selection: Selection, kept?: Selection): void {
+  /** Releases a policy's reference to a selection, and marks the selected endpoints as changed unless the selection is `kept`. */
+  #releaseSelection(name: string, selection: Selection, kept?: Selection): void {
     if (selection !== kept) {
       for (const endpoint of selection.members) this.#changes.endpoints.add(endpoint);
       const names = this.#bySelection.get(selection)!;
@@ -234,8 +234,8 @@ export class Graph {
 
   /** Activates or deactivates a policy and its sets. */
   #updateActive(name: string): void {
-    const now = this.#policies.get(name);
-    const activePolicy = now && now.selection.members.size > 0 ? now.policy : undefined;
+    const current = this.#policies.get(name);
+    const activePolicy = current && current.selection.members.size > 0 ? current.policy : undefined;
     const before = this.#active.get(name);
     if (before?.policy === activePolicy) return;
     this.#changes.policies.add(name);
@@ -274,7 +274,7 @@ export class Graph {
     return Array.from(this.#ipSetIndex.of(key), (s) => s.selector);
   }
 
-  /** Returns the networks of a selection's members. An unchanged member has the identical array. */
+  /** Returns the networks of a selection's members. An unchanged member keeps the same array, so callers can compare by identity. */
   networksOf(selection: Selection): ReadonlyMap<string, readonly Network[]> {
     const found = new Map<string, readonly Network[]>();
     for (const key of selection.members) {

@@ -5,7 +5,7 @@ import { anchorsOf, format, type Labels, matches, pairOf, type Selector } from "
 export interface Selection {
   readonly id: string;
   readonly selector: Selector;
-  /** Keys of the objects. */
+  /** The keys of the objects that the selector matches. */
   readonly members: ReadonlySet<string>;
 }
 

@@ -21,7 +21,7 @@ export interface Verdict {
   readonly allowed: boolean;
   /** The rule that decided. */
   readonly by?: { readonly policy: Policy; readonly rule: Rule };
-  /** The tier that ended without a rule that matched, and its policies. */
+  /** Set if no rule matched: the tier whose default action decided the verdict, and the policies that were evaluated in it. */
   readonly end?: { readonly tier: Tier; readonly policies: readonly Policy[] };
 }
 

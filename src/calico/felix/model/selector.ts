@@ -78,12 +78,12 @@ export function format(selector: Selector): string {
   }
 }
 
-/** A label with its value, as a key of an index. */
+/** Joins a label's key and value into one string, for use as an index key. */
 export const pairOf = (key: string, value: string): string => `${key}\0${value}`;
 
 /**
- * Returns label pairs of which a matching object must have one, or undefined if there are none. For a conjunction, it
- * picks the most selective term.
+ * Returns the key-value pairs under which a selector is indexed. Every matching object has at least one of these labels.
+ * Returns undefined if the selector has no such labels, like has(zone). For a conjunction, the most selective term is used.
  */
 export function anchorsOf(selector: Selector): readonly string[] | undefined {
   switch (selector.op) {
@@ -106,7 +106,7 @@ export function anchorsOf(selector: Selector): readonly string[] | undefined {
 /** Inherited labels are shared by many objects, and so are less selective. */
 const isInherited = (s: Selector) => "key" in s && /^(pcns\.|pcsa\.|projectcalico\.org\/)/.test(s.key);
 
-/** Converts a LabelSelector, with a prefix before each label. The caller must handle an absent one. Throws SelectorError. */
+/** Converts a LabelSelector, with a prefix before each label. The caller must handle a missing selector. Throws SelectorError. */
 export function fromLabelSelector(selector: metaV1.LabelSelector, prefix = ""): Selector {
   const terms = labelSelectorAsSelector(selector).requirements.map(({ key, operator, values }): Selector => {
     const name = prefix + key;

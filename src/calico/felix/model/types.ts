@@ -89,7 +89,7 @@ export interface HostInterface {
 /** Anything that a selector can match: a pod, a host endpoint, or a network set. */
 export interface Member {
   readonly labels: Labels;
-  /** In canonical form. */
+  /** The member's IP addresses, in canonical text form. */
   readonly addresses: readonly string[];
   readonly nets?: readonly Network[];
   readonly ports?: readonly NamedPort[];
@@ -118,7 +118,7 @@ export const NAMESPACE_PREFIX = "pcns.";
 export const SERVICE_ACCOUNT_PREFIX = "pcsa.";
 /** The label with an EndpointSlice's Service, as "namespace/name". */
 export const SERVICE = "kubun.dev/service";
-/** The port name for a Service's endpoints. It cannot collide with a container's. */
+/** The synthetic named port of a Service's endpoints. It contains "/", so it cannot collide with a container port's name. */
 export const servicePort = (service: string): string => `service/${service}`;
 export const DEFAULT_TIER = "default";
 /** The tiers of ClusterNetworkPolicies. */

@@ -70,8 +70,8 @@ export function policyBase(
     ...(family === "IPv4" ? link : []),
     // A pod may always reach itself, for example through a Service.
     `${ip} saddr . ${ip} daddr @itself accept`,
-    // Reset the packets of a connection whose conntrack entry was deleted. As a new one, it might be allowed in the
-    // reverse direction.
+    // Reset a TCP connection whose conntrack entry was deleted. Otherwise a reply packet would be tracked as a new connection in the
+    // reverse direction, which the policies might allow.
     `${ip} ${end} @policed tcp flags & (fin | syn | rst | ack) != syn reject with tcp reset`,
     `${ip} ${end} @policed ct state invalid drop`,
     `${ip} ${end} vmap @${map}`,

@@ -6,7 +6,7 @@ export interface PodGuards {
   /** Drops new connections from pods to their own node. */
   readonly toHost?: boolean;
   readonly ipip?: boolean;
-  /** Drops what pods send to this UDP port. */
+  /** Drops VXLAN packets that pods send to this UDP port. */
   readonly vxlanPort?: number;
 }
 

@@ -6,7 +6,7 @@ import type { Direction, Stage } from "../model/types.ts";
 import { type EndpointChains, endpointChains } from "./chains.ts";
 import { networkText, oneOf } from "./networks.ts";
 
-/** "tcp:22" */
+/** A host port that stays open regardless of policy. In flags it is written like "tcp:22". */
 export interface FailsafePort {
   readonly protocol: "tcp" | "udp";
   readonly port: number;
@@ -35,7 +35,7 @@ interface Hook {
   readonly hook: string;
 }
 
-/** These run after the pods' chains. */
+/** The base chains for host endpoints. Their priorities place them after the base chains for pods. */
 const hooks: readonly Hook[] = [
   { name: "host-raw-in", stage: "untracked", direction: "ingress", hook: "filter hook prerouting priority raw + 1" },
   { name: "host-raw-out", stage: "untracked", direction: "egress", hook: "filter hook output priority raw + 1" },
@@ -127,7 +127,7 @@ export function hostPiece(graph: Graph, key: string, family: Family): { piece: N
   const elements = new Map<string, string>();
   for (const { name, stage, direction } of hooks) {
     const tiers = graph.endpoint(key, stage)![direction];
-    // Only local traffic is denied by default.
+    // If no policy applies, only traffic to or from the host itself (the "local" stage) is denied.
     const isLocalStage = stage === "local";
     const rendered = endpointChains(
       isLocalStage || stage === "forward" ? tiers : tiers.map((t) => ({ ...t, tier: { ...t.tier, defaultAction: "pass" } })),

@@ -11,7 +11,7 @@ type Alternatives = readonly (readonly string[])[];
 const always: Alternatives = [[]];
 const matchesNothing: Alternatives = [];
 
-/** All combinations. */
+/** The logical AND of two lists of alternatives: each alternative of `a` combined with each alternative of `b`. */
 const crossProduct = (a: Alternatives, b: Alternatives): Alternatives => a.flatMap((x) => b.map((y) => [...x, ...y]));
 
 const keywords = {
@@ -45,7 +45,7 @@ function notSelectorMatches({ notSelector }: EntityMatch, address: string): Alte
   return [negated.map((set) => `${address} != @${set}`)];
 }
 
-/** Named ports are those of the endpoints that the selector matches. A network set has none, even if it contains a pod's address. */
+/** Named ports resolve against the selected endpoints. A network set has no named ports, even if it contains a pod's address. */
 function selectorAndPortMatches(entity: EntityMatch, address: string, port: string): Alternatives {
   const { selector, ports, notPorts = [] } = entity;
   const all = portMatches(entity, address, port);

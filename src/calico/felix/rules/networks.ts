@@ -1,7 +1,7 @@
 // Normalizes networks and ranges for nftables sets, whose elements must not overlap.
 import { type Family, formatNetwork, type Network, widthOf } from "../../../api/rules/ip.ts";
 
-/** Returns a family's networks in order, without those that others contain. */
+/** Returns a family's networks sorted by address, omitting each network that is contained in another network of the list. */
 export function outermost(networks: readonly Network[], family: Family): Network[] {
   const sorted = networks
     .filter((n) => n.family === family)
@@ -25,7 +25,7 @@ export interface Range {
   readonly last: number;
 }
 
-/** Ranges that neither overlap nor touch, in order. */
+/** Sorts ranges, and merges overlapping or adjacent ranges. */
 export function merged(ranges: readonly Range[]): Range[] {
   const found: Range[] = [];
   for (const range of [...ranges].sort((a, b) => a.first - b.first)) {
@@ -37,5 +37,5 @@ export function merged(ranges: readonly Range[]): Range[] {
 }
 
 export const rangeText = ({ first, last }: Range): string => (first === last ? `${first}` : `${first}-${last}`);
-/** One value, or an anonymous set. */
+/** Formats a single value as it is, and several values as an anonymous nftables set: "{ 80, 443 }". */
 export const oneOf = (values: readonly string[]): string => (values.length === 1 ? values[0]! : `{ ${values.join(", ")} }`);

@@ -1,4 +1,4 @@
-// Incrementally tracks the networks that no other contains, because nftables interval sets reject overlaps.
+// Incrementally tracks which CIDRs of a set are not contained in a larger CIDR, because nftables interval sets reject overlaps.
 import { type Family, type Network, widthOf } from "../../../api/rules/ip.ts";
 import { networkText } from "./networks.ts";
 
@@ -44,8 +44,8 @@ export class OverlapSuppressor {
   }
 
   /** Replaces one member's networks. Duplicates count once. */
-  replace(before: readonly Network[], now: readonly Network[]): void {
-    const [old, next] = [this.#byKey(before), this.#byKey(now)];
+  replace(before: readonly Network[], after: readonly Network[]): void {
+    const [old, next] = [this.#byKey(before), this.#byKey(after)];
     for (const [key, network] of next) if (!old.has(key)) this.add(network);
     for (const [key, network] of old) if (!next.has(key)) this.delete(network);
   }
@@ -58,7 +58,7 @@ export class OverlapSuppressor {
     return found;
   }
 
-  /** Adds a reference to a network. Those of the other family are ignored. */
+  /** Adds a reference to a network. Networks of the other IP family are ignored. */
   add(network: Network): void {
     if (network.family !== this.#family) return;
     const words = wordsOf(network);

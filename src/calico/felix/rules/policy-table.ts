@@ -66,7 +66,7 @@ export class PolicyTable {
     for (const selection of changes.networks) this.#updateNetworks(graph, selection);
   }
 
-  /** All members are handled together, because their networks may overlap. */
+  /** Updates a selection's CIDR set. All selected network sets are processed together, because their networks may overlap. */
   #updateNetworks(graph: Graph, selection: Selection): void {
     const { id, selector } = selection;
     const members = graph.networksOf(selection);
@@ -77,8 +77,8 @@ export class PolicyTable {
     }
     const suppressor = before?.suppressor ?? new OverlapSuppressor(this.family);
     for (const key of new Set([...(before?.members.keys() ?? []), ...members.keys()])) {
-      const [old, now] = [before?.members.get(key), members.get(key)];
-      if (old !== now) suppressor.replace(old ?? [], now ?? []);
+      const [old, current] = [before?.members.get(key), members.get(key)];
+      if (old !== current) suppressor.replace(old ?? [], current ?? []);
     }
     this.#networks.set(id, { suppressor, members });
     const set = networkSet(selector);
@@ -121,15 +121,15 @@ export class PolicyTable {
 
   /** The host chains only exist while an endpoint needs them, because every packet passes them. */
   #updateHost(key: string, isHost: boolean): void {
-    const before = this.#hosts.size > 0;
+    const hadHosts = this.#hosts.size > 0;
     if (isHost) this.#hosts.add(key);
     else this.#hosts.delete(key);
-    const now = this.#hosts.size > 0;
-    if (before === now) return;
-    this.needed ||= now;
-    this.table.rebase(policyBase(this.family, this.#base, now));
+    const hasHosts = this.#hosts.size > 0;
+    if (hadHosts === hasHosts) return;
+    this.needed ||= hasHosts;
+    this.table.rebase(policyBase(this.family, this.#base, hasHosts));
     // This key sorts after the endpoints' keys, so their chains take precedence.
-    this.table.set("none for any interface", now ? emptyWildcardChains : undefined);
+    this.table.set("none for any interface", hasHosts ? emptyWildcardChains : undefined);
   }
 
   #host(graph: Graph, key: string): NftPiece {
@@ -160,8 +160,8 @@ export class PolicyTable {
   /** Updates the references to shared chains, and deletes unused ones. */
   #updateChainRefs(endpoint: string, rendered: readonly EndpointChains[]): void {
     const before = this.#chainsOf.get(endpoint) ?? [];
-    const now = rendered.filter((f) => f.chains.size > 0);
-    for (const { verdict, chains } of now) {
+    const current = rendered.filter((f) => f.chains.size > 0);
+    for (const { verdict, chains } of current) {
       const users = this.#chainUsers.get(verdict);
       if (users) users.add(endpoint);
       else {
@@ -169,7 +169,7 @@ export class PolicyTable {
         this.table.set(`frame ${verdict}`, { chains });
       }
     }
-    const kept = new Set(now.map((f) => f.verdict));
+    const kept = new Set(current.map((f) => f.verdict));
     for (const verdict of before) {
       if (kept.has(verdict)) continue;
       const users = this.#chainUsers.get(verdict)!;
@@ -178,7 +178,7 @@ export class PolicyTable {
       this.#chainUsers.delete(verdict);
       this.table.set(`frame ${verdict}`, undefined);
     }
-    if (now.length > 0) this.#chainsOf.set(endpoint, [...kept]);
+    if (current.length > 0) this.#chainsOf.set(endpoint, [...kept]);
     else this.#chainsOf.delete(endpoint);
   }
 }

@@ -45,7 +45,7 @@ const names = Object.keys(readers).map((f) => f.replace(/[&()|]/g, "\\$&"));
 const fieldPattern = new RegExp(`^(${names.join("|")})(?= )`);
 const VALUE = /^(@\S+|\{ [^}]* \}|"[^"]*"|[^ ]+)/;
 
-/** Whether a value is one of a literal, a range, a network or a list of states. */
+/** Whether a packet field matches `wanted`, which is a literal, a port range, a CIDR or a comma-separated list of conntrack states. */
 function valueMatches(value: string, wanted: string): boolean {
   if (wanted === value || wanted.split(",").includes(value)) return true;
   const range = /^(\d+)-(\d+)$/.exec(wanted);
@@ -89,13 +89,13 @@ export class PacketFilter {
     this.#nft = nft;
   }
 
-  /** Whether all base chains let it through, in the order of their priorities. */
+  /** Whether none of the base chains drops the packet. The caller lists the chains in priority order. */
   passes(packet: Packet, ...chains: string[]): boolean {
-    let now = packet;
+    let current = packet;
     for (const chain of chains) {
-      const verdict = this.#chain(now, chain);
+      const verdict = this.#chain(current, chain);
       if (verdict === "drop") return false;
-      if (verdict === "notrack accept") now = { ...now, untracked: true };
+      if (verdict === "notrack accept") current = { ...current, untracked: true };
     }
     return true;
   }

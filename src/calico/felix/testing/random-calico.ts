@@ -4,7 +4,7 @@ import type { Expression, ModelEntity, ModelPolicy, ModelRule } from "./referenc
 
 const maybe = <T>(item: fc.Arbitrary<T>, freq = 2) => fc.option(item, { nil: undefined, freq });
 
-/** Expressions about a label, each with what it means. */
+/** Generates selector expressions on one label key, each as text and as an equivalent predicate. */
 export function expression(key: string, values: readonly string[]): fc.Arbitrary<Expression> {
   const value = fc.constantFrom(...values);
   const one = fc.oneof(

@@ -49,13 +49,13 @@ export interface ModelTier {
   defaultAction: "Deny" | "Pass";
 }
 
-/** A pod, an interface of the host, or a set of networks. */
+/** A pod, a host endpoint, or a network set. */
 export interface ModelEndpoint {
   namespace?: string;
   labels: Record<string, string>;
   account?: string;
   nets: string[];
-  /** By name: "TCP/80". */
+  /** Maps each named port to its protocol and number, such as "TCP/80". */
   ports?: Record<string, string>;
   /** Set for a host endpoint. */
   interfaceName?: string;
@@ -149,7 +149,7 @@ function ruleMatches(rule: ModelRule, packet: ModelPacket, policyNamespace: stri
   );
 }
 
-/** Whether a policy is for an endpoint. */
+/** Whether a policy selects an endpoint. */
 const appliesTo = ({ namespace, selector, accountSelector }: ModelPolicy, end: ModelEndpoint, { accounts }: CalicoWorld) =>
   (namespace === undefined || namespace === end.namespace) &&
   selector.holds(end.labels) &&
@@ -184,7 +184,7 @@ export function decide(
 export interface ModelHost {
   world: CalicoWorld;
   end: ModelEndpoint;
-  /** "TCP/22" */
+  /** The inbound and outbound failsafe ports, such as "TCP/22". */
   failsafeIn: readonly string[];
   failsafeOut: readonly string[];
 }

@@ -8,7 +8,7 @@ export interface ModelPod {
   labels: Record<string, string>;
   ip: string;
   node: string;
-  /** By name: "TCP/80". */
+  /** Maps each named port to its protocol and number, such as "TCP/80". */
   ports: Record<string, string>;
 }
 

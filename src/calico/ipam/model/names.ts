@@ -3,20 +3,20 @@ import { createHash } from "node:crypto";
 import { formatNetwork, type Network } from "../../../api/rules/ip.ts";
 
 const MAX_NAME = 252;
-const HASH = 11;
+const HASH_LENGTH = 11;
 
-const inName = (network: Network) => formatNetwork(network).replace(/[.:/]/g, "-");
+const cidrToName = (network: Network) => formatNetwork(network).replace(/[.:/]/g, "-");
 
-/** "10-244-1-0-26" */
-export const blockName = (block: Network): string => inName(block);
+/** Returns the name of an IPAMBlock, such as "10-244-1-0-26" for 10.244.1.0/26. */
+export const blockName = (block: Network): string => cidrToName(block);
 
-/** "worker-1-10-244-1-0-26" */
+/** Returns the name of a BlockAffinity, such as "worker-1-10-244-1-0-26". */
 export function affinityName(node: string, block: Network): string {
-  const cidr = inName(block);
+  const cidr = cidrToName(block);
   const name = `${node}-${cidr}`;
   if (name.length <= MAX_NAME) return name;
-  const hash = createHash("sha256").update(`${node}+${cidr}`).digest("hex").slice(0, HASH);
-  return `${node.slice(0, MAX_NAME - cidr.length - HASH - 2)}-${cidr}-${hash}`;
+  const hash = createHash("sha256").update(`${node}+${cidr}`).digest("hex").slice(0, HASH_LENGTH);
+  return `${node.slice(0, MAX_NAME - cidr.length - HASH_LENGTH - 2)}-${cidr}-${hash}`;
 }
 
 /** Returns the name of the IPAMHandle object. */

@@ -40,7 +40,7 @@ export interface BlockSpec {
   /** The free ordinals, least recently used first. */
   unallocated: readonly number[];
   attributes: readonly Attribute[];
-  /** Upstream starts it at a nanosecond timestamp, which a number only approximates. It is never compared. */
+  /** Upstream starts it at a nanosecond timestamp, which loses precision as a JavaScript number. kubun never compares the value. */
   sequenceNumber?: number;
   sequenceNumberForAllocation?: Readonly<Record<string, number>>;
   deleted?: boolean;

@@ -1,4 +1,4 @@
-// An API server's options from --apiserver-arg, on top of those that the cluster gives it.
+// Converts --apiserver-arg values to API server options, and merges them over the options that the cluster sets.
 import { gatesOf } from "../../../api/features/gates.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import type { ApiServerOptions } from "../../../apiserver/mod.ts";
@@ -21,7 +21,7 @@ export function configureApiServer(base: ApiServerBase, args: readonly string[],
     if (!modes.includes("AlwaysAllow") && !(modes.includes("Node") && modes.includes("RBAC")))
       throw new UsageError(`--authorization-mode=${modes.join()}: the cluster's components need both Node and RBAC, or AlwaysAllow`);
     if (values["audit-log-path"] === "-") throw new UsageError("--audit-log-path=-: standard output belongs to 'kubun up'; name a file");
-    // Checked now, so that the cluster does not save a pattern with which it cannot start.
+    // Validate the CORS patterns now, so that an invalid pattern is not saved in the cluster's settings, where it would prevent startup.
     if (settings.corsAllowedOrigins?.length)
       new (await import("../../../apiserver/http/cors.ts")).AllowedOrigins(settings.corsAllowedOrigins);
     const { serviceAccount, enabledAdmission = [] } = base;

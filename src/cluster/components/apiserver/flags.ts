@@ -89,7 +89,7 @@ export const apiServerFlags = {
   },
 } satisfies ComponentFlags;
 
-/** Opens the files of authentication, authorization, admission, audit and encryption. Throws a UsageError for one that can't be used. */
+/** Loads the authentication, authorization, admission, audit and encryption config files. Throws a UsageError if a file is invalid. */
 export async function openAccessControl(
   o: Settings<typeof flags>,
   modes: readonly AuthorizationMode[],

@@ -1,5 +1,5 @@
-// The flags of a component that runs inside a cluster, given as NAME=VALUE by --apiserver-arg and its
-// like. They are parsed and validated by the tables that the component's own command uses.
+// The flags of a component that runs inside a cluster, given as NAME=VALUE by --apiserver-arg and similar
+// flags. They are parsed and validated by the tables that the component's own command uses.
 
 import { type Features, featuresOf } from "../../../api/features/gates.ts";
 import type { GivenGates } from "../../../api/features/option.ts";
@@ -27,15 +27,19 @@ export interface ComponentFlags<F extends Options = Options, S extends Options =
   readonly config?: ConfigKind;
 }
 
-/** A flag that the cluster decides; `instead` says what to do. The `silent` values are what the cluster does anyway. */
+/**
+ * Defines a flag that users cannot set, because the cluster controls it.
+ * @param instead advice for the error message, such as "use --node-name"
+ * @param silent values that are accepted anyway, because they match the cluster's behavior
+ */
 export const managed = (instead: string, ...silent: string[]): Unused => rejectedFlag(`the cluster sets it; ${instead}`, ...silent);
 
 export const verbosityIsShared: UnusedFlags = { v: managed("use -v of 'kubun up'") };
 
-/** "name=value" or "name", also with dashes in front, as a name and a value. */
+/** Splits "name=value" or "name" into a name and an optional value. Leading dashes are ignored. */
 export const splitArgument = (argument: string): [name: string, value: string | undefined] => splitPair(argument.replace(/^--?/, ""));
 
-/** Every flag that an argument can name. */
+/** Returns the table of all flags that `--NAME-arg` recognizes for a component, including unused and cluster-managed flags. */
 export function tableOf({ flags, settings, unused, managed, config }: ComponentFlags): Options {
   return {
     ...unusedFlags(unused),
@@ -88,8 +92,8 @@ function parse(c: ComponentFlags, args: readonly string[], warn?: Warn): Record<
 export type Warn = (warning: string) => void;
 
 /**
- * The arguments with a configuration's fields in place of `config` and `config-dir`. Arguments take precedence.
- * @param inline the fields of a configuration that the ClusterSpec holds itself
+ * Replaces the `config` and `config-dir` arguments with one argument per configuration field. Explicit arguments take precedence.
+ * @param inline a component configuration that is embedded in the ClusterSpec instead of a file
  */
 export async function expandConfig(c: ComponentFlags, args: readonly string[], inline: object | undefined, warn: Warn): Promise<string[]> {
   if (!c.config) return [...args];
@@ -105,16 +109,16 @@ export async function expandConfig(c: ComponentFlags, args: readonly string[], i
 }
 
 export interface Resolved<F extends Options, S extends Options> {
-  /** Every flag, with upstream's defaults. */
+  /** The value of every flag. Flags that the user did not set have upstream's defaults. */
   values: Settings<F>;
-  /** The arguments alone, for flags whose default comes from the cluster. */
+  /** Only the flags that the user set. Used for flags whose default comes from the cluster rather than from upstream. */
   overrides: Partial<Settings<F>>;
   /** The arguments as the component's settings, plus the version and feature gates. */
   settings: Partial<Settings<S>>;
 }
 
 /**
- * @param cluster the version and the gates of all components; the component's own gates override the latter
+ * @param cluster the cluster-wide Kubernetes version and feature gates. The component's --feature-gates override the cluster's gates.
  * @throws UsageError for a flag that is unknown, invalid, or not supported inside a cluster
  */
 export async function resolveArguments<F extends Options, S extends Options>(

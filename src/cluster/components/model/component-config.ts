@@ -1,5 +1,4 @@
-// Configuration files of Kubernetes' components, read as the flags that their
-// fields stand for.
+// Reads component configuration files, such as a KubeletConfiguration, and converts their fields to the equivalent flags.
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { optionalText, takesBooleans } from "../../../api/options/option.ts";
@@ -11,7 +10,7 @@ import { readTextFile } from "../../../platform/text-file.ts";
 export interface ConfigKind {
   kind: string;
   apiVersion: string;
-  /** Flags by the path of their field, where that does not spell the flag: "authentication.anonymous.enabled". */
+  /** Maps field paths to flag names that can't be derived from the path, such as "authentication.anonymous.enabled" to "anonymous-auth". */
   flags: Readonly<Record<string, string>>;
   /** Fields without a flag, which the command reads itself with `parseConfig`. */
   own?: readonly string[];
@@ -71,7 +70,7 @@ function formatItem(value: ListItem): string {
   return `${value.key ?? ""}=${value.value ?? ""}:${value.effect ?? ""}`;
 }
 
-/** The fields of a file. Throws a UsageError for one that is of another kind. */
+/** Parses a configuration file and returns its fields. Throws a UsageError if the file has the wrong kind or apiVersion. */
 export async function parseConfig(
   file: string,
   configKind: Pick<ConfigKind, "kind" | "apiVersion">,

@@ -4,7 +4,7 @@ import type { Feature } from "../../../api/features/table.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import { notEnforced } from "./unused-flags.ts";
 
-/** Gates that restrict access or choose cryptography, with what happens although they are on. */
+/** Security-related feature gates that kubun does not implement. Each value describes the actual behavior when the gate is enabled. */
 const unenforced: Readonly<Record<string, string>> = {
   APIServerWebhookAuthenticationToken: "the API server presents no token to admission webhooks",
   CertificateSigningRequestMLDSA: "CertificateSigningRequests cannot use ML-DSA",

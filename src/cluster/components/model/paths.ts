@@ -15,7 +15,7 @@ function useOf({ name }: ComponentFlags, flag: string): PathUse {
   return (name === "kubelet" || name === "proxy") && !flag.startsWith("config") ? "node" : "input";
 }
 
-/** The arguments with each path replaced. */
+/** Applies `replace` to every file or directory path in the arguments, and returns the new arguments. */
 export function mapPaths(c: ComponentFlags, args: readonly string[], replace: (path: string, use: PathUse) => string): string[] {
   const table = tableOf(c);
   return args.map((argument) => {
@@ -31,7 +31,7 @@ export function mapPaths(c: ComponentFlags, args: readonly string[], replace: (p
 export const copyOf = (path: string): string =>
   join(COPIES, `${createHash("sha256").update(path).digest("hex").slice(0, 8)}-${basename(path)}`);
 
-/** A stored path as this machine can use it: it is absolute, and a missing input is replaced by its copy. */
+/** Resolves a stored path against the data directory. If an input file is missing on this machine, returns its copy in spec-files/. */
 export function locatePath(path: string, use: PathUse, dataDir: string): string {
   const [original, copy] = [resolve(dataDir, path), join(dataDir, copyOf(path))];
   return use === "input" && !existsSync(original) && existsSync(copy) ? copy : original;

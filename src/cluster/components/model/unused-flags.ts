@@ -22,7 +22,7 @@ export const rejectedIfTrue = (why: string): Unused => ({ silent: ["false"], boo
 export const restricts = (unused: Unused): Unused => ({ ...unused, restricts: true });
 
 const NOT_ENFORCED = " is not enforced: ";
-/** The warning about a restriction, which `status` also reports. */
+/** Formats the warning for a security setting that kubun does not enforce. `kubun status` also reports these warnings. */
 export const notEnforced = (what: string, why: string): string => what + NOT_ENFORCED + why;
 export const isNotEnforced = (warning: string): boolean => warning.includes(NOT_ENFORCED);
 

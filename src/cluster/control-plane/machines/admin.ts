@@ -1,4 +1,4 @@
-// How a command on a control plane machine reaches the API and etcd, also while this machine's own are down.
+// API server and etcd clients for CLI commands on a control plane machine. They fail over to other machines if the local servers are down.
 
 import { ServerPool } from "../../../client/failover.ts";
 import { HttpTransport } from "../../../client/http.ts";
@@ -12,7 +12,7 @@ import { httpsUrl, type MachineRecords } from "./records.ts";
 import { SERVERS_FILE, storedServers } from "./server-list.ts";
 import { etcdClientTls } from "./store-member.ts";
 
-/** Milliseconds for a request, which includes a failover. */
+/** The request timeout in milliseconds. It leaves time for a failover. */
 const TIMEOUT = 20_000;
 export const PROBE_TIMEOUT = 5000;
 
@@ -39,7 +39,7 @@ export function etcdMembersOf(dir: DataDir, records: MachineRecords): EtcdMember
 export function storedPeers(dir: DataDir): Record<string, string> {
   const { peers, joining } = readMembership(dir) ?? {};
   if (peers) return peers;
-  // Earlier releases kept only the node's list, which has no names.
+  // Earlier releases stored only the node's list of server URLs, without machine names, so use each URL's host as the name.
   const servers = joining ? [joining.server] : storedServers(dir.file(SERVERS_FILE));
   return Object.fromEntries(servers.map((server) => [new URL(server).hostname, server] as const).filter(([host]) => !isOwnAddress(host)));
 }

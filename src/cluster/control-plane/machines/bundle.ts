@@ -1,5 +1,6 @@
-// What a joining control plane machine needs and a worker must never get: the CA keys, and the spec with the files it names.
-// As with kubeadm's upload-certs it travels in a Secret, encrypted with a key that is only in the token and never reaches the cluster.
+// The bundle that a joining control plane machine downloads: the CA keys, the spec, and the files that the spec refers to.
+// Worker nodes must never get it. As with kubeadm's upload-certs, it is stored in a Secret, encrypted with a key that is only
+// in the join token and is never sent to the cluster.
 
 import { randomBytes } from "node:crypto";
 import type * as core from "../../../api/gen/core/v1.ts";

@@ -22,8 +22,8 @@ const summary = ({ endpoints, ports }: Slice): string =>
   JSON.stringify([(endpoints ?? []).map(({ addresses, conditions }) => [addresses, conditions?.ready]), ports?.map(({ port }) => port)]);
 
 /**
- * A machine counts as alive while its API server is an endpoint of the `kubernetes` Service. That follows
- * from a lease in etcd, so all machines come to the same result and none undoes the writes of another.
+ * A machine counts as alive while its API server is an endpoint of the `kubernetes` Service. Those endpoints come
+ * from leases in etcd, so all machines compute the same slices and do not overwrite each other's changes.
  */
 export function dnsSliceChanges(records: MachineRecords, slices: readonly Slice[]): SliceChanges {
   const changes: SliceChanges = { create: [], update: [], remove: [] };
@@ -39,7 +39,7 @@ export function dnsSliceChanges(records: MachineRecords, slices: readonly Slice[
     else if (summary(current) !== summary(desired)) changes.update.push({ ...current, endpoints: desired.endpoints, ports: desired.ports });
   }
   for (const slice of existing.values()) {
-    // The first machine's slice has annotations that outlive that machine.
+    // The first machine's slice, kube-dns, is emptied instead of deleted, because its annotations hold cluster-wide state.
     if (slice.metadata.name !== DNS) changes.remove.push(slice);
     else if (slice.endpoints?.length) changes.update.push({ ...slice, endpoints: [] });
   }

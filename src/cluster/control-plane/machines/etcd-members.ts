@@ -1,10 +1,10 @@
-// etcd's membership API, for a process that is not a running member: one that joins, or a command.
+// A client for etcd's membership API. Joining machines and CLI commands use it, because they have no running etcd member.
 import { connect, createClient } from "../../../rpc/client.ts";
 import { Cluster, Maintenance, type Member } from "../../../rpc/gen/etcd/rpc_pb.ts";
 import { type Client, Code, RpcError, type TlsClientOptions } from "../../../rpc/model/types.ts";
 import { addressOf } from "../../../store/peer/url.ts";
 
-/** Milliseconds for a connection, and for a call. A member gives up on a change after 7 s. */
+/** The connect and call timeouts in milliseconds. The call timeout exceeds etcd's own 7 s timeout for a membership change. */
 const CONNECT_TIMEOUT = 3000;
 const CALL_TIMEOUT = 10_000;
 const options = { timeout: CALL_TIMEOUT };
@@ -41,7 +41,7 @@ export class EtcdMembers {
     });
   }
 
-  /** Why the member does not respond to this machine; undefined if it does. It needs no quorum to respond. */
+  /** Sends a Status request to the member, which works without a quorum. Returns the error message, or undefined on success. */
   async problemOf({ clientURLs: [url] }: Pick<EtcdMember, "clientURLs">): Promise<string | undefined> {
     if (url === undefined) return "it has never started";
     using channel = connect(addressOf(url), { tls: this.#tls, connectTimeout: CONNECT_TIMEOUT });

@@ -18,10 +18,10 @@ import { readRecords } from "./records.ts";
 
 const log = logger("kubun");
 
-/** Milliseconds between two checks, and for a peer's response. A peer that is off delays a start by this much. */
+/** Both the check interval and the timeout for a peer's response, in milliseconds. A peer that is down delays startup by this long. */
 const INTERVAL = 2000;
 
-/** Rejects unless the server has a certificate of this CA. It needs neither credentials nor a quorum. */
+/** Gets a server's cluster generation from /version, which needs no credentials or quorum. Rejects if `ca` did not sign its certificate. */
 export async function fetchGeneration(server: string, ca: string, timeout = PROBE_TIMEOUT): Promise<number> {
   const tls = { ...tlsTrustOptions(ca), serverName: "kubernetes.default.svc" };
   const response = await directFetch(`${server}/version`, { tls, signal: AbortSignal.timeout(timeout) });
@@ -30,8 +30,8 @@ export async function fetchGeneration(server: string, ca: string, timeout = PROB
 }
 
 /**
- * The URL of an API server whose generation has replaced this machine's. Only the peers' addresses count: a restored
- * copy that runs anywhere else leaves its original alone.
+ * The URL of an API server whose generation has replaced this machine's. Only known peers are checked, so a restored
+ * copy that runs at any other address does not fence the original cluster.
  */
 export async function findSuccessor(dir: DataDir, cluster: ClusterFile): Promise<string | undefined> {
   const { supersededBy } = readMembership(dir) ?? {};
@@ -42,7 +42,7 @@ export async function findSuccessor(dir: DataDir, cluster: ClusterFile): Promise
   const generations = await Promise.all(peers.map((server) => fetchGeneration(server, ca, INTERVAL).catch(() => 0)));
   const newer = peers.filter((_, i) => generations[i]! > (cluster.generation ?? 0));
   if (newer.length === 0) return undefined;
-  // That peer may have left while this machine was off.
+  // Ignore a newer server that is no longer in the cluster's machine records: it may have been removed while this machine was down.
   using api = adminApi(dir, cluster, knownServers(dir, cluster), PROBE_TIMEOUT);
   const records = await readRecords(api).catch(() => undefined);
   return newer.find((server) => records?.values().some((record) => record.server === server) ?? true);

@@ -58,7 +58,8 @@ export async function addLearner(api: MembersApi, joiner: Joiner, signal: AbortS
       const members = await api.list();
       const learner = members.find((member) => member.isLearner);
       const isOwn = learner?.peerURLs.includes(joiner.peerUrl) ?? false;
-      // A member with a name has run before, and has acknowledged entries that this machine no longer has.
+      // Reuse this machine's learner only if it has never started, which an empty name shows. A learner that has run before
+      // acknowledged Raft entries that this machine no longer has, so it is removed and added again.
       if (isOwn && learner?.name === "") return members;
       await checkVoters(api, members, joiner);
       if (!learner) await api.addLearner(joiner.peerUrl);

@@ -1,4 +1,4 @@
-// Lets the control plane of `up` become one of several. It is dormant until `kubun token create --control-plane` writes
+// Lets other control plane machines join a cluster from `up`. It is dormant until `kubun token create --control-plane` writes
 // membership.json, and then admits peers without a restart.
 
 import { setTimeout as delay } from "node:timers/promises";
@@ -29,9 +29,9 @@ const log = logger("kubun");
 
 /** Milliseconds between two checks for membership.json. */
 const POLL_INTERVAL = 1000;
-/** Milliseconds for an answer that `status` needs. */
+/** The timeout of the health checks that `status` makes, in milliseconds. */
 const STATUS_TIMEOUT = 3000;
-/** Milliseconds that a stop may spend on withdrawing the DNS server. */
+/** The timeout for removing this machine's DNS endpoint during shutdown, in milliseconds. */
 const WITHDRAW_TIMEOUT = 1000;
 
 export interface MachineOptions extends StoreMemberOptions {
@@ -108,7 +108,7 @@ export class ControlPlaneMachine implements Component {
     return this.#stopping;
   }
 
-  /** Returns the status of all control plane machines, or undefined while this is the only one and expects no other. */
+  /** Returns the status of all control plane machines, or undefined if this machine does not admit peers yet. */
   async status(): Promise<{ members: MemberStatus[]; problems: Problem[] } | undefined> {
     if (!this.#recordReconciler) return undefined;
     const hasQuorum = Promise.race([
@@ -160,7 +160,10 @@ export class ControlPlaneMachine implements Component {
     }, POLL_INTERVAL).unref();
   }
 
-  /** The record is published last, and no machine can join before that, so two controller managers are never active at once. */
+  /**
+   * Enables leader election and etcd peering, and then publishes this machine's record. No machine can join until the record exists,
+   * so two controller managers are never active at once.
+   */
   async #admitPeers(membership: Membership): Promise<void> {
     if (this.#recordReconciler) return;
     const { name, api, store, fence, enableLeaderElection } = this.#options;

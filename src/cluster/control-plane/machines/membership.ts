@@ -1,4 +1,4 @@
-// membership.json: present on each control plane machine of a cluster that has, or expects, several.
+// membership.json: exists on every control plane machine once the cluster has been prepared for multiple control plane machines.
 
 import { randomUUID } from "node:crypto";
 import { UsageError } from "../../../api/options/usage-error.ts";
@@ -13,7 +13,7 @@ import { portOf } from "../../model/spec-values.ts";
 
 export const MEMBERSHIP_FILE = "membership.json";
 
-/** The step of a start that lasts until enough other machines are up. */
+/** The name of the startup progress step that waits until enough machines are up for an etcd quorum. */
 export const QUORUM_STEP = "etcd quorum";
 
 export interface Membership {
@@ -24,13 +24,13 @@ export interface Membership {
   id: string;
   /** The ports of this machine's etcd member. Absent until they are chosen, and with an external etcd. */
   ports?: { client: number; peer: number };
-  /** The other control plane machines as last seen: the URLs of their API servers, by name. Absent until this one is listed with them. */
+  /** The last known API server URLs of the other control plane machines, by name. Absent until this machine's record is published. */
   peers?: Record<string, string>;
   /** The URL through which this machine joined. */
   joinedBy?: string;
   /** The URL of an API server of a newer generation of the cluster. Once it is set, this machine no longer serves. */
   supersededBy?: string;
-  /** Set until the join is complete, and the etcd member votes. */
+  /** Set until the join is complete and the etcd learner has been promoted to a voting member. */
   joining?: {
     /** The URL of the API server through which this machine joins. */
     server: string;
@@ -49,7 +49,7 @@ export function writeMembership(dir: DataDir, membership: Membership): void {
   writeDurable(dir.file(MEMBERSHIP_FILE), `${JSON.stringify(membership, null, 2)}\n`);
 }
 
-/** Throws UsageError for what `up` cannot do on one of several control plane machines. */
+/** Throws UsageError if the spec has settings that `up` does not support in a cluster with multiple control plane machines. */
 export function checkMemberSpec(dir: DataDir, stored: ClusterFile, { port, nodes, controlPlanes, runtime }: ResolvedSpec): void {
   const isMember = readMembership(dir) !== undefined;
   if (roleOf(stored) === "control-plane" && !isMember)

@@ -1,4 +1,4 @@
-// Keeps this machine's record published, drops those of former members, and derives the DNS endpoints from the rest.
+// Publishes this machine's record, deletes the records of former members, and syncs the DNS EndpointSlices with the remaining records.
 import type * as core from "../../../api/gen/core/v1.ts";
 import type * as discovery from "../../../api/gen/discovery/v1.ts";
 import { isAlreadyExists, isConflict, isNotFound } from "../../../api/status.ts";
@@ -11,7 +11,7 @@ import { deleteRecord, type MachineRecord, type MachineRecords, recordsIn, recor
 
 const log = logger("kubun");
 
-/** Milliseconds between two passes without an event: a failed write is repeated, and etcd's members are not watched. */
+/** Milliseconds between periodic syncs. They retry failed writes and pick up etcd membership changes, which are not watched. */
 const RESYNC_INTERVAL = 2000;
 
 export interface RecordReconcilerOptions {
@@ -20,7 +20,7 @@ export interface RecordReconcilerOptions {
   record: MachineRecord;
   /** Whether the machine of a record still belongs to the control plane. */
   isMember(name: string): boolean;
-  /** Called with all records after each sync that finds this machine's among them. */
+  /** Called with all records during each sync, once this machine's own record is published. */
   onListed(records: MachineRecords): void;
 }
 

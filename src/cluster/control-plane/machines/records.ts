@@ -71,7 +71,7 @@ export const recordsInformer = (api: ApiTransport, options: InformerOptions = {}
 export async function writeRecord(api: ApiTransport, name: string, record: MachineRecord): Promise<void> {
   const metadata = { namespace: NAMESPACE, name: RECORDS_NAME };
   const object = { apiVersion: "v1", kind: "ConfigMap", metadata, data: { [name]: JSON.stringify(record) } };
-  // One field manager for each machine, so that none removes the entry of another. The limit is 128 bytes.
+  // Each machine uses its own field manager, so that its apply keeps the other machines' entries. Manager names are limited to 128 bytes.
   await api.patch(target, "apply", object, { fieldManager: `kubun/${name}`.slice(0, 128), force: true });
 }
 

@@ -49,7 +49,7 @@ function startGeneration(dir: DataDir): void {
 }
 
 /**
- * Keeps the member's former data in {@link BEFORE_RECOVERY}. If it is interrupted, it can be run again.
+ * Rebuilds the store as a single-member cluster, and keeps the old data in {@link BEFORE_RECOVERY}. It is safe to rerun if interrupted.
  * @throws DirectoryLocked while the member runs
  */
 export async function recoverStore(dir: DataDir): Promise<void> {
@@ -66,7 +66,7 @@ export async function recoverStore(dir: DataDir): Promise<void> {
       lock.release();
     }
   }
-  // This is done while there is no store, so that the machine never serves one generation's data as another's.
+  // Change the generation while the etcd directory is absent, so that a crash cannot leave the data paired with the wrong generation.
   startGeneration(dir);
   renameSync(rebuilt, store);
   syncDirectory(dir.path);

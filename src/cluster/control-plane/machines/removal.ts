@@ -11,7 +11,7 @@ type MembersApi = Pick<EtcdMembers, "list" | "remove" | "problemOf">;
 
 /**
  * Removes a machine's etcd member, unless the rest would have no quorum.
- * @returns whether it had one
+ * @returns whether the machine had an etcd member
  */
 export async function removeMember(api: MembersApi, name: string): Promise<boolean> {
   const members = await api.list();
@@ -34,7 +34,7 @@ export async function removeMember(api: MembersApi, name: string): Promise<boole
   return true;
 }
 
-/** Milliseconds. An API server's lease lasts 15 s, and starts again when etcd elects a leader. */
+/** Milliseconds to wait for an API server's etcd lease to expire. Its TTL is 15 s, but each etcd leader election resets the TTL. */
 const LEASE_TIMEOUT = 45_000;
 
 /**

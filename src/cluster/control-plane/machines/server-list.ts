@@ -1,4 +1,4 @@
-// Keeps a node's pool of API servers in step with the cluster, and on disk for a start while some of them are down.
+// Keeps a node's pool of API servers up to date, and saves the list to disk so that the node can start while some servers are down.
 import type * as core from "../../../api/gen/core/v1.ts";
 import { ServerPool } from "../../../client/failover.ts";
 import type { Informer } from "../../../client/informer.ts";
@@ -14,15 +14,15 @@ export const SERVERS_FILE = "servers.json";
 interface ServersFile {
   /** The last known API servers of the control plane machines. */
   members: string[];
-  /** The URL that the machine joined by, such as a DNS name. Dropped once it turns out to be that of a member, which may leave. */
+  /** The join URL, which may be a DNS name. It is dropped if it equals a member's URL, so that it is not kept after that member leaves. */
   seed?: string | undefined;
-  /** On a worker: the newest generation of the cluster that it has seen. 0 where absent. */
+  /** The newest cluster generation that this worker node has seen. Defaults to 0. */
   generation?: number | undefined;
 }
 
 /**
- * A worker starts from the URL that it joined by. A control plane machine starts from its own API server, and stays in
- * that server's generation.
+ * The pool's initial server. A worker node uses its join URL (`seed`). A control plane machine uses its own API server (`local`), and
+ * accepts only servers of the same cluster generation.
  */
 type Origin = { seed: string; local?: undefined } | { seed?: undefined; local: string; generation: number };
 
@@ -35,7 +35,7 @@ export const storedGeneration = (file: string): number => readJson<ServersFile>(
 
 const writeServersFile = (file: string, stored: ServersFile): void => writeDurable(file, `${JSON.stringify(stored)}\n`);
 
-/** Replaces a stopped worker's list of servers with this one. */
+/** Resets a stopped worker node's server list to contain only `seed`. */
 export const resetServers = (file: string, seed: string, generation: number): void =>
   writeServersFile(file, { members: [], seed, generation });
 
@@ -72,7 +72,7 @@ export class ServerList {
     this.pool[Symbol.dispose]();
   }
 
-  /** A worker follows its cluster into a newer generation, forgets the servers of the older one, and never goes back. */
+  /** Whether a worker accepts a server. An older generation is rejected. A newer generation is saved, and resets the server list. */
   #advanceTo(generation: number, server: string): boolean {
     const known = this.#stored.generation ?? 0;
     if (generation > known) {

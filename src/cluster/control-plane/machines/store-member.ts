@@ -27,7 +27,7 @@ const CLIENT_PORT = 2379;
 const PEER_PORT = 2380;
 /** Milliseconds between two attempts. */
 const RETRY_INTERVAL = 250;
-/** Milliseconds for which failed attempts are not worth a warning. */
+/** Failed attempts are not logged during this many milliseconds at the start of a retry loop. */
 const QUIET_PERIOD = 2000;
 /** Milliseconds within which a learner has to hear from the leader. */
 const CONTACT_TIMEOUT = 30_000;
@@ -96,7 +96,7 @@ export class StoreMember implements Component {
     return this.store.client();
   }
 
-  /** Resolves once a quorum is there, however long that takes: machines start in any order. */
+  /** Resolves once etcd has a quorum. There is no timeout, because the machines can start in any order. */
   async start(): Promise<void> {
     this.#network = await this.#describeNetwork();
     if (this.#store) await this.#store.expose(this.#network);
@@ -157,12 +157,12 @@ export class StoreMember implements Component {
       const hasData = existsSync(join(dataDir, "wal"));
       // Listing fails without a quorum. Start anyway, because the quorum may need this member.
       let clusterMembers = hasData ? await members.list().catch(() => undefined) : undefined;
-      // Another join may have taken the place of this learner while it was down.
+      // Join from scratch if there is no data, or if another machine's join removed this learner while it was down.
       if (!hasData || clusterMembers?.every((member) => member.name !== name && !member.peerURLs.includes(peerUrl))) {
         rmSync(dataDir, { recursive: true, force: true });
         clusterMembers = await addLearner(members, { name, peerUrl }, this.#stop.signal);
       }
-      // A member that has data needs the initial cluster too, if the leader has never reached it.
+      // Set initialCluster even if the member has a WAL: until the leader first contacts the member, it does not know its peers.
       const entries = clusterMembers?.flatMap(({ ID, peerURLs }) => peerURLs.map((url) => `${url === peerUrl ? name : ID}=${url}`));
       if (entries) Object.assign(options, { initialCluster: entries.join(), initialClusterState: "existing" });
     } else if (!existsSync(join(dataDir, "wal"))) {
@@ -191,7 +191,8 @@ export class StoreMember implements Component {
       const known = membership.get(id);
       if (!known || known.peerUrls.join() === peerUrls.join()) return;
       const others = membership.members.filter((other) => other.id !== id && !membership.isLearner(other.id));
-      // A leader of an earlier version sends its messages to the old address, so the update is sent to it as a client.
+      // A leader that runs an older kubun version keeps sending Raft messages to this member's old address, so no leader is known here.
+      // In that case, send the update through the other members' client API instead of proposing it.
       if (others.length > 0 && member.consensus.leader === 0n)
         await this.#remote(others.flatMap((other) => other.clientUrls)).update(id, peerUrls[0]!);
       else await member.propose({ type: "memberUpdate", id, peerUrls });

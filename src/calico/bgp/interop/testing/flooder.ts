@@ -29,7 +29,7 @@ async function session(target: string, from: string): Promise<Socket> {
     const socket = createConnection({ host: target, port: 179, localAddress: from });
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     socket.once("error", reject).once("close", reject);
-    begin(socket, from, resolve);
+    startHandshake(socket, from, resolve);
     try {
       await promise;
       // From here on, an error crashes the process.
@@ -42,7 +42,7 @@ async function session(target: string, from: string): Promise<Socket> {
 }
 
 /** @param established called once the peer has accepted our OPEN */
-function begin(socket: Socket, from: string, established: () => void): void {
+function startHandshake(socket: Socket, from: string, established: () => void): void {
   const identifier = from.split(".").reduce((n, part) => n * 256 + Number(part), 0);
   const capabilities = {
     families: new Set([0 as const]),
@@ -83,7 +83,7 @@ function* churn(): Iterable<Uint8Array> {
 }
 
 /** Encodes a whole table in advance: /24 networks from 20.0.0.0 on, with the sender as the next hop. */
-function recorded(from: string, count: number): Uint8Array[] {
+function encodeTable(from: string, count: number): Uint8Array[] {
   const nextHop = Uint8Array.from(from.split("."), Number);
   const write = (n: number, into: Uint8Array, at: number) => {
     into.set([24, 20 + (n >> 16), (n >> 8) & 255, n & 255], at);
@@ -94,7 +94,7 @@ function recorded(from: string, count: number): Uint8Array[] {
 
 const modes: Record<string, (target: string, from: string, count: number) => Promise<unknown>> = {
   recorded: async (target, from, count) => {
-    const messages = [Buffer.concat(recorded(from, count))];
+    const messages = [Buffer.concat(encodeTable(from, count))];
     await sendAll(await session(target, from), messages);
   },
   million: async (...ends) => sendAll(await session(ends[0], ends[1]), million()),

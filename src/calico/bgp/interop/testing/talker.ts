@@ -7,12 +7,12 @@ import { encodeOpen } from "../../wire/open.ts";
 export interface Case {
   /** The source address. */
   from: string;
-  /** Hex bytes to send instead of OPEN, or once the session is established. */
+  /** Hex-encoded messages. `open` is sent instead of a valid OPEN, and `update` is sent once the session is established. */
   open?: string;
   update?: string;
 }
 
-/** In seconds, so the speaker sends a KEEPALIVE every second. */
+/** The hold time in seconds. With this value, the speaker sends a KEEPALIVE every second. */
 const HOLD = 3;
 /** A message counts as accepted after this many KEEPALIVEs. */
 const KEEPALIVES_TO_ACCEPT = 3;
@@ -27,8 +27,8 @@ const open = (from: string) =>
   });
 
 /** "3/10" for a NOTIFICATION, "closed" for a close without one, "up" if the session survives. */
-function runCase(target: string, one: Case): Promise<string> {
-  const { from, open: malformedOpen, update } = one;
+function runCase(target: string, testCase: Case): Promise<string> {
+  const { from, open: malformedOpen, update } = testCase;
   return new Promise((resolve) => {
     const socket = createConnection({ host: target, port: 179, localAddress: from });
     const frames = new Frames();
@@ -41,7 +41,7 @@ function runCase(target: string, one: Case): Promise<string> {
     socket.on("connect", () => send(malformedOpen === undefined ? open(from) : Buffer.from(malformedOpen, "hex")));
     socket.on("error", (error: NodeJS.ErrnoException) => {
       // The speaker is still starting.
-      if (error.code === "ECONNREFUSED") setTimeout(() => resolve(runCase(target, one)), 100);
+      if (error.code === "ECONNREFUSED") setTimeout(() => resolve(runCase(target, testCase)), 100);
       else done(error.message);
     });
     socket.on("close", (failed) => failed || done("closed"));
@@ -61,6 +61,6 @@ function runCase(target: string, one: Case): Promise<string> {
 
 if (import.meta.main) {
   const [target, cases] = process.argv.slice(2) as [string, string];
-  const outcomes = await Promise.all((JSON.parse(cases) as Case[]).map((one) => runCase(target, one)));
+  const outcomes = await Promise.all((JSON.parse(cases) as Case[]).map((testCase) => runCase(target, testCase)));
   console.log(JSON.stringify(outcomes));
 }
