@@ -108,7 +108,7 @@ export const calicoNetwork: PodNetwork = {
       daemon,
       plugins: () => [{ type: "calico", ipam: { type: "calico-ipam", ...families } }],
       programs: calicoPlugins({ transport, nodeName: name, linkPrefix, mtu: () => current?.mtu ?? node.mtu }),
-      translates: true,
+      masquerades: true,
       podLinks: `${linkPrefix}*`,
     };
   },

@@ -1,6 +1,6 @@
 // A hand-written protobuf codec for the API server's transactions, their responses, and watch events. All other
 // messages fall back to protobuf-es.
-import { leaveFastPath, type Reader, readCommon } from "../api/codec/wire.ts";
+import { leaveFastPath, type Reader, tryFastDecode } from "../api/codec/wire.ts";
 import type { Compare, KeyValue, Op, OpResult, TxnResult, WatchEvent } from "./etcd.ts";
 
 /** Protobuf wire types, which form the low three bits of a tag. The field numbers in this file come from rpc.proto and kv.proto. */
@@ -121,7 +121,7 @@ function readKeyValue(r: Reader): KeyValue {
 }
 
 /** Decodes the response to a transaction that has only puts. Returns undefined for any other response. */
-export const decodeTxn = (bytes: Uint8Array): TxnResult | undefined => readCommon(bytes, 0, readTxn);
+export const decodeTxn = (bytes: Uint8Array): TxnResult | undefined => tryFastDecode(bytes, 0, readTxn);
 
 function readTxn(r: Reader): TxnResult {
   const result: TxnResult = { revision: 0, succeeded: false, results: [] };
@@ -156,7 +156,7 @@ export interface WatchEvents {
 }
 
 /** Decodes a watch response with events. Returns undefined for any other response, such as a progress notification. */
-export const decodeEvents = (bytes: Uint8Array): WatchEvents | undefined => readCommon(bytes, 0, readEvents);
+export const decodeEvents = (bytes: Uint8Array): WatchEvents | undefined => tryFastDecode(bytes, 0, readEvents);
 
 function readEvents(r: Reader): WatchEvents | undefined {
   const response = { watchId: 0, revision: 0, fragment: false, events: [] as WatchEvent[] };

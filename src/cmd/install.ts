@@ -15,7 +15,17 @@ import { clusterTitle, kubernetesOf } from "../cluster/model/title.ts";
 import { Checklist } from "../cluster/progress/checklist.ts";
 import { inits, runningInit } from "../cluster/service/init.ts";
 import { checkUnit, install, linkProgram, type Unit } from "../cluster/service/install.ts";
-import { at, hasDataDir, installed, LINK, PROGRAM, SETTINGS, settingsOf, unitOf, workingDirOf } from "../cluster/service/service.ts";
+import {
+  commandsWithDataDir,
+  installed,
+  LINK,
+  PROGRAM,
+  SETTINGS,
+  settingsOf,
+  underRoot,
+  unitOf,
+  workingDirOf,
+} from "../cluster/service/service.ts";
 import { setDefaultUmask } from "../platform/files.ts";
 import { shellWord } from "../platform/shell-word.ts";
 import { readTextFile } from "../platform/text-file.ts";
@@ -62,7 +72,7 @@ function parseServiceCommand(words: readonly string[]): ServiceCommand {
 const asRoot = (words: string): string => `'${commandLine(words.split(" "), sudoUser() !== undefined)}'`;
 
 const savedSettings = (root: string, name: string): string | undefined =>
-  existsSync(at(root, settingsOf(name))) ? readTextFile(at(root, settingsOf(name))) : undefined;
+  existsSync(underRoot(root, settingsOf(name))) ? readTextFile(underRoot(root, settingsOf(name))) : undefined;
 
 /** The text of the service's settings file with these flags. Throws a UsageError for flags that the command would not take. */
 export async function newSettings(root: string, { service: { name, load }, argv }: ServiceCommand): Promise<string> {
@@ -94,7 +104,7 @@ async function checkSameDirectory(name: string, dir: DataDir): Promise<void> {
 async function planUnit(root: string, service: Service, settings: string | undefined, starts: boolean): Promise<Unit> {
   const { name, load } = service;
   const line =
-    hasDataDir.includes(name) &&
+    commandsWithDataDir.includes(name) &&
     (starts || settings) &&
     (await readFlags(withConfigFlag(await load()), settingsOf(name), settings ?? savedSettings(root, name) ?? ""));
   if (!line) return { ...service, settings, starts };

@@ -62,7 +62,7 @@ By default the cluster has one simulated node, and needs neither root nor Linux.
     if (typeof started === "number") return keeper.finish("interrupted").then(() => started);
     process.stderr.write(`kubun: the temporary cluster runs ${kubernetesOf(storedCluster({ path: started.dataDir }))}\n`);
     const env = { ...inherited, KUBECONFIG: started.kubeconfig, KUBUN_CLUSTER: started.dataDir };
-    const code = await runForwardingSignals(path, file, rest, env, (pid) => keeper.runs(pid));
+    const code = await runForwardingSignals(path, file, rest, env, (pid) => keeper.trackCommand(pid));
     const isClean = await keeper.finish(code === 0 ? "passed" : "failed");
     return code || (isClean ? 0 : 1);
   },

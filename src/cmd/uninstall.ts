@@ -12,7 +12,17 @@ import { needsRoot } from "../cluster/model/sudo.ts";
 import { interactiveStop } from "../cluster/node/stop-pods.ts";
 import { Checklist } from "../cluster/progress/checklist.ts";
 import { type Init, inits, runningInit } from "../cluster/service/init.ts";
-import { at, hasDataDir, installed, LINK, PROGRAM, SETTINGS, settingsOf, unitOf, workingDirOf } from "../cluster/service/service.ts";
+import {
+  commandsWithDataDir,
+  installed,
+  LINK,
+  PROGRAM,
+  SETTINGS,
+  settingsOf,
+  underRoot,
+  unitOf,
+  workingDirOf,
+} from "../cluster/service/service.ts";
 import { takeDown } from "../cluster/take-down.ts";
 import { removeEmpty, removeTree } from "../platform/remove-tree.ts";
 import { installedDataDir } from "./install/settings-file.ts";
@@ -25,7 +35,7 @@ import { services } from "./services.ts";
 /** Deletes a service's data. Returns what is left, and why. */
 async function removeData(root: string, name: string): Promise<string[]> {
   const leftovers: string[] = [];
-  if (hasDataDir.includes(name)) {
+  if (commandsWithDataDir.includes(name)) {
     const dir = new DataDir(await installedDataDir(root, name));
     const cluster = dir.read();
     if (cluster) {
@@ -36,9 +46,9 @@ async function removeData(root: string, name: string): Promise<string[]> {
       leftovers.push(...(await removeFromKubeconfigs(dir)));
       leftovers.push(...(await dir.purge()).map((file) => `${dir.file(file)} does not belong to the cluster and was kept`));
     }
-    removeEmpty(at(root, workingDirOf(name)));
-  } else await removeTree(at(root, workingDirOf(name)));
-  removeEmpty(at(root, SYSTEM_STATE_DIR));
+    removeEmpty(underRoot(root, workingDirOf(name)));
+  } else await removeTree(underRoot(root, workingDirOf(name)));
+  removeEmpty(underRoot(root, SYSTEM_STATE_DIR));
   return leftovers;
 }
 
@@ -61,14 +71,14 @@ async function cleanUp({ name, load }: Service, withData: boolean): Promise<void
 
 function removeUnit(root: string, init: Init, name: string): void {
   const unit = unitOf(name);
-  for (const path of [init.link(unit), init.file(unit), ...init.leftovers(unit)]) rmSync(at(root, path), { force: true });
+  for (const path of [init.link(unit), init.file(unit), ...init.leftovers(unit)]) rmSync(underRoot(root, path), { force: true });
 }
 
 function removeProgram(root: string): void {
-  const link = at(root, LINK);
+  const link = underRoot(root, LINK);
   if (lstatSync(link, { throwIfNoEntry: false })?.isSymbolicLink() && readlinkSync(link) === PROGRAM) rmSync(link);
-  for (const suffix of ["", ".previous", ".next"]) rmSync(at(root, `${PROGRAM}${suffix}`), { force: true });
-  removeEmpty(at(root, PROGRAM.slice(0, PROGRAM.lastIndexOf("/"))));
+  for (const suffix of ["", ".previous", ".next"]) rmSync(underRoot(root, `${PROGRAM}${suffix}`), { force: true });
+  removeEmpty(underRoot(root, PROGRAM.slice(0, PROGRAM.lastIndexOf("/"))));
 }
 
 export default command({
@@ -100,25 +110,25 @@ export default command({
         `${args.join(" ")} is not installed; ${installedNames.length > 0 ? `installed: ${installedNames.map(displayName).join(", ")}` : "nothing is"}`,
       );
     if (root === "" && !o["keep-data"])
-      for (const name of names) if (hasDataDir.includes(name)) await checkData(new DataDir(await installedDataDir(root, name)));
+      for (const name of names) if (commandsWithDataDir.includes(name)) await checkData(new DataDir(await installedDataDir(root, name)));
     const progress = new Checklist();
     const leftovers: string[] = [];
     for (const name of names)
       await progress.run(unitOf(name), async () => {
         if (root === "") {
           init.stop(unitOf(name));
-          if (hasDataDir.includes(name)) await takeDown(new DataDir(await installedDataDir(root, name)), interactiveStop());
+          if (commandsWithDataDir.includes(name)) await takeDown(new DataDir(await installedDataDir(root, name)), interactiveStop());
           else await cleanUp(found.find((service) => service.name === name)!, !o["keep-data"]);
         }
         removeUnit(root, init, name);
         if (o["keep-data"]) return;
         leftovers.push(...(await removeData(root, name)));
-        rmSync(at(root, settingsOf(name)), { force: true });
+        rmSync(underRoot(root, settingsOf(name)), { force: true });
       });
     progress.close();
     if (root === "") init.reload();
     if (names.length === installedNames.length) removeProgram(root);
-    removeEmpty(at(root, SETTINGS));
+    removeEmpty(underRoot(root, SETTINGS));
     for (const line of leftovers) process.stdout.write(`${line}\n`);
     process.stdout.write(names.length > 0 ? `uninstalled: ${names.map(unitOf).join(", ")}\n` : "nothing is installed\n");
   },

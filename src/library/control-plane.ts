@@ -50,7 +50,7 @@ export async function startControlPlane(
     clock,
     testing: { faults, clock },
     issuer: "https://kubernetes.default.svc",
-    usesAccounts: true,
+    useServiceAccountCredentials: true,
   };
   const { transport } = await group.rollBackOnError(() => controlPlane(spec, pki, store.client(), placement));
   return {

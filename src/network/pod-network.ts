@@ -64,7 +64,7 @@ export interface NodeNetwork {
   /** The plugins that run in the runtime's process. */
   readonly programs?: CniPrograms;
   /** Whether the network masquerades pod egress itself, so that kube-proxy does not. */
-  readonly translates?: boolean;
+  readonly masquerades?: boolean;
   /** The interface pattern by which policies recognize local pods. Default: the bridge. */
   readonly podLinks?: string;
 }

@@ -31,11 +31,11 @@ export function parentOf(pid: number): number | undefined {
 
 /** A process's command line. Undefined if the process is gone. */
 export const argumentsOf = (pid: number): string[] | undefined =>
-  isLinux ? procFile(pid, "cmdline")?.split("\0") : darwin.startOf(pid)?.args;
+  isLinux ? procFile(pid, "cmdline")?.split("\0") : darwin.argsAndEnvOf(pid)?.args;
 
 /** Reads a variable from a process's initial environment. On Linux, throws EACCES if the process belongs to another user. */
 export function variableOf(pid: number, name: string): string | undefined {
-  const env = isLinux ? procFile(pid, "environ")?.split("\0") : darwin.startOf(pid)?.env;
+  const env = isLinux ? procFile(pid, "environ")?.split("\0") : darwin.argsAndEnvOf(pid)?.env;
   return env?.find((entry) => entry.startsWith(`${name}=`))?.slice(name.length + 1);
 }
 

@@ -59,7 +59,7 @@ export class ActuatedResources {
   }
 
   /** The running containers whose resources differ from the spec. */
-  due(pod: coreV1.Pod, rt: RuntimePod): Resize[] {
+  unappliedResizes(pod: coreV1.Pod, rt: RuntimePod): Resize[] {
     return initAndRegularContainers(pod.spec).flatMap((spec) => {
       const container = findContainer(rt, spec.name);
       if (container?.state !== "running") return [];
@@ -83,7 +83,7 @@ export class ActuatedResources {
   /** Adds the restarts that a resize requires to the pod's actions. */
   addRestarts(actions: PodActions, pod: coreV1.Pod, rt: RuntimePod): void {
     if (actions.killPod || actions.reset) return;
-    for (const { container, spec, before, after } of this.due(pod, rt)) {
+    for (const { container, spec, before, after } of this.unappliedResizes(pod, rt)) {
       const changed = changedResourceNames(before, after);
       const restarts = spec.resizePolicy?.some((p) => p.restartPolicy === "RestartContainer" && changed.includes(p.resourceName));
       if (!restarts || actions.kill.some((k) => k.container === container)) continue;
@@ -101,6 +101,6 @@ export class ActuatedResources {
   /** Whether a container does not yet have the resources that the pod was granted. */
   isInProgress(pod: coreV1.Pod, rt: RuntimePod): boolean {
     const awaitsSuccessor = this.#restarting.entries().some(([name, id]) => findContainer(rt, name)?.id === id);
-    return awaitsSuccessor || this.due(pod, rt).length > 0 || (this.isPodDue(pod) && pod.spec.resources !== undefined);
+    return awaitsSuccessor || this.unappliedResizes(pod, rt).length > 0 || (this.isPodDue(pod) && pod.spec.resources !== undefined);
   }
 }

@@ -100,10 +100,15 @@ test("the scheduler is asked again once for each shortage that it did not see", 
   allocations.add(podRequesting("1"));
   const pod = podRequesting("2", { conditions: [evaluatedCondition] });
   const beside = (cpu: string) => allocations.allocate(pod, [podRequesting(cpu)], place).pending!;
-  expect(allocations.disputes(podRequesting("2"), beside("1"))).toBe(false);
-  expect(["1", "1", "500m", "500m"].map((cpu) => allocations.disputes(pod, beside(cpu)))).toEqual([true, false, true, false]);
+  expect(allocations.shouldRequestReevaluation(podRequesting("2"), beside("1"))).toBe(false);
+  expect(["1", "1", "500m", "500m"].map((cpu) => allocations.shouldRequestReevaluation(pod, beside(cpu)))).toEqual([
+    true,
+    false,
+    true,
+    false,
+  ]);
   allocations.forgetDisputes();
-  expect(allocations.disputes(pod, beside("500m"))).toBe(true);
+  expect(allocations.shouldRequestReevaluation(pod, beside("500m"))).toBe(true);
 });
 
 test("a container with swap gets other memory only by a restart", () => {

@@ -143,7 +143,7 @@ export class Allocations {
    * Whether the scheduler should evaluate a resize again, because it found capacity and the kubelet did not. Returns true only
    * once per shortage until `forgetDisputes`, or the scheduler and the kubelet would loop for as long as they disagree.
    */
-  disputes(pod: coreV1.Pod, { message }: PendingResize): boolean {
+  shouldRequestReevaluation(pod: coreV1.Pod, { message }: PendingResize): boolean {
     if (!evaluationOf(pod) || !message.startsWith(SHORTAGE)) return false;
     const shortage = `${pod.metadata.generation} ${message}`;
     if (this.#disputed.get(pod.metadata.uid!) === shortage) return false;

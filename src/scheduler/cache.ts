@@ -69,7 +69,7 @@ export class Cache {
       if (slot === undefined) others.set(name, amount(name, quantity));
       else slots.set(slot, amount(name, quantity));
     }
-    info.others = others;
+    info.slotlessAllocatable = others;
     const flags = FLAG_PRESENT | (node.spec?.unschedulable ? FLAG_UNSCHEDULABLE : 0);
     this.columns.setNode(info.row, slots, flags, node.spec?.taints ?? []);
     return info;
@@ -155,7 +155,7 @@ export class Cache {
   #nodeInfo(name: string): NodeInfo {
     let info = this.#nodes.get(name);
     if (!info) {
-      info = { name, row: this.columns.addRow(), node: undefined, pods: new Map(), others: new Map() };
+      info = { name, row: this.columns.addRow(), node: undefined, pods: new Map(), slotlessAllocatable: new Map() };
       this.#nodes.set(name, info);
       this.#byRow[info.row] = info;
       this.generation++;

@@ -330,6 +330,6 @@ export function conflictMask(info: PodInfo, at: NodeInfo): number {
     for (const other of at.pods.values()) if (info.ports.some((a) => other.ports.some((b) => portsConflict(a, b)))) mask |= MASK_PORTS;
   }
   for (const [name, requested] of slotlessRequests(info))
-    if ((at.others.get(name) ?? 0) - slotlessUsage(at, name) < requested) mask |= MASK_RESOURCES;
+    if ((at.slotlessAllocatable.get(name) ?? 0) - slotlessUsage(at, name) < requested) mask |= MASK_RESOURCES;
   return mask;
 }

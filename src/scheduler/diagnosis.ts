@@ -116,7 +116,8 @@ export function insufficientResources(
   const slots = [...info.usage.slots].sort((a, b) => Number(b[0] === RESOURCE_PODS) - Number(a[0] === RESOURCE_PODS) || a[0] - b[0]);
   for (const [slot, wanted] of slots)
     if (!(info.ignored & (1 << slot))) add(names[slot]!, wanted, columns.allocatable(nodeInfo.row, slot), columns.used(nodeInfo.row, slot));
-  for (const [name, wanted] of slotlessRequests(info)) add(name, wanted, nodeInfo.others.get(name) ?? 0, slotlessUsage(nodeInfo, name));
+  for (const [name, wanted] of slotlessRequests(info))
+    add(name, wanted, nodeInfo.slotlessAllocatable.get(name) ?? 0, slotlessUsage(nodeInfo, name));
   return found;
 }
 

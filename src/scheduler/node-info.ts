@@ -8,5 +8,5 @@ export interface NodeInfo {
   node: coreV1.Node | undefined;
   readonly pods: Map<string, PodInfo>;
   /** Allocatable amounts of resources that have no column in the scheduling kernel's node table. */
-  others: ReadonlyMap<string, number>;
+  slotlessAllocatable: ReadonlyMap<string, number>;
 }

@@ -345,13 +345,13 @@ export class Reader {
 /** Created once, because leaving a fast path is no error, and a stack trace would cost more than the slow path. */
 const fastPathExit = new WireError("an uncommon message");
 
-/** Aborts the `read` callback of {@link readCommon}, so that the caller falls back to the general decoder. */
+/** Aborts the `read` callback of {@link tryFastDecode}, so that the caller falls back to the general decoder. */
 export function leaveFastPath(): never {
   throw fastPathExit;
 }
 
 /** Runs a fast decoder for a message's common forms. Returns undefined for other or malformed bytes, which protobuf-es then decodes. */
-export function readCommon<T>(bytes: Uint8Array, start: number, read: (reader: Reader) => T): T | undefined {
+export function tryFastDecode<T>(bytes: Uint8Array, start: number, read: (reader: Reader) => T): T | undefined {
   try {
     return read(new Reader(bytes, start));
   } catch (error) {

@@ -26,7 +26,7 @@ export const nameIn = (group: string, name: string): string =>
   renamed.find((names) => (names as readonly string[]).includes(name))?.[group === V1_GROUP ? 1 : 0] ?? name;
 
 /** The name of the other group's CRD for the same kind; undefined for a CRD that is not Calico's. */
-export function twinOf(name: string): string | undefined {
+export function crdNameInOtherGroup(name: string): string | undefined {
   const at = name.indexOf(".");
   const group = name.slice(at + 1);
   const other = group === V3_GROUP ? V1_GROUP : group === V1_GROUP ? V3_GROUP : undefined;

@@ -159,7 +159,7 @@ export interface ContainerContext {
   /** All volumes, including invalid ones. */
   allVolumes: ReadonlyMap<string, core.Volume>;
   /** The pod runs in a user namespace. */
-  ownUsers: boolean;
+  hasUserNamespace: boolean;
   /** The pod's restartPolicy. */
   restartPolicy: string;
   /** The pod's terminationGracePeriodSeconds. */
@@ -181,7 +181,7 @@ export function validateContainer(c: core.Container, field: string, context: Con
   validateVolumeDevices(c, context.volumes, `${field}.volumeDevices`, errors);
   validateResizePolicy(c.resizePolicy, context.restartPolicy, `${field}.resizePolicy`, errors);
   validateResourceRequirements(c.resources, `${field}.resources`, errors);
-  if (c.securityContext) validateContainerSecurityContext(c.securityContext, context.ownUsers, `${field}.securityContext`, errors);
+  if (c.securityContext) validateContainerSecurityContext(c.securityContext, context.hasUserNamespace, `${field}.securityContext`, errors);
 }
 
 /** Validates the probes and lifecycle hooks of a regular container or a sidecar. */

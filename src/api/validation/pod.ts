@@ -22,7 +22,7 @@ export function validatePodSpec(spec: core.PodSpec, field: string, errors: Error
     volumes: validateVolumes(spec.volumes, `${field}.volumes`, errors),
     allVolumes: new Map(spec.volumes?.map((volume) => [volume.name, volume])),
     names: new Set(),
-    ownUsers: spec.hostUsers === false,
+    hasUserNamespace: spec.hostUsers === false,
     restartPolicy: spec.restartPolicy ?? "Always",
     gracePeriod: spec.terminationGracePeriodSeconds ?? 30,
   };

@@ -1,7 +1,7 @@
 // The CRD controller: serves each CRD's kinds, updates its status, and deletes its objects when it is deleted.
 import { deepEqual } from "../../api/equal.ts";
 import type { CustomResourceDefinition } from "../../api/gen/apiextensions/v1.ts";
-import { twinOf } from "../../api/rules/calico-groups.ts";
+import { crdNameInOtherGroup } from "../../api/rules/calico-groups.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { isConflict, isNotFound } from "../../api/status.ts";
@@ -111,7 +111,7 @@ export class Definitions {
 
   async #sync(name: string): Promise<void> {
     const definition = this.#find(name);
-    const twin = twinOf(name);
+    const twin = crdNameInOtherGroup(name);
     if (!definition) {
       const source = twin && this.#served.has(twin) ? this.#find(twin) : undefined;
       const implied = source && impliedTwin(source);
@@ -182,7 +182,7 @@ export class Definitions {
     if (before && isSame(before.definition, definition)) return;
     const { resources } = this.#registry;
     const isTerminating = () => {
-      const currentCrd = this.#find(name) ?? this.#find(twinOf(name) ?? name);
+      const currentCrd = this.#find(name) ?? this.#find(crdNameInOtherGroup(name) ?? name);
       return currentCrd !== undefined && isTrue(currentCrd, "Terminating");
     };
     const sendReview: SendReview = ({ clientConfig }, review) => callWebhook(resources, clientConfig!, review, CONVERSION_SECONDS);
@@ -225,7 +225,7 @@ export class Definitions {
     if (!kind) return setTerminating("False", "NeverEstablished", "resource was never established", removeFinalizer);
     const { info } = kind;
     const definition = this.#find(name);
-    const twin = this.#find(twinOf(name) ?? name);
+    const twin = this.#find(crdNameInOtherGroup(name) ?? name);
     // If two CRDs share their stored objects, the objects are deleted only when both CRDs are deleted.
     if (definition && twin && !twin.metadata.deletionTimestamp && storageGroupOf(twin) === storageGroupOf(definition))
       return setTerminating("False", "InstancesShared", `the instances are kept for ${twin.metadata.name}`, removeFinalizer);

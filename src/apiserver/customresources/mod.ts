@@ -1,7 +1,7 @@
 // Serves custom resources (upstream's apiextensions-apiserver).
 // The implementation, in definitions.ts, is loaded with the first CRD.
 import type { GroupVersionResource } from "../../api/object.ts";
-import { twinOf } from "../../api/rules/calico-groups.ts";
+import { crdNameInOtherGroup } from "../../api/rules/calico-groups.ts";
 import type { Registry } from "../registry/registry.ts";
 import type { WatchCache } from "../storage/watch-cache.ts";
 import type { Definitions } from "./definitions.ts";
@@ -32,7 +32,7 @@ export class CustomResources {
   whenServed({ group, resource }: GroupVersionResource): Promise<void> | undefined {
     const name = `${resource}.${group}`;
     if (this.#watchCache.get(name)) return this.#definitions?.then((d) => d.settled(name));
-    const twin = twinOf(name);
+    const twin = crdNameInOtherGroup(name);
     return twin && this.#watchCache.get(twin) ? this.#definitions?.then((d) => d.settled(twin).then(() => d.settled(name))) : undefined;
   }
 

@@ -12,7 +12,7 @@ import type { Deleted, DeleteOptions } from "../registry/delete.ts";
 import type { Watcher } from "../registry/watch.ts";
 import type { Entry } from "../storage/entry.ts";
 import { successMeta } from "../subresources/success.ts";
-import { type Api, selected, unknownPath } from "../verbs/api.ts";
+import { type Api, listAuthorizationTarget, unknownPath } from "../verbs/api.ts";
 import { patchOf, readBody } from "./body.ts";
 import {
   EventEncoder,
@@ -113,7 +113,7 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
   const verb = resourceVerb(incoming.method, target, isWatch) ?? "";
   const { form, context, selection, patch } = await parse(api, request, kind, verb, baseContext).catch(async (error: unknown) => {
     // An unauthorized user must get 403 rather than the parse error. Requests that parse are authorized in the `Api` methods.
-    await api.authorize(baseContext, verb, target, selected(target, decodeParameters(query, ["fieldSelector"])));
+    await api.authorize(baseContext, verb, target, listAuthorizationTarget(target, decodeParameters(query, ["fieldSelector"])));
     throw error;
   });
   switch (incoming.method) {

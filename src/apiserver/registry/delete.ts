@@ -11,7 +11,7 @@ import { Entry } from "../storage/entry.ts";
 import { checkPreconditions, mayHaveBeenApplied, type Preconditions } from "../storage/errors.ts";
 import { objectKey } from "../storage/keys.ts";
 import type { Change } from "../storage/storage.ts";
-import { list, named } from "./read.ts";
+import { groupResourceOf, list } from "./read.ts";
 import { type AdmissionRequest, hookOf, type Registry, type Resource } from "./registry.ts";
 import type { Shard } from "./shards.ts";
 import { loadView } from "./view.ts";
@@ -151,7 +151,7 @@ export async function remove(
   const change = async (current: Entry | undefined): Promise<Change> => {
     await attempt.finish(false);
     attempt = new WriteAttempt();
-    if (!current) throw notFound(named(resource), name);
+    if (!current) throw notFound(groupResourceOf(resource), name);
     const old = (await inStrategyVersion(resource, current)) as Stored;
     const request: AdmissionRequest = {
       operation: "delete",
@@ -187,7 +187,7 @@ export async function remove(
   });
   await attempt.finish(result.changed);
   const { entry, gone } = context.dryRun && dryRunResult ? dryRunResult : { entry: result.entry, gone: result.deleted };
-  if (!entry) throw notFound(named(resource), name);
+  if (!entry) throw notFound(groupResourceOf(resource), name);
   if (!gone && isDue(resource, entry)) return { entry: await loadView(resource, await removeMarked(resource, context, entry)), gone: true };
   return { entry: await loadView(resource, entry), gone };
 }

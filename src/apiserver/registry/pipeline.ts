@@ -17,44 +17,42 @@ export interface Step {
 export const pipeline: readonly Step[] = [
   {
     name: "identity",
-    description:
-      "What only the server says of an object, such as its UID and times, and whether the client means the object that is stored.",
+    description: "Sets system metadata, such as the UID and timestamps, and checks the client's preconditions.",
     run: steps.identity,
   },
-  { name: "owners", description: "An owner that the client names twice is named once.", run: dedupeSent },
-  { name: "storage version", description: "The object becomes the version of its kind that the store holds.", run: steps.storageVersion },
+  { name: "owners", description: "Removes duplicate owner references from the request.", run: dedupeSent },
+  { name: "storage version", description: "Converts the object to its storage version.", run: steps.storageVersion },
   {
     name: "field managers",
-    description: "Who set which fields. What later steps fill in is nobody's.",
+    description: "Updates managedFields. Fields that later steps set have no manager.",
     run: steps.fieldManagers,
   },
   {
     name: "mutating admission",
-    description: "What the cluster's own settings and objects, and its webhooks, change in an object (a plugin's `admit`).",
+    description: "Runs mutating admission plugins and webhooks (a plugin's `admit`).",
     run: (write) => write.registry.admission.admit(write),
   },
-  { name: "owners again", description: "The same, for what a patch or a webhook has added.", run: dedupeAdmitted },
+  { name: "owners again", description: "Removes duplicate owner references that a patch or a webhook added.", run: dedupeAdmitted },
   {
     name: "guard",
-    description: "Whether the user may, where that depends on what is in the object (a strategy's `guard`).",
+    description: "Runs authorization checks that depend on the object's contents (a strategy's `guard`).",
     run: steps.guard,
   },
   {
     name: "strategy",
-    description: "What the kind lets this request change, and what follows from it (a strategy's `prepare…`).",
+    description: "Resets fields that this request may not change, and sets derived ones (a strategy's `prepare…`).",
     run: steps.strategy,
   },
-  { name: "feature gates", description: "Fields of features that are off are left out.", run: steps.featureGates },
-  { name: "generation", description: "Counts the changes of what the kind wants counted.", run: steps.generation },
+  { name: "feature gates", description: "Drops the fields of disabled features.", run: steps.featureGates },
+  { name: "generation", description: "Increments metadata.generation if the desired state changed.", run: steps.generation },
   {
     name: "validation",
-    description:
-      "Whether the object is well formed, by itself and beside the stored one (a kind's `validate`), and what may not do what its author wants (its `warnings`).",
+    description: "Validates the object and the update (a kind's `validate`), and collects warnings (its `warnings`).",
     run: steps.validation,
   },
   {
     name: "validating admission",
-    description: "What the cluster refuses of well-formed objects: the last word before the store (a plugin's `validate`).",
+    description: "Runs validating admission plugins and webhooks (a plugin's `validate`).",
     run: (write) => write.registry.admission.validate(write),
   },
 ];

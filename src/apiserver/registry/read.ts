@@ -20,7 +20,7 @@ export interface ListResult {
   shardInfo?: { selector: string };
 }
 
-export const named = (resource: Resource) => ({ group: resource.info.group, resource: resource.info.plural });
+export const groupResourceOf = (resource: Resource) => ({ group: resource.info.group, resource: resource.info.plural });
 
 /** Parses a resourceVersion parameter, with "" as 0. Throws 400 if it is malformed. */
 export function parseVersion(text: string | undefined): number {
@@ -42,7 +42,7 @@ export async function get(resource: Resource, namespace: string | undefined, nam
     resource.watchCache.checkDecrypted({ from: key, end: `${key}\0` });
     entry = resource.watchCache.get(key);
   } else entry = await storage.get(resource.watchCache, key);
-  if (!entry) throw notFound(named(resource), name);
+  if (!entry) throw notFound(groupResourceOf(resource), name);
   return loadView(resource, entry);
 }
 

@@ -17,7 +17,7 @@ import { existsIn } from "../../api/version.ts";
 import type { MutableObject, Stored } from "../model/object.ts";
 import { objectKey } from "../storage/keys.ts";
 import { withConversions } from "./manager-versions.ts";
-import { named } from "./read.ts";
+import { groupResourceOf } from "./read.ts";
 import type { AdmissionRequest, Registry, Resource } from "./registry.ts";
 import { runTask } from "./tasks.ts";
 
@@ -113,7 +113,7 @@ export function failedPrecondition(
   const path = context.dryRun ? `/${watchCache.prefix}/${key}` : Buffer.from(storage.key(watchCache, key)).toString();
   const why = `Precondition failed: ${field} in precondition: ${wanted}, ${field} in object meta: ${found}`;
   const message = `StorageError: invalid object, Code: 4, Key: ${path}, ResourceVersion: 0, AdditionalErrorMsg: ${why}`;
-  return conflict(named(resource), key.slice(key.indexOf("/") + 1), message);
+  return conflict(groupResourceOf(resource), key.slice(key.indexOf("/") + 1), message);
 }
 
 function sameIdentity(write: Write, old: Stored): void {
@@ -126,7 +126,7 @@ function sameIdentity(write: Write, old: Stored): void {
   const hasOtherUid = meta.uid && meta.uid !== old.metadata.uid;
   if (hasOtherUid && !isPatch) throw failedPrecondition(write, objectKey(meta.namespace, name), "UID", meta.uid!, old.metadata.uid);
   if (meta.resourceVersion && meta.resourceVersion !== "0" && !unconditional) {
-    if (meta.resourceVersion !== old.metadata.resourceVersion) throw conflict(named(resource), name, MODIFIED_TEXT);
+    if (meta.resourceVersion !== old.metadata.resourceVersion) throw conflict(groupResourceOf(resource), name, MODIFIED_TEXT);
   } else if (!resource.info.unconditionalUpdate && !unconditional) {
     throw invalid({ group: resource.info.group, kind: resource.info.plural }, name, [
       { reason: "FieldValueInvalid", field: "metadata.resourceVersion", message: "Invalid value: 0: must be specified for an update" },

@@ -6,7 +6,7 @@ import type { RequestContext } from "../model/request.ts";
 import { Entry } from "../storage/entry.ts";
 import { objectKey } from "../storage/keys.ts";
 import { checkDeleteOptions, type Deleted, type DeleteOptions } from "./delete.ts";
-import { named } from "./read.ts";
+import { groupResourceOf } from "./read.ts";
 import type { Resource } from "./registry.ts";
 
 const OPTION = "ignoreStoreReadErrorWithClusterBreakingPotential";
@@ -17,7 +17,7 @@ export const isUnsafe = (options: DeleteOptions, gates: FeatureGates): boolean =
   options[OPTION] === true && gates.enabled("AllowUnsafeMalformedObjectDeletion");
 
 /** Builds the 422 error for an invalid use of the option. */
-export function misused(reasons: readonly string[]): StatusError {
+export function invalidUnsafeDeleteError(reasons: readonly string[]): StatusError {
   const errors = new Errors();
   for (const why of reasons) errors.invalid(OPTION, true, why);
   return invalid({ group: "meta.k8s.io", kind: "DeleteOptions" }, "", errors.list);
@@ -32,12 +32,12 @@ export async function removeUnreadable(
 ): Promise<Deleted> {
   checkDeleteOptions(options);
   const others = exclusive.filter((field) => options[field] !== undefined);
-  if (others.length > 0) throw misused(others.map((field) => `cannot be set together with .${field}`));
+  if (others.length > 0) throw invalidUnsafeDeleteError(others.map((field) => `cannot be set together with .${field}`));
   context.audit?.annotate("apiserver.k8s.io/unsafe-delete-ignore-read-error", "");
   const { storage, watchCache } = resource;
   const key = objectKey(namespace, name);
   const found = await storage.deleteUnreadable(watchCache, key, Boolean(context.dryRun || options.dryRun?.length));
-  if (found === "absent") throw notFound(named(resource), name);
+  if (found === "absent") throw notFound(groupResourceOf(resource), name);
   if (found === "unreadable") return { entry: new Entry(key, 0, { metadata: { name, namespace } }), gone: true, unreadable: true };
-  throw conflict(named(resource), name, "unsafe deletion is not allowed because the object is decodable from storage");
+  throw conflict(groupResourceOf(resource), name, "unsafe deletion is not allowed because the object is decodable from storage");
 }

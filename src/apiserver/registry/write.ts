@@ -12,7 +12,7 @@ import { Entry } from "../storage/entry.ts";
 import { mayHaveBeenApplied, TxnPartConflict } from "../storage/errors.ts";
 import { objectKey } from "../storage/keys.ts";
 import { run } from "./pipeline.ts";
-import { named } from "./read.ts";
+import { groupResourceOf } from "./read.ts";
 import { hookOf, type Registry, type Resource } from "./registry.ts";
 import { checkNamespace, failedPrecondition, fromStored, MODIFIED_TEXT, nameMismatch, type Write, type WriteOptions } from "./steps.ts";
 import { loadView } from "./view.ts";
@@ -110,7 +110,7 @@ async function insert({ registry, resource, context, object, attempt: firstAttem
       if (reservation) attempt.onFinish((wasStored) => reservation.settle(wasStored));
       const txnPart = await attempt.buildTxnPart(reservation?.txnPart);
       if (context.dryRun) {
-        if (await storage.get(watchCache, key)) throw alreadyExists(named(resource), object.metadata.name!);
+        if (await storage.get(watchCache, key)) throw alreadyExists(groupResourceOf(resource), object.metadata.name!);
         return loadView(resource, new Entry(key, 0, await toStore(resource, candidate)));
       }
       // Upstream checks this in storage, so validation errors come first and a dry run skips it.
@@ -118,7 +118,7 @@ async function insert({ registry, resource, context, object, attempt: firstAttem
       delete candidate.metadata.resourceVersion;
       const value = await toStore(resource, candidate);
       const entry = await storage.create(watchCache, key, value, info.expires && registry.parts.eventTtlSeconds, txnPart, context);
-      if (!entry) throw alreadyExists(named(resource), object.metadata.name!);
+      if (!entry) throw alreadyExists(groupResourceOf(resource), object.metadata.name!);
       stored = true;
       return await loadView(resource, entry);
     } catch (error) {
@@ -173,7 +173,7 @@ export async function update(
           const { uid } = (await transform(undefined)).metadata;
           if (uid) throw failedPrecondition({ resource, context }, key, "UID", uid);
         }
-        if (!options.create || options.subresource) throw notFound(named(resource), name);
+        if (!options.create || options.subresource) throw notFound(groupResourceOf(resource), name);
         await options.create();
         objectToCreate = await transform(undefined);
         return { keep: true };
@@ -228,7 +228,7 @@ export async function update(
     objectToCreate.metadata ??= {};
     if (objectToCreate.metadata.uid) throw failedPrecondition({ resource, context }, key, "UID", objectToCreate.metadata.uid);
     if (objectToCreate.metadata.resourceVersion && objectToCreate.metadata.resourceVersion !== "0")
-      throw conflict(named(resource), name, MODIFIED_TEXT);
+      throw conflict(groupResourceOf(resource), name, MODIFIED_TEXT);
     delete objectToCreate.metadata.resourceVersion;
     objectToCreate.metadata.name ??= name;
     if (objectToCreate.metadata.name !== name) throw nameMismatch(objectToCreate.metadata.name, name);

@@ -13,7 +13,7 @@ import { validateObjectMeta } from "../../api/validation/meta.ts";
 import { runAdmission } from "../registry/admit.ts";
 import { managedFieldsOf } from "../registry/managed.ts";
 import { mutableCopy } from "../registry/patch.ts";
-import { named } from "../registry/read.ts";
+import { groupResourceOf } from "../registry/read.ts";
 import type { Subresource } from "../registry/registry.ts";
 import { MODIFIED_TEXT } from "../registry/steps.ts";
 import { update } from "../registry/write.ts";
@@ -78,7 +78,7 @@ export function scaleBy(replicas: Replicas): Required<Pick<Subresource<autoscali
           validateScale({ ...desired, metadata: { ...desired.metadata, name: target.name, namespace: target.namespace } });
         const { resourceVersion } = desired.metadata;
         if (resourceVersion && resourceVersion !== object.metadata.resourceVersion)
-          throw conflict(named(resource), target.name, MODIFIED_TEXT);
+          throw conflict(groupResourceOf(resource), target.name, MODIFIED_TEXT);
         replicas.write(object, desired.spec?.replicas ?? 0);
         return object;
       };

@@ -21,7 +21,7 @@ import type { Registry, Resource, Subresource } from "../registry/registry.ts";
 import { parseShard, type Shard } from "../registry/shards.ts";
 import { checkNamespace, nameMismatch } from "../registry/steps.ts";
 import { decode, patch } from "../registry/tasks.ts";
-import { isUnsafe, misused, removeUnreadable } from "../registry/unsafe-delete.ts";
+import { invalidUnsafeDeleteError, isUnsafe, removeUnreadable } from "../registry/unsafe-delete.ts";
 import { type Watcher, watch } from "../registry/watch.ts";
 import { create, update } from "../registry/write.ts";
 import type { Entry } from "../storage/entry.ts";
@@ -181,7 +181,7 @@ export class Api {
   }
 
   async list(context: RequestContext, target: Target, options: ListOptions): Promise<ListResult> {
-    const wait = this.#permit(context, "list", target, selected(target, options));
+    const wait = this.#permit(context, "list", target, listAuthorizationTarget(target, options));
     if (wait) await wait;
     const virtual = this.virtual(target);
     if (virtual?.list) return virtual.list(options, target);
@@ -198,7 +198,7 @@ export class Api {
   }
 
   async watch(context: RequestContext, target: Target, options: WatchOptions): Promise<Watcher> {
-    const wait = this.#permit(context, "watch", target, selected(target, options));
+    const wait = this.#permit(context, "watch", target, listAuthorizationTarget(target, options));
     if (wait) await wait;
     return watch(this.resource(target), target.namespace, options, target.name, this.#shardOf(options));
   }
@@ -319,7 +319,7 @@ export class Api {
     const resource = this.resource(target);
     if (!resource.info.deleteCollection) throw methodNotAllowed();
     if (isUnsafe(options, this.registry.gates))
-      throw misused(["is not allowed with DELETECOLLECTION, try again after removing the option"]);
+      throw invalidUnsafeDeleteError(["is not allowed with DELETECOLLECTION, try again after removing the option"]);
     return removeCollection(this.registry, resource, context, target.namespace, options, selection, this.#shardOf(selection));
   }
 
@@ -347,7 +347,7 @@ function checkScope({ namespaced, virtual, verbs }: Kind, verb: string, { namesp
 }
 
 /** The target of a list or watch. Selecting a single name requires permission only for that name. */
-export function selected(target: Target, options: ListOptions): AuthorizationTarget {
+export function listAuthorizationTarget(target: Target, options: ListOptions): AuthorizationTarget {
   if (!options.fieldSelector) return target;
   const fieldSelector = fieldRequirements(options.fieldSelector);
   const name = target.name ?? fieldSelector.find((r) => r.field === "metadata.name" && r.operator === "=")?.value;

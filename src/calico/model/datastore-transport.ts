@@ -1,7 +1,7 @@
 // kubun's Calico components speak projectcalico.org/v3. On a cluster that stores Calico's objects
 // only in crd.projectcalico.org/v1, as most do, this transport translates their requests.
 import type { KubeList, KubeObject } from "../../api/object.ts";
-import { CRD_V1, nameIn, objectIn, twinOf, unpackMetadata, V1_GROUP, V3_GROUP } from "../../api/rules/calico-groups.ts";
+import { CRD_V1, crdNameInOtherGroup, nameIn, objectIn, unpackMetadata, V1_GROUP, V3_GROUP } from "../../api/rules/calico-groups.ts";
 import { isNotFound, StatusError } from "../../api/status.ts";
 import type { ApiTransport, Target, WatchEvent } from "../../client/transport.ts";
 
@@ -45,7 +45,7 @@ function fromV1<O>(received: O): O {
 /** Gives a v1 CRD the name of its v3 counterpart, and vice versa, because components detect a served kind by its v3 CRD name. */
 function swapCrdName<O>(received: O): O {
   const { metadata } = received as KubeObject;
-  const name = twinOf(metadata.name ?? "");
+  const name = crdNameInOtherGroup(metadata.name ?? "");
   return name ? { ...received, metadata: { ...metadata, name } } : received;
 }
 

@@ -9,7 +9,7 @@ import { removeTree } from "../../platform/remove-tree.ts";
 import { clusterOfOne, createStore } from "../../store/backup/create.ts";
 import { planeDir } from "../control-plane/high-availability.ts";
 import { markGrowing } from "../control-plane/store-growth.ts";
-import { lockChoices, type Neighbour } from "../machine/neighbours.ts";
+import { lockNetworkAllocation, type Neighbour } from "../machine/neighbours.ts";
 import { unmountRuntimeFs } from "../machine/runtime-fs.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { roleOf } from "../model/cluster-file.ts";
@@ -97,7 +97,7 @@ export function asFirstMachine(cluster: ClusterFile, objects: StoredObject[]): S
 /** Writes the store, and then cluster.json, which makes the directory a cluster. */
 async function complete(dir: DataDir, draft: Draft): Promise<ClusterFile> {
   // Until the cluster's record is saved, another cluster could choose the same CIDRs.
-  using _lock = draft.cluster.runtime === "none" ? undefined : lockChoices();
+  using _lock = draft.cluster.runtime === "none" ? undefined : lockNetworkAllocation();
   const [cluster, moved] = moveNetworks(draft);
   const objects = (await draft.encrypt?.(moved)) ?? moved;
   await createStore(dir.file("etcd"), stateOfObjects(objects, draft.revision), clusterOfOne("kubun"));

@@ -5,7 +5,7 @@ import { readJson, readText, writeDurable } from "../../platform/files.ts";
 import { mountTable } from "../../platform/linux/mount-table.ts";
 import { bootId } from "../../platform/process.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
-import { hex } from "../../runtime/images/oci.ts";
+import { digestHex } from "../../runtime/images/oci.ts";
 import type { ImageRecord } from "../../runtime/images/store.ts";
 import { TreeReader } from "../backup/read-tree.ts";
 import { TreeWriter } from "../backup/write-tree.ts";
@@ -48,7 +48,7 @@ async function shareStore(from: string, to: string, store: string): Promise<stri
   const table = readJson<{ version: number; images: ImageRecord[] }>(join(from, store, "images.json"));
   if (table?.version !== 1) return [];
   const sizeFile = (layer: string) => join(from, store, "layers", layer, "size");
-  const layers = new Map(table.images.flatMap((image) => image.layers.map(hex)).map((layer) => [layer, inode(sizeFile(layer))]));
+  const layers = new Map(table.images.flatMap((image) => image.layers.map(digestHex)).map((layer) => [layer, inode(sizeFile(layer))]));
   const includes = (path: string): boolean => {
     if (!path.startsWith(`${store}/`)) return `${store}/`.startsWith(`${path}/`);
     const [top, layer, file] = path.slice(store.length + 1).split("/", 3);
@@ -64,7 +64,7 @@ async function shareStore(from: string, to: string, store: string): Promise<stri
     else await removeTree(join(to, store, "layers", layer));
   }
   const isComplete = ({ id, layers: imageLayers }: ImageRecord) =>
-    existsSync(join(to, store, "blobs/sha256", hex(id))) && imageLayers.every((layer) => layers.has(hex(layer)));
+    existsSync(join(to, store, "blobs/sha256", digestHex(id))) && imageLayers.every((layer) => layers.has(digestHex(layer)));
   const images = table.images.filter(isComplete);
   writeDurable(join(to, store, "images.json"), JSON.stringify({ ...table, images }));
   return images.filter(({ pinned }) => !pinned).map(({ id }) => id);

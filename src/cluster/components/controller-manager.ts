@@ -60,6 +60,6 @@ export function configureControllers(args: readonly string[], cluster: Features,
   return withFieldInErrors(managerFlags, async () => {
     const { values, overrides, settings } = await resolveArguments(managerFlags, args, cluster, warn);
     checkControllers(values.controllers, gatesOf(settings), warn);
-    return { ...settings, controllers: values.controllers, usesAccounts: overrides["use-service-account-credentials"] };
+    return { ...settings, controllers: values.controllers, useServiceAccountCredentials: overrides["use-service-account-credentials"] };
   });
 }

@@ -45,7 +45,7 @@ export interface Placement extends Files {
   /** The issuer of service account tokens. Defaults to https://kubernetes.default.svc.CLUSTER-DOMAIN. */
   issuer?: string;
   /** Whether each controller writes as its own service account, unless the spec says otherwise. */
-  usesAccounts?: boolean;
+  useServiceAccountCredentials?: boolean;
   /** An unstarted API server to use instead of creating one from the spec. envtest passes a server that it configured from flags. */
   apiServer?: ApiServer;
   /** Overrides the controller manager's options. If `controllers` is set, only those controllers run and the scheduler is not started. */
@@ -175,7 +175,7 @@ async function controllersOf(
       components: monitoredComponents(spec, placement),
       ...featuresOf(spec),
       clock: placement.clock,
-      transportAs: (fromArguments?.usesAccounts ?? placement.usesAccounts) ? asAccount : undefined,
+      transportAs: (fromArguments?.useServiceAccountCredentials ?? placement.useServiceAccountCredentials) ? asAccount : undefined,
       ...fromArguments,
       ...placement.controllerOptions,
     });

@@ -8,7 +8,7 @@ import { type IngressPorts, ingressPortsFile, readIngressPorts } from "../model/
 import type { ClusterSpec } from "../model/spec.ts";
 
 /** Sorts candidate ports: first the requested port, then the cluster's previous one, and last those that other clusters had. */
-export function inKeptOrder(
+export function sortByPortPreference(
   { dir, cluster }: { dir: DataDir; cluster: ClusterSpec },
   scheme: Scheme,
   candidates: readonly number[],

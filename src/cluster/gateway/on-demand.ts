@@ -12,7 +12,7 @@ import { AddonProcess, type AddonProcessOptions, addonSettingsFile } from "../pr
 import { processesOf, readSettings } from "../processes/process-group.ts";
 import { componentRows } from "../processes/status-socket.ts";
 import type { HostPorts } from "../rootless/host-ports.ts";
-import { inKeptOrder, keepPorts } from "./kept-ports.ts";
+import { keepPorts, sortByPortPreference } from "./kept-ports.ts";
 import { PortClaim } from "./port-claim.ts";
 import type { GatewayProgramSettings } from "./program.ts";
 
@@ -101,12 +101,12 @@ export class OnDemandGateway implements Component {
     const publish = (scheme: string) =>
       hostPorts && ((port: number) => hostPorts.publishPort(`ingress ${scheme}`, port, isWildcard(first) ? "127.0.0.1" : first, hosts));
     await http.choose(
-      inKeptOrder(this.#options, "http", candidatePorts("http", settings.ingressHttpPort, items)),
+      sortByPortPreference(this.#options, "http", candidatePorts("http", settings.ingressHttpPort, items)),
       addresses,
       publish("http"),
     );
     await https.choose(
-      inKeptOrder(this.#options, "https", candidatePorts("https", settings.ingressHttpsPort, items)),
+      sortByPortPreference(this.#options, "https", candidatePorts("https", settings.ingressHttpsPort, items)),
       addresses,
       publish("https"),
     );

@@ -1,5 +1,16 @@
 import { expect, test } from "bun:test";
-import { describeFaults, type Faults, faultChains, forget, formatRate, isNone, none, partition, qdiscCommands, shape } from "./faults.ts";
+import {
+  describeFaults,
+  type Faults,
+  faultChains,
+  forget,
+  formatRate,
+  isNone,
+  noFaults,
+  partition,
+  qdiscCommands,
+  shape,
+} from "./faults.ts";
 
 const names = (host: number) => ["one", "two", "three", "four"][host]!;
 const descriptions = (faults: Faults) => [0, 1, 2, 3].map((host) => describeFaults(faults, host, names).join("; "));
@@ -7,7 +18,7 @@ const rules = (faults: Faults) =>
   Object.fromEntries(faultChains(faults, (host) => `kn${host}`).chains.flatMap((c) => (c.rules.length > 0 ? [[c.name, c.rules]] : [])));
 
 test("a partition drops packets between its groups, but not within them", () => {
-  const faults = partition(none, [0, 1], [2, 3], false);
+  const faults = partition(noFaults, [0, 1], [2, 3], false);
   expect(descriptions(faults)).toEqual([
     "cut off from three, four",
     "cut off from three, four",
@@ -28,13 +39,13 @@ test("a partition drops packets between its groups, but not within them", () => 
 });
 
 test("a one-way partition is reported on both sides, and the reverse one completes it", () => {
-  const faults = partition(none, [1], [2], true);
+  const faults = partition(noFaults, [1], [2], true);
   expect(descriptions(faults)).toEqual(["", "can't send to three", "hears nothing of two", ""]);
   expect(descriptions(partition(faults, [2], [1], true))).toEqual(["", "cut off from three", "cut off from two", ""]);
 });
 
 test("new shaping replaces a host's previous shaping, and is removed with the host", () => {
-  const before = shape(partition(none, [1], [2], false), [0, 1], { loss: 12.5, delay: 100, jitter: 10 });
+  const before = shape(partition(noFaults, [1], [2], false), [0, 1], { loss: 12.5, delay: 100, jitter: 10 });
   const faults = shape(before, [1], { loss: 0.1, rate: 1_500_000 });
   expect(descriptions(faults)).toEqual([
     "delay 100ms 10ms; loss 12.5%",
@@ -51,7 +62,7 @@ test("new shaping replaces a host's previous shaping, and is removed with the ho
 });
 
 test("packet loss can be total or very small", () => {
-  const lost = (loss: number) => rules(shape(none, [1], { loss }))["from-hosts"];
+  const lost = (loss: number) => rules(shape(noFaults, [1], { loss }))["from-hosts"];
   expect([100, 99.9999, 0.0001].map(lost)).toEqual([
     ['iifname "kn1" drop'],
     ['iifname "kn1" numgen random mod 100000 < 99999 drop'],

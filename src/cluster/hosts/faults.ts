@@ -22,7 +22,7 @@ export interface Faults {
 /** The file that stores the active faults. It exists only while there are any. */
 export const faultsFile = ({ runDir }: { runDir: string }) => join(runDir, "faults.json");
 
-export const none: Faults = { cuts: [], shaped: {} };
+export const noFaults: Faults = { cuts: [], shaped: {} };
 export const isNone = ({ cuts, shaped }: Faults): boolean => cuts.length === 0 && Object.keys(shaped).length === 0;
 
 const includes = (cuts: Faults["cuts"], from: number, to: number) => cuts.some(([a, b]) => a === from && b === to);

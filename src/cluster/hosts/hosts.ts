@@ -9,7 +9,7 @@ import { readJson, writeAtomic } from "../../platform/files.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { hostNetwork } from "./addresses.ts";
-import { type Faults, faultChains, faultsFile, forget, isNone, none, qdiscCommands, type Shaping } from "./faults.ts";
+import { type Faults, faultChains, faultsFile, forget, isNone, noFaults, qdiscCommands, type Shaping } from "./faults.ts";
 import { FIRST_PLANE, insideHost, namespaceHostIndexes, outsideLink, uplinkOf } from "./namespaces.ts";
 
 export interface ClusterHost {
@@ -25,7 +25,7 @@ type Cluster = Pick<ClusterFile, "id" | "runDir">;
 
 const tableOf = ({ id }: Cluster): NftTableId => ({ family: "bridge", name: `kubun-hosts-${id}` });
 
-export const readFaults = (cluster: Cluster): Faults => readJson<Faults>(faultsFile(cluster)) ?? none;
+export const readFaults = (cluster: Cluster): Faults => readJson<Faults>(faultsFile(cluster)) ?? noFaults;
 
 /** A cluster and its hosts. Needs root. */
 export function openHosts({ cluster }: { cluster: ClusterFile }): { cluster: ClusterFile; hosts: ClusterHost[] } {
@@ -85,7 +85,7 @@ export async function changeFaults(cluster: Cluster, change: (before: Faults) =>
 
 /** Removes all injected faults. */
 export async function heal(cluster: Cluster): Promise<void> {
-  if (existsSync(faultsFile(cluster))) await changeFaults(cluster, () => none);
+  if (existsSync(faultsFile(cluster))) await changeFaults(cluster, () => noFaults);
 }
 
 /** Removes a host's faults, so that the next host with this index does not inherit them. */

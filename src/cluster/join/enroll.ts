@@ -15,7 +15,7 @@ import type { DataDir } from "../model/data-dir.ts";
 import { explainFullDisk } from "../model/full-disk.ts";
 import { nodeHome } from "../model/node-layout.ts";
 import type { NodeFlags } from "../model/node-spec.ts";
-import { orStored } from "../model/offline.ts";
+import { withOfflineFallback } from "../model/offline.ts";
 import { remedy, stopRemedy } from "../model/remedy.ts";
 import { SpecError } from "../model/spec-error.ts";
 import { createNode } from "../node/registration.ts";
@@ -98,7 +98,7 @@ export async function enrollAgain(dir: DataDir, cluster: WorkerFile, token: Join
     await discover(cluster.server, token);
     return await identity.bootstrap();
   }
-  const isRemoved = await orStored(
+  const isRemoved = await withOfflineFallback(
     resource(identity.kubelet, nodes)
       .get(identity.nodeName)
       .catch(ignoreMissing)

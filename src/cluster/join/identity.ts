@@ -16,7 +16,7 @@ import { certificatesIn, issuerIn, type KeyPair } from "../../platform/crypto/ce
 import { logger } from "../../platform/log.ts";
 import { Backoff } from "../../platform/time/backoff.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
-import { orStored } from "../model/offline.ts";
+import { withOfflineFallback } from "../model/offline.ts";
 import { SpecError } from "../model/spec-error.ts";
 import type { NodeCredentials, RenewedCertificate } from "../node/credentials.ts";
 import type { ClusterConnection } from "./connection.ts";
@@ -150,7 +150,7 @@ export class NodeIdentity implements NodeCredentials, Component {
    */
   async start(): Promise<void> {
     const renewed = this.#renew((certificate) => !certificate.exists || certificate.expiry <= this.#clock.now());
-    await (this.certificates.every(({ exists }) => exists) && !this.#bootstrap ? orStored<unknown>(renewed, null) : renewed);
+    await (this.certificates.every(({ exists }) => exists) && !this.#bootstrap ? withOfflineFallback<unknown>(renewed, null) : renewed);
     this.#renewing = this.#keepRenewing();
   }
 

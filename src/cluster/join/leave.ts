@@ -3,7 +3,7 @@ import { nodes, resource } from "../../client/resources.ts";
 import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { orStored } from "../model/offline.ts";
+import { withOfflineFallback } from "../model/offline.ts";
 import { openSession, type WorkerFile } from "./worker-dir.ts";
 
 /** The timeout and polling interval, in milliseconds, for the control plane to delete the Node. */
@@ -14,7 +14,7 @@ const POLL_INTERVAL = 100;
 export async function isConnected(dir: DataDir, cluster: WorkerFile): Promise<boolean> {
   await using session = openSession(dir, cluster);
   const answered = resource(session.identity.kubelet, nodes).get(session.identity.nodeName).catch(ignoreMissing);
-  return await orStored(
+  return await withOfflineFallback(
     answered.then(() => true).catch(() => false),
     false,
   );

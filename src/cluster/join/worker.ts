@@ -25,7 +25,7 @@ import { prepareForPods } from "../machine/prepare.ts";
 import { chooseAddress, nodeUplink, uplinkWith } from "../machine/uplink.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { podNetwork } from "../model/network-choice.ts";
-import { orStored } from "../model/offline.ts";
+import { withOfflineFallback } from "../model/offline.ts";
 import { problem } from "../model/problems.ts";
 import { machineHost } from "../node/machine-host.ts";
 import { type RunningNode, startNode } from "../node/node.ts";
@@ -183,7 +183,7 @@ export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Pr
     monitor = new ApiMonitor([identity.agent, identity.kubelet], session.servers.pool, end.signal);
     const reporter = new DetachableProgress();
     reporter.observer = progress;
-    const current = await orStored(fetchNodeSettings(identity.agent), null);
+    const current = await withOfflineFallback(fetchNodeSettings(identity.agent), null);
     if (current) cluster = withSettings(cluster, current);
     const started = run(reporter);
     const check = () => started.then(() => checkNode(node!, identity, reporter)).then(() => true);

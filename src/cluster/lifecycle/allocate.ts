@@ -12,7 +12,7 @@ import { checkNetworks, chooseNetworks } from "../machine/choose-networks.ts";
 import { choosePort } from "../machine/choose-port.ts";
 import { type Claim, claimsOfNeighbours, machineClaims } from "../machine/claims.ts";
 import { canListen, holderOf, listeners, processOf } from "../machine/listeners.ts";
-import { claimNetworks, lockChoices, type Neighbour, neighbours } from "../machine/neighbours.ts";
+import { claimNetworks, lockNetworkAllocation, type Neighbour, neighbours } from "../machine/neighbours.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { alreadyStarting, isRunning } from "../model/data-dir.ts";
@@ -121,7 +121,7 @@ export function reserve(
   request: SpecValues,
   newOwner?: Owner,
 ): ResolvedSpec {
-  using _ = lockChoices();
+  using _ = lockNetworkAllocation();
   if (!stored && dir.read()) throw alreadyStarting(dir);
   const { spec, notes } = allocate(dir, stored, desired, request);
   const owner = newOwner?.uid === 0 ? undefined : (newOwner ?? stored?.owner);

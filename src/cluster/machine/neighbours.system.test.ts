@@ -3,7 +3,7 @@ import { closeSync, existsSync, openSync } from "node:fs";
 import { tryLock } from "../../platform/ffi.ts";
 import { runSync } from "../../platform/process.ts";
 import { lacks } from "../../testing/needs.ts";
-import { lockChoices } from "./neighbours.ts";
+import { lockNetworkAllocation } from "./neighbours.ts";
 
 test.skipIf(lacks("root", "setpriv"))("another user can't hold the lock under which `up` chooses its networks", () => {
   const asNobody = (path: string) => runSync(["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "cat", path]).stderr;
@@ -17,6 +17,6 @@ test.skipIf(lacks("root", "setpriv"))("another user can't hold the lock under wh
 });
 
 function alone<R>(choose: () => R): R {
-  using _ = lockChoices();
+  using _ = lockNetworkAllocation();
   return choose();
 }

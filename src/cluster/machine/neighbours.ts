@@ -91,7 +91,7 @@ function lock(dir: string): number {
 }
 
 /** Takes the machine-wide lock on choosing CIDRs and ports, so that two clusters never get the same. */
-export function lockChoices(): Disposable | undefined {
+export function lockNetworkAllocation(): Disposable | undefined {
   const dir = lockedDir();
   if (dir === undefined) return undefined;
   const fd = lock(dir);

@@ -6,7 +6,7 @@ import { StatusError } from "../../api/status.ts";
 const OFFLINE_TIMEOUT = 5000;
 
 /** Returns the result of a request, or `stored` if there is one and the API server is unreachable. A rejected request still throws. */
-export async function orStored<T>(request: Promise<T>, stored: T | undefined, timeout = OFFLINE_TIMEOUT): Promise<T> {
+export async function withOfflineFallback<T>(request: Promise<T>, stored: T | undefined, timeout = OFFLINE_TIMEOUT): Promise<T> {
   if (stored === undefined) return request;
   const answered = request.catch((error: unknown) => {
     if (error instanceof UsageError || (error instanceof StatusError && error.code < 500)) throw error;

@@ -201,7 +201,7 @@ async function startComponents(
     ...featuresOf(cluster),
     podCidrs: [...rangesOf(cluster, "podCidr"), ...host.hostNetworks],
     hostCidrs: host.hostNetworks,
-    ...(network.translates ? { outgoing: host.hostNetworks } : {}),
+    ...(network.masquerades ? { outgoing: host.hostNetworks } : {}),
     serviceCidrs: rangesOf(cluster, "serviceCidr"),
     serviceLoadBalancing: cluster.serviceLoadBalancing,
     portClaims: new PortClaims(host.id),

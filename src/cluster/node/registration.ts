@@ -12,7 +12,7 @@ import { readJson, writeDurable } from "../../platform/files.ts";
 import { disconnectPods } from "../machine/bridge.ts";
 import { procFile } from "../machine/sysctls.ts";
 import type { NodeSettings } from "../model/node-settings.ts";
-import { orStored } from "../model/offline.ts";
+import { withOfflineFallback } from "../model/offline.ts";
 import { remedy } from "../model/remedy.ts";
 import type { NodeCredentials } from "./credentials.ts";
 import type { Host } from "./host.ts";
@@ -96,7 +96,10 @@ export async function obtainPodCidrs(
 ): Promise<readonly string[]> {
   const { labels, taints } = settings;
   const previousCidrs = storedPodCidrs(host);
-  const podCidrs = await orStored(registerNode(kubelet, agent, { name, labels, taints, podCidrs: previousCidrs }), previousCidrs);
+  const podCidrs = await withOfflineFallback(
+    registerNode(kubelet, agent, { name, labels, taints, podCidrs: previousCidrs }),
+    previousCidrs,
+  );
   if (podCidrs.join() === previousCidrs?.join()) return podCidrs;
   if (previousCidrs && canChangePodCidr(host, settings)) await disconnectPods(host.id);
   else if (previousCidrs && existsSync(procFile(`net/ipv4/conf/${bridgeName(host.id)}`)))

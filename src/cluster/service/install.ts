@@ -17,7 +17,7 @@ import { fetchStatus } from "../processes/status-socket.ts";
 import { cancelRestart, isSupervised } from "../processes/supervisor.ts";
 import type { Progress } from "../progress/progress.ts";
 import type { Init } from "./init.ts";
-import { at, installed, LINK, PROGRAM, type Service, settingsOf, unitOf, workingDirOf } from "./service.ts";
+import { installed, LINK, PROGRAM, type Service, settingsOf, underRoot, unitOf, workingDirOf } from "./service.ts";
 
 export interface Unit extends Service {
   /** The new text of the service's settings file, if it changes. */
@@ -50,7 +50,7 @@ function writeSettings(file: string, text: string, undo: Undo): void {
 
 /** Installs this version's executable at the path that the services run. */
 async function replaceProgram({ root, copyProgram }: Installation, undo: Undo): Promise<void> {
-  const program = at(root, PROGRAM);
+  const program = underRoot(root, PROGRAM);
   if (process.execPath === program) return;
   mkdirSync(dirname(program), { recursive: true });
   const [next, previous] = [`${program}.next`, `${program}.previous`];
@@ -68,7 +68,7 @@ async function replaceProgram({ root, copyProgram }: Installation, undo: Undo): 
 
 /** Links `kubun` on PATH to the installed program, and returns whether that succeeded. Another file of that name is kept. */
 export function linkProgram(root: string): boolean {
-  const link = at(root, LINK);
+  const link = underRoot(root, LINK);
   const existing = lstatSync(link, { throwIfNoEntry: false });
   if (existing) return existing.isSymbolicLink() && readlinkSync(link) === PROGRAM;
   mkdirSync(dirname(link), { recursive: true });
@@ -79,19 +79,19 @@ export function linkProgram(root: string): boolean {
 /** Throws a UsageError if the user has a service with this name. */
 export function checkUnit(root: string, init: Init, service: Service): void {
   const file = init.file(unitOf(service.name));
-  if (existsSync(at(root, file)) && !installed([service], root, init.file).includes(service))
+  if (existsSync(underRoot(root, file)) && !installed([service], root, init.file).includes(service))
     throw new UsageError(`${file} was not created by 'kubun install': move it away first`);
 }
 
 function writeUnit(root: string, init: Init, service: Service, undo: Undo): void {
   const unit = unitOf(service.name);
   const [file, link] = [init.file(unit), init.link(unit)];
-  for (const path of [file, link]) mkdirSync(dirname(at(root, path)), { recursive: true });
-  if (!existsSync(at(root, file))) for (const path of [file, link]) undo.push(() => rmSync(at(root, path), { force: true }));
-  writeDurable(at(root, file), init.text(service), init.mode);
-  rmSync(at(root, link), { force: true });
-  symlinkSync(file, at(root, link));
-  const directory = at(root, workingDirOf(service.name));
+  for (const path of [file, link]) mkdirSync(dirname(underRoot(root, path)), { recursive: true });
+  if (!existsSync(underRoot(root, file))) for (const path of [file, link]) undo.push(() => rmSync(underRoot(root, path), { force: true }));
+  writeDurable(underRoot(root, file), init.text(service), init.mode);
+  rmSync(underRoot(root, link), { force: true });
+  symlinkSync(file, underRoot(root, link));
+  const directory = underRoot(root, workingDirOf(service.name));
   mkdirSync(dirname(directory), { recursive: true });
   // An existing directory keeps the ACL for the cluster's owner.
   mkdirSync(directory, { recursive: true, mode: 0o700 });
@@ -117,7 +117,7 @@ async function restart(init: Init, { name, dir }: Unit): Promise<void> {
 
 /** How a unit's program runs before the installation. Throws a UsageError if a service cannot take it over. */
 function stateOf({ root, init }: Installation, { name, dir }: Unit): "service" | "detached" | "stopped" {
-  const isInstalled = existsSync(at(root, init.file(unitOf(name))));
+  const isInstalled = existsSync(underRoot(root, init.file(unitOf(name))));
   if (!dir) return isInstalled ? "service" : "stopped";
   const cluster = dir.read();
   if (cluster && isSupervised(cluster)) return "detached";
@@ -160,7 +160,7 @@ export async function install(installation: Installation, progress: Progress): P
   try {
     await progress.run(isExecutable ? "program" : "program, compiled into one file", () => replaceProgram(installation, undo));
     for (const unit of units) {
-      if (unit.settings !== undefined) writeSettings(at(root, settingsOf(unit.name)), unit.settings, undo);
+      if (unit.settings !== undefined) writeSettings(underRoot(root, settingsOf(unit.name)), unit.settings, undo);
       writeUnit(root, init, unit, undo);
     }
     if (root === "") init.reload();
@@ -173,5 +173,5 @@ export async function install(installation: Installation, progress: Progress): P
     const failed = (rollbackError: Error) => `The previous installation did not start either: ${rollbackError.message}`;
     throw appendToError(error, await rollBack(installation, started, undo).catch(failed));
   }
-  rmSync(at(root, `${PROGRAM}.previous`), { force: true });
+  rmSync(underRoot(root, `${PROGRAM}.previous`), { force: true });
 }

@@ -1,4 +1,4 @@
-// The names and paths of installed services. `at` resolves a path under another root.
+// The names and paths of installed services. `underRoot` resolves a path under another root.
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { SYSTEM_STATE_DIR } from "../model/state-dir.ts";
@@ -22,7 +22,7 @@ export const SETTINGS = "/etc/kubun";
 export const leavesContainersRunning = (command: string): boolean => ["up", "join", "kubelet", "cri"].includes(command);
 
 /** Commands that run a cluster, or a node of one, from a data directory. */
-export const hasDataDir: readonly string[] = ["up", "join"];
+export const commandsWithDataDir: readonly string[] = ["up", "join"];
 
 const dashed = (command: string): string => command.replaceAll(" ", "-");
 
@@ -31,11 +31,11 @@ export const settingsOf = (command: string): string => `${SETTINGS}/${dashed(com
 /** The service's working directory, against which relative default paths resolve. */
 export const workingDirOf = (command: string): string => `${SYSTEM_STATE_DIR}/${command === "up" ? "cluster" : dashed(command)}`;
 
-export const at = (root: string, path: string): string => (root === "" ? path : join(root, path));
+export const underRoot = (root: string, path: string): string => (root === "" ? path : join(root, path));
 
 /** The services that have a generated unit file. */
 export const installed = <S extends Pick<Service, "name">>(services: readonly S[], root: string, file: (unit: string) => string): S[] =>
   services.filter(({ name }) => {
-    const path = at(root, file(unitOf(name)));
+    const path = underRoot(root, file(unitOf(name)));
     return existsSync(path) && readFileSync(path, "utf8").includes(MARK);
   });

@@ -25,7 +25,7 @@ export class Keeper {
   }
 
   /** Asks the keeper to terminate the command if this process is killed. */
-  runs(pid: number): void {
+  trackCommand(pid: number): void {
     const command = identify(pid);
     if (command) this.#send({ command });
   }

@@ -10,7 +10,7 @@ import { builtin, type Collection, configMaps, resource } from "../../client/res
 import type { ApiTransport } from "../../client/transport.ts";
 import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
-import { orStored } from "../model/offline.ts";
+import { withOfflineFallback } from "../model/offline.ts";
 import { type Problem, problem } from "../model/problems.ts";
 
 /** The format of the published settings. Raise it when nodes of the previous version could not use them. */
@@ -78,7 +78,7 @@ export async function rotationProblems(api: ApiTransport): Promise<Problem[]> {
 
 /** Returns the settings for a restarting node, even while the API server is down. */
 export const currentSettings = (api: ApiTransport, stored: ClusterSettings): Promise<ClusterSettings> =>
-  orStored(fetchSettings(api), stored);
+  withOfflineFallback(fetchSettings(api), stored);
 
 /** Lets a machine without credentials fetch the CA certificate, which it then checks against its token. */
 export async function publishClusterInfo(api: ApiTransport, server: string, ca: string): Promise<void> {

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { withDefaultTag } from "../../api/rules/image-reference.ts";
 import { type Engine, type EngineImage, enginePrograms, engines, inspectImage } from "../../cluster/images/builders/engines.ts";
-import { hex } from "../../runtime/images/oci.ts";
+import { digestHex } from "../../runtime/images/oci.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { choice, command, UsageError } from "../model/flags.ts";
 import { checkedName } from "./names.ts";
@@ -15,7 +15,7 @@ const IMAGE_ID = /^(sha256:)?[0-9a-f]+$/;
 
 /** The names that an image gets on the nodes. */
 function namesFor(requestedName: string, { id, tags, program }: EngineImage): string[] {
-  const isId = IMAGE_ID.test(requestedName) && hex(id).startsWith(requestedName.replace(/^sha256:/, ""));
+  const isId = IMAGE_ID.test(requestedName) && digestHex(id).startsWith(requestedName.replace(/^sha256:/, ""));
   // Use the requested name: Podman stores app:1 as localhost/app:1, which pod specs would not match.
   if (!isId || tags.includes(`${requestedName}:latest`)) return [withDefaultTag(requestedName)];
   if (tags.length > 0) return tags;

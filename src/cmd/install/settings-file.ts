@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { at, settingsOf, workingDirOf } from "../../cluster/service/service.ts";
+import { settingsOf, underRoot, workingDirOf } from "../../cluster/service/service.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { withFile } from "../model/flag-file.ts";
 import { type AnyCommand, type Flag, parseFlags } from "../model/flags.ts";
@@ -33,11 +33,11 @@ export async function flagsIn(c: AnyCommand, argv: readonly string[]): Promise<M
 /** The installed cluster's data directory, which the settings file may override. */
 export async function installedDataDir(root: string, command = "up"): Promise<string> {
   const { parseTree } = await import("../../api/config/syntax-tree.ts");
-  const file = at(root, settingsOf(command));
+  const file = underRoot(root, settingsOf(command));
   const { document, error } = parseTree(existsSync(file) ? readTextFile(file) : "", "strings");
   if (error) throw new UsageError(`${file}:${error.line}: ${error.message}`);
   const settings = document.toJS() as { "data-dir"?: string } | null;
-  return at(root, settings?.["data-dir"] ?? workingDirOf(command));
+  return underRoot(root, settings?.["data-dir"] ?? workingDirOf(command));
 }
 
 /** Merges `flags` into the settings file's text (`before`). `defaults` are added only if the file does not exist yet. */

@@ -1,5 +1,5 @@
 // `kind create cluster`
-import { at } from "../../cluster/kind/config/field-error.ts";
+import { withFieldPath } from "../../cluster/kind/config/field-error.ts";
 import type { Translation } from "../../cluster/kind/config/translate.ts";
 import type { KindConfig } from "../../cluster/kind/config/types.ts";
 import { planCreation, reserveName, startCluster } from "../../cluster/kind/lifecycle.ts";
@@ -43,8 +43,8 @@ function withPlaces(message: string, places: Translation["places"]): string {
 
 async function create(values: FlagValues<typeof flags & typeof globalFlags>): Promise<void> {
   checkLinux("a node");
-  const config = values.config ? await at(`--config ${values.config}`, () => readConfig(values.config!)) : {};
-  const name = at("name", () => parseClusterName(clusterName(values.name, config.name)));
+  const config = values.config ? await withFieldPath(`--config ${values.config}`, () => readConfig(values.config!)) : {};
+  const name = withFieldPath("name", () => parseClusterName(clusterName(values.name, config.name)));
   const kubeconfig = kubeconfigFile(values.kubeconfig);
   if (kubeconfig) await checkKubeconfig(kubeconfig);
   using _ = await reserveName(name);

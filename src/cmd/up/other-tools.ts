@@ -1,7 +1,7 @@
 // Handles a kind or k3d configuration file that is passed to `--config`.
 import { isObject } from "../../api/equal.ts";
 import { DEFAULT_NAME } from "../../cluster/kind/clusters.ts";
-import { at } from "../../cluster/kind/config/field-error.ts";
+import { withFieldPath } from "../../cluster/kind/config/field-error.ts";
 import { parseKindConfig } from "../../cluster/kind/config/parse.ts";
 import { translate } from "../../cluster/kind/config/translate.ts";
 import { createHostPaths } from "../../cluster/kind/host-paths.ts";
@@ -15,7 +15,7 @@ import { UsageError } from "../model/flags.ts";
 export async function readKindFile(path: string, flags: SpecValues): Promise<{ values: SpecValues; places: Map<SettingKey, string> }> {
   try {
     const config = parseKindConfig(readTextFile(path));
-    const name = flags.name ?? (config.name && at("name", () => parseClusterName(config.name!)));
+    const name = flags.name ?? (config.name && withFieldPath("name", () => parseClusterName(config.name!)));
     const substitute = flags.kubernetesVersion ?? environmentVersion();
     const { values, places, warnings } = await translate(config, { name: name || DEFAULT_NAME, substitute, cwd: process.cwd() });
     for (const warning of warnings) process.stderr.write(`kubun: warning: ${path}: ${warning}\n`);

@@ -83,7 +83,7 @@ export class OverlayMemory {
       starts6: allocate(ranges6.length * 16),
       hops6: allocate(ranges6.length * 4),
       hops: allocate(hops.length * L.HOP_BYTES),
-      buckets4: allocate(buckets.found.length * 4),
+      buckets4: allocate(buckets.nextHops.length * 4),
     };
     if (end > L.TABLE_BYTES) throw new Error(`${networks.length} subnets exceed the limit of the udp backend`);
     const table = this.#spareTable;
@@ -102,7 +102,7 @@ export class OverlayMemory {
       [L.NEXT_HOPS, at.hops],
     ];
     for (const [word, value] of words) v.setUint32(table + word, value, true);
-    for (const [i, found] of buckets.found.entries()) v.setInt32(table + at.buckets4 + i * 4, found, true);
+    for (const [i, found] of buckets.nextHops.entries()) v.setInt32(table + at.buckets4 + i * 4, found, true);
     for (const [i, r] of ranges4.entries()) {
       v.setUint32(table + at.starts4 + i * 4, Number(r.start), true);
       v.setInt32(table + at.hops4 + i * 4, r.hop, true);

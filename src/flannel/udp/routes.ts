@@ -55,7 +55,7 @@ export interface Buckets {
   /** A bucket has 1 << shift addresses. */
   shift: number;
   /** Each bucket's next hop, -1 for none, or -2 - r if it spans several ranges from index r. */
-  found: number[];
+  nextHops: number[];
 }
 
 /**
@@ -64,7 +64,7 @@ export interface Buckets {
  */
 export function toBuckets(ranges: readonly Range[]): Buckets {
   const first = ranges.findIndex((r) => r.hop >= 0);
-  if (first < 0) return { first: 0, span: 0, shift: 0, found: [-1] };
+  if (first < 0) return { first: 0, span: 0, shift: 0, nextHops: [-1] };
   const last = ranges.findLastIndex((r) => r.hop >= 0);
   const starts = ranges.slice(first, last + 2).map((r) => Number(r.start));
   if (last + 1 === ranges.length) starts.push(2 ** 32);
@@ -73,12 +73,12 @@ export function toBuckets(ranges: readonly Range[]): Buckets {
   let shift = 0;
   while (shift < 31 && starts.every((s) => (s - start) % 2 ** (shift + 1) === 0)) shift++;
   while (span >>> shift >= bucketsFor(ranges.length)) shift++;
-  const found: number[] = [];
+  const nextHops: number[] = [];
   let range = first;
   for (let at = start; at <= start + span; at += 2 ** shift) {
     while (range < last && ranges[range + 1]!.start <= at) range++;
     const isSingleRange = range === last || ranges[range + 1]!.start >= at + 2 ** shift;
-    found.push(isSingleRange ? ranges[range]!.hop : -2 - range);
+    nextHops.push(isSingleRange ? ranges[range]!.hop : -2 - range);
   }
-  return { first: start, span, shift, found };
+  return { first: start, span, shift, nextHops };
 }

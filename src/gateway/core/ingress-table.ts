@@ -143,7 +143,7 @@ export class IngressTable {
         const remedy = `For a prefix, write ${literalPrefix(path.replace(/\*$/, "")) || "/"}; for an expression, set nginx.ingress.kubernetes.io/use-regex`;
         this.warn(options.ingress, "LiteralPath", `The path ${path} has no wildcards, and matches only those characters. ${remedy}`);
       }
-      return ranked(plainPath(ingressPath, options.hasDefaults), this.#action(entry, hostname));
+      return ranked(plainPath(ingressPath, options.useNginxDefaults), this.#action(entry, hostname));
     }
     try {
       return ranked(regexPath(path), this.#action(entry, hostname));
@@ -205,7 +205,7 @@ export class IngressTable {
 }
 
 /** Returns a key made of the host, match type and path. Two Ingress paths conflict if they have the same key. */
-function pathId(host: string, path: networking.HTTPIngressPath, { hasDefaults }: IngressOptions): string {
-  const { match } = plainPath(path, hasDefaults);
+function pathId(host: string, path: networking.HTTPIngressPath, { useNginxDefaults }: IngressOptions): string {
+  const { match } = plainPath(path, useNginxDefaults);
   return `${host} ${match.type} ${match.value}`;
 }

@@ -25,7 +25,7 @@ const noOpAnnotations = [
 export interface IngressOptions {
   readonly ingress: networking.Ingress;
   /** Whether the Ingress has an ingress-nginx class, and so gets that controller's defaults. */
-  readonly hasDefaults: boolean;
+  readonly useNginxDefaults: boolean;
   /** Whether the Ingress has an ingress-nginx class or annotation. Only then do regex paths of other Ingresses affect it. */
   readonly isForNginx: boolean;
   readonly filters: Filters;

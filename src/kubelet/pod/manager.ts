@@ -142,7 +142,7 @@ export class PodManager {
           resizeMessage(pending.reason, pod, pending.message, context.node.gates),
         );
       this.#pendingResizes.set(worker.uid, pod);
-      if (this.#schedulerPreempts && this.#allocations.disputes(pod, pending)) worker.disputesEvaluation = true;
+      if (this.#schedulerPreempts && this.#allocations.shouldRequestReevaluation(pod, pending)) worker.disputesEvaluation = true;
     } else this.#pendingResizes.delete(worker.uid);
     if (resized) recorder(context, pod)("Normal", "ResizeStarted", resizeMessage("started", pod, undefined, context.node.gates));
     worker.update(allocatedPod);

@@ -76,7 +76,7 @@ export class Resizes extends ActuatedResources {
   }
 
   async #actuate(ctx: ResizeContext, pod: coreV1.Pod, rt: RuntimePod): Promise<boolean> {
-    const due = this.due(pod, rt);
+    const due = this.unappliedResizes(pod, rt);
     this.podSpec ??= pod.spec;
     const isPodLevel = !deepEqual(this.podSpec.resources, pod.spec.resources);
     const volumes = this.#volumes?.due(pod) ?? [];

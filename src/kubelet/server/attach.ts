@@ -140,8 +140,8 @@ class Attachment {
     if (!this.#idle) return;
     let hasUnconfirmedNewline = false;
     for (const [sink, output] of this.#sinksAndOutputs()) {
-      if (output.waits && output.ended === true) sink?.write(output.release());
-      else if (output.waits && output.ended === undefined) hasUnconfirmedNewline = true;
+      if (output.hasPendingNewline && output.ended === true) sink?.write(output.release());
+      else if (output.hasPendingNewline && output.ended === undefined) hasUnconfirmedNewline = true;
     }
     if (!hasUnconfirmedNewline || this.#timer) return;
     this.#timer = setTimeout(() => {

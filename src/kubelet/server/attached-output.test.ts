@@ -8,7 +8,7 @@ const bytes = (text: string) => Buffer.from(text);
 test("a line's newline is sent with the output that follows it", () => {
   const output = new AttachedOutput();
   expect([output.line(line("a")), output.line(line("b", true)), output.line(line("c"))].map(String)).toEqual(["a", "\nb", "c"]);
-  expect([output.waits, String(output.release()), String(output.release())]).toEqual([true, "\n", ""]);
+  expect([output.hasPendingNewline, String(output.release()), String(output.release())]).toEqual([true, "\n", ""]);
 });
 
 test("the attach stream shows whether the last line had a newline", () => {

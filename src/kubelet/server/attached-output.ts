@@ -36,7 +36,7 @@ export class AttachedOutput {
   }
 
   /** Whether a newline is pending. */
-  get waits(): boolean {
+  get hasPendingNewline(): boolean {
     return this.#hasPendingNewline;
   }
 

@@ -49,7 +49,7 @@ const MAX_ARGUMENT_BYTES = 1024 * 1024;
 let strings: Buffer | undefined;
 
 /** The arguments that a process was started with, and its environment as NAME=VALUE. */
-export function startOf(pid: number): { args: string[]; env: string[] } | undefined {
+export function argsAndEnvOf(pid: number): { args: string[]; env: string[] } | undefined {
   strings ??= Buffer.alloc(MAX_ARGUMENT_BYTES);
   const [name, length] = [Int32Array.of(CTL_KERN, KERN_PROCARGS2, pid), BigUint64Array.of(BigInt(strings.length))];
   if (libSystem().sysctl(ptr(name), name.length, ptr(strings), ptr(length), null, 0n) !== 0) return undefined;

@@ -5,7 +5,7 @@ import { createGzip } from "node:zlib";
 import { digestOf, type Index, type Manifest, MediaType } from "../../api/rules/image-manifest.ts";
 import { normalise } from "../../api/rules/image-reference.ts";
 import { binary } from "../images/bytes.ts";
-import { architecture, hex, type ImageConfig } from "../images/oci.ts";
+import { architecture, digestHex, type ImageConfig } from "../images/oci.ts";
 import type { ImageFiles } from "./image-root.ts";
 import type { BuiltLayer } from "./layer.ts";
 import { TarFile } from "./tar-file.ts";
@@ -39,7 +39,7 @@ export interface BuiltImage {
   id: string;
 }
 
-const blobName = (digest: string) => `blobs/sha256/${hex(digest)}`;
+const blobName = (digest: string) => `blobs/sha256/${digestHex(digest)}`;
 
 function indexOf(manifest: Uint8Array, name: string): Index {
   const full = normalise(name);

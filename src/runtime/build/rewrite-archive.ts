@@ -5,7 +5,7 @@ import { type Descriptor, digestOf, type Manifest, MediaType } from "../../api/r
 import { normalise } from "../../api/rules/image-reference.ts";
 import { type ArchivedImage, readArchive } from "../images/archive.ts";
 import { binary } from "../images/bytes.ts";
-import { hex } from "../images/oci.ts";
+import { digestHex } from "../images/oci.ts";
 import { TarFile } from "./tar-file.ts";
 
 /** Copies an archive of one image into a new directory, with other names. Returns the copy. */
@@ -27,7 +27,7 @@ export function rewriteArchive(file: string, images: readonly ArchivedImage[]): 
   const manifests: Descriptor[] = [];
   const list: object[] = [];
   for (const { image, layers } of images) {
-    const blob = (digest: string) => `blobs/sha256/${hex(digest)}`;
+    const blob = (digest: string) => `blobs/sha256/${digestHex(digest)}`;
     const config = blob(digestOf(image.configBytes!));
     const manifest = image.manifestBytes && (JSON.parse(Buffer.from(image.manifestBytes).toString()) as Manifest);
     const names = layers.map((_, i) => blob(manifest?.layers[i]?.digest ?? image.config.rootfs.diff_ids[i]!));

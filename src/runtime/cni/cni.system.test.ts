@@ -10,7 +10,7 @@ import { loadConfig, parseConfig } from "./config.ts";
 import { addHostPorts, removeHostPorts } from "./hostport.ts";
 import { hostPortPlugin, hostPortProgram } from "./hostport-plugin.ts";
 import { hostPortRules, parseHostPort } from "./hostport-rules.ts";
-import { addNetwork, addressesOf, type CniTarget, collectNetwork, delNetwork, negotiate, networkStatus } from "./invoke.ts";
+import { addNetwork, addressesOf, type CniTarget, delNetwork, garbageCollectNetwork, negotiate, networkStatus } from "./invoke.ts";
 
 const target: CniTarget = {
   containerId: "c1",
@@ -99,9 +99,9 @@ test("STATUS and GC go to the plugins of a 1.1 network, also to those in its own
   writeFileSync(join(p.dir, "n.conflist"), '{"cniVersion":"1.1.0","name":"n","plugins":[{"type":"bad"}]}');
   const config = loadConfig(p.dir);
   await networkStatus({ ...config, cniVersion: "1.0.0" }, sources);
-  await collectNetwork({ ...config, disableGC: true }, sources, []);
+  await garbageCollectNetwork({ ...config, disableGC: true }, sources, []);
   await expect(networkStatus(config, sources)).rejects.toThrow("failed (status): try again");
-  await expect(collectNetwork(config, sources, [{ containerID: "c1", ifname: "eth0" }])).rejects.toThrow("failed (gc)");
+  await expect(garbageCollectNetwork(config, sources, [{ containerID: "c1", ifname: "eth0" }])).rejects.toThrow("failed (gc)");
   expect(p.calls().map((call) => call.split(" ", 2).join(" "))).toEqual(["bad STATUS", "two STATUS", "bad GC", "two GC"]);
   expect(p.calls()[3]).toContain('"cni.dev/valid-attachments":[{"containerID":"c1","ifname":"eth0"}]');
 });

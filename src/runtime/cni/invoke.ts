@@ -176,7 +176,7 @@ async function executeAll(command: "STATUS" | "GC", config: CniConfig, sources: 
 export const networkStatus = (config: CniConfig, sources: PluginSources): Promise<void> => executeAll("STATUS", config, sources);
 
 /** Runs CNI GC, which releases the resources of every attachment that is not in `valid`. No ADD or DEL may run meanwhile. */
-export async function collectNetwork(
+export async function garbageCollectNetwork(
   config: CniConfig,
   sources: PluginSources,
   valid: readonly { containerID: string; ifname: string }[],

@@ -20,7 +20,7 @@ import { signalName, signalNumber } from "../model/signals.ts";
 import { AppArmor, profileName } from "../oci/apparmor.ts";
 import type { HostPathOf } from "../oci/cdi.ts";
 import { exposeRoot, removeExposedRoot } from "../oci/expose-root.ts";
-import { resources, supported } from "../oci/resources.ts";
+import { dropUnsupportedLimits, resources } from "../oci/resources.ts";
 import type { OciRuntime } from "../oci/runtime.ts";
 import type { OciSpec } from "../oci/types.ts";
 import type { SandboxRecord } from "../sandbox/record.ts";
@@ -167,7 +167,7 @@ export class Containers {
       );
       checkSandbox();
       if (users) exposeRoot(spec, id, users.hostId);
-      spec.linux.resources = supported(spec.linux.resources, hasController);
+      spec.linux.resources = dropUnsupportedLimits(spec.linux.resources, hasController);
       const criStop = config.stopSignal === Signal.RUNTIME_DEFAULT ? "" : signalName(config.stopSignal);
       const logPath = config.logPath === "" ? undefined : join(sandbox.config.logDirectory, config.logPath);
       const record: ContainerRecord = {
@@ -280,7 +280,7 @@ export class Containers {
     const { record } = this.#entry(id);
     await this.#entry(id).creating;
     if (record.exit !== undefined) throw new RpcError(Code.Unknown, `container ${JSON.stringify(record.id)} is not running`);
-    await this.#options.oci.update(record.id, this.dir(record), supported(resources(linux), hasController));
+    await this.#options.oci.update(record.id, this.dir(record), dropUnsupportedLimits(resources(linux), hasController));
     if (record.config.linux !== undefined) record.config.linux.resources = mergeResources(record.config.linux.resources, linux);
     this.#save(record);
   }

@@ -10,7 +10,7 @@ import { Images } from "../../rpc/gen/containerd/images_pb.ts";
 import { Leases } from "../../rpc/gen/containerd/leases_pb.ts";
 import { Snapshots } from "../../rpc/gen/containerd/snapshots_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
-import { hex } from "../images/oci.ts";
+import { digestHex } from "../images/oci.ts";
 import type { ContainerdPaths } from "./config.ts";
 
 /** The containerd namespace that the CRI plugin uses. */
@@ -68,7 +68,7 @@ export class ContainerdStore {
   /** Moves a file directly into containerd's blob directory. The content is streamed only if containerd does not find it there. */
   async putFile(file: string, digest: string, size: number): Promise<void> {
     const blobs = join(this.#paths.root, "io.containerd.content.v1.content/blobs/sha256");
-    const blob = join(blobs, hex(digest));
+    const blob = join(blobs, digestHex(digest));
     mkdirSync(blobs, { recursive: true });
     // The hard link keeps the content available if containerd collects the blob before it is committed.
     const temporaryLink = `${file}.moving`;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { digestOf } from "../../api/rules/image-manifest.ts";
 import { rounds, seed, seeded } from "../../testing/seed.ts";
 import { readArchive } from "./archive.ts";
-import { hex } from "./oci.ts";
+import { digestHex } from "./oci.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-archive-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
@@ -17,7 +17,7 @@ type Json = Record<string, unknown>;
 function blob(content: string): { digest: string; size: number } {
   const bytes = Buffer.from(content);
   const digest = digestOf(bytes);
-  writeFileSync(join(blobs, hex(digest)), bytes);
+  writeFileSync(join(blobs, digestHex(digest)), bytes);
   return { digest, size: bytes.length };
 }
 

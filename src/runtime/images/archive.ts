@@ -20,7 +20,7 @@ import { message } from "../model/errors.ts";
 import { bytesOf } from "./bytes.ts";
 import { decompressed } from "./compression.ts";
 import { resolveInside } from "./layer.ts";
-import { areStrings, hex, isIndex, isManifest, isSha256, MAX_CONFIG, MAX_DEPTH, MAX_MANIFEST, parseConfig } from "./oci.ts";
+import { areStrings, digestHex, isIndex, isManifest, isSha256, MAX_CONFIG, MAX_DEPTH, MAX_MANIFEST, parseConfig } from "./oci.ts";
 import { forThisMachine, noMatchingPlatform } from "./platforms.ts";
 import type { Hold, ImageRecord, ImageStore, NewImage } from "./store.ts";
 import { type TarEntry, tarEntries } from "./tar-reader.ts";
@@ -111,7 +111,7 @@ export interface ArchivedImage {
   layers: (string | undefined)[];
 }
 
-const blobName = (digest: string) => `blobs/sha256/${hex(digest)}`;
+const blobName = (digest: string) => `blobs/sha256/${digestHex(digest)}`;
 
 function nameOf(descriptor: Descriptor): string | undefined {
   const a = descriptor.annotations ?? {};

@@ -111,7 +111,7 @@ export function verified(bytes: Buffer, digest: string): Buffer {
 }
 
 /** The hex part of a digest. Throws unless it is a well-formed sha256 digest, because the result is used in file paths. */
-export function hex(digest: string): string {
+export function digestHex(digest: string): string {
   if (!SHA256.test(digest)) throw new Error(`unsupported digest ${JSON.stringify(digest)}: only sha256 is supported here`);
   return digest.slice(7);
 }

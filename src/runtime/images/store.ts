@@ -24,7 +24,7 @@ import { bootId } from "../../platform/process.ts";
 import { decompressed, hashed } from "./compression.ts";
 import { unpackLayer } from "./layer.ts";
 import { MergedLayers } from "./merged-layers.ts";
-import { hex, type ImageConfig, isSha256 } from "./oci.ts";
+import { digestHex, type ImageConfig, isSha256 } from "./oci.ts";
 import { Transfers } from "./transfers.ts";
 import { Unsynced } from "./unsynced.ts";
 
@@ -73,7 +73,7 @@ export interface Hold extends Disposable {
   /** Names of the layers; more may be added. */
   readonly layers: string[];
   /** The layers that were unpacked under this hold. */
-  readonly made: string[];
+  readonly unpackedLayers: string[];
 }
 
 /** The name of a layer whose unpacked content depends on its lower layers. */
@@ -196,7 +196,7 @@ export class ImageStore {
 
   /** Protects layers from garbage collection. Take the hold before adding them, and keep it until their image is added. */
   hold(layers: readonly string[] = []): Hold {
-    const hold: Hold = { layers: [...layers], made: [], [Symbol.dispose]: () => void this.#holds.delete(hold) };
+    const hold: Hold = { layers: [...layers], unpackedLayers: [], [Symbol.dispose]: () => void this.#holds.delete(hold) };
     this.#holds.add(hold);
     return hold;
   }
@@ -219,7 +219,7 @@ export class ImageStore {
       hold.layers.push(diffId, chainedName(names, diffId));
       const before = this.findLayer(diffId, names);
       const name = before ?? (await this.addLayer(diffId, open[names.length] ?? missingLayerOpener(diffId), names));
-      if (before === undefined) hold.made.push(name);
+      if (before === undefined) hold.unpackedLayers.push(name);
       names.push(name);
     }
     return names;
@@ -301,7 +301,7 @@ export class ImageStore {
   /** Removes the layers unpacked under a hold, unless they are now used elsewhere. */
   async drop(hold: Hold): Promise<void> {
     hold[Symbol.dispose]();
-    for (const layer of hold.made) await this.#removeLayer(hex(layer), new Set());
+    for (const layer of hold.unpackedLayers) await this.#removeLayer(digestHex(layer), new Set());
   }
 
   /** Adds or renames an image whose layers are already stored. */
@@ -363,7 +363,7 @@ export class ImageStore {
   async #collect(inUse: ReadonlySet<string>): Promise<void> {
     for (const entry of readdirSync(join(this.root, "layers"))) await this.#removeLayer(entry, inUse);
     const digests = this.list().flatMap((i) => [i.id, ...i.digests.map((d) => d.slice(d.indexOf("@") + 1)), ...(i.nestedManifests ?? [])]);
-    const blobs = new Set(digests.map(hex));
+    const blobs = new Set(digests.map(digestHex));
     for (const entry of readdirSync(join(this.root, "blobs/sha256"))) {
       if (!blobs.has(entry)) rmSync(join(this.root, "blobs/sha256", entry), { force: true });
     }
@@ -373,18 +373,18 @@ export class ImageStore {
     // Recomputed per layer, because images may be added between removals.
     const used = [...inUse, ...this.list().flatMap((i) => i.layers), ...[...this.#holds].flatMap((h) => h.layers)];
     const layer = join(this.root, "layers", entry);
-    if (used.some((l) => hex(l) === entry) || !existsSync(layer)) return;
+    if (used.some((l) => digestHex(l) === entry) || !existsSync(layer)) return;
     const trash = this.temporary();
     renameSync(layer, join(trash, "layer"));
     await rm(trash, { recursive: true, force: true });
   }
 
   #layer(name: string): string {
-    return join(this.root, "layers", hex(name));
+    return join(this.root, "layers", digestHex(name));
   }
 
   #blob(digest: string): string {
-    return join(this.root, "blobs/sha256", hex(digest));
+    return join(this.root, "blobs/sha256", digestHex(digest));
   }
 
   /** Stores a blob and returns its digest. */

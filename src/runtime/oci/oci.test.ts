@@ -8,7 +8,7 @@ import { ContainerConfigSchema, LinuxContainerResourcesSchema, MountPropagation,
 import { signalNumber } from "../model/signals.ts";
 import { pauseProgram } from "../sandbox/pause.ts";
 import { capabilitySets } from "./capabilities.ts";
-import { resources, supported } from "./resources.ts";
+import { dropUnsupportedLimits, resources } from "./resources.ts";
 import { lastMessage, OciRuntime } from "./runtime.ts";
 import { defaultProfile } from "./seccomp.ts";
 import { commandLine, containerSpec, environment, type SpecInput } from "./spec.ts";
@@ -131,13 +131,13 @@ describe("the configuration", () => {
 
   test("limits that no cgroup controller supports are omitted", () => {
     const requested = resources(create(LinuxContainerResourcesSchema, { cpuShares: 2n, hugepageLimits: [{ pageSize: "2MB", limit: 0n }] }));
-    expect(supported(requested, (name) => name !== "hugetlb")).toEqual({ cpu: { shares: 2 } });
-    expect(supported(requested, () => true).hugepageLimits).toEqual([{ pageSize: "2MB", limit: 0 }]);
+    expect(dropUnsupportedLimits(requested, (name) => name !== "hugetlb")).toEqual({ cpu: { shares: 2 } });
+    expect(dropUnsupportedLimits(requested, () => true).hugepageLimits).toEqual([{ pageSize: "2MB", limit: 0 }]);
   });
 
   test("limits of a controller that the kernel lacks are left out", () => {
     const all = { cpu: { shares: 2, quota: 1000, cpus: "0" }, memory: { limit: 1 }, unified: { "memory.oom.group": "1" }, devices: [] };
-    const without = (missing: string) => supported(all, (name) => name !== missing);
+    const without = (missing: string) => dropUnsupportedLimits(all, (name) => name !== missing);
     expect(without("memory")).toEqual({ cpu: all.cpu, devices: [] });
     expect(without("cpu")).toEqual({ ...all, cpu: { cpus: "0" } });
     expect(without("cpuset")).toEqual({ ...all, cpu: { shares: 2, quota: 1000 } });

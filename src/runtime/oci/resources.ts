@@ -28,7 +28,7 @@ export function resources(r: LinuxContainerResources | undefined): OciResources 
  * Drops limits whose cgroup controller is missing, which the OCI runtime would reject. Upstream's kubelet sends a limit
  * for every huge page size, even if unused.
  */
-export function supported(resources: OciResources, hasController: (name: string) => boolean): OciResources {
+export function dropUnsupportedLimits(resources: OciResources, hasController: (name: string) => boolean): OciResources {
   const { memory, pids, hugepageLimits, cpu: { cpus, mems, ...time } = {}, unified = {}, ...rest } = resources;
   const cpu = { ...(hasController("cpu") ? time : {}), ...(hasController("cpuset") && (cpus || mems) ? { cpus, mems } : {}) };
   const files = Object.entries(unified).filter(([name]) => name.startsWith("cgroup.") || hasController(name.split(".")[0]!));

@@ -9,7 +9,7 @@ import { removeTree } from "../../platform/remove-tree.ts";
 import { spawnToFiles } from "../../platform/runtime/spawn.ts";
 import { exposeRoot, removeExposedRoot } from "../oci/expose-root.ts";
 import { oomScoreFloor } from "../oci/oom.ts";
-import { supported } from "../oci/resources.ts";
+import { dropUnsupportedLimits } from "../oci/resources.ts";
 import { lastMessage, type OciRuntime } from "../oci/runtime.ts";
 import { sharedNamespaces } from "../oci/spec.ts";
 import type { OciSpec } from "../oci/types.ts";
@@ -60,7 +60,7 @@ export async function startPauseContainer(
       ...users.mappings,
       namespaces: [...users.namespaces, ...sharedNamespaces(namespaces), { type: "mount" }, { type: "pid" }],
       cgroupsPath: cgroupPath,
-      resources: supported({ cpu: { shares: 2 }, devices: [{ allow: false, access: "rwm" }] }, hasController),
+      resources: dropUnsupportedLimits({ cpu: { shares: 2 }, devices: [{ allow: false, access: "rwm" }] }, hasController),
     },
   };
   for (const name of ["proc", "dev"]) mkdirSync(join(rootfs, name), { recursive: true });

@@ -33,8 +33,8 @@ import {
   addNetwork,
   addressesOf,
   type CniTarget,
-  collectNetwork,
   delNetwork,
+  garbageCollectNetwork,
   negotiate,
   networkStatus,
   type PluginSources,
@@ -114,7 +114,7 @@ export class Sandboxes implements AttachmentSource {
   async #collectNetwork(): Promise<void> {
     const valid = Array.from(this.#all.keys(), (containerID) => ({ containerID, ifname: IF_NAME }));
     try {
-      await collectNetwork(await this.#network(), this.#options, valid);
+      await garbageCollectNetwork(await this.#network(), this.#options, valid);
     } catch (error) {
       // This is normal on a node whose CNI plugin is not installed yet.
       this.#options.log.info("Skipped the garbage collection of the CNI network", { err: message(error) }, 2);

@@ -13,7 +13,7 @@ import { rewriteArchive } from "../build/rewrite-archive.ts";
 import { readArchive, unpackArchive } from "../images/archive.ts";
 import { compressionOfFile } from "../images/compression.ts";
 import { missingImageError } from "../images/errors.ts";
-import { hex, type ImageConfig, isIndex, isManifest } from "../images/oci.ts";
+import { digestHex, type ImageConfig, isIndex, isManifest } from "../images/oci.ts";
 import { forThisMachine } from "../images/platforms.ts";
 import { message } from "../model/errors.ts";
 import { ctrNames } from "../settings.ts";
@@ -63,7 +63,7 @@ export function containerdImages(socket: string): Pick<ImageTarget, "import" | "
 
 /** Finds the image for this machine's platform in an OCI layout, and moves its layers to `dir`. */
 function takeFromLayout(layout: string, dir: string): ExportedImage {
-  const blob = (digest: string) => join(layout, "blobs/sha256", hex(digest));
+  const blob = (digest: string) => join(layout, "blobs/sha256", digestHex(digest));
   const read = (path: string) => JSON.parse(readFileSync(path, "utf8")) as unknown;
   let found: Index | Manifest = read(join(layout, "index.json")) as Index;
   while (isIndex(found)) {
@@ -72,11 +72,11 @@ function takeFromLayout(layout: string, dir: string): ExportedImage {
     found = read(blob(next.digest)) as Index | Manifest;
   }
   if (!isManifest(found)) throw new Error("the image has no manifest");
-  for (const digest of new Set(found.layers.map((layer) => layer.digest))) renameSync(blob(digest), join(dir, hex(digest)));
+  for (const digest of new Set(found.layers.map((layer) => layer.digest))) renameSync(blob(digest), join(dir, digestHex(digest)));
   const layers = found.layers.map(({ digest, size, mediaType = MediaType.layer }) => ({
     digest,
     size,
-    file: join(dir, hex(digest)),
+    file: join(dir, digestHex(digest)),
     // The layers will be listed in an OCI manifest.
     mediaType: mediaType.replace("application/vnd.docker.image.rootfs.diff.tar", MediaType.layer).replace(/\.(gzip|zstd)$/, "+$1"),
   }));

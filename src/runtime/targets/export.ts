@@ -8,7 +8,7 @@ import { pipeline } from "node:stream/promises";
 import { digestOf, MediaType } from "../../api/rules/image-manifest.ts";
 import type { ExportedImage, LayerFile } from "../build/archive.ts";
 import { hashed } from "../images/compression.ts";
-import { hex, historyOf, type ImageConfig } from "../images/oci.ts";
+import { digestHex, historyOf, type ImageConfig } from "../images/oci.ts";
 import type { ExportOptions } from "./target.ts";
 
 const COPY_OF = "kubun: copy of ";
@@ -25,7 +25,7 @@ async function writeBlob(tar: AsyncIterable<Uint8Array>, dir: string): Promise<L
   try {
     await pipeline(hashed(tar, hash), output);
     const digest = `sha256:${hash.digest("hex")}`;
-    const file = join(dir, hex(digest));
+    const file = join(dir, digestHex(digest));
     await rename(partial, file);
     return { digest, size: output.bytesWritten, file, mediaType: MediaType.layer };
   } finally {

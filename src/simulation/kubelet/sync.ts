@@ -208,7 +208,7 @@ class PodSync {
     }
     this.#resources.addRestarts(actions, pod, rt);
     for (const { container } of actions.kill) this.#exit(container, SIGTERM_EXIT_CODE);
-    const resizes = this.#resources.due(pod, rt);
+    const resizes = this.#resources.unappliedResizes(pod, rt);
     for (const { container, spec } of resizes) this.#resources.applied(pod, container, spec);
     return this.#start(actions) || actions.kill.length + resizes.length > 0;
   }

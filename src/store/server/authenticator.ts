@@ -76,7 +76,7 @@ export class Authenticator {
   }
 
   /** Whether this certificate would authenticate a gRPC call that has no token. */
-  wouldNameUser(certificate: Uint8Array): boolean {
+  certificateIdentifiesUser(certificate: Uint8Array): boolean {
     return this.#certificateUsers && this.enabled && subjectOf(certificate).commonName !== "";
   }
 

@@ -67,7 +67,7 @@ const gateway = (authenticator: Authenticator): Gateway => ({
       path,
     ),
   refusal: ({ certificate }) =>
-    certificate && authenticator.wouldNameUser(certificate)
+    certificate && authenticator.certificateIdentifiesUser(certificate)
       ? "CommonName of client sending a request against gateway will be ignored and not used as expected"
       : undefined,
 });

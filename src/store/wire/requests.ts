@@ -1,7 +1,7 @@
 // The fast path for decoding KV requests, without intermediate objects. Unusual encodings fall back to protobuf-es
 // (server/messages.ts), which defines their meaning and errors.
 
-import { leaveFastPath, type Reader, readCommon } from "../../api/codec/wire.ts";
+import { leaveFastPath, type Reader, tryFastDecode } from "../../api/codec/wire.ts";
 import { keyTextAt } from "../mvcc/key.ts";
 import { type Compare, type Op, PutInPlace, type RangeRequest, type TxnRequest } from "../mvcc/types.ts";
 
@@ -13,14 +13,14 @@ const noKey: Uint8Array = new Uint8Array(0);
 
 /** Decodes a put that starts with its key. The result retains the request's bytes. */
 export const readPutRequest = (bytes: Uint8Array, at = 0): PutInPlace | undefined =>
-  bytes[at] === 0x0a ? readCommon(bytes, at, readPut) : undefined;
+  bytes[at] === 0x0a ? tryFastDecode(bytes, at, readPut) : undefined;
 
-export const readRangeRequest = (bytes: Uint8Array): RangeOp | undefined => readCommon(bytes, 0, readRange);
+export const readRangeRequest = (bytes: Uint8Array): RangeOp | undefined => tryFastDecode(bytes, 0, readRange);
 
-export const readDeleteRequest = (bytes: Uint8Array): DeleteOp | undefined => readCommon(bytes, 0, readDelete);
+export const readDeleteRequest = (bytes: Uint8Array): DeleteOp | undefined => tryFastDecode(bytes, 0, readDelete);
 
 /** Decodes a TxnRequest at offset `at`. The result may retain `bytes`. */
-export const readTxnRequest = (bytes: Uint8Array, at = 0): TxnRequest | undefined => readCommon(bytes, at, readTxn);
+export const readTxnRequest = (bytes: Uint8Array, at = 0): TxnRequest | undefined => tryFastDecode(bytes, at, readTxn);
 
 /** Reads a varint below `limit`. Fast-path requests are stored in the Raft log verbatim, and older releases must decode them too. */
 function readNumber(r: Reader, limit = 2 ** 49): number {

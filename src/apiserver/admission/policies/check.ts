@@ -19,7 +19,7 @@ import { Errors } from "../../../api/validation/errors.ts";
 import { validateLabelSelector } from "../../../api/validation/meta.ts";
 import { compile, type Scope } from "../model/expressions.ts";
 import { checkConditions, checkRule } from "../webhooks/check.ts";
-import { compileMutation, composed, type PolicySpec } from "./policy.ts";
+import { compileMutation, compileVariables, type PolicySpec } from "./policy.ts";
 
 const MAX_ANNOTATIONS = 20;
 const MAX_ANNOTATION_LENGTH = 5 * 1024;
@@ -40,7 +40,7 @@ function checkCommon(spec: PolicySpec, old: PolicySpec | undefined, errors: Erro
   }
   const conditionsUnchanged = old && deepEqual(old.paramKind, paramKind) && deepEqual(old.matchConditions, spec.matchConditions);
   if (!conditionsUnchanged) checkConditions(matchConditions, errors, "spec.matchConditions", paramKind !== undefined);
-  const { scope, variables } = composed(spec, { gates: errors.gates });
+  const { scope, variables } = compileVariables(spec, { gates: errors.gates });
   for (const [i, { name, expression }] of (spec.variables ?? []).entries()) {
     const at = `spec.variables[${i}]`;
     if (!name?.trim()) errors.required(`${at}.name`, "name is not specified");

@@ -39,7 +39,7 @@ export function policyOf(policy: PolicyObject): Policy {
 }
 
 /** Compiles a policy's spec.variables in order. Each variable can refer only to the variables declared before it. */
-export function composed(
+export function compileVariables(
   spec: PolicySpec,
   baseScope: Pick<Scope, "object" | "params" | "gates"> = {},
 ): {
@@ -59,7 +59,7 @@ export function composed(
 
 function compiled(policy: PolicyObject): Policy {
   const { spec, metadata } = policy;
-  const { scope, variables } = composed(spec);
+  const { scope, variables } = compileVariables(spec);
   return {
     name: metadata.name ?? "",
     spec,

@@ -8,7 +8,7 @@ import { apiVersion } from "../../../api/object.ts";
 import { messageSchema } from "../../../api/schema.ts";
 import type { Resources } from "../../registry/registry.ts";
 import { compile } from "../model/expressions.ts";
-import { composed } from "./policy.ts";
+import { compileVariables } from "./policy.ts";
 import { typeOfKind } from "./types.ts";
 
 /** The maximum number of kinds that one policy is checked against. */
@@ -23,7 +23,7 @@ export function expressionWarnings({ spec }: ValidatingAdmissionPolicy, resource
   const paramScope = params ? { params: typeOf(params, resources) } : {};
   const scopes = kindsOf(spec, resources).map((kind) => ({
     kind,
-    scope: composed(spec, { ...paramScope, object: typeOf(kind, resources) }).scope,
+    scope: compileVariables(spec, { ...paramScope, object: typeOf(kind, resources) }).scope,
   }));
   return (spec.validations ?? []).flatMap((validation, i) =>
     (["expression", "messageExpression"] as const).flatMap((field) => {

@@ -4,11 +4,11 @@ import type { CustomResourceDefinition, JSONSchemaProps } from "../../../api/gen
 import type { KubeObject } from "../../../api/object.ts";
 import {
   ALSO_SERVED,
+  crdNameInOtherGroup,
   IGNORED_FIELD,
   nameIn,
   objectIn,
   STORED_IN,
-  twinOf,
   unpackMetadata,
   V1_GROUP,
   V3_GROUP,
@@ -19,10 +19,10 @@ import { dropNulls, fillDefaults, type Json, prune } from "../schema/fields.ts";
 
 /** Returns the API group under which a CRD's objects are stored. */
 export const storageGroupOf = ({ metadata, spec }: CustomResourceDefinition): string =>
-  (twinOf(metadata.name!) && metadata.annotations?.[STORED_IN]) || spec.group;
+  (crdNameInOtherGroup(metadata.name!) && metadata.annotations?.[STORED_IN]) || spec.group;
 
 export const isShared = ({ metadata: { name, annotations = {} } }: CustomResourceDefinition): boolean =>
-  twinOf(name!) !== undefined && (ALSO_SERVED in annotations || STORED_IN in annotations);
+  crdNameInOtherGroup(name!) !== undefined && (ALSO_SERVED in annotations || STORED_IN in annotations);
 
 /** Synthesizes a crd.projectcalico.org/v1 CRD from a projectcalico.org/v3 CRD. It is used while no real v1 CRD exists. */
 export function impliedTwin(definition: CustomResourceDefinition): CustomResourceDefinition | undefined {
@@ -40,7 +40,7 @@ export function impliedTwin(definition: CustomResourceDefinition): CustomResourc
   if (kind === "CalicoNodeStatus") delete version.subresources;
   return {
     ...definition,
-    metadata: { ...metadata, name: twinOf(metadata.name!)!, annotations: { [STORED_IN]: storageGroupOf(definition) } },
+    metadata: { ...metadata, name: crdNameInOtherGroup(metadata.name!)!, annotations: { [STORED_IN]: storageGroupOf(definition) } },
     spec: { ...spec, group: V1_GROUP, names, versions: [version] },
     status: { acceptedNames: names },
   };

@@ -184,7 +184,7 @@ class Checker {
   #list(value: Json[], schema: JSONSchemaProps, path: string, result: Result, before?: Before): void {
     const { minItems, maxItems, uniqueItems } = schema;
     const items = itemsOf(schema);
-    const found = before && earlierItems(schema, before.value);
+    const found = before && correlateOldItems(schema, before.value);
     if (items) for (const [i, item] of value.entries()) result.merge(this.check(item, items, `${path}[${i}]`, found?.(item)));
     if (minItems !== undefined && value.length < minItems) this.#tooFew(value.length, minItems, "items", path, result);
     if (maxItems !== undefined && value.length > maxItems)
@@ -258,7 +258,7 @@ export function isUnchanged(value: Json, before: Before | undefined, schema: JSO
   if (!before || !schema) return false;
   const old = before.value;
   if (Array.isArray(value)) {
-    const oldValueOf = earlierItems(schema, old);
+    const oldValueOf = correlateOldItems(schema, old);
     if (!oldValueOf) return deepEqual(value, old);
     return value.length === (old as Json[]).length && value.every((item) => isUnchanged(item, oldValueOf(item), itemsOf(schema)));
   }
@@ -270,7 +270,7 @@ export function isUnchanged(value: Json, before: Before | undefined, schema: JSO
 }
 
 /** Correlates list elements with their old values. Only map lists can be correlated. */
-export function earlierItems(schema: JSONSchemaProps, old: Json): ((item: Json) => Before | undefined) | undefined {
+export function correlateOldItems(schema: JSONSchemaProps, old: Json): ((item: Json) => Before | undefined) | undefined {
   if (schema["x-kubernetes-list-type"] !== "map" || !Array.isArray(old)) return undefined;
   const keys = schema["x-kubernetes-list-map-keys"] ?? [];
   /** Returns undefined for an item that lacks one of its keys. */

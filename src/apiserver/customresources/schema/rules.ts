@@ -21,7 +21,7 @@ import type { JSONSchemaProps, ValidationRule } from "../../../api/gen/apiextens
 import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { celMetrics, secondsSince } from "../../model/admission-metrics.ts";
-import { type Before, earlierItems, isUnchanged } from "./check.ts";
+import { type Before, correlateOldItems, isUnchanged } from "./check.ts";
 import { findField } from "./field-path.ts";
 import { itemsOf, type Json } from "./fields.ts";
 
@@ -99,7 +99,7 @@ class Run {
     const same = before ? isUnchanged(value, before, rules.schema) : unchanged;
     this.#checkOwnRules(value, rules, at, before, same);
     if (Array.isArray(value)) {
-      const found = before && earlierItems(rules.schema, before.value);
+      const found = before && correlateOldItems(rules.schema, before.value);
       if (rules.items) for (const [i, item] of value.entries()) this.check(item, rules.items, `${at}[${i}]`, found?.(item), same);
       return;
     }

@@ -2,7 +2,7 @@ import { copy, deepEqual, deepFreeze } from "../../../api/equal.ts";
 import { defaultGates } from "../../../api/features/gates.ts";
 import type * as apiextensions from "../../../api/gen/apiextensions/v1.ts";
 import { customResourceDefinition as rules } from "../../../api/kinds/apiextensions/custom-resource-definition.ts";
-import { ALSO_SERVED, STORED_IN, twinOf } from "../../../api/rules/calico-groups.ts";
+import { ALSO_SERVED, crdNameInOtherGroup, STORED_IN } from "../../../api/rules/calico-groups.ts";
 import { timestamp } from "../../../api/rules/time.ts";
 import { forbidden } from "../../../api/status.ts";
 import type { Strategy } from "../../registry/registry.ts";
@@ -20,7 +20,7 @@ function recordStoredVersion({ spec, status }: Definition): Definition["status"]
 
 /** Sets or removes the STORED_IN annotation of a Calico CRD. The server owns this annotation, so a client's value is overwritten. */
 function setStoredIn({ metadata }: Definition, group: string | undefined): void {
-  if (!twinOf(metadata.name ?? "") || metadata.annotations?.[STORED_IN] === group) return;
+  if (!crdNameInOtherGroup(metadata.name ?? "") || metadata.annotations?.[STORED_IN] === group) return;
   const { [STORED_IN]: _, ...others } = metadata.annotations ?? {};
   metadata.annotations = group ? { ...others, [STORED_IN]: group } : others;
 }
@@ -55,7 +55,7 @@ export const customResourceDefinition: Strategy<Definition> = {
   },
   hook: (parts) => ({
     async create(definition) {
-      const twin = twinOf(definition.metadata.name!);
+      const twin = crdNameInOtherGroup(definition.metadata.name!);
       if (twin) setStoredIn(definition, sharedStorage(definition, parts.definitionOf(twin)));
       return { settle: async () => {} };
     },

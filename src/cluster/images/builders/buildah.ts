@@ -6,7 +6,7 @@ import { cgroups } from "../../../platform/linux/cgroup.ts";
 import { which } from "../../../platform/runtime/which.ts";
 import { writeArchive } from "../../../runtime/build/archive.ts";
 import { stageContext } from "../../../runtime/build/stage.ts";
-import { hex, historyOf, parseConfig } from "../../../runtime/images/oci.ts";
+import { digestHex, historyOf, parseConfig } from "../../../runtime/images/oci.ts";
 import { isLoopback } from "../../../runtime/images/registry-hosts.ts";
 import { invokingHome, isRoot, sudoUser } from "../../model/owner.ts";
 import {
@@ -109,7 +109,7 @@ export class Buildah implements Builder {
   }
 
   async #copy(image: LocalImage, scratch: string): Promise<string> {
-    const name = `${BASE_REPOSITORY}:${hex(image.id)}`;
+    const name = `${BASE_REPOSITORY}:${digestHex(image.id)}`;
     if (await this.#program.succeeds("tag", name, name)) return name;
     const archive = join(scratch, "base.tar");
     const { configBytes, layers } = await image.export();

@@ -13,7 +13,7 @@ import { rewriteArchive } from "../../../runtime/build/rewrite-archive.ts";
 import { stageContext } from "../../../runtime/build/stage.ts";
 import { unpackArchive } from "../../../runtime/images/archive.ts";
 import { bytesOf } from "../../../runtime/images/bytes.ts";
-import { hex, parseConfig } from "../../../runtime/images/oci.ts";
+import { digestHex, parseConfig } from "../../../runtime/images/oci.ts";
 import { chownTree } from "../../model/owner.ts";
 import {
   BASE_REPOSITORY,
@@ -103,7 +103,7 @@ export class Docker implements Builder {
 
   async provide({ name, local }: BaseImage, { scratch }: Pick<BuildRequest, "scratch">): Promise<string> {
     if (local === undefined) return name;
-    const copy = `${BASE_REPOSITORY}:${hex(local.id)}`;
+    const copy = `${BASE_REPOSITORY}:${digestHex(local.id)}`;
     // A builder in a container does not see the daemon's images, and the daemon's own builder may not read layouts.
     if ((this.#driver ?? "docker") !== "docker") this.#layouts.push(["build-context", `${copy}=${await this.#layout(local, scratch)}`]);
     else if (local.holder === "docker") return name;
@@ -122,7 +122,7 @@ export class Docker implements Builder {
 
   /** A base image as an OCI layout, which is kept for later builds. Returns its URL. */
   async #layout(image: LocalImage, scratch: string): Promise<string> {
-    const dir = join(layoutsDir(), `${hex(image.id)}-${this.#program.user?.uid ?? "own"}`);
+    const dir = join(layoutsDir(), `${digestHex(image.id)}-${this.#program.user?.uid ?? "own"}`);
     if (!existsSync(dir)) {
       const [archive, partial] = [join(scratch, "base.tar"), `${dir}.${randomUUID()}`];
       mkdirSync(layoutsDir(), { recursive: true });

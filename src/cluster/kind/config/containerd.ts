@@ -5,7 +5,7 @@ import { applyMergePatch } from "../../../api/patch/merge.ts";
 import { parseToml } from "../../../platform/runtime/toml.ts";
 import { defaultConfigDirs, isLoopback } from "../../../runtime/images/registry-hosts.ts";
 import type { Draft } from "./draft.ts";
-import { at, FieldError } from "./field-error.ts";
+import { FieldError, withFieldPath } from "./field-error.ts";
 import { type Change, type Json, PatchedDocument } from "./patched-document.ts";
 import type { KindConfig } from "./types.ts";
 
@@ -25,13 +25,13 @@ function changesOf(config: KindConfig, draft: Draft): Change[] {
   const document = new PatchedDocument({ version: CONFIG_VERSION, plugins: { "io.containerd.grpc.v1.cri": { containerd: {} } } });
   for (const [index, text] of (config.containerdConfigPatches ?? []).entries()) {
     const place = `containerdConfigPatches[${index}]`;
-    const patch = at(place, () => parseToml(text));
+    const patch = withFieldPath(place, () => parseToml(text));
     if ((patch.version ?? CONFIG_VERSION) === CONFIG_VERSION) document.update(applyMergePatch(document.value, patch) as Json, place);
     else draft.warn(place, `ignored, as in kind: it is not for version ${CONFIG_VERSION}`);
   }
   for (const [index, text] of (config.containerdConfigPatchesJSON6902 ?? []).entries()) {
     const place = `containerdConfigPatchesJSON6902[${index}]`;
-    at(place, () => document.update(applyJsonPatch(document.value, JSON.parse(text)) as Json, place));
+    withFieldPath(place, () => document.update(applyJsonPatch(document.value, JSON.parse(text)) as Json, place));
   }
   return document.changes.filter(({ value }) => value !== undefined);
 }
@@ -80,7 +80,7 @@ export function translateContainerd(config: KindConfig, draft: Draft): void {
       )
         throw new FieldError(place, `must be ${defaultConfigDirs.join(" or ")}`);
     } else if (/^registry\.mirrors\.[^/]+\.endpoint$/.test(field))
-      registries.set(domain, { ...registry, endpoints: at(place, () => reachableEndpoints(domain, change, draft)) });
+      registries.set(domain, { ...registry, endpoints: withFieldPath(place, () => reachableEndpoints(domain, change, draft)) });
     else if (/^registry\.configs\.[^/]+\.tls\.(insecure_skip_verify|(ca|cert|key)_file)$/.test(field))
       registries.set(domain, { ...registry, tls: { ...registry.tls, [path.at(-1)!]: value } });
     else if (section === "debug" || TUNING.test(field)) draft.warn(place, "ignored: nodes do not run containerd");

@@ -1,6 +1,6 @@
 import type { SettingKey, SpecValues } from "../../model/spec.ts";
 import { specSettings } from "../../model/spec.ts";
-import { at, type Warn } from "./field-error.ts";
+import { type Warn, withFieldPath } from "./field-error.ts";
 
 type ItemOf<List> = List extends readonly (infer Item)[] ? Item : never;
 
@@ -29,6 +29,6 @@ export class Draft {
   }
 
   #parse(key: SettingKey, value: unknown, place: string): unknown {
-    return at(place, () => specSettings[key].parse(typeof value === "string" ? value : JSON.stringify(value)));
+    return withFieldPath(place, () => specSettings[key].parse(typeof value === "string" ? value : JSON.stringify(value)));
   }
 }

@@ -5,7 +5,7 @@ import type { GivenGates } from "../../../api/features/option.ts";
 import { unimplemented } from "../../../api/features/table.ts";
 import { missingApis, runtimeConfig } from "../../../apiserver/model/runtime-config.ts";
 import type { Draft } from "./draft.ts";
-import { at } from "./field-error.ts";
+import { withFieldPath } from "./field-error.ts";
 import type { KindConfig } from "./types.ts";
 
 const pairs = (map: object): string =>
@@ -27,11 +27,11 @@ export async function checkApis(text: string, { values }: Draft): Promise<void> 
 
 export async function translateFeatures({ featureGates = {}, runtimeConfig: apis = {} }: KindConfig, draft: Draft): Promise<void> {
   if (pairs(featureGates)) {
-    at("featureGates", () => checkGates(featureGates, draft));
+    withFieldPath("featureGates", () => checkGates(featureGates, draft));
     draft.set("featureGates", pairs(featureGates), "featureGates");
   }
   if (pairs(apis)) {
-    await at("runtimeConfig", () => checkApis(pairs(apis), draft));
+    await withFieldPath("runtimeConfig", () => checkApis(pairs(apis), draft));
     draft.add("apiServerArgs", `runtime-config=${pairs(apis)}`, "runtimeConfig");
   }
 }

@@ -12,7 +12,7 @@ export class FieldError extends UsageError {
 }
 
 /** Runs `work`, and converts any error or rejection to a FieldError for the field path `place`. */
-export function at<T>(place: string, work: () => T): T {
+export function withFieldPath<T>(place: string, work: () => T): T {
   const rethrow = (error: unknown): never => {
     throw error instanceof FieldError ? error : new FieldError(place, (error as Error).message);
   };

@@ -3,7 +3,7 @@ import { parseDocument, parseDocuments } from "../../../api/config/documents.ts"
 import { isObject } from "../../../api/equal.ts";
 import { applyJsonPatch } from "../../../api/patch/json.ts";
 import { applyMergePatch } from "../../../api/patch/merge.ts";
-import { at } from "./field-error.ts";
+import { withFieldPath } from "./field-error.ts";
 import { argumentsByName, isArgumentList, type Json, type PatchedDocument } from "./patched-document.ts";
 import type { KubeadmPatches } from "./types.ts";
 
@@ -40,7 +40,7 @@ function mergePatch(document: Json, patch: Json): Json {
 export function patchesOf({ kubeadmConfigPatches = [], kubeadmConfigPatchesJSON6902 = [] }: KubeadmPatches, prefix: string): Patch[] {
   const merges = kubeadmConfigPatches.flatMap((text, index) => {
     const place = `${prefix}kubeadmConfigPatches[${index}]`;
-    return (at(place, () => parseDocuments(text, { allowDuplicates: true })) as Json[]).map(
+    return (withFieldPath(place, () => parseDocuments(text, { allowDuplicates: true })) as Json[]).map(
       ({ metadata: _, ...patch }): Patch => ({
         place,
         kind: patch.kind,
@@ -64,6 +64,6 @@ export function patchesOf({ kubeadmConfigPatches = [], kubeadmConfigPatchesJSON6
 export function applyPatches(document: PatchedDocument, patches: readonly Patch[]): Patch[] {
   const { kind, apiVersion } = document.value;
   const matching = patches.filter((patch) => patch.kind === kind && (!patch.apiVersion || patch.apiVersion === apiVersion));
-  for (const { place, apply } of matching) at(place, () => document.update(apply(document.value), place));
+  for (const { place, apply } of matching) withFieldPath(place, () => document.update(apply(document.value), place));
   return matching;
 }

@@ -10,7 +10,7 @@ import { splitPair } from "../../model/setting-values.ts";
 import { argumentsOf, argumentsOfField, translateArgument } from "./arguments.ts";
 import { type ControlPlaneFiles, type ExtraVolume, machinePath } from "./control-plane-files.ts";
 import type { Draft } from "./draft.ts";
-import { at } from "./field-error.ts";
+import { withFieldPath } from "./field-error.ts";
 import * as documents from "./kubeadm-documents.ts";
 import { applyPatches, type Patch, patchesOf } from "./kubeadm-patches.ts";
 import { setSubnet } from "./networking.ts";
@@ -124,7 +124,7 @@ function componentRules(key: "kubeletArgs" | "proxyArgs", draft: Draft): Rule[] 
 
 async function translateChanges({ changes }: PatchedDocument, rules: readonly Rule[]): Promise<void> {
   for (const change of changes.filter(({ value }) => value !== undefined))
-    await at(change.place, () => {
+    await withFieldPath(change.place, () => {
       const [, translate] = rules.find(([field]) => field.test(change.path.join("."))) ?? [];
       if (!translate) throw new Error("kubun has no such setting");
       return translate(change);

@@ -3,7 +3,7 @@ import { isIPv6 } from "node:net";
 import { choice } from "../../../api/options/option.ts";
 import { defaultNetworks, defaultNetworksV6 } from "../../model/network-settings.ts";
 import type { Draft } from "./draft.ts";
-import { at, FieldError } from "./field-error.ts";
+import { FieldError, withFieldPath } from "./field-error.ts";
 import type { KindNetworking } from "./types.ts";
 
 const defaultNetworksV4 = { ...defaultNetworks, serviceCidr: "10.96.0.0/16" };
@@ -17,13 +17,13 @@ export function setSubnet(draft: Draft, key: "podCidr" | "serviceCidr", subnet: 
 }
 
 export function setProxyMode(draft: Draft, text: string, place: string): void {
-  const mode = at(place, () => proxyMode.parse(text));
+  const mode = withFieldPath(place, () => proxyMode.parse(text));
   if (mode === "none") draft.add("disable", "kube-proxy", place);
   else if (mode !== "nftables") draft.warn(place, `kube-proxy uses nftables, not ${mode}`);
 }
 
 function translateSubnets(networking: KindNetworking, draft: Draft): void {
-  const family = at("networking.ipFamily", () => ipFamily.parse(networking.ipFamily || ipFamily.fallback));
+  const family = withFieldPath("networking.ipFamily", () => ipFamily.parse(networking.ipFamily || ipFamily.fallback));
   for (const [key, field] of [
     ["podCidr", "podSubnet"],
     ["serviceCidr", "serviceSubnet"],
