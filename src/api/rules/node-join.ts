@@ -38,8 +38,8 @@ export const ROTATION_KEY = "rotation";
 export const ROTATION_BEGUN_KEY = "rotationBegun";
 
 /** The ConfigMap whose keys are the nodes that have left. They can't register again without a token. */
-export const departedConfigMap = { namespace: "kube-system", name: "kubun-departed-nodes" } as const;
-/** The key in `departedConfigMap` for a node that has rejoined. The value is a time: the node's older certificates are revoked. */
+export const removedNodesConfigMap = { namespace: "kube-system", name: "kubun-departed-nodes" } as const;
+/** The key in `removedNodesConfigMap` for a node that has rejoined. The value is a time: the node's older certificates are revoked. */
 export const revokedBeforeKey = (nodeName: string): string => `revoked-before_${nodeName}`;
 
 /** A label that is set on Nodes with the MACHINE_ADDRESS annotation. */

@@ -1,14 +1,14 @@
 // Refuses the certificates of nodes that were removed from a kubun cluster. Upstream has no certificate revocation.
 import { X509Certificate } from "node:crypto";
 import type * as core from "../../api/gen/core/v1.ts";
-import { departedConfigMap, revokedBeforeKey } from "../../api/rules/node-join.ts";
+import { removedNodesConfigMap, revokedBeforeKey } from "../../api/rules/node-join.ts";
 import { forbidden, type StatusError, unauthorized } from "../../api/status.ts";
 import { certificatesIn } from "../../platform/crypto/certificate.ts";
 import type { UserInfo } from "../model/request.ts";
 import type { WatchCache } from "../storage/watch-cache.ts";
 import { agentOf, nodeOf } from "./node-identity.ts";
 
-const departedKey = `${departedConfigMap.namespace}/${departedConfigMap.name}`;
+const departedKey = `${removedNodesConfigMap.namespace}/${removedNodesConfigMap.name}`;
 
 /** Calls `end` if the certificate of a long-running request is revoked. Returns a function that unsubscribes. */
 export type FollowRevocation = (end: (error: StatusError) => void) => () => void;
@@ -41,7 +41,7 @@ export class NodeRevocation {
           const error = entry.key === departedKey && this.#refusal(node, certificate, isExempt);
           if (error) end(error);
         },
-        { namespace: departedConfigMap.namespace },
+        { namespace: removedNodesConfigMap.namespace },
       );
   }
 

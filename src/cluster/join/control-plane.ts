@@ -24,7 +24,7 @@ import { etcdClientTls } from "../control-plane/machines/store-member.ts";
 import { machineClaims } from "../machine/claims.ts";
 import { freePort } from "../machine/free-port.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import { machinesProblem } from "../model/cluster-settings.ts";
+import { multiMachineConflict } from "../model/cluster-settings.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { explainFullDisk } from "../model/full-disk.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
@@ -77,7 +77,7 @@ export interface Invitation {
 async function prepare(dir: DataDir, { server, token, found }: Invitation, choices: WorkerChoices, previous?: ClusterFile) {
   if (token.key === undefined) throw new UsageError(WORKER_TOKEN);
   // A machine that moves to a newer generation already has routes to these CIDRs.
-  const problem = machinesProblem(found.settings) ?? networkProblem(found.settings, previous ? [] : machineClaims(undefined));
+  const problem = multiMachineConflict(found.settings) ?? networkProblem(found.settings, previous ? [] : machineClaims(undefined));
   if (problem) throw new UsageError(problem);
   const name = choices.nodeName ?? found.nodeName ?? nodeNameOf();
   if (name !== (found.nodeName ?? name)) throw new SpecError(`{nodes.name} ${name}: the token is only for the node ${found.nodeName}`);

@@ -10,7 +10,7 @@ import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
 import { type Claim, machineClaims } from "../machine/claims.ts";
 import { chooseAddress, uplinkWith } from "../machine/uplink.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import { type ClusterSettings, machinesProblem } from "../model/cluster-settings.ts";
+import { type ClusterSettings, multiMachineConflict } from "../model/cluster-settings.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { explainFullDisk } from "../model/full-disk.ts";
 import { nodeHome } from "../model/node-layout.ts";
@@ -58,7 +58,7 @@ export async function enroll(
   choices: WorkerChoices,
 ): Promise<{ isNewNode: boolean }> {
   const { ca, settings } = found;
-  const problem = machinesProblem(settings) ?? networkProblem(settings, machineClaims(undefined));
+  const problem = multiMachineConflict(settings) ?? networkProblem(settings, machineClaims(undefined));
   if (problem) throw new UsageError(problem);
   const worker = { ca, settings, address: await addressOf(server, choices.nodeIp, familyOf(settings.podCidr)) };
   const name = choices.nodeName ?? found.nodeName ?? nodeNameOf();

@@ -29,7 +29,7 @@ export interface ClusterSettings
 }
 
 /** Why no other machine can be part of this cluster. Non-default pod networks need every node's address to be routable. */
-export const machinesProblem = ({ network, hasNamespaces }: ClusterSettings): string | undefined =>
+export const multiMachineConflict = ({ network, hasNamespaces }: ClusterSettings): string | undefined =>
   network && hasNamespaces
     ? `with --network ${network.name}, a cluster has either other machines or the network namespaces of --nodes and --control-planes; the default network can have both`
     : undefined;

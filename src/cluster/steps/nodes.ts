@@ -10,7 +10,7 @@ import { waitFor } from "../../client/wait-for.ts";
 import { readRecords } from "../control-plane/machines/records.ts";
 import type { ControlPlane } from "../control-plane/single.ts";
 import { roleOf } from "../model/cluster-file.ts";
-import { type ClusterSettings, machinesProblem } from "../model/cluster-settings.ts";
+import { type ClusterSettings, multiMachineConflict } from "../model/cluster-settings.ts";
 import { firstNodeAddress, nodeHome, nodeHomes, nodeName } from "../model/node-layout.ts";
 import { clusterSettings, type NodeSettings } from "../model/node-settings.ts";
 import { labelsAndTaints } from "../model/node-spec.ts";
@@ -22,14 +22,14 @@ import { runtimeSocket } from "../node/runtime.ts";
 import { fetchSettings, publishSettings } from "../tokens/published.ts";
 import type { Machine } from "./machine.ts";
 import type { Setup } from "./setup-step.ts";
-import { retryDropped } from "./setup-step.ts";
+import { retryOnConnectionLoss } from "./setup-step.ts";
 import type { Start } from "./start.ts";
 
 /** Milliseconds after which a node that is not Ready fails the start. */
 const READY_TIMEOUT = 3_600_000;
 
 const hasOtherMachines = async (api: ApiTransport): Promise<boolean> =>
-  (await retryDropped(() => api.list(nodes, { labelSelector: MACHINE_LABEL }))).items.length > 0;
+  (await retryOnConnectionLoss(() => api.list(nodes, { labelSelector: MACHINE_LABEL }))).items.length > 0;
 
 /** Creates the API objects that nodes need and deletes obsolete ones, before the nodes start. */
 export async function prepareNodes(start: Start, machine: Machine, plane: ControlPlane, setup: Setup): Promise<void> {
@@ -48,7 +48,7 @@ export async function prepareNodes(start: Start, machine: Machine, plane: Contro
     if ((await readRecords(api)).has(machine.published.firstNode)) return;
   }
   const settings = nodeSettingsOf(start, machine).cluster;
-  const conflict = machinesProblem(settings);
+  const conflict = multiMachineConflict(settings);
   if (conflict && (await hasOtherMachines(api))) throw new UsageError(conflict);
   await Promise.all([firewall, setup("node-settings", () => publishSettings(api, settings, plane.pki.stored("apiserver").cert))]);
   await setup("network-objects", async () =>
@@ -134,5 +134,5 @@ export async function startWorkerNodes(start: Start, machine: Machine, plane: Co
 async function nodeReady({ cluster }: Start, plane: ControlPlane, name: string): Promise<void> {
   const api = plane.transport("system:kubun", "system:masters");
   const isUsable = (node: core.Node) => cluster.network?.name === "none" || isReady(node);
-  await retryDropped(() => waitFor(api, nodes, name, isUsable, { timeout: READY_TIMEOUT }));
+  await retryOnConnectionLoss(() => waitFor(api, nodes, name, isUsable, { timeout: READY_TIMEOUT }));
 }

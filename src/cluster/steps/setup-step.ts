@@ -18,7 +18,7 @@ const isConnectionError = (error: unknown): boolean =>
   /^(ECONN|EPIPE|Connection|HTTP2)/.test(String((error as NodeJS.ErrnoException).code));
 
 /** Repeats idempotent requests whose connection was lost, as when a replica behind the load balancer restarts. */
-export const retryDropped = <T>(work: () => Promise<T>): Promise<T> =>
+export const retryOnConnectionLoss = <T>(work: () => Promise<T>): Promise<T> =>
   retry(work, { interval: 200, timeout: 60_000, isRetriable: isConnectionError });
 
 export class SetupStep implements Component {
@@ -41,7 +41,7 @@ export class SetupStep implements Component {
   async start(): Promise<void> {
     const started = this.#clock.elapsed();
     try {
-      await retryDropped(this.#work);
+      await retryOnConnectionLoss(this.#work);
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
       this.#failed(error);

@@ -1,4 +1,4 @@
-// Runs a line of kind's arguments, with kind's exit codes: 0 or 1.
+// Runs a kind command line, with kind's exit codes: 0 or 1.
 import { parseFlags, UsageError } from "../model/flags.ts";
 import { helpText, terminalWidth } from "../model/help.ts";
 import { log, printLines, setQuiet } from "./log.ts";
@@ -6,11 +6,12 @@ import { subcommands } from "./table.ts";
 
 const TAKES_VALUE = /^(-[nv]|--(name|verbosity|kubeconfig|config|image|wait|nodes))$/;
 
-const rowsAfter = (words: readonly string[]) => subcommands.filter(({ name }) => words.every((word, i) => name.split(" ")[i] === word));
+const subcommandsWithPrefix = (words: readonly string[]) =>
+  subcommands.filter(({ name }) => words.every((word, i) => name.split(" ")[i] === word));
 
 /** Returns the subcommand words that can follow `words`, such as "cluster" and "clusters" after "delete". */
 export const subcommandWords = (words: readonly string[]): string[] => [
-  ...new Set(rowsAfter(words).flatMap(({ name }) => name.split(" ")[words.length] ?? [])),
+  ...new Set(subcommandsWithPrefix(words).flatMap(({ name }) => name.split(" ")[words.length] ?? [])),
 ];
 
 /** Separates the command's name from the rest. As with Cobra, flags may come before and between its words. */
@@ -26,7 +27,7 @@ export function splitLine(line: readonly string[]): { words: string[]; rest: str
 
 function listCommands(words: readonly string[], isHelpRequested: boolean): void {
   if (words[0] === "build") throw new UsageError("kubun's nodes do not run from an image, so it builds none");
-  const rows = rowsAfter(words);
+  const rows = subcommandsWithPrefix(words);
   if (rows.length === 0) throw new UsageError(`unknown command "${words.join(" ")}"; 'kind --help' lists those that kubun has`);
   printLines(["Commands:", ...rows.map(({ name, summary }) => `  kind ${name}: ${summary}`)]);
   if (!isHelpRequested) throw new UsageError("Subcommand is required");

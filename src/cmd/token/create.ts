@@ -13,7 +13,7 @@ import { isOwnAddress, nodeAddress } from "../../cluster/machine/address.ts";
 import { hostOf } from "../../cluster/machine/uplink.ts";
 import { boundAddress } from "../../cluster/model/bind-address.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
-import { machinesProblem } from "../../cluster/model/cluster-settings.ts";
+import { multiMachineConflict } from "../../cluster/model/cluster-settings.ts";
 import { isRoot } from "../../cluster/model/owner.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { checkMayChange } from "../../cluster/model/sudo.ts";
@@ -106,7 +106,7 @@ export default command({
     }
     const [rotation] = await rotationProblems(api);
     if (rotation) throw new UsageError(`${rotation.message}: ${rotation.remedy}`);
-    const problem = machinesProblem(await fetchSettings(api));
+    const problem = multiMachineConflict(await fetchSettings(api));
     if (problem) throw new UsageError(problem);
     const published = await resource(api, configMaps, clusterInfo.namespace).get(clusterInfo.name).then(readClusterInfo, ignoreMissing);
     const isFixed = isControlPlane || (boundAddress(cluster) ?? cluster.nodeIp) !== undefined;

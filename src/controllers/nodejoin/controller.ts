@@ -1,7 +1,7 @@
 // Approves the certificates of nodes that join a kubun cluster, and removes the nodes that leave it.
 import type * as certificates from "../../api/gen/certificates/v1.ts";
 import type * as core from "../../api/gen/core/v1.ts";
-import { API_NAMES_KEY, departedConfigMap, LEAVING, NODE_REQUEST_LABEL, settingsConfigMap } from "../../api/rules/node-join.ts";
+import { API_NAMES_KEY, LEAVING, NODE_REQUEST_LABEL, removedNodesConfigMap, settingsConfigMap } from "../../api/rules/node-join.ts";
 import { certificateSigningRequests, configMaps, endpoints, keyOf, nodes, resource, serviceCidrs } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { readRequest } from "../../platform/crypto/certificate-request.ts";
@@ -28,7 +28,7 @@ export function nodeJoinController(ctx: ControllerContext, { clusterCidr }: Mana
       // Bypass the cache, so that a join token cannot be used to get a certificate for a node that has just registered.
       name && resource(transport, nodes).get(name).catch(ignoreMissing),
       systemConfigMaps.get(settingsConfigMap.name),
-      systemConfigMaps.get(departedConfigMap.name).catch(ignoreMissing),
+      systemConfigMaps.get(removedNodesConfigMap.name).catch(ignoreMissing),
       resource(transport, endpoints, "default").get("kubernetes").catch(ignoreMissing),
       resource(transport, serviceCidrs).list(),
     ]);

@@ -1,7 +1,7 @@
 // Removes a node from the cluster, and keeps its certificates from registering it again.
 
 import type * as core from "../../api/gen/core/v1.ts";
-import { departedConfigMap, revokedBeforeKey } from "../../api/rules/node-join.ts";
+import { removedNodesConfigMap, revokedBeforeKey } from "../../api/rules/node-join.ts";
 import { isNotFound } from "../../api/status.ts";
 import { configMaps, nodes, pods, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -14,9 +14,9 @@ export function ignoreMissing(error: unknown): undefined {
 /** Deletes the Node and its pods. The API server refuses the node's certificates from then on. Idempotent. */
 export async function removeNode(api: ApiTransport, name: string): Promise<void> {
   const data = { [name]: new Date().toISOString() };
-  const inSystem = resource(api, configMaps, departedConfigMap.namespace);
-  const listed = await inSystem.patch(departedConfigMap.name, "merge", { data }).catch(ignoreMissing);
-  if (!listed) await inSystem.create({ metadata: departedConfigMap, data });
+  const inSystem = resource(api, configMaps, removedNodesConfigMap.namespace);
+  const listed = await inSystem.patch(removedNodesConfigMap.name, "merge", { data }).catch(ignoreMissing);
+  if (!listed) await inSystem.create({ metadata: removedNodesConfigMap, data });
   await resource(api, nodes).delete(name).catch(ignoreMissing);
   const { items } = await api.list<core.Pod>(pods, { fieldSelector: `spec.nodeName=${name}` });
   await Promise.all(
@@ -30,7 +30,7 @@ export async function removeNode(api: ApiTransport, name: string): Promise<void>
 export async function readmitNode(api: ApiTransport, name: string, now: number = Date.now()): Promise<void> {
   // Certificate times have a precision of one second.
   const cutoff = new Date(now - BACKDATE).toISOString().replace(/\.\d+/, "");
-  await resource(api, configMaps, departedConfigMap.namespace)
-    .patch(departedConfigMap.name, "merge", { data: { [name]: null, [revokedBeforeKey(name)]: cutoff } })
+  await resource(api, configMaps, removedNodesConfigMap.namespace)
+    .patch(removedNodesConfigMap.name, "merge", { data: { [name]: null, [revokedBeforeKey(name)]: cutoff } })
     .catch(ignoreMissing);
 }

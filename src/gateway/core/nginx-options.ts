@@ -48,12 +48,12 @@ export function readOptions(
   const warn = (message: string): void => void plan.warnings.push({ of: ingresses, object: ingress, reason: "InvalidAnnotation", message });
   const reader = new AnnotationReader(ingress, warn);
   const className = classNameOf(ingress) ?? "";
-  const hasDefaults = className.includes("nginx") && snapshot.adoptedClasses?.includes(className) === true;
+  const useNginxDefaults = className.includes("nginx") && snapshot.adoptedClasses?.includes(className) === true;
   const options = {
     ingress,
-    hasDefaults,
-    isForNginx: hasDefaults || reader.hasAny,
-    filters: new Filters(reader, hasDefaults),
+    useNginxDefaults,
+    isForNginx: useNginxDefaults || reader.hasAny,
+    filters: new Filters(reader, useNginxDefaults),
     connection: readConnection(reader),
     affinity: readAffinity(reader),
     canary: readCanary(reader),

@@ -21,7 +21,7 @@ function turnEnds(): void {
 }
 
 /** A proxy calls this after forwarding `bytes`. A large body is flushed at once, so that all connections share one large buffer. */
-export function writeOutLarge(bytes: number): void {
+export function flushIfLarge(bytes: number): void {
   if (bytes >= LARGE_READ) writeOut();
 }
 

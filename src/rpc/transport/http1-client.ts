@@ -4,7 +4,7 @@ import { withAddress } from "../../platform/runtime/lookup.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
 import { Http1Client } from "../http1/client.ts";
 import type { TlsClientOptions } from "../model/types.ts";
-import { writeOutLarge } from "./flush.ts";
+import { flushIfLarge } from "./flush.ts";
 import { Session } from "./session.ts";
 import { clientTls } from "./tls.ts";
 
@@ -67,7 +67,7 @@ export function dialHttp1(host: string, port: number, options: Http1DialOptions)
     },
     data(_, chunk: Uint8Array) {
       session?.data(chunk);
-      writeOutLarge(chunk.length);
+      flushIfLarge(chunk.length);
     },
     drain: () => session?.drained(),
     end: () => session?.inputEnded(),

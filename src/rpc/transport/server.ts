@@ -16,7 +16,7 @@ import type { Peer } from "../model/peer.ts";
 import type { Stream, StreamListener } from "../model/stream.ts";
 import type { Address, TlsServerOptions } from "../model/types.ts";
 import { type ConnectionLimits, TimeoutTimer } from "./connection-timeouts.ts";
-import { writeOutLarge } from "./flush.ts";
+import { flushIfLarge } from "./flush.ts";
 import { HttpVersionDetector } from "./http-version.ts";
 import { type Keepalive, type Protocol, Session } from "./session.ts";
 import { serverTls } from "./tls.ts";
@@ -205,7 +205,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
     data(socket, chunk: Uint8Array) {
       if (socket.data) {
         socket.data.data(chunk);
-        if (options.proxy) writeOutLarge(chunk.length);
+        if (options.proxy) flushIfLarge(chunk.length);
         return;
       }
       const detected = undetected.receive(socket, chunk);

@@ -2,7 +2,7 @@
 
 import { deepEqual } from "../../../api/equal.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
-import { departedConfigMap } from "../../../api/rules/node-join.ts";
+import { removedNodesConfigMap } from "../../../api/rules/node-join.ts";
 import { isReservedNodeLabel } from "../../../api/rules/node-labels.ts";
 import { type NodeRequest, refusal } from "./rule.ts";
 
@@ -42,7 +42,7 @@ export function ownNode(nodeRequest: NodeRequest): void {
 /** Without this check, a node could shed its taints and labels by leaving the cluster and registering again. */
 export async function notDeparted(nodeRequest: NodeRequest): Promise<void> {
   if (nodeRequest.request.operation !== "create") return;
-  const departed = (await nodeRequest.source.get("", "configmaps", departedConfigMap.namespace, departedConfigMap.name)) as
+  const departed = (await nodeRequest.source.get("", "configmaps", removedNodesConfigMap.namespace, removedNodesConfigMap.name)) as
     | core.ConfigMap
     | undefined;
   if (Object.hasOwn(departed?.data ?? {}, nodeRequest.node))

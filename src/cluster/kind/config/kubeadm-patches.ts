@@ -25,9 +25,9 @@ function mergedArguments(target: unknown, patch: unknown, isVersioned: boolean):
 
 /** A JSON merge patch, except that `certSANs` and the argument lists of v1beta4 are merged instead of replaced. */
 function mergePatch(document: Json, patch: Json): Json {
-  const hasLists = String(document.apiVersion).endsWith("v1beta4");
+  const usesArgumentLists = String(document.apiVersion).endsWith("v1beta4");
   const withMergedLists = (target: unknown, change: unknown, field?: string): unknown => {
-    if (isArgumentList(field) && hasLists) return mergedArguments(target, change, Boolean(patch.apiVersion));
+    if (isArgumentList(field) && usesArgumentLists) return mergedArguments(target, change, Boolean(patch.apiVersion));
     if (field === "certSANs") return [...new Set([target ?? [], change ?? []].flat())];
     if (!isObject(change)) return change;
     const fields = isObject(target) ? target : {};
