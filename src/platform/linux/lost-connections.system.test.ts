@@ -5,7 +5,7 @@ import { lacks } from "../../testing/needs.ts";
 /** Runs in a new network namespace, where it can remove addresses. */
 const program = `
 const { connect, createServer } = await import("node:net");
-const { endLostConnections } = await import(${JSON.stringify(join(import.meta.dir, "lost-connections.ts"))});
+const { closeLostConnections } = await import(${JSON.stringify(join(import.meta.dir, "lost-connections.ts"))});
 const ip = (...args) => Bun.spawnSync(["ip", ...args]);
 ip("link", "set", "lo", "up");
 const hosts = { gone: "192.0.2.5", kept: "192.0.2.6", goneV6: "2001:db8::5", keptV6: "2001:db8::6" };
@@ -19,9 +19,9 @@ for (const [name, host] of Object.entries(hosts)) {
   await new Promise((resolve) => socket.once("connect", resolve));
   socket.once("close", () => closed.push(name)).on("error", () => {}).resume();
 }
-const before = endLostConnections();
+const before = closeLostConnections();
 for (const host of [hosts.gone, hosts.goneV6]) ip("address", "delete", host, "dev", "lo");
-const lost = endLostConnections();
+const lost = closeLostConnections();
 while (closed.length < 2) await Bun.sleep(1);
 console.log(JSON.stringify({ before, lost, closed: closed.sort() }));
 process.exit();
