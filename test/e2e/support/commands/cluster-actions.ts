@@ -73,6 +73,9 @@ export async function start(step: Step, part: Part, line?: string): Promise<bool
   const wasDone = part.role !== "worker" && others.length + 1 <= part.cluster.members.size / 2 ? /is still starting/ : undefined;
   const { code, stderr } = await step.run(part, command, { mayFail: conflictOf(model, part), wasDone, isAtomic: true });
   const hasStarted = code === 0 || Boolean(wasDone?.test(stderr));
+  // A control plane machine that starts continues the upgrade that another has begun.
+  const followsPeers = hasStarted && !part.isRunning && part.role !== "worker" && !command.includes("--kubernetes-version");
+  if (followsPeers && others.some(({ version }) => version > part.version)) part.version++;
   part.isRunning ||= hasStarted;
   return hasStarted;
 }
