@@ -1,7 +1,7 @@
 // Collects the key versions for a backup. They are immutable, so writes and compactions can continue while it is sent.
 import type { EventLog } from "../mvcc/log.ts";
 import type { Mvcc } from "../mvcc/mvcc.ts";
-import type { Version } from "../mvcc/types.ts";
+import { Version } from "../mvcc/types.ts";
 
 const ITEMS_PER_YIELD = 2048;
 
@@ -20,8 +20,32 @@ export function* collectVersions(mvcc: Mvcc): Generator<void, Version[]> {
     if (kv.version === 0) kept.push(kv);
   });
   const versions = yield* sortInSlices(kept);
+  yield* makeRevisionsUnique(versions);
   yield* changes(log, compactRevision + 1, revision, (v) => versions.push(v));
   return versions;
+}
+
+/**
+ * etcd's backend stores a version under its revision and sub-revision. In a store from `kubun restore` or `kubun clone`,
+ * all keys of one transaction have sub-revision 0, because etcd's API does not return it. This renumbers them in place.
+ */
+function* makeRevisionsUnique(sorted: Version[]): Generator<void, void> {
+  for (let i = 1; i < sorted.length; i++) {
+    const [previous, v] = [sorted[i - 1]!, sorted[i]!];
+    if (byRevision(previous, v) >= 0)
+      sorted[i] = new Version(
+        v.text,
+        v.bytes,
+        v.createRevision,
+        v.modRevision,
+        v.version,
+        v.lease,
+        previous.sub + 1,
+        v.valueAt,
+        v.valueEnd,
+      );
+    if (i % ITEMS_PER_YIELD === 0) yield;
+  }
 }
 
 /** Visits the pairs as of a revision in key order. Yields as collectVersions() does. */

@@ -1,9 +1,13 @@
 // Tests `etcd snapshot save --data-dir`, which reads a stopped store.
 import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Store } from "../mod.ts";
+import { NO_LEASE, Version } from "../mvcc/types.ts";
+import { clusterOfOne, createStore, stateOf } from "./create.ts";
+import { offlineSnapshot } from "./offline.ts";
 import { restoreSnapshot } from "./restore.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-offline-"));
@@ -78,3 +82,19 @@ test("a member of a multi-member cluster and a directory without etcd data are r
   }
   expect(existsSync(join(dir, "nothing"))).toBe(false);
 }, 60_000);
+
+test("a store that was rebuilt from objects keeps all keys of one transaction in its snapshot", async () => {
+  const [source, file] = [join(dir, "rebuilt"), join(dir, "rebuilt.db")];
+  const versions = ["a", "b", "c"].map((key) => new Version(key, bytes(key), 5, 5, 1, NO_LEASE, 0));
+  await createStore(source, stateOf(versions, 100), clusterOfOne("kubun"));
+  await writeFile(file, offlineSnapshot(source));
+  const restored = await restoreSnapshot(file, {
+    dataDir: join(dir, "rebuilt-restored"),
+    name: "a",
+    initialCluster: "a=http://127.0.0.1:1",
+    initialClusterToken: "t",
+    initialAdvertisePeerUrls: ["http://127.0.0.1:1"],
+    skipHashCheck: false,
+  });
+  expect(restored).toMatchObject({ revision: 100, keys: 3 });
+});
