@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -9,7 +9,7 @@ import { SERVERS_FILE } from "../control-plane/machines/server-list.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir, processStartTime } from "../model/data-dir.ts";
 import { type ClusterStatus, serveControl } from "../processes/status-socket.ts";
-import { upgradeOf } from "./version.ts";
+import { readAfterStart, upgradeOf } from "./version.ts";
 
 /** A control plane machine of 1.36 whose peer has 1.37. Its main process lasts until `exit`, and has no status socket. */
 function machine() {
@@ -50,4 +50,11 @@ test("a machine that keeps running does not follow its peer, and is not upgraded
   using _ = { [Symbol.dispose]: control.stop };
   expect(await upgradeOf(m.dir, m.stored, undefined)).toBeUndefined();
   await expect(upgradeOf(m.dir, m.stored, "1.37")).rejects.toThrow("runs in the foreground");
+});
+
+test("the saved spec is read even if a start ends just after the first read", async () => {
+  await using m = machine();
+  const saved = { ...m.stored, tlsSans: ["api.example"] };
+  spyOn(m.dir, "read").mockReturnValue(saved).mockReturnValueOnce(m.stored);
+  expect(await readAfterStart(m.dir)).toEqual(saved);
 });

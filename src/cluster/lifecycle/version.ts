@@ -25,8 +25,9 @@ export const keepsRunning = async (cluster: ClusterFile): Promise<boolean> =>
 /** Reads cluster.json after waiting for a start in progress, such as that of a killed command. The spec is saved only when a start ends. */
 export async function readAfterStart(dir: DataDir): Promise<ClusterFile | undefined> {
   const cluster = dir.read();
-  if (!cluster || !existsSync(startFileOf(cluster.runDir))) return cluster;
-  await keepsRunning(cluster);
+  if (!isRunning(cluster)) return cluster;
+  if (existsSync(startFileOf(cluster.runDir))) await keepsRunning(cluster);
+  // Even without the start file: the start may have ended just after the first read.
   return dir.read();
 }
 
