@@ -1,13 +1,13 @@
 // Probes the kernel features and programs that a node needs, without changing the machine. A failed probe returns the reason.
 
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { accessSync, constants, existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Family } from "../../api/rules/ip.ts";
 import { policyBase } from "../../calico/felix/rules/base.ts";
 import { CNI_VERSION } from "../../network/cni.ts";
 import { Nft } from "../../network/nft.ts";
 import { type NftBase, NftTable } from "../../network/table.ts";
-import { createCgroup, removeCgroup } from "../../platform/linux/cgroup.ts";
+import { cgroupDirs } from "../../platform/linux/cgroup.ts";
 import { run } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { needsChainPerService, proxyBase } from "../../proxy/table.ts";
@@ -65,15 +65,13 @@ export async function probeOverlay(parent: string): Promise<OverlayFailure | und
   }
 }
 
-export async function probeCgroup(): Promise<string | undefined> {
-  const path = `/kubun-probe-${crypto.randomUUID()}`;
+/** Checks that every cgroup hierarchy is writable. It creates no cgroup, because one would stay behind if this process were killed. */
+export function probeCgroup(): string | undefined {
   try {
-    createCgroup(path);
+    for (const root of cgroupDirs("/")) accessSync(root, constants.W_OK);
     return undefined;
   } catch (error) {
     return reasonOf(error);
-  } finally {
-    await removeCgroup(path);
   }
 }
 
