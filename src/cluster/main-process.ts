@@ -13,7 +13,7 @@ import { QUORUM_STEP } from "./control-plane/machines/membership.ts";
 import { keepRotatingLogs } from "./log-rotation.ts";
 import { leaveSession } from "./machine/systemd.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
-import { type DataDir, isRunning } from "./model/data-dir.ts";
+import { ConcurrentStartError, type DataDir, isRunning } from "./model/data-dir.ts";
 import { explainFullDisk } from "./model/full-disk.ts";
 import { remedy } from "./model/remedy.ts";
 import { SpecError } from "./model/spec-error.ts";
@@ -159,6 +159,7 @@ export async function detach({ dir, command, plan, onReady }: MainProcess, prelo
     );
     return 0;
   }
+  if (outcome?.type === "failed" && outcome.again) throw new ConcurrentStartError(outcome.message);
   if (outcome?.type === "failed" && outcome.usage)
     throw outcome.template ? new SpecError(outcome.template) : new UsageError(outcome.message);
   throw new Error(
@@ -253,6 +254,7 @@ export async function runAsDetachedChild(main: MainProcess): Promise<never> {
       type: "failed",
       message: e instanceof Error ? e.message : String(e),
       usage: e instanceof UsageError,
+      again: e instanceof ConcurrentStartError,
       template: e instanceof SpecError ? e.template : undefined,
     });
     throw e;

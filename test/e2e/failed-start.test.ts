@@ -62,6 +62,15 @@ test("a full disk, a busy port or a missing file is found before anything stops"
   expect(await versionOf(cluster)).toBe("36");
 }, 120_000);
 
+test("of several starts at the same time, one starts the cluster and the others wait for it", async () => {
+  await using cluster = await TestCluster.up(["--control-plane-only"]);
+  const { server } = cluster.state;
+  await cluster.kubun(["down", `--data-dir=${cluster.dataDir}`]);
+  const results = await Promise.all([up(cluster), up(cluster), up(cluster)]);
+  for (const result of results) expect(result).toMatchObject({ code: 0, stderr: "" });
+  expect(results.filter(({ stdout }) => stdout.includes(`already running at ${server}`))).toHaveLength(2);
+}, 120_000);
+
 test("a cluster whose port is taken moves to another, unless other machines connect to it", async () => {
   await using cluster = await TestCluster.up(["--control-plane-only"]);
   const restartBlocked = async () => {

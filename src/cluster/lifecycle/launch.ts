@@ -9,7 +9,7 @@ import type { MainProcess, Preloaded } from "../main-process.ts";
 import { detach, receivePlan, redirectErrorsToLog, runAsDetachedChild, runInForeground } from "../main-process.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { roleOf } from "../model/cluster-file.ts";
-import { DataDir, isRunning } from "../model/data-dir.ts";
+import { ConcurrentStartError, DataDir, isRunning } from "../model/data-dir.ts";
 import { setSubject, startRemedy } from "../model/remedy.ts";
 import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
 import { settingRows } from "../model/spec.ts";
@@ -107,7 +107,7 @@ export async function launch(
   try {
     return await (detaches ? detach(main, preloaded?.child) : runInForeground(main));
   } catch (error) {
-    if (!stored?.server) throw error;
+    if (!stored?.server || error instanceof ConcurrentStartError) throw error;
     try {
       if (wasRunning) {
         process.stdout.write("the start failed; going back to the earlier settings\n");

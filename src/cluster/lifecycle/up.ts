@@ -1,13 +1,14 @@
 // Brings a cluster into the requested state: resolve, check, start.
 
 import { UsageError } from "../../api/options/usage-error.ts";
+import { pollUntil } from "../../platform/time/wait.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
 import { addKubeconfig, checkKubeconfig } from "../kubeconfig/kubeconfig.ts";
 import { enableRuntimeFs } from "../machine/runtime-fs.ts";
 import type { Preloaded } from "../main-process.ts";
 import { preloadDetached } from "../main-process.ts";
 import { type ClusterFile, namespacesOf, type RunState } from "../model/cluster-file.ts";
-import { type DataDir, isRunning } from "../model/data-dir.ts";
+import { ConcurrentStartError, type DataDir, isRunning } from "../model/data-dir.ts";
 import { remedy } from "../model/remedy.ts";
 import type { SpecValues } from "../model/spec.ts";
 import { storedPath } from "../model/stored-path.ts";
@@ -22,6 +23,9 @@ import { checkData, checkNode, checkPlatform, checkRestartable, checkServiceSpec
 import { lastKubeconfig, launch, resolveOnMachine } from "./launch.ts";
 import type { LaunchOptions } from "./launch-options.ts";
 import { keepsRunning, peersOf, readAfterStart, upgradeOf } from "./version.ts";
+
+/** Milliseconds that a process which holds the start lock gets to record its PID in cluster.json. */
+const PID_RECORD_TIMEOUT = 5000;
 
 /** What a command prints. */
 export interface Reporter {
@@ -61,6 +65,17 @@ export async function up(
   report: Reporter,
   spawned?: Preloaded,
 ): Promise<number> {
+  try {
+    return await tryUp(dir, request, options, report, spawned);
+  } catch (error) {
+    if (!(error instanceof ConcurrentStartError) || !options.detach || spawned) throw error;
+    // A killed command or supervisor can leave a main process that has not recorded its PID yet. Compare the request with that start.
+    await pollUntil(() => isRunning(dir.read()), { interval: 20, timeout: PID_RECORD_TIMEOUT });
+    return tryUp(dir, request, options, report);
+  }
+}
+
+async function tryUp(dir: DataDir, request: SpecValues, options: LaunchOptions, report: Reporter, spawned?: Preloaded): Promise<number> {
   checkMayChange(dir.read());
   const stored = await readAfterStart(dir);
   if (stored && readMembership(dir)) await (await import("../control-plane/machines/fence.ts")).checkNotSuperseded(dir, stored);

@@ -271,5 +271,8 @@ export function isRunning(cluster: ClusterFile | undefined): cluster is ClusterF
   return cluster?.pid !== undefined && cluster.startTime !== undefined && processStartTime(cluster.pid) === cluster.startTime;
 }
 
-export const alreadyStarting = (dir: DataDir): UsageError =>
-  new UsageError(`another 'kubun up' is starting ${clusterTitle(dir)}; ${remedy("status")} shows when it is ready`);
+/** Another process won the race to start the cluster. */
+export class ConcurrentStartError extends UsageError {}
+
+export const alreadyStarting = (dir: DataDir): ConcurrentStartError =>
+  new ConcurrentStartError(`another 'kubun up' is starting ${clusterTitle(dir)}; ${remedy("status")} shows when it is ready`);

@@ -44,7 +44,10 @@ export async function killKubun(host: TestHost): Promise<void> {
   const pids = listed
     .split("\n")
     .flatMap((line) => (/ --data-dir=|--detached-child|kubun-supervisor/.test(line) ? line.split(" ", 1) : []));
+  if (pids.length === 0) return;
   await host.sh(`kill -STOP ${pids.join(" ")} || true; kill -KILL ${pids.join(" ")} || true`);
+  // A supervisor may have spawned a process since the listing.
+  await killKubun(host);
 }
 
 /** Writes and watches from a host, through the API servers of `planes`; the first of them is used until it fails. */
